@@ -277,6 +277,8 @@ impl Host {
         settings.members = self.members.clone();
         settings.is_new = self.is_marked;
         settings.observer_masters = self.has_masters;
+        // Worlds have few observers, which reach no higher limit.
+        settings.observer_snapshots_max = core::num::NonZeroUsize::MIN;
         settings.peer_auth = around.swarm.peer_proofs.rules();
         let disk = &mut self.disk;
         self.accepted = 0;

@@ -61,6 +61,7 @@ pub struct Replica {
     role: Role,
     /// Whether followers may feed observers.
     has_observer_masters: bool,
+    observer_snapshots_max: core::num::NonZeroUsize,
     routes: Routes,
     peers: Peers,
     state: State,

@@ -6,6 +6,7 @@ use crate::rules::{CertificateRules, KerberosRules, ReaperRules, ReconfigRules, 
 use alloc::string::String;
 use alloc::vec::Vec;
 use auth::{AuthRules, PeerAuthRules};
+use core::num::NonZeroUsize;
 use core::time::Duration;
 use serde::{Deserialize, Serialize};
 use zk_types::{Membership, ServerId};
@@ -49,6 +50,13 @@ pub struct Settings {
     /// ensemble should have the same.
     #[serde(default)]
     pub observer_masters: bool,
+    /// How many observers are sent a snapshot at once (`leader.maxConcurrentSnapSyncs`); ten by default.
+    #[serde(default = "observer_snapshots_default")]
+    pub observer_snapshots_max: NonZeroUsize,
+}
+
+fn observer_snapshots_default() -> NonZeroUsize {
+    NonZeroUsize::new(10).expect("ten is not zero")
 }
 
 impl Settings {
@@ -70,6 +78,7 @@ impl From<Config> for Settings {
             peer_auth: PeerAuthRules::default(),
             migrate_from: Vec::new(),
             observer_masters: false,
+            observer_snapshots_max: observer_snapshots_default(),
         }
     }
 }

@@ -21,6 +21,7 @@ use shell_std::{
 use std::io;
 use std::mem;
 use std::net::{IpAddr, SocketAddr, TcpListener, ToSocketAddrs};
+use std::num::NonZeroUsize;
 use std::path::{self, Path};
 use std::thread;
 use std::time::Duration;
@@ -52,6 +53,7 @@ pub fn all_settings(configured: Configured, log: Log) -> Result<ServerSettings, 
         peer_kerberos,
         migrate_from,
         observer_port,
+        observer_snapshots_max,
         kerberos,
         audit,
         io_threads,
@@ -84,6 +86,10 @@ pub fn all_settings(configured: Configured, log: Log) -> Result<ServerSettings, 
     settings.replica.peer_auth = peer_auth;
     settings.replica.migrate_from = migrate_from;
     settings.replica.observer_masters = observer_port.is_some();
+    if let Some(most) = observer_snapshots_max.and_then(|most| usize::try_from(most).ok()) {
+        let most = NonZeroUsize::new(most).unwrap_or(NonZeroUsize::MAX);
+        settings.replica.observer_snapshots_max = most;
+    }
     settings.observer_port = observer_port;
     settings.election_port_tries = election_port_tries;
     let refused = |error: KerberosError| ServeError::Arguments(error.to_string());

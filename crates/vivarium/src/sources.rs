@@ -35,6 +35,8 @@ pub struct Configured {
     pub migrate_from: Vec<(String, u16)>,
     /// The port at which observers may follow this server; `None` if only leaders have observers (`observerMasterPort`).
     pub observer_port: Option<u16>,
+    /// How many observers are sent a snapshot at once; `None` for the default (`leader.maxConcurrentSnapSyncs`).
+    pub observer_snapshots_max: Option<u32>,
     /// The key to which clients prove who they are by Kerberos.
     pub kerberos: Option<KerberosSettings>,
     /// Where the audit log goes; `None` without one.
@@ -114,6 +116,7 @@ pub fn configure_all(arguments: &[String], given: &[String]) -> Result<Configure
         peer_kerberos,
         migrate_from,
         observer_port,
+        observer_snapshots_max: settings.count("leader.maxConcurrentSnapSyncs"),
         kerberos,
         audit,
         path: match arguments {

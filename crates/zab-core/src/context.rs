@@ -8,6 +8,7 @@ use crate::server_set::ServerSet;
 use crate::standing::{self, Marks, may_propose};
 use crate::store::{Outbox, Store};
 use crate::timers::{Timer, Timers};
+use core::num::NonZeroUsize;
 use core::time::Duration;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::Rng;
@@ -52,6 +53,8 @@ pub(crate) struct Context {
     pub(crate) has_masters: bool,
     /// Whether the members may change, and this server may be left out of elections without knowing it.
     pub(crate) may_be_left_out: bool,
+    /// How many observers are sent a snapshot at once.
+    pub(crate) observer_snapshots_max: NonZeroUsize,
 }
 
 /// A leader that cannot be reached is dialled for a tick, and no less than this.
@@ -122,6 +125,7 @@ impl Context {
             is_remote: false,
             has_masters: false,
             may_be_left_out: false,
+            observer_snapshots_max: NonZeroUsize::MAX,
         }
     }
 

@@ -298,6 +298,12 @@ impl Zab {
         self.cx.may_be_left_out = true;
     }
 
+    /// Sends a snapshot to so many observers at once, and lets further observers wait. Voters never wait. There is no
+    /// limit by default.
+    pub fn limit_observer_snapshots(&mut self, at_once: core::num::NonZeroUsize) {
+        self.cx.observer_snapshots_max = at_once;
+    }
+
     /// The leader takes what observers of this server ask, as long as this server follows it.
     ///
     /// # Panics

@@ -19,6 +19,7 @@ use crate::state::{self, Copies, State};
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::sync::Arc;
 use auth::AuthRules;
+use core::num::NonZeroUsize;
 use core::time::Duration;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
@@ -60,6 +61,7 @@ impl Replica {
             peer_auth,
             migrate_from,
             observer_masters,
+            observer_snapshots_max,
         } = settings.into();
         // A server that follows another ensemble may wake without data. Two such servers must not found an
         // empty ensemble, so every server has to be there.
@@ -125,7 +127,8 @@ impl Replica {
         } else {
             let members = (&listed, state.members().cloned());
             let found = (zab_recovered, mark);
-            protocol(&config, observer_masters, members, found, rng, now)
+            let observers = (observer_masters, observer_snapshots_max);
+            protocol(&config, observers, members, found, rng, now)
         };
         let guest = is_guest.then(|| {
             state.become_guest();
@@ -165,6 +168,7 @@ impl Replica {
             guest,
             role: Role::Looking,
             has_observer_masters: observer_masters,
+            observer_snapshots_max,
             routes: Routes::default(),
             config,
             members,
@@ -193,7 +197,7 @@ impl Replica {
         rng.set_stream(BEGINNING_STREAM);
         protocol(
             &self.config,
-            self.has_observer_masters,
+            (self.has_observer_masters, self.observer_snapshots_max),
             (&self.members, None),
             (recovered, DiskMark::None),
             rng,
@@ -205,7 +209,7 @@ impl Replica {
 /// The protocol of an ensemble, or of a server that stands alone if there are no members.
 fn protocol(
     config: &Config,
-    has_observer_masters: bool,
+    (has_observer_masters, observer_snapshots_max): (bool, NonZeroUsize),
     (listed, stated): (&Membership, Option<Membership>),
     recovered: (zab_core::Recovered, DiskMark),
     rng: ChaCha8Rng,
@@ -222,6 +226,7 @@ fn protocol(
         Zab::with_members
     };
     let mut zab = begin(zab_config, (listed, stated), recovered, rng, now);
+    zab.limit_observer_snapshots(observer_snapshots_max);
     if config.reconfig != ReconfigRules::Disabled {
         zab.allow_changes();
     }

@@ -379,6 +379,9 @@ impl Follower {
         for (link, why) in doomed.collect::<Vec<_>>() {
             self.drop_observer(cx, link, why);
         }
+        for (link, position) in self.master.learners.queued() {
+            self.synchronise_observer(cx, now, link, position);
+        }
         let learners = &mut self.master.learners;
         learners.forget_interrupted(cx, now);
         learners.begin_round(cx);

@@ -33,6 +33,9 @@ impl Leader {
             next = self.advance(cx, now);
         }
         if next == Next::Stay {
+            next = self.plan_again(cx, now, self.learners.queued());
+        }
+        if next == Next::Stay {
             if cx.has_masters {
                 self.tell_epoch_to_all(cx, now);
             }

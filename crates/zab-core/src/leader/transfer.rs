@@ -4,19 +4,31 @@ use crate::context::{Context, Next};
 use crate::interface::LinkId;
 use crate::leader::Leader;
 use crate::plan::Position;
+use alloc::vec::Vec;
 use zk_types::Instant;
 
 impl Leader {
     pub(crate) fn on_snapshot_taken(&mut self, cx: &mut Context, now: Instant) -> Next {
-        let mut next = Next::Stay;
-        for (link, position) in self.learners.on_snapshot_taken() {
-            next = self.synchronise(cx, now, link, position);
-            if next != Next::Stay {
-                break;
-            }
-        }
+        let waiting = self.learners.on_snapshot_taken();
+        let next = self.plan_again(cx, now, waiting);
         self.learners.pin(cx);
         next
+    }
+
+    /// Plans for learners that wait for a snapshot.
+    pub(super) fn plan_again(
+        &mut self,
+        cx: &mut Context,
+        now: Instant,
+        waiting: Vec<(LinkId, Position)>,
+    ) -> Next {
+        for (link, position) in waiting {
+            let next = self.synchronise(cx, now, link, position);
+            if next != Next::Stay {
+                return next;
+            }
+        }
+        Next::Stay
     }
 
     pub(super) fn on_snap_done(

@@ -26,6 +26,8 @@ pub(crate) struct Learner {
     pub(crate) pong: u64,
     /// The snapshot of which the learner has a part.
     pub(crate) staged: Option<SnapshotId>,
+    /// Whether the learner waits until the snapshot transfers of other observers end.
+    pub(crate) is_queued: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -38,7 +40,7 @@ pub(crate) enum LearnerStage {
     EpochSent,
     /// The learner told its history, and waits for the leader's initial history.
     Positioned(Position),
-    /// The learner needs a snapshot that is not ready.
+    /// The learner needs a snapshot that is not ready, or is queued for a transfer.
     Waiting(Position),
     /// It takes a snapshot.
     Transfer(Upload),
@@ -118,6 +120,7 @@ impl Learner {
             progress_at: now,
             pong: 0,
             staged: None,
+            is_queued: false,
         }
     }
 

@@ -82,6 +82,10 @@ impl Learners {
             return Ok(());
         };
         let server = learner.server;
+        if core::mem::take(&mut learner.is_queued) {
+            // The time in the queue is no slowness of the learner.
+            learner.progress_at = now;
+        }
         let from = match plan {
             Plan::Diff => position.last(),
             Plan::Trunc(to) => to,

@@ -23,8 +23,13 @@ impl Learners {
         common: Zxid,
         position: Position,
     ) {
+        let is_queued = self.must_queue(cx, link);
         let learner = self.by_link.get_mut(&link).expect("the learner is here");
         match cx.store.snapshot_for(common, learner.staged) {
+            _ if is_queued => {
+                learner.stage = LearnerStage::Waiting(position);
+                learner.is_queued = true;
+            }
             Some((id, meta)) => {
                 let learner_name = learner.server;
                 offer(cx, learner, id, meta);
@@ -45,9 +50,34 @@ impl Learners {
         self.pin(cx);
     }
 
+    /// Whether an observer has to wait for the transfers of other observers. Older links go first.
+    fn must_queue(&self, cx: &Context, link: LinkId) -> bool {
+        let transfers = |learner: &Learner| matches!(learner.stage, LearnerStage::Transfer(_));
+        let learner = &self.by_link[&link];
+        if cx.votes(learner.server) {
+            return false;
+        }
+        let others = self.by_link.values().filter(|other| other.link != link);
+        let ahead = others
+            .filter(|other| !cx.votes(other.server))
+            .filter(|other| transfers(other) || other.is_queued && other.link < link);
+        ahead.count() >= cx.observer_snapshots_max.get()
+    }
+
+    /// The observers that are queued for a transfer, to be planned for anew at each pulse.
+    pub(crate) fn queued(&self) -> Vec<(LinkId, Position)> {
+        let mut waiting = self.waiting();
+        waiting.retain(|(link, _)| self.by_link[link].is_queued);
+        waiting
+    }
+
     /// A snapshot is ready. Returns the learners that waited for it, to be planned for anew.
     pub(crate) fn on_snapshot_taken(&mut self) -> Vec<(LinkId, Position)> {
         self.snapshot_asked = None;
+        self.waiting()
+    }
+
+    fn waiting(&self) -> Vec<(LinkId, Position)> {
         let waiting = self
             .by_link
             .values()

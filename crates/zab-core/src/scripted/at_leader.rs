@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::interface::Role;
+use core::num::NonZeroUsize;
 use zk_types::{Membership, SnapshotId, SnapshotMeta};
 
 pub(super) const E: Epoch = Epoch(2);
@@ -323,6 +324,41 @@ pub(super) fn offering() -> Machine {
     let (id, meta) = snapshot();
     assert_eq!(machine.messages(), [Message::Snap { id, meta }]);
     machine
+}
+
+#[test]
+fn observers_take_snapshots_in_turn_and_voters_at_once() {
+    let mut machine = offering();
+    machine.zab.limit_observer_snapshots(NonZeroUsize::MIN);
+    let offered = |machine: &mut Machine| -> Vec<LinkId> {
+        let to = |output| {
+            if let Output::Send { link, message } = output {
+                matches!(message, Message::Snap { .. }).then_some(link)
+            } else {
+                None
+            }
+        };
+        machine.take().into_iter().filter_map(to).collect()
+    };
+    let come = |machine: &mut Machine, peer| {
+        inform(machine, peer, promise(1, Standing::Member));
+        machine.say(link(peer), ack_epoch(&[], false));
+    };
+    for peer in [4, 5, 6] {
+        come(&mut machine, peer);
+    }
+    assert_eq!(offered(&mut machine), [link(4)]);
+    machine.give(Input::Disconnected { link: link(3) });
+    come(&mut machine, 3);
+    assert_eq!(offered(&mut machine), [link(3)]);
+
+    // A newcomer does not overtake the queue.
+    machine.give(Input::Disconnected { link: link(4) });
+    come(&mut machine, 7);
+    assert_eq!(offered(&mut machine), []);
+    machine.wait(TICK / 2);
+    machine.give(Input::Timeout);
+    assert_eq!(offered(&mut machine), [link(5)]);
 }
 
 #[test]

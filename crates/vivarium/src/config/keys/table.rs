@@ -9,7 +9,8 @@ const CLIENTS: &str = "only clients have such a setting";
 const TIMING: &str = "the timing of elections and connections between servers is fixed";
 const APACHE_FILES: &str = "this server has file formats of its own";
 const OBSERVERS: &str = "observers always keep their data on disk, and find another server at once";
-const LEARNERS: &str = "a leader brings up any number of servers at once";
+const LEARNERS: &str =
+    "a leader sends missing records from its memory, to any number of servers at once";
 const RELOADED: &str = "changed certificates are always taken into use";
 const KERBEROS: &str = "Kerberos needs the JAAS file here, and /etc/krb5.conf or the file that the variable KRB5_CONFIG names";
 const AUDIT: &str = "the audit log has Apache's own lines, or JSON: see audit.format";
@@ -159,10 +160,7 @@ pub(super) const WITHOUT_EFFECT: &[KeyGroup] = &[
         class: Class::NoEffect(OBSERVERS),
     },
     KeyGroup {
-        names: &[
-            "leader.maxConcurrentSnapSyncs",
-            "leader.maxConcurrentDiffSyncs",
-        ],
+        names: &["leader.maxConcurrentDiffSyncs"],
         origin: Origin::Property,
         class: Class::NoEffect(LEARNERS),
     },

@@ -83,6 +83,13 @@ pub const TOPICS: &[Topic] = &[
                  server.",
             ),
             property(
+                "leader.maxConcurrentSnapSyncs",
+                Reads::Integer,
+                "10",
+                "Observers to which a server sends a snapshot at once; further observers wait in turn. Voters never \
+                 wait. `0` for no limit.",
+            ),
+            property(
                 "electionPortBindRetry",
                 Reads::Integer,
                 "3",
