@@ -22,13 +22,14 @@ use std::sync::Arc;
 const BASE: &str = include_str!("../scenarios/recovery/all-that-a-crash-may-meet.zks");
 
 /// When what begins in the base run, in milliseconds.
-const SECTIONS: [(u64, &str); 6] = [
+const SECTIONS: [(u64, &str); 7] = [
     (0, "election and discovery"),
     (100, "broadcast, log roll, snapshot"),
     (700, "another leader, DIFF"),
     (1_900, "TRUNC"),
     (2_000, "SNAP"),
     (3_300, "restart"),
+    (3_500, "changes of members"),
 ];
 
 /// How long a crashed server stays down: the server is back before its peers notice, or after the peers have gone on.
