@@ -36,6 +36,10 @@ use sim::Verdict;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+/// Worlds allocate many small blocks, which take the system's allocator a sixth of their time.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Runs whole ensembles from seeds: servers, clients, networks, disks and clocks in one thread, the
 /// same run in any build. Without a command, runs one world or a range of them.
 #[derive(Parser)]
