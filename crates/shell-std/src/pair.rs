@@ -99,6 +99,13 @@ impl<D: Disk<Error = DiskError> + Clone> Pair<D> {
         }
     }
 
+    /// As [`Pair::work`], for the second thread: it stands by first, so that the loop begins on the first thread. With
+    /// I/O threads the loop stays there, and operators find it by the name of that thread.
+    pub(crate) fn assist(&self) -> Option<Result<(), ServerFailure>> {
+        let _ends_both = EndsBoth(self);
+        self.stand_by().then(|| self.work()).flatten()
+    }
+
     /// Where clients connect. To be asked before the threads begin, which hold the server.
     pub(crate) fn client_address(&self) -> SocketAddr {
         let reactor = self.reactor.lock();

@@ -231,7 +231,7 @@ fn run(
     let client_address = pair.client_address();
     let outcome = thread::scope(|scope| {
         let other = thread::Builder::new().name("standby".to_owned());
-        let other = match other.spawn_scoped(scope, || pair.work()) {
+        let other = match other.spawn_scoped(scope, || pair.assist()) {
             Ok(other) => other,
             Err(error) => {
                 let _ = started.send(Err(error.into()));

@@ -67,7 +67,7 @@ fn a_sync_that_hangs_holds_up_no_other_client_and_loses_nothing() {
     let role = RoleWatch::over(&mut settings);
     let pair = prepare(settings, ports, disk).unwrap();
     let outcome = thread::scope(|scope| {
-        let hands = [scope.spawn(|| pair.work()), scope.spawn(|| pair.work())];
+        let hands = [scope.spawn(|| pair.work()), scope.spawn(|| pair.assist())];
         let stops = Stops(pair.inbox());
         assert!(role.wait_until_serving(Duration::from_secs(60)));
         for _ in 0..30 {
@@ -100,7 +100,7 @@ fn a_server_that_ended_while_a_sync_hung_does_not_start_again() {
     let role = RoleWatch::over(&mut settings);
     let pair = prepare(settings, ports, |disk| Gated(disk, Arc::clone(&gate))).unwrap();
     thread::scope(|scope| {
-        let hands = [scope.spawn(|| pair.work()), scope.spawn(|| pair.work())];
+        let hands = [scope.spawn(|| pair.work()), scope.spawn(|| pair.assist())];
         let stops = Stops(pair.inbox());
         assert!(role.wait_until_serving(Duration::from_secs(60)));
         // Until the thread of the loop syncs itself, as it is to do when the gate is closed.
