@@ -301,6 +301,41 @@ fn behind_the_largest_number_of_a_sequential_name_comes_the_smallest() {
 }
 
 #[test]
+fn versions_wrap_around_and_skip_the_number_that_means_any() {
+    for (before, after) in [(i32::MAX, i32::MIN), (-2, 0)] {
+        let mut server = Server::new();
+        server.make("/a");
+        let open = [acl(31, "world", "anyone")];
+        let aged = [
+            Txn::SetData {
+                path: "/a".into(),
+                data: None,
+                version: before,
+            },
+            Txn::SetAcl {
+                path: "/a".into(),
+                acl: vec![Acl::world(Perms::ALL)],
+                version: before,
+            },
+        ];
+        for txn in aged {
+            let header = TxnHeader {
+                session: ME,
+                cxid: 0,
+                zxid: Zxid(server.next),
+                time: WallTime(server.now),
+            };
+            server.next += 1;
+            server.tree.apply(&header, &txn, &mut |_| {});
+        }
+        server.write(&set("/a", "x", before)).unwrap();
+        server.write(&set_acl("/a", &open, before)).unwrap();
+        let stat = server.stat("/a");
+        assert_eq!((stat.version, stat.aversion), (after, after));
+    }
+}
+
+#[test]
 fn changes_are_told_in_the_order_in_which_watches_are_owed_them() {
     let mut server = Server::new();
     let ops = vec![
