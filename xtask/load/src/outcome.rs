@@ -4,6 +4,7 @@ use super::processes::{processor_time, resident};
 use anyhow::{Result, ensure};
 use hdrhistogram::Histogram;
 use serde::Serialize;
+use std::fs;
 use std::time::{Duration, Instant};
 
 /// What came of it. Times are in microseconds.
@@ -15,6 +16,8 @@ pub(crate) struct Outcome {
     per_second: f64,
     /// Processor time of all servers together, per operation.
     server_us: f64,
+    /// Of the servers' deciding threads alone.
+    deciding_us: f64,
     /// Of the load itself.
     load_us: f64,
     p50: u64,
@@ -60,6 +63,7 @@ impl Counted {
 pub(crate) struct Meter<'p> {
     pids: &'p [u32],
     servers: u64,
+    deciding: u64,
     load: u64,
     started: Instant,
 }
@@ -69,6 +73,7 @@ impl<'p> Meter<'p> {
         Ok(Meter {
             pids,
             servers: processor_times(pids)?,
+            deciding: deciding_times(pids)?,
             load: processor_times(&[std::process::id()])?,
             started: Instant::now(),
         })
@@ -78,6 +83,7 @@ impl<'p> Meter<'p> {
     pub(crate) fn stop(self, counted: &Counted) -> Result<Outcome> {
         let seconds = self.started.elapsed().as_secs_f64();
         let servers = processor_times(self.pids)? - self.servers;
+        let deciding = deciding_times(self.pids)? - self.deciding;
         let load = processor_times(&[std::process::id()])? - self.load;
         let operations = counted.latencies.len();
         ensure!(operations > 0, "no answer came");
@@ -88,6 +94,7 @@ impl<'p> Meter<'p> {
             seconds,
             per_second: float(operations) / seconds,
             server_us: float(servers) / float(operations),
+            deciding_us: float(deciding) / float(operations),
             load_us: float(load) / float(operations),
             p50: at(0.5),
             p90: at(0.9),
@@ -105,6 +112,24 @@ pub(crate) fn processor_times(pids: &[u32]) -> Result<u64> {
     pids.iter()
         .map(|pid| processor_time(*pid).map(micros))
         .sum()
+}
+
+fn deciding_times(pids: &[u32]) -> Result<u64> {
+    pids.iter().map(|pid| deciding_time(*pid).map(micros)).sum()
+}
+
+/// Processor time of the thread that decides in one of our servers; zero for a process without such a thread.
+fn deciding_time(pid: u32) -> Result<Duration> {
+    for thread in fs::read_dir(format!("/proc/{pid}/task"))? {
+        let thread = thread?.path();
+        // Another thread may have ended since the listing.
+        if fs::read_to_string(thread.join("comm")).is_ok_and(|name| name == "server\n") {
+            let times = fs::read_to_string(thread.join("schedstat"))?;
+            let nanos = times.split(' ').next().unwrap_or_default();
+            return Ok(Duration::from_nanos(nanos.parse()?));
+        }
+    }
+    Ok(Duration::ZERO)
 }
 
 fn residents(pids: &[u32]) -> Result<Vec<u64>> {

@@ -47,6 +47,9 @@ pub(crate) struct Options {
     /// Ours alone, and the floor.
     #[arg(long)]
     alone: bool,
+    /// Another binary of Vivarium, such as the last release. It takes turns with this build, as `other`.
+    #[arg(long, value_name = "BINARY")]
+    beside: Option<PathBuf>,
     /// How many znodes many are: 5000000 takes a quarter of an hour with Apache's.
     #[arg(long, default_value_t = 1_000_000)]
     znodes: u64,
@@ -89,7 +92,7 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     let bench = Bench {
-        programs: Programs::find(!options.alone)?,
+        programs: Programs::find(!options.alone, options.beside.as_deref())?,
         rounds: options.rounds.max(1),
         ms: options.ms,
         znodes: options.znodes,
@@ -176,7 +179,7 @@ impl Bench {
         {
             clear(stage);
             let floor = (servers == 1).then_some(Kind::Floor);
-            let subjects = [Kind::Vivarium, Kind::Apache]
+            let subjects = [Kind::Vivarium, Kind::Other, Kind::Apache]
                 .into_iter()
                 .chain(floor)
                 .filter(|kind| self.programs.has(*kind))
@@ -215,7 +218,7 @@ impl Bench {
     }
 
     fn measure(&self, measure: &Measure) -> Result<BTreeMap<Kind, Vec<Figures>>> {
-        let kinds = measure.kinds.iter().copied();
+        let kinds = measure.kinds.iter().copied().chain([Kind::Other]);
         let there = kinds.filter(|kind| self.programs.has(*kind));
         let takers = there.map(|kind| (kind, ())).collect();
         let rounds = self.rounds.min(measure.rounds_max);

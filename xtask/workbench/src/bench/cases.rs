@@ -1,6 +1,7 @@
 //! Measurements that need more than a load on running servers. A measurement starts its own servers.
 
 pub(super) mod drift;
+pub(super) mod io_threads;
 pub(super) mod losses;
 pub(super) mod many;
 pub(super) mod observers;

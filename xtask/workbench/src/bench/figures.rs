@@ -11,6 +11,8 @@ pub(super) enum Figure {
     Throughput,
     /// Processor time of the servers together for an operation, in microseconds.
     ServerTime,
+    /// The same of the deciding thread alone.
+    DecidingTime,
     /// Latencies in microseconds.
     P50,
     P99,
@@ -22,6 +24,8 @@ pub(super) enum Figure {
     Gap,
     /// From the start of a process until it answers, in milliseconds.
     Start,
+    /// Processor time of all threads during a start, in milliseconds.
+    StartWork,
     /// Until a server with an empty disk has caught up with its peers, in milliseconds.
     CatchUp,
     /// Resident bytes per created node or connection.
@@ -52,6 +56,7 @@ impl Figure {
         match self {
             Figure::Throughput => "per second",
             Figure::ServerTime => "server us",
+            Figure::DecidingTime => "deciding us",
             Figure::P50 => "p50 us",
             Figure::P99 => "p99 us",
             Figure::P999 => "p99.9 us",
@@ -59,6 +64,7 @@ impl Figure {
             Figure::LastTold => "last told ms",
             Figure::Gap => "gap ms",
             Figure::Start => "start ms",
+            Figure::StartWork => "processor ms",
             Figure::CatchUp => "catch up ms",
             Figure::BytesEach => "bytes each",
             Figure::LiveEach => "live each",
@@ -75,7 +81,7 @@ impl Figure {
     fn better(self) -> &'static str {
         match self {
             Figure::Throughput => "more per second",
-            Figure::ServerTime => "less processor time",
+            Figure::ServerTime | Figure::DecidingTime | Figure::StartWork => "less processor time",
             Figure::P50 => "less in the middle",
             Figure::P99 => "less at the 99th percentile",
             Figure::P999 => "less at 99.9 %",

@@ -1,8 +1,8 @@
 //! What the outcome has to be, by row.
 
 use super::figures::Figure::{
-    BytesEach, Drift, Gap, Growth, LastTold, P50, P99, Processor, Resident, ServerTime, Share,
-    Start, Throughput,
+    BytesEach, DecidingTime, Drift, Gap, Growth, LastTold, P50, P99, Processor, Resident,
+    ServerTime, Share, Start, Throughput,
 };
 use super::figures::Goal::{self, Always, AtLeast, AtMost, Better, Floor};
 
@@ -86,6 +86,15 @@ const GOALS: &[(&str, &[Goal])] = &[
         "reads while a thousand clients connect by TLS",
         &[AtMost(Growth, 2.0)],
     ),
+    (
+        "an I/O thread, reads, 32 x 1",
+        &[AtMost(DecidingTime, 1.5), AtMost(Growth, 1.15)],
+    ),
+    (
+        "an I/O thread, reads, 1000 x 1",
+        &[AtMost(DecidingTime, 1.5), AtMost(Growth, 1.15)],
+    ),
+    ("an I/O thread, reads beside writes", &[AtMost(Growth, 1.5)]),
     (
         "idle, three servers",
         &[AtMost(Processor, 0.2), AtMost(Resident, 20.0)],

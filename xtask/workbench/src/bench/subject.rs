@@ -23,6 +23,8 @@ use std::time::Duration;
 #[serde(rename_all = "lowercase")]
 pub(super) enum Kind {
     Vivarium,
+    /// Another build of Vivarium.
+    Other,
     Apache,
     Floor,
 }
@@ -38,6 +40,7 @@ impl fmt::Display for Kind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
             Kind::Vivarium => "vivarium",
+            Kind::Other => "other",
             Kind::Apache => "apache",
             Kind::Floor => "floor",
         })
@@ -47,13 +50,14 @@ impl fmt::Display for Kind {
 /// The programs of the servers, and the program of the load.
 pub(super) struct Programs {
     vivarium: PathBuf,
+    other: Option<PathBuf>,
     load: PathBuf,
     apache: Option<PathBuf>,
 }
 
 impl Programs {
     /// Builds and fetches what is needed; peers that are not to be had are told of and left out.
-    pub(super) fn find(with_peers: bool) -> Result<Self> {
+    pub(super) fn find(with_peers: bool, other: Option<&Path>) -> Result<Self> {
         let load = match std::env::var_os("LOAD") {
             Some(path) => std::path::absolute(path)?,
             None => build_fastest("load", "load")?,
@@ -66,6 +70,7 @@ impl Programs {
             })?,
         };
         let mut programs = Programs::of(vivarium, load);
+        programs.other = other.map(std::path::absolute).transpose()?;
         if with_peers {
             match apache::jars() {
                 Ok(jars) => programs.apache = Some(jars.join("*")),
@@ -79,6 +84,7 @@ impl Programs {
     pub(super) fn of(vivarium: PathBuf, load: PathBuf) -> Self {
         Programs {
             vivarium,
+            other: None,
             load,
             apache: None,
         }
@@ -88,6 +94,7 @@ impl Programs {
     pub(super) fn has(&self, kind: Kind) -> bool {
         match kind {
             Kind::Vivarium | Kind::Floor => true,
+            Kind::Other => self.other.is_some(),
             Kind::Apache => self.apache.is_some(),
         }
     }
@@ -100,8 +107,10 @@ impl Programs {
     }
 
     fn words(&self, kind: Kind) -> Option<Vec<OsString>> {
+        let serve = |program: &Path| vec![program.into(), "serve".into()];
         match kind {
-            Kind::Vivarium => Some(vec![self.vivarium.clone().into(), "serve".into()]),
+            Kind::Vivarium => Some(serve(&self.vivarium)),
+            Kind::Other => self.other.as_deref().map(serve),
             Kind::Apache => self.apache.as_deref().map(apache::command_for_real),
             Kind::Floor => None,
         }
@@ -296,6 +305,7 @@ pub(super) struct Measured {
     pub(super) errors: u64,
     pub(super) per_second: f64,
     pub(super) server_us: f64,
+    pub(super) deciding_us: f64,
     load_us: f64,
     pub(super) p50: u64,
     pub(super) p99: u64,

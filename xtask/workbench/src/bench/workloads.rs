@@ -1,7 +1,7 @@
 //! What servers are put to.
 
 use super::Bench;
-use super::cases::{drift, losses, many, observers, quiet, scale, tls, znodes};
+use super::cases::{drift, io_threads, losses, many, observers, quiet, scale, tls, znodes};
 use super::figures::Figures;
 use super::subject::Kind;
 use anyhow::Result;
@@ -98,7 +98,7 @@ const OURS: &[Kind] = &[Kind::Vivarium];
 
 /// Rows with servers of their own: who has turns, how many at most, and a turn.
 type Turn = fn(&Bench, Kind) -> Result<Figures>;
-const MEASURES: [(&str, &[Kind], usize, Turn); 23] = [
+const MEASURES: [(&str, &[Kind], usize, Turn); 26] = [
     (
         "writes, five servers beside three, 30 x 16",
         BOTH,
@@ -187,6 +187,24 @@ const MEASURES: [(&str, &[Kind], usize, Turn); 23] = [
         OURS,
         3,
         tls::newcomers,
+    ),
+    (
+        "an I/O thread, reads, 32 x 1",
+        OURS,
+        5,
+        io_threads::some_connections,
+    ),
+    (
+        "an I/O thread, reads, 1000 x 1",
+        OURS,
+        5,
+        io_threads::many_connections,
+    ),
+    (
+        "an I/O thread, reads beside writes",
+        OURS,
+        5,
+        io_threads::reads_beside_writes,
     ),
     ("idle, three servers", BOTH, 2, quiet::idle),
     ("start of an empty server", BOTH, 5, quiet::start),

@@ -6,7 +6,7 @@ use crate::bench::figures::{Figure, Figures};
 use crate::bench::subject::{Kind, Length, Measured, Subject, as_float, mebibytes};
 use crate::bench::workloads::{Load, READS, WRITES};
 use crate::process::{output, program};
-use crate::processes::resident;
+use crate::processes::{processor_time, resident};
 use anyhow::{Context, Result, ensure};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -33,12 +33,14 @@ pub(in crate::bench) fn memory(bench: &Bench, kind: Kind) -> Result<Figures> {
     let ensemble = subject.ensemble()?;
     ensemble.kill(0)?;
     let took = restart(ensemble, &last_node(bench), VALUE)?;
+    let work = processor_time(ensemble.pid(0).context("it runs again")?)?;
     subject.discard();
     let each = |bytes| as_float(bytes) / as_float(bench.znodes);
     let mut figures = Figures::from([
         (Figure::BytesEach, each(full.saturating_sub(empty))),
         (Figure::Resident, mebibytes(full)),
         (Figure::Start, milliseconds(took)),
+        (Figure::StartWork, milliseconds(work)),
     ]);
     figures.extend(live.map(|bytes| (Figure::LiveEach, each(bytes))));
     Ok(figures)
