@@ -5,8 +5,8 @@
 
 use crate::directory::{Making, Progress};
 use crate::machine::{
-    Ask, Input, NO_AUTH, NO_NODE, NODE_EXISTS, Outbox, Output, Recipe, ends_session, failure,
-    is_transient,
+    Ask, Doubts, Input, NO_AUTH, NO_NODE, NODE_EXISTS, Outbox, Output, Recipe, ends_session,
+    failure, is_transient,
 };
 use crate::producer::{ENTRIES, TAKEN};
 use alloc::collections::VecDeque;
@@ -61,6 +61,7 @@ pub struct Consumer {
     /// What the caller wants done with the item.
     verdict: Option<Delivery>,
     is_done: bool,
+    doubts: Doubts,
 }
 
 #[derive(Clone, Debug)]
@@ -113,6 +114,7 @@ impl Consumer {
             item: None,
             verdict: None,
             is_done: false,
+            doubts: Doubts::default(),
         };
         consumer.take_next();
         consumer
@@ -296,14 +298,18 @@ impl Consumer {
         if ends_session(error) {
             return self.fail(error);
         }
-        if self.verdict != Some(Delivery::Returned) {
-            self.verdict = Some(Delivery::Failed(error));
-        }
+        self.note_failure(error);
         if error == NO_NODE {
             // The item may have been given to another consumer.
             self.sync(Step::Syncing(name));
         } else {
             self.give(name);
+        }
+    }
+
+    fn note_failure(&mut self, error: ClientError) {
+        if self.verdict != Some(Delivery::Returned) {
+            self.verdict = Some(Delivery::Failed(error));
         }
     }
 
@@ -400,7 +406,7 @@ impl Consumer {
                 Some(error) => self.fail_to_acknowledge(error),
             },
             (Step::Acknowledging | Step::SyncingItem | Step::AskingItem, Err(error))
-                if is_transient(error) =>
+                if is_transient(error) || self.doubts.call_for_a_look(error) =>
             {
                 self.sync(Step::SyncingItem);
             }
@@ -418,6 +424,16 @@ impl Consumer {
             (Step::Returning(_), Ok(_) | Err(NO_NODE)) => self.take_next(),
             // The item may be another consumer's already, whose mark must stay.
             (Step::Returning(name), Err(error)) if is_transient(error) => {
+                self.sync(Step::Syncing(name));
+            }
+            (
+                Step::Taking(name)
+                | Step::Syncing(name)
+                | Step::Asking(name)
+                | Step::Returning(name),
+                Err(error),
+            ) if self.doubts.call_for_a_look(error) => {
+                self.note_failure(error);
                 self.sync(Step::Syncing(name));
             }
             (_, Err(error)) => self.fail(error),

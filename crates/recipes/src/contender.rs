@@ -8,7 +8,8 @@
 
 use crate::directory::{Making, Progress};
 use crate::machine::{
-    Ask, Input, NO_AUTH, NO_NODE, Outbox, Output, Recipe, ends_session, failure, is_transient,
+    Ask, Doubts, Input, NO_AUTH, NO_NODE, Outbox, Output, Recipe, ends_session, failure,
+    is_transient,
 };
 use crate::names::{Claim, REVOKE, own_nodes, predecessor, prefix};
 use alloc::format;
@@ -71,6 +72,7 @@ pub struct Contender {
     held: Option<(Zxid, bool)>,
     /// How the contender ends, once that is certain.
     end: Option<Standing>,
+    doubts: Doubts,
 }
 
 #[derive(Clone, Debug)]
@@ -102,6 +104,7 @@ impl Contender {
             nodes: Vec::new(),
             held: None,
             end: None,
+            doubts: Doubts::default(),
         };
         contender.create();
         contender
@@ -280,6 +283,8 @@ impl Contender {
         self.end = self.end.or(Some(Standing::Failed(error)));
         if ends_session(error) {
             self.finish();
+        } else if self.nodes.is_empty() && self.doubts.call_for_a_look(error) {
+            self.sync();
         } else {
             self.delete();
         }

@@ -9,7 +9,7 @@
 
 use crate::directory::{Making, Progress};
 use crate::machine::{
-    Ask, Input, NO_NODE, NODE_EXISTS, Outbox, Output, Recipe, ends_session, is_transient,
+    Ask, Doubts, Input, NO_NODE, NODE_EXISTS, Outbox, Output, Recipe, ends_session, is_transient,
 };
 use crate::names::{Claim, prefix};
 use crate::{Contender, Place, Standing};
@@ -82,6 +82,7 @@ pub struct Lease {
     awaited: Option<Ask>,
     /// How the lease ends, once that is certain.
     end: Option<Tenure>,
+    doubts: Doubts,
 }
 
 #[derive(Clone, Debug)]
@@ -124,6 +125,7 @@ impl Lease {
             step: Step::Queueing,
             awaited: None,
             end: None,
+            doubts: Doubts::default(),
         }
     }
 
@@ -255,6 +257,10 @@ impl Lease {
                 self.stop(Tenure::Failed(error));
             }
             (Step::Returning, Err(error)) if is_transient(error) => self.delete(),
+            (Step::Taking | Step::Returning, Err(error)) if self.doubts.call_for_a_look(error) => {
+                self.delete();
+                self.stop(Tenure::Failed(error));
+            }
             (_, Err(error)) => self.fail(error),
             (step, Ok(response)) => unreachable!("{response:?} answers no {step:?}"),
         }

@@ -122,6 +122,7 @@ pub(crate) fn is_transient(error: ClientError) -> bool {
     match error {
         ClientError::ConnectionLoss
         | ClientError::TooManyRequests { .. }
+        | ClientError::UnknownCode(CONNECTION_LOSS | OPERATION_TIMEOUT)
         | ClientError::Server(ErrorCode::SessionMoved | ErrorCode::ThrottledOp) => true,
         ClientError::Server(_)
         | ClientError::UnknownCode(_)
@@ -132,6 +133,28 @@ pub(crate) fn is_transient(error: ClientError) -> bool {
         | ClientError::Path(_) => false,
     }
 }
+
+/// Codes outside the client's list, with which a server tells of a lost connection or a timeout between servers.
+const CONNECTION_LOSS: i32 = -4;
+const OPERATION_TIMEOUT: i32 = -7;
+
+/// The answers with an unknown error code that a recipe has had.
+///
+/// Such a request may have been done, so a recipe looks for its nodes before it ends. The code may as well be a refusal
+/// that never changes, so the looks are few.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Doubts(u8);
+
+impl Doubts {
+    /// Whether the error calls for one more look, which is counted.
+    pub(crate) fn call_for_a_look(&mut self, error: ClientError) -> bool {
+        let is_due = matches!(error, ClientError::UnknownCode(_)) && self.0 < LOOKS_MAX;
+        self.0 += u8::from(is_due);
+        is_due
+    }
+}
+
+const LOOKS_MAX: u8 = 4;
 
 /// Whether the session is over, and with it the nodes of the recipe. Servers refuse a write of a session that they are
 /// about to end. After any other refusal the nodes would stay, so a recipe that ends deletes them.

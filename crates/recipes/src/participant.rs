@@ -9,8 +9,8 @@
 
 use crate::directory::{Making, Progress};
 use crate::machine::{
-    Ask, BAD_VERSION, Input, NO_NODE, NODE_EXISTS, Outbox, Output, Recipe, ends_session, failure,
-    is_transient,
+    Ask, BAD_VERSION, Doubts, Input, NO_NODE, NODE_EXISTS, Outbox, Output, Recipe, ends_session,
+    failure, is_transient,
 };
 use crate::names::prefix;
 use alloc::collections::BTreeSet;
@@ -54,6 +54,7 @@ pub struct Participant {
     contents: Option<(i32, Option<Vec<u8>>)>,
     /// The nodes to wait for: present when this participant began to leave, and present still.
     others: Option<BTreeSet<String>>,
+    doubts: Doubts,
 }
 
 #[derive(Clone, Debug)]
@@ -113,6 +114,7 @@ impl Participant {
             attendance: Attendance::Waiting,
             contents: None,
             others: None,
+            doubts: Doubts::default(),
         };
         participant.list(Watching::No);
         participant
@@ -330,7 +332,11 @@ impl Participant {
                 Some(error) => self.fail(error),
             },
             (Step::Withdrawing, Ok(_) | Err(NO_NODE)) => self.finish(self.attendance),
-            (Step::Withdrawing, Err(error)) if is_transient(error) => self.withdraw(),
+            (Step::Withdrawing, Err(error))
+                if is_transient(error) || self.doubts.call_for_a_look(error) =>
+            {
+                self.withdraw()
+            }
             (Step::Writing, Ok(_) | Err(NO_NODE)) | (Step::Syncing, Ok(_)) => {
                 self.list(Watching::No);
             }

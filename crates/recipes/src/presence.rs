@@ -2,7 +2,7 @@
 
 use crate::directory::{Making, Progress};
 use crate::machine::{
-    Ask, Input, NO_NODE, NODE_EXISTS, Outbox, Output, Recipe, ends_session, is_transient,
+    Ask, Doubts, Input, NO_NODE, NODE_EXISTS, Outbox, Output, Recipe, ends_session, is_transient,
 };
 use alloc::vec::Vec;
 use client_core::{ClientError, ClientRequest, Create, CreateMode, CreateReply, Response, Watcher};
@@ -32,6 +32,7 @@ pub struct Presence {
     is_leaving: bool,
     /// Why the node is not there any more.
     failure: Option<ClientError>,
+    doubts: Doubts,
 }
 
 /// Whether the node is there.
@@ -87,6 +88,7 @@ impl Presence {
             was_refused: false,
             is_leaving: false,
             failure: None,
+            doubts: Doubts::default(),
         };
         presence.create();
         presence
@@ -207,6 +209,9 @@ impl Presence {
         let is_to_go = self.is_own && !ends_session(error);
         if is_to_go && !mem::replace(&mut self.is_leaving, true) {
             self.delete();
+        } else if self.doubts.call_for_a_look(error) {
+            self.is_leaving = true;
+            self.sync();
         } else {
             self.finish(Seat::Missing);
         }

@@ -10,7 +10,7 @@ use zk_types::Acl;
 
 /// An item that is being added to a queue.
 ///
-/// When the connection is lost before the answer, the item is put again, so a consumer may see it twice.
+/// When the answer is lost or tells of a timeout, the item is put again, so a consumer may see it twice.
 #[derive(Clone, Debug)]
 pub struct Producer {
     item: Create,

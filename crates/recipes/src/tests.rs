@@ -1,5 +1,7 @@
 //! Answers given by hand, where a simulated world would tell less.
 
+mod unknown_codes;
+
 use crate::*;
 use alloc::borrow::ToOwned;
 use alloc::string::String;

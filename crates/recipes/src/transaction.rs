@@ -219,8 +219,7 @@ fn commit(ops: &[MultiOp], mark: &Create) -> ClientRequest {
     ClientRequest::Multi(ops)
 }
 
-/// Whether the request may have been done in spite of the error. Timeouts between servers arrive with codes outside the
-/// client's list.
+/// Whether the request may have been done in spite of the error. A code outside the client's list does not tell.
 fn may_be_done(error: ClientError) -> bool {
     is_transient(error) || matches!(error, ClientError::UnknownCode(_))
 }

@@ -1,0 +1,162 @@
+//! A request that is answered with an unknown error code may have been done.
+
+use super::*;
+
+const UNKNOWN: ClientError = ClientError::UnknownCode(-999);
+const QUEUED: [&str; 2] = ["_c_me-lock-0000000001", "_c_me__lock__0000000002"];
+const ITEM: &str = "entry-100-0000000000";
+const MARK: &str = "/queue/taken/entry-100-0000000000";
+
+fn deletion(path: &str) -> ClientRequest {
+    let (path, version) = (path.to_owned(), None);
+    ClientRequest::Delete { path, version }
+}
+
+/// Shows a contender its nodes, and expects their deletion.
+fn finds_and_deletes(contender: &mut Contender) {
+    answer(contender, Ok(Response::Done));
+    answer(contender, children(&QUEUED));
+    let deleted = Ok(Response::Multi(vec![Ok(PartResponse::Done); 2]));
+    let both = QUEUED.map(|name| MultiOp::Delete {
+        path: ["/lock/", name].concat(),
+        version: None,
+    });
+    assert_eq!(
+        answer(contender, deleted),
+        ClientRequest::Multi(both.into())
+    );
+    assert!(contender.is_over());
+}
+
+/// A client that asks for the node of its lease next.
+fn first_in_the_queue() -> Lease {
+    let pool = Pool::new("/pool", 1);
+    let mut lease = Lease::new(&pool, "me", Vec::new(), Acl::open().to_vec());
+    answer(&mut lease, created(OWN));
+    answer(&mut lease, children(&QUEUED));
+    answer(&mut lease, data(b""));
+    answer(&mut lease, children(&[]));
+    lease
+}
+
+/// A consumer that asks for an item next.
+fn taker() -> Consumer {
+    let free = [ITEM.to_owned()].into();
+    Consumer::with_free("/queue", "me", Acl::open().to_vec(), free)
+}
+
+fn newcomer() -> Presence {
+    let acl = Acl::open().to_vec();
+    Presence::new("/group/me", Vec::new(), acl, STAT.ephemeral_owner)
+}
+
+#[test]
+fn a_contender_deletes_nodes_that_may_have_been_created() {
+    let mut contender = contender();
+    answer(&mut contender, Err(UNKNOWN));
+    finds_and_deletes(&mut contender);
+    assert_eq!(contender.standing(), Standing::Failed(UNKNOWN));
+}
+
+#[test]
+fn a_contender_deletes_nodes_that_may_have_outlasted_the_release() {
+    let mut contender = contender();
+    contender.release();
+    answer(&mut contender, created(OWN));
+    answer(&mut contender, Err(UNKNOWN));
+    finds_and_deletes(&mut contender);
+    assert_eq!(contender.standing(), Standing::Released);
+}
+
+#[test]
+fn a_contender_keeps_its_place_through_timeouts_between_servers() {
+    let mut contender = contender();
+    for code in [-4, -7].repeat(10) {
+        answer(&mut contender, Err(ClientError::UnknownCode(code)));
+    }
+    answer(&mut contender, Ok(Response::Done));
+    answer(&mut contender, children(&QUEUED));
+    answer(&mut contender, data(b""));
+    assert!(matches!(contender.standing(), Standing::Held { .. }));
+}
+
+#[test]
+fn a_lease_that_may_have_been_taken_is_returned() {
+    let mut lease = first_in_the_queue();
+    answer(&mut lease, Err(UNKNOWN));
+    assert_eq!(answer(&mut lease, Err(UNKNOWN)), deletion("/pool/_c_me"));
+    let again = answer(&mut lease, Ok(Response::Done));
+    assert_eq!(again, deletion("/pool/_c_me"));
+    let left = Ok(Response::Multi(vec![Ok(PartResponse::Done); 2]));
+    answer(&mut lease, left);
+    assert!(lease.is_over());
+    assert_eq!(lease.tenure(), Tenure::Failed(UNKNOWN));
+}
+
+#[test]
+fn a_consumer_deletes_a_doubtful_mark_only_if_it_is_its_own() {
+    for (mark, is_own) in [(&b"me"[..], true), (b"other", false)] {
+        let mut returning = holder();
+        returning.give_back();
+        let failed = Delivery::Failed(UNKNOWN);
+        for (mut consumer, end) in [(taker(), failed), (returning, Delivery::Returned)] {
+            answer(&mut consumer, Err(UNKNOWN));
+            answer(&mut consumer, Ok(Response::Done));
+            answer(&mut consumer, data(mark));
+            if is_own {
+                assert_eq!(answer(&mut consumer, Ok(Response::Done)), deletion(MARK));
+            }
+            assert_eq!(consumer.poll_output(), None);
+            assert_eq!(consumer.delivery(), end);
+        }
+    }
+}
+
+#[test]
+fn an_acknowledgement_that_was_done_counts() {
+    let mut consumer = holder();
+    consumer.acknowledge();
+    answer(&mut consumer, Err(UNKNOWN));
+    answer(&mut consumer, Ok(Response::Done));
+    answer(&mut consumer, Ok(Response::Exists(None)));
+    assert_eq!(consumer.delivery(), Delivery::Acknowledged);
+}
+
+#[test]
+fn a_member_deletes_a_node_that_may_have_been_created() {
+    let mut member = newcomer();
+    answer(&mut member, Err(UNKNOWN));
+    answer(&mut member, Ok(Response::Done));
+    answer(&mut member, Ok(Response::Exists(Some(STAT))));
+    let last = answer(&mut member, Ok(Response::Done));
+    assert_eq!(last, deletion("/group/me"));
+    assert!(member.is_over());
+    assert_eq!(member.seat(), Seat::Failed(UNKNOWN));
+}
+
+#[test]
+fn a_participant_repeats_a_doubtful_withdrawal() {
+    let mut participant = Participant::new("/job", 2, "me", Vec::new(), Acl::open().to_vec());
+    answer(&mut participant, children(&[]));
+    answer(&mut participant, Err(UNKNOWN));
+    answer(&mut participant, Err(UNKNOWN));
+    let again = answer(&mut participant, Ok(Response::Done));
+    assert_eq!(again, deletion("/job/_c_me"));
+    assert!(participant.is_over());
+}
+
+#[test]
+fn a_code_that_never_changes_ends_a_recipe() {
+    fn ends(mut machine: impl Recipe) -> bool {
+        (0..20).any(|_| {
+            answer(&mut machine, Err(UNKNOWN));
+            machine.is_over()
+        })
+    }
+    assert!(ends(contender()));
+    assert!(ends(first_in_the_queue()));
+    assert!(ends(taker()));
+    assert!(ends(newcomer()));
+    let acl = Acl::open().to_vec();
+    assert!(ends(Participant::new("/job", 2, "me", Vec::new(), acl)));
+}
