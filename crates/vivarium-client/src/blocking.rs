@@ -4,6 +4,7 @@ use crate::{Client, ConnectSettings, OpenError};
 use std::fmt;
 use std::io;
 use std::ops::Deref;
+use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use tokio::runtime::{Builder, Handle};
@@ -25,7 +26,7 @@ use tokio::time;
 /// ```
 pub struct BlockingClient {
     client: Client,
-    runtime: Runtime,
+    runtime: Arc<Runtime>,
 }
 
 impl BlockingClient {
@@ -34,7 +35,7 @@ impl BlockingClient {
     /// # Errors
     /// See [`OpenError`].
     pub fn open(addresses: &str, settings: impl Into<ConnectSettings>) -> Result<Self, OpenError> {
-        let runtime = Runtime::start()?;
+        let runtime = Arc::new(Runtime::start()?);
         let client = runtime.handle.block_on(Client::open(addresses, settings))?;
         Ok(BlockingClient { client, runtime })
     }
@@ -44,11 +45,21 @@ impl BlockingClient {
     /// # Errors
     /// See [`OpenError`].
     pub fn start(addresses: &str, settings: impl Into<ConnectSettings>) -> Result<Self, OpenError> {
-        let runtime = Runtime::start()?;
+        let runtime = Arc::new(Runtime::start()?);
         let entered = runtime.handle.enter();
         let client = Client::start(addresses, settings)?;
         drop(entered);
         Ok(BlockingClient { client, runtime })
+    }
+
+    /// As [`Client::new_session`]. Both sessions share the thread, which ends with the last of them.
+    #[must_use]
+    pub fn new_session(&self) -> Self {
+        let _entered = self.runtime.handle.enter();
+        BlockingClient {
+            client: self.client.new_session(),
+            runtime: Arc::clone(&self.runtime),
+        }
     }
 
     /// Waits for the answer to a request.

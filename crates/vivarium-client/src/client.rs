@@ -123,6 +123,9 @@ impl Client {
     ///
     /// # Errors
     /// [`OpenError::Address`] and [`OpenError::SessionTimeout`].
+    ///
+    /// # Panics
+    /// Outside a tokio runtime: such a program uses [`crate::BlockingClient::start`].
     pub fn start(addresses: &str, settings: impl Into<ConnectSettings>) -> Result<Self, OpenError> {
         Ok(Client::launch(addresses, settings.into())?)
     }

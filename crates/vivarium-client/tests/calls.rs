@@ -204,3 +204,25 @@ fn a_blocking_client_needs_no_runtime() {
     drop(zk);
     assert!(other.wait(gone.next()).is_some());
 }
+
+#[test]
+fn a_blocking_client_begins_a_session_that_outlasts_the_first() {
+    let ensemble = Ensemble::start_blocking(1).unwrap();
+    let first = BlockingClient::open(&ensemble.connect_string(), ConnectOptions::default());
+    let first = first.unwrap();
+    let before = first.session().id;
+    let next = first.new_session();
+    drop(first);
+    assert!(next.wait(next.exists("/")).unwrap().is_some());
+    assert_ne!(next.session().id, before);
+}
+
+#[test]
+fn a_handle_of_a_blocking_client_begins_a_session_outside_the_runtime() {
+    let ensemble = Ensemble::start_blocking(1).unwrap();
+    let zk = BlockingClient::open(&ensemble.connect_string(), ConnectOptions::default());
+    let zk = zk.unwrap();
+    let next = zk.repeating_reads().new_session();
+    assert!(zk.wait(next.exists("/")).unwrap().is_some());
+    assert_ne!(next.session().id, zk.session().id);
+}

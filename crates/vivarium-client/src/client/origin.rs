@@ -8,6 +8,7 @@ use client_core::{Auth, Chroot, ConnectionState, End};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc, watch};
 
 /// What a session began with, and what the next one takes over.
@@ -15,6 +16,8 @@ use tokio::sync::{Semaphore, SemaphorePermit, mpsc, watch};
 pub(super) struct Origin {
     addresses: Addresses,
     settings: ConnectSettings,
+    /// The runtime of the session's task.
+    runtime: Handle,
     /// The identities of the settings, and those that were proven later.
     auths: Mutex<Vec<Auth>>,
     next: Mutex<Option<Next>>,
@@ -32,11 +35,12 @@ struct Next {
 }
 
 impl Origin {
-    fn new(addresses: Addresses, settings: ConnectSettings) -> Origin {
+    fn new(addresses: Addresses, settings: ConnectSettings, runtime: Handle) -> Origin {
         Origin {
             addresses,
             auths: Mutex::new(settings.auths.clone()),
             settings,
+            runtime,
             next: Mutex::new(None),
             asking: Semaphore::new(1),
         }
@@ -59,20 +63,25 @@ impl Client {
         if i32::try_from(millis).is_err() || millis == 0 {
             return Err(ConnectError::SessionTimeout);
         }
-        Ok(Client::run(Origin::new(addresses, settings)))
+        Ok(Client::run(Origin::new(
+            addresses,
+            settings,
+            Handle::current(),
+        )))
     }
 
     /// Begins another session with the same servers and settings, for a program whose session has ended. The new client
     /// looks for a server in the background. It proves the identities of [`Client::add_auth`], too, unless this session
-    /// ended because one was refused.
+    /// ended because one was refused. Its task runs in the current runtime, or else in the runtime of this session.
     #[must_use]
     pub fn new_session(&self) -> Self {
         let mut settings = self.origin.settings.clone();
         if self.session().state != ConnectionState::Over(End::AuthFailed) {
             settings.auths.clone_from(&lock(&self.origin.auths));
         }
-        let client = Client::run(Origin::new(self.origin.addresses.clone(), settings));
-        self.beside(client)
+        let runtime = Handle::try_current().unwrap_or_else(|_| self.origin.runtime.clone());
+        let origin = Origin::new(self.origin.addresses.clone(), settings, runtime);
+        self.beside(Client::run(origin))
     }
 
     /// The session after this one, for recipes that outlast sessions. All of them go on in the same session, because
@@ -114,6 +123,9 @@ impl Client {
 
     /// Starts the task of a session.
     fn run(mut origin: Origin) -> Client {
+        // The clock of a session is that of its runtime.
+        let runtime = origin.runtime.clone();
+        let _entered = runtime.enter();
         let settings = origin.settings.clone();
         let tls = settings.tls.clone();
         let core = client_core::Client::new(
