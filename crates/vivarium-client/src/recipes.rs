@@ -53,6 +53,7 @@ pub use transaction::{Committed, Transaction};
 use crate::Error;
 use client_core::ClientError;
 use std::time::Duration;
+use zk_types::ErrorCode;
 
 /// A name that is unique among contenders, consumers and members.
 fn token() -> String {
@@ -65,6 +66,16 @@ fn failed(operation: &'static str, path: &str, cause: ClientError) -> Error {
         path: path.to_owned(),
         cause,
     }
+}
+
+/// Whether an error tells that the session has expired. Servers refuse a request of a session that they are about to end,
+/// and the client hears of the end later.
+fn ends_session(error: ClientError) -> bool {
+    matches!(
+        error,
+        ClientError::SessionExpired
+            | ClientError::Server(ErrorCode::SessionExpired | ErrorCode::UnknownSession)
+    )
 }
 
 /// How long a request waits that found too many others.

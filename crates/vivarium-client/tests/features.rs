@@ -4,11 +4,12 @@
 use crate::connect;
 use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Subscriber};
-use vivarium_client::recipes::{Discovery, Instance};
-use vivarium_client::{Acl, CreateMode, ValueError};
+use vivarium_client::recipes::{Discovery, Instance, Queue};
+use vivarium_client::{Acl, Client, ClientError, ConnectOptions, CreateMode, Error, ValueError};
 use vivarium_server::Ensemble;
 
 #[tokio::test]
@@ -58,6 +59,43 @@ async fn instances_of_a_service_are_found_in_curators_form() {
         registration.remove()
     );
     assert_eq!(found.unwrap().len(), 1);
+}
+
+#[tokio::test]
+async fn services_are_found_after_the_end_of_the_session() {
+    let mut ensemble = Ensemble::start(1).await.unwrap();
+    let options = ConnectOptions {
+        session_timeout: Duration::from_millis(400),
+        ..ConnectOptions::default()
+    };
+    let client = Client::connect(&ensemble.connect_string(), options).await;
+    let client = client.unwrap();
+    let services = Discovery::new(&client, "/services");
+    let other = Discovery::new(&connect(&ensemble).await, "/services");
+    let instance = Instance::new("search", "10.0.0.1", 8080);
+    let expire_and_register = async {
+        ensemble.pause(1);
+        let is_over = |error: Error| error.cause == ClientError::SessionExpired;
+        while !client.exists("/").await.is_err_and(is_over) {}
+        ensemble.resume(1);
+        other.register(&instance).await.unwrap()
+    };
+    let waiting = services.instances_but("search", &[]);
+    let (found, _registration) = futures::join!(waiting, expire_and_register);
+    let expected = [instance];
+    assert_eq!(found.unwrap(), expected);
+    let late = || Discovery::new(&client, "/services");
+    assert_eq!(late().services().await.unwrap(), ["search"]);
+    assert_eq!(late().instances("search").await.unwrap(), expected);
+}
+
+#[tokio::test]
+async fn services_are_not_found_by_a_client_that_was_closed() {
+    let ensemble = Ensemble::start(1).await.unwrap();
+    let client = connect(&ensemble).await;
+    client.close().await;
+    let refused = Discovery::new(&client, "/services").services().await;
+    assert_eq!(refused.unwrap_err().cause, ClientError::Closed);
 }
 
 /// The spans and the metrics that were seen, as text.

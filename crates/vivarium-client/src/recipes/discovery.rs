@@ -2,17 +2,19 @@
 
 use super::CachedTree;
 use super::kept_node::KeptNode;
-use super::token;
+use super::{ends_session, token};
 use crate::client::values::ValueError;
 use crate::clock::wall_ms;
 use crate::{Client, Error};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use zk_types::{Acl, ErrorCode};
 
 /// The services below a path. Programs that use Curator's `ServiceDiscovery` with the same base path and its
-/// `JsonInstanceSerializer` see the same services.
+/// `JsonInstanceSerializer` see the same services. After the session has expired, reads and registrations go on in
+/// another session.
 ///
 /// ```no_run
 /// use vivarium_client::recipes::{Discovery, Instance};
@@ -28,7 +30,8 @@ use zk_types::{Acl, ErrorCode};
 /// ```
 #[derive(Clone, Debug)]
 pub struct Discovery {
-    client: Client,
+    /// The latest session that was used.
+    client: Arc<Mutex<Client>>,
     path: String,
 }
 
@@ -118,7 +121,7 @@ impl Discovery {
     /// The services below `path`.
     pub fn new(client: &Client, path: &str) -> Discovery {
         Discovery {
-            client: client.clone(),
+            client: Arc::new(Mutex::new(client.repeating_reads())),
             path: path.to_owned(),
         }
     }
@@ -134,7 +137,8 @@ impl Discovery {
     ) -> Result<Registration, ValueError> {
         let path = format!("{}/{}/{}", self.path, instance.name, instance.id);
         let data = data_of(&path, instance)?;
-        let node = KeptNode::create(&self.client, &path, &data, &Acl::open()).await?;
+        let client = self.client().clone();
+        let node = KeptNode::create(&client, &path, &data, &Acl::open()).await?;
         Ok(Registration { node, path })
     }
 
@@ -143,7 +147,8 @@ impl Discovery {
     /// # Errors
     /// See [`Error`].
     pub async fn services(&self) -> Result<Vec<String>, Error> {
-        match self.client.get_children(&self.path).await {
+        let list = |client: Client| async move { client.get_children(&self.path).await };
+        match self.in_any_session(list).await {
             Ok(children) => Ok(children.names),
             Err(error) if error.code() == Some(ErrorCode::NoNode) => Ok(Vec::new()),
             Err(error) => Err(error),
@@ -177,13 +182,35 @@ impl Discovery {
             if instances != known {
                 return Ok(instances);
             }
-            cache.changed().await?;
+            match cache.changed().await {
+                Err(error) if ends_session(error.cause) => cache = self.follow(service).await?,
+                changed => changed?,
+            }
         }
     }
 
     async fn follow(&self, service: &str) -> Result<CachedTree, Error> {
-        let path = format!("{}/{service}", self.path);
-        CachedTree::children(&self.client, &path).await
+        let path = &format!("{}/{service}", self.path);
+        let copy = |client: Client| async move { CachedTree::children(&client, path).await };
+        self.in_any_session(copy).await
+    }
+
+    /// Repeats a read in the next session as long as it fails for the end of a session.
+    async fn in_any_session<T, F>(&self, read: impl Fn(Client) -> F) -> Result<T, Error>
+    where
+        F: Future<Output = Result<T, Error>>,
+    {
+        loop {
+            let client = self.client().clone();
+            match read(client.clone()).await {
+                Err(error) if ends_session(error.cause) => *self.client() = client.next_session(),
+                outcome => return outcome,
+            }
+        }
+    }
+
+    fn client(&self) -> MutexGuard<'_, Client> {
+        self.client.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

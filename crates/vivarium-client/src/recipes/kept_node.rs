@@ -1,8 +1,8 @@
 //! An ephemeral node that outlasts sessions.
 
 use super::certainty::hear_leader;
-use super::failed;
 use super::play::Play;
+use super::{ends_session, failed};
 use crate::{Client, Error};
 use client_core::ClientError;
 use recipes::{Presence, Recipe, Seat};
@@ -193,16 +193,9 @@ async fn reach_ensemble(client: &Client) -> Result<(), ClientError> {
     }
 }
 
-/// Whether the node went with its session. Servers refuse a write of a session that they are about to end, and the client
-/// hears of the end later.
+/// Whether the node went with its session.
 fn ended_with_session(seat: Seat) -> bool {
-    matches!(
-        seat,
-        Seat::Failed(
-            ClientError::SessionExpired
-                | ClientError::Server(ErrorCode::SessionExpired | ErrorCode::UnknownSession)
-        )
-    )
+    matches!(seat, Seat::Failed(error) if ends_session(error))
 }
 
 /// Comes back once the node is deleted or dropped.
