@@ -142,15 +142,16 @@ impl Keeper {
         let play = Play::start(&self.client, presence);
         let mut known = Seat::Missing;
         loop {
+            // One look for both: the machine may end on another thread between two looks.
             let news = |presence: &Presence| {
-                let seat = presence.seat();
-                (seat != known || presence.is_over()).then_some(seat)
+                let (seat, is_over) = (presence.seat(), presence.is_over());
+                (seat != known || is_over).then_some((seat, is_over))
             };
             tokio::select! {
-                seat = play.until(news) => {
-                    known = seat.unwrap_or(Seat::Failed(ClientError::Closed));
-                    self.tell(known);
-                    if play.look(Presence::is_over) {
+                news = play.until(news) => {
+                    let (seat, is_over) = news.unwrap_or((Seat::Failed(ClientError::Closed), true));
+                    known = self.tell(seat);
+                    if is_over {
                         let accepted = |presence: &Presence| presence.accepted().map(<[u8]>::to_vec);
                         self.accepted = play.look(accepted);
                         return known;
@@ -206,3 +207,56 @@ async fn unwanted(wishes: &mut watch::Receiver<Wish>) {
 
 /// How soon a server without a quorum is asked again.
 const WITHOUT_QUORUM: Duration = Duration::from_millis(500);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{BlockingClient, ConnectOptions};
+    use std::pin::pin;
+    use std::sync::{Arc, mpsc};
+    use std::task::{Context, Wake, Waker};
+    use vivarium_server::Ensemble;
+
+    /// Ends the session while the keeper publishes a seat, and holds the keeper up until the node's machine is over.
+    struct Closer(Client);
+
+    impl Wake for Closer {
+        fn wake(self: Arc<Self>) {
+            let (done, is_done) = mpsc::channel();
+            tokio::spawn(async move {
+                self.0.close().await;
+                // The machine runs on this thread, and needs a few turns.
+                for _ in 0..100 {
+                    tokio::task::yield_now().await;
+                }
+                done.send(()).unwrap();
+            });
+            is_done.recv().unwrap();
+        }
+    }
+
+    #[test]
+    fn the_end_of_a_session_right_after_a_seat_is_not_missed() {
+        let ensemble = Ensemble::start_blocking(1).unwrap();
+        let zk = BlockingClient::open(&ensemble.connect_string(), ConnectOptions::default());
+        let zk = zk.unwrap();
+        let (_wish, wishes) = watch::channel(Wish {
+            data: Vec::new(),
+            is_kept: true,
+        });
+        let (seats, mut seat) = watch::channel(Seat::Missing);
+        let waker = Waker::from(Arc::new(Closer(zk.clone())));
+        let mut told = pin!(seat.changed());
+        let polled = told.as_mut().poll(&mut Context::from_waker(&waker));
+        assert!(polled.is_pending());
+        let mut keeper = Keeper {
+            client: zk.clone(),
+            path: "/here".to_owned(),
+            acl: Acl::open().to_vec(),
+            wishes,
+            seats,
+            accepted: None,
+        };
+        assert_eq!(zk.wait(keeper.keep()), Seat::Failed(ClientError::Closed));
+    }
+}
