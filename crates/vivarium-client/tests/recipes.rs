@@ -59,6 +59,20 @@ async fn a_lock_goes_to_whoever_waits_longest() {
 }
 
 #[tokio::test]
+async fn an_inner_section_leaves_the_lock_to_the_outer_one() {
+    let ensemble = Ensemble::start(1).await.unwrap();
+    let client = connect(&ensemble).await;
+    let lock = Lock::new(&client, "/lock").named("outer");
+    let outer = lock.acquire().await.unwrap();
+    let inner = outer.clone();
+    inner.release().await;
+    assert!(outer.is_held());
+    assert_eq!(lock.contenders().await.unwrap(), ["outer"]);
+    outer.release().await;
+    assert!(lock.contenders().await.unwrap().is_empty());
+}
+
+#[tokio::test]
 async fn a_holder_is_asked_for_the_lock_and_notices_its_loss() {
     let ensemble = Ensemble::start(1).await.unwrap();
     let client = connect(&ensemble).await;

@@ -141,9 +141,9 @@ impl Lock {
     }
 }
 
-/// A lock that is held. Dropping the last clone gives the lock back.
+/// A lock that is held. Releasing or dropping the last clone gives the lock back.
 ///
-/// A holder that needs the lock again clones the guard.
+/// A holder that needs the lock again clones the guard, and the inner section releases or drops its clone.
 #[derive(Clone)]
 pub struct LockGuard {
     held: Arc<Held>,
@@ -204,11 +204,15 @@ impl LockGuard {
         self.held.play.until(revoked).await;
     }
 
-    /// Gives the lock back, with all clones of the guard, and waits until the next contender can have it.
+    /// Gives the lock back, and waits until the next contender can have it. While other clones of the guard exist, they
+    /// keep the lock, and this returns at once.
     pub async fn release(self) {
-        self.held.play.touch(Contender::release);
+        let Some(held) = Arc::into_inner(self.held) else {
+            return;
+        };
+        held.play.touch(Contender::release);
         let over = |contender: &Contender| contender.is_over().then_some(());
-        self.held.play.until(over).await;
+        held.play.until(over).await;
     }
 }
 
