@@ -7,7 +7,7 @@ use vivarium_client::recipes::{
 };
 use vivarium_client::{
     Acl, Client, ClientError, ConnectOptions, CreateMode, Error, ErrorCode, MultiError, Perms,
-    SessionId,
+    SessionId, WatcherType,
 };
 use vivarium_server::Ensemble;
 
@@ -29,6 +29,24 @@ async fn a_semaphore_has_so_many_leases() {
         Lease::lost(&second).await;
         assert!(!second.is_held());
     }
+}
+
+#[tokio::test]
+async fn a_client_whose_place_before_a_semaphore_is_deleted_hears_of_a_missing_node() {
+    let ensemble = Ensemble::start(1).await.unwrap();
+    let (client, other) = (connect(&ensemble).await, connect(&ensemble).await);
+    let lease = Semaphore::new(&other, "/semaphore", 1).acquire().await;
+    let delete_place = async {
+        let counts = || client.check_watches("/semaphore", WatcherType::Children);
+        while counts().await.is_err() {}
+        let deleted = client.delete_recursive("/semaphore-__lock__");
+        deleted.await.unwrap();
+        lease.unwrap().release().await;
+    };
+    let semaphore = Semaphore::new(&client, "/semaphore", 1);
+    let (refused, ()) = futures::join!(semaphore.acquire(), delete_place);
+    assert_eq!(refused.unwrap_err().code(), Some(ErrorCode::NoNode));
+    assert!(semaphore.acquire().await.unwrap().is_held());
 }
 
 #[tokio::test]

@@ -57,7 +57,8 @@ impl Lock {
     /// Waits for the lock. Dropping the future ends the wait.
     ///
     /// # Errors
-    /// When the session ends, or a request is refused.
+    /// When the session ends, or a request is refused. `NoNode` when another client deleted the node of the lock that was
+    /// just acquired.
     pub async fn acquire(&self) -> Result<LockGuard, Error> {
         let place = Place {
             directory: self.path.clone(),
@@ -232,10 +233,10 @@ impl Drop for Held {
 }
 
 fn cause(standing: Option<Standing>) -> ClientError {
-    if let Some(Standing::Failed(error)) = standing {
-        error
-    } else {
+    match standing {
+        Some(Standing::Failed(error)) => error,
+        Some(Standing::Lost) => ClientError::Server(ErrorCode::NoNode),
         // The runtime that ran the contender has ended.
-        ClientError::Closed
+        _ => ClientError::Closed,
     }
 }

@@ -9,7 +9,7 @@ use recipes::{Pool, Recipe, Tenure};
 use std::fmt;
 use std::time::Duration;
 use tokio::time;
-use zk_types::Acl;
+use zk_types::{Acl, ErrorCode};
 
 /// A number of leases that clients of the ensemble share. The next free lease goes to the client with the longest wait.
 ///
@@ -71,7 +71,8 @@ impl Semaphore {
     /// Waits for a lease. Dropping the future ends the wait.
     ///
     /// # Errors
-    /// When the session ends, or a request is refused.
+    /// When the session ends, or a request is refused. `NoNode` when another client deleted this client's place in the
+    /// queue or its new lease; the call may be repeated.
     pub async fn acquire(&self) -> Result<Lease, Error> {
         let name = self.name.clone().into_bytes();
         let lease = recipes::Lease::new(&self.pool, &token(), name, self.acl.clone());
@@ -89,6 +90,7 @@ impl Semaphore {
                 Err(error) => error,
             },
             Some(Tenure::Failed(error)) => error,
+            Some(Tenure::Lost) => ClientError::Server(ErrorCode::NoNode),
             // The runtime that ran the lease has ended.
             _ => ClientError::Closed,
         };
