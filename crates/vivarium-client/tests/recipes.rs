@@ -278,6 +278,29 @@ async fn an_item_that_is_not_acknowledged_goes_to_another_consumer() {
 }
 
 #[tokio::test]
+async fn an_urgent_item_is_next_for_a_consumer_that_has_listed_the_queue() {
+    let ensemble = Ensemble::start(1).await.unwrap();
+    let consumer = Queue::new(&connect(&ensemble).await, "/queue");
+    let producer = Queue::new(&connect(&ensemble).await, "/queue");
+    let next = async || {
+        let item = consumer.take().await.unwrap();
+        let data = item.data().to_vec();
+        item.acknowledge().await.unwrap();
+        data
+    };
+    for item in 0..5 {
+        producer.put(&[item]).await.unwrap();
+    }
+    assert_eq!(next().await, [0]);
+    producer.put_with_priority(b"urgent", 1).await.unwrap();
+    producer.put(&[5]).await.unwrap();
+    assert_eq!(next().await, b"urgent");
+    for item in 1..=5 {
+        assert_eq!(next().await, [item]);
+    }
+}
+
+#[tokio::test]
 async fn members_come_and_go_with_their_sessions() {
     let ensemble = Ensemble::start(1).await.unwrap();
     let (client, other) = (connect(&ensemble).await, connect(&ensemble).await);

@@ -1,11 +1,13 @@
 //! A queue whose consumers acknowledge their items.
 
+mod backlog;
+
+use self::backlog::Backlog;
 use super::play::Play;
 use super::{failed, token};
 use crate::{Client, Error};
 use client_core::ClientError;
 use recipes::{Consumer, Producer, Recipe};
-use std::collections::VecDeque;
 use std::fmt;
 use std::mem;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -33,9 +35,7 @@ pub struct Queue {
     client: Client,
     path: String,
     acl: Vec<Acl>,
-    /// The free items behind the last consumer's item. The list is short, so that an item with a higher priority soon
-    /// has its turn.
-    free: Arc<Mutex<VecDeque<String>>>,
+    backlog: Arc<Mutex<Backlog>>,
 }
 
 impl Queue {
@@ -48,7 +48,7 @@ impl Queue {
             client: client.clone(),
             path: path.to_owned(),
             acl: Acl::open().to_vec(),
-            free: Arc::default(),
+            backlog: Arc::default(),
         }
     }
 
@@ -81,12 +81,14 @@ impl Queue {
             .map_err(|cause| failed("put", &self.path, cause))
     }
 
-    /// Waits for an item. Dropping the future ends the wait.
+    /// Waits for an item: the oldest of those with the lowest number as their priority. An item that was given back may
+    /// wait behind a hundred others. Dropping the future ends the wait.
     ///
     /// # Errors
     /// When the session ends, or a request is refused.
     pub async fn take(&self) -> Result<Delivery, Error> {
-        let free = mem::take(&mut *self.free());
+        let backlog = mem::take(&mut *self.backlog());
+        let (free, puts) = backlog.check(&self.client, &self.path).await;
         let consumer = Consumer::with_free(&self.path, &token(), self.acl.clone(), free);
         let taking = Taking(Play::start(&self.client, consumer));
         let settled = |consumer: &Consumer| {
@@ -95,17 +97,16 @@ impl Queue {
         };
         let delivery = taking.0.until(settled).await;
         if let Some(recipes::Delivery::Taken(item)) = delivery {
-            let free =
-                |consumer: &Consumer| consumer.free().take(FREE_MAX).map(str::to_owned).collect();
-            *self.free() = taking.0.look(free);
+            let backlog = |consumer: &Consumer| Backlog::new(consumer.free(), puts);
+            *self.backlog() = taking.0.look(backlog);
             let (data, path) = (item.data, self.path.clone());
             return Ok(Delivery { taking, data, path });
         }
         Err(failed("take", &self.path, cause(delivery.as_ref())))
     }
 
-    fn free(&self) -> MutexGuard<'_, VecDeque<String>> {
-        self.free.lock().unwrap_or_else(PoisonError::into_inner)
+    fn backlog(&self) -> MutexGuard<'_, Backlog> {
+        self.backlog.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -172,6 +173,3 @@ fn cause(delivery: Option<&recipes::Delivery>) -> ClientError {
         ClientError::Closed
     }
 }
-
-/// Names that a queue remembers from one item to the next.
-const FREE_MAX: usize = 100;

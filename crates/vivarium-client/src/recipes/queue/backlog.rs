@@ -1,0 +1,121 @@
+//! The names that a queue remembers from one item to the next, so that a long queue is not listed for each item.
+
+use crate::Client;
+use std::collections::VecDeque;
+use zk_types::{Stat, Zxid};
+
+/// The free items behind the item that was taken last.
+#[derive(Debug, Default)]
+pub(super) struct Backlog {
+    free: VecDeque<String>,
+    /// The order of `free` takes these puts into account.
+    puts: Option<Puts>,
+}
+
+/// How many items were ever put into a directory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Puts {
+    directory: Zxid,
+    /// Wraps around.
+    doubled: u32,
+}
+
+impl Backlog {
+    pub(super) fn new<'a>(free: impl Iterator<Item = &'a str>, puts: Option<Puts>) -> Backlog {
+        let free = free.take(FREE_MAX).map(str::to_owned).collect();
+        Backlog { free, puts }
+    }
+
+    /// The remembered names, or none if a newer item may come before one of them; and the puts so far. After an error the
+    /// consumer lists the queue, and meets the error itself if it lasts.
+    pub(super) async fn check(
+        self,
+        client: &Client,
+        queue: &str,
+    ) -> (VecDeque<String>, Option<Puts>) {
+        let entries = format!("{queue}/entries");
+        let Ok(Some(stat)) = client.exists(&entries).await else {
+            return (VecDeque::new(), None);
+        };
+        let is_first = self.is_first(client, &entries, &stat).await;
+        let free = if is_first { self.free } else { VecDeque::new() };
+        (free, Some(Puts::of(&stat)))
+    }
+
+    /// Whether all newer items stand behind the remembered ones. Servers that list children in pages name the newest items.
+    async fn is_first(&self, client: &Client, entries: &str, stat: &Stat) -> bool {
+        let (Some(last), Some(before)) = (self.free.back(), self.puts) else {
+            return false;
+        };
+        let is_long = usize::try_from(stat.num_children).is_ok_and(|items| items > FREE_MAX);
+        let new = match Puts::of(stat).since(before) {
+            Some(0) => return true,
+            Some(new) if is_long && new <= NEW_MAX => new,
+            Some(_) | None => return false,
+        };
+        // Producers go on meanwhile.
+        let Ok(page) = client.get_children_page(entries, 2 * new + 8, None).await else {
+            return false;
+        };
+        let new = Puts::of(&page.stat).since(before);
+        let newest = new.and_then(|new| page.names.get(..new));
+        newest.is_some_and(|newest| newest.iter().all(|name| name > last))
+    }
+}
+
+impl Puts {
+    /// A creation raises the version of the children and their number. A deletion raises the one and lowers the other.
+    fn of(stat: &Stat) -> Puts {
+        Puts {
+            directory: stat.czxid,
+            doubled: stat
+                .cversion
+                .wrapping_add(stat.num_children)
+                .cast_unsigned(),
+        }
+    }
+
+    /// `None` for a directory that was made anew.
+    fn since(self, before: Puts) -> Option<usize> {
+        let new = usize::try_from(self.doubled.wrapping_sub(before.doubled) / 2).ok();
+        new.filter(|_| self.directory == before.directory)
+    }
+}
+
+/// Names that a queue remembers.
+const FREE_MAX: usize = 100;
+/// Most new items that are read by a page.
+const NEW_MAX: usize = 1_000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ConnectOptions;
+    use crate::recipes::Queue;
+    use vivarium_server::Ensemble;
+
+    #[tokio::test]
+    async fn names_of_a_long_queue_are_kept_until_an_item_comes_before_them() {
+        let ensemble = Ensemble::start(1).await.unwrap();
+        let client = Client::connect(&ensemble.connect_string(), ConnectOptions::default()).await;
+        let client = client.unwrap();
+        let queue = Queue::new(&client, "/queue");
+        for _ in 0..FREE_MAX + 10 {
+            queue.put(b"").await.unwrap();
+        }
+        queue.take().await.unwrap().acknowledge().await.unwrap();
+        let kept = async || {
+            let backlog = std::mem::take(&mut *queue.backlog());
+            let (free, puts) = backlog.check(&client, "/queue").await;
+            let count = free.len();
+            *queue.backlog() = Backlog { free, puts };
+            count
+        };
+        assert_eq!(kept().await, FREE_MAX);
+        queue.put(b"").await.unwrap();
+        assert_eq!(kept().await, FREE_MAX);
+        queue.put_with_priority(b"", 1).await.unwrap();
+        queue.put(b"").await.unwrap();
+        assert_eq!(kept().await, 0);
+    }
+}
