@@ -16,7 +16,7 @@ use crate::below;
 use crate::driver::{Answer, Command, Known, Listen, Session};
 use crate::error::{ConnectError, Error, OpenError};
 use crate::fault::{Reason, ServerFault};
-use crate::observe::observe;
+use crate::observe::{observe, subject};
 use crate::status::{self, Status};
 use crate::{ConnectOptions, ConnectSettings, Events, Tls, Watch};
 use client_core::{
@@ -310,7 +310,9 @@ impl Client {
                 | ClientRequest::AddWatch { .. }
         );
         let listen = if sets_watch { Listen::Yes } else { Listen::No };
-        self.exchange(request, listen).await
+        let (operation, path) = subject(&request);
+        let path = path.to_owned();
+        observe(operation, &path, self.exchange(request, listen)).await
     }
 
     /// The time, and until when the session lives for certain.

@@ -1,6 +1,7 @@
 //! Spans and figures of requests, for programs that enable the features `tracing` and `metrics`.
 
 use crate::driver::Answer;
+use client_core::ClientRequest;
 
 /// Waits for the answer to a request.
 pub(crate) async fn observe(
@@ -29,4 +30,30 @@ pub(crate) async fn observe(
     // The arguments are unused without the features.
     let _ = (operation, path);
     answer
+}
+
+/// The operation and the path of a request, as the methods of the client name them.
+pub(crate) fn subject(request: &ClientRequest) -> (&'static str, &str) {
+    match request {
+        ClientRequest::Create(create) => ("create", &create.path),
+        ClientRequest::Delete { path, .. } => ("delete", path),
+        ClientRequest::Exists { path, .. } => ("exists", path),
+        ClientRequest::GetData { path, .. } => ("get_data", path),
+        ClientRequest::SetData { path, .. } => ("set_data", path),
+        ClientRequest::GetChildren { path, .. } => ("get_children", path),
+        ClientRequest::GetChildrenPage { path, .. } => ("get_children_page", path),
+        ClientRequest::ServerFeatures => ("features", ""),
+        ClientRequest::GetAcl { path } => ("get_acl", path),
+        ClientRequest::SetAcl { path, .. } => ("set_acl", path),
+        ClientRequest::Sync { path } => ("sync", path),
+        ClientRequest::Multi(_) => ("multi", ""),
+        ClientRequest::MultiRead(_) => ("multi_read", ""),
+        ClientRequest::AddWatch { path, .. } => ("add_watch", path),
+        ClientRequest::RemoveWatches { path, .. } => ("remove_watches", path),
+        ClientRequest::CheckWatches { path, .. } => ("check_watches", path),
+        ClientRequest::GetEphemerals { prefix } => ("get_ephemerals", prefix),
+        ClientRequest::GetAllChildrenNumber { path } => ("get_all_children_number", path),
+        ClientRequest::WhoAmI => ("who_am_i", ""),
+        ClientRequest::Reconfig { .. } => ("reconfig", ""),
+    }
 }

@@ -173,3 +173,19 @@ async fn requests_have_spans_and_metrics() {
         assert!(figures.contains(name), "{figures}");
     }
 }
+
+#[tokio::test]
+async fn requests_of_recipes_have_spans_and_metrics() {
+    let ensemble = Ensemble::start(1).await.unwrap();
+    let client = connect(&ensemble).await;
+    let (spans, figures) = (Seen::default(), Seen::default());
+    let _subscribed = tracing::subscriber::set_default(spans.clone());
+    let _recording = metrics::set_default_local_recorder(&figures);
+    Queue::new(&client, "/queue").put(b"").await.unwrap();
+    let spans = spans.0.lock().unwrap().join(" ");
+    let expected = "operation=\"create\" path=\"/queue/entries/entry-100-\"";
+    assert!(spans.contains(expected), "{spans}");
+    let figures = figures.0.lock().unwrap().join(" ");
+    let expected = "zookeeper_client_request_seconds, [operation = create]";
+    assert!(figures.contains(expected), "{figures}");
+}
