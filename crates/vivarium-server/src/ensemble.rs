@@ -86,18 +86,17 @@ impl Ensemble {
         self.servers[self.index(server)].address
     }
 
-    /// The number of the server that leads, if one does and a majority can reach it.
+    /// The number of the server that leads, if a majority of all servers is reachable and has it as the leader.
     pub fn leader(&mut self) -> Option<u64> {
-        let roles = self.roles();
-        let leads = |(_, role): &&(ServerId, Role)| matches!(role, Role::Leading { .. });
-        let leader = roles.iter().find(leads)?;
-        agree(&roles).then_some(leader.0.0)
+        let majority = self.majority();
+        leader_of(&self.roles(), majority).map(|leader| leader.0)
     }
 
     /// Waits until all running and connected servers serve clients under one leader.
     ///
     /// # Errors
-    /// When a server has stopped by itself, or thirty seconds were too few.
+    /// At once when killed, paused and cut off servers leave no majority. When a server has stopped by itself, or thirty
+    /// seconds were too few.
     pub async fn serving(&mut self) -> Result<(), EnsembleError> {
         let waited = time::timeout(PATIENCE, self.agreed()).await;
         waited.unwrap_or(Err(EnsembleError::NotServing(PATIENCE)))
@@ -198,14 +197,16 @@ impl Ensemble {
     }
 
     async fn agreed(&mut self) -> Result<(), EnsembleError> {
-        while !agree(&self.roles()) {
+        let reachable = self.reachable().count();
+        if reachable < self.majority() {
+            let servers = self.servers.len();
+            return Err(EnsembleError::NoMajority { reachable, servers });
+        }
+        while leader_of(&self.roles(), reachable).is_none() {
             let reachable = self.reachable();
             let changes: Vec<_> = reachable
                 .map(|(_, hosted)| Box::pin(hosted.changed()))
                 .collect();
-            if changes.is_empty() {
-                return std::future::pending().await;
-            }
             let (runs, index, _) = select_all(changes).await;
             if !runs {
                 return Err(self.failure(index).into());
@@ -231,6 +232,10 @@ impl Ensemble {
     fn roles(&mut self) -> Vec<(ServerId, Role)> {
         let reachable = self.reachable();
         reachable.map(|(id, hosted)| (id, hosted.role())).collect()
+    }
+
+    fn majority(&self) -> usize {
+        self.servers.len() / 2 + 1
     }
 
     fn index(&self, server: u64) -> usize {
@@ -264,16 +269,15 @@ impl fmt::Debug for Ensemble {
     }
 }
 
-/// Whether a server leads and the rest follow this leader. A follower may not have noticed yet that
-/// its leader is gone.
-fn agree(roles: &[(ServerId, Role)]) -> bool {
-    roles.iter().any(|&(leader, role)| {
+/// The leader of at least so many `servers`, itself included. A follower may not have noticed yet that its leader is gone.
+fn leader_of(roles: &[(ServerId, Role)], servers: usize) -> Option<ServerId> {
+    roles.iter().find_map(|&(leader, role)| {
         let Role::Leading { epoch } = role else {
-            return false;
+            return None;
         };
         let following = Role::Following { leader, epoch };
-        let mut others = roles.iter().filter(|(id, _)| *id != leader);
-        others.all(|(_, role)| *role == following)
+        let followers = roles.iter().filter(|(_, role)| *role == following);
+        (followers.count() + 1 >= servers).then_some(leader)
     })
 }
 

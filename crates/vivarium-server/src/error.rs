@@ -30,6 +30,14 @@ pub enum EnsembleError {
     /// The servers elected no leader in time.
     #[error("the ensemble does not serve after {} s: does a majority of its servers run?", .0.as_secs())]
     NotServing(Duration),
+    /// So many servers are killed, paused or cut off that the others cannot serve.
+    #[error("only {reachable} of {servers} servers run and are reachable, which is no majority")]
+    NoMajority {
+        /// The number of servers that run, and are neither paused nor cut off.
+        reachable: usize,
+        /// The number of servers that the ensemble has.
+        servers: usize,
+    },
     /// A server stopped by itself.
     #[error(transparent)]
     Failed(#[from] ServerFailure),

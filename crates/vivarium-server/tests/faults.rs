@@ -76,3 +76,25 @@ async fn a_server_that_is_cut_off_has_no_quorum_until_it_is_healed() {
     let client = Client::open(&address, ConnectOptions::default()).await;
     client.unwrap().sync("/").await.unwrap();
 }
+
+#[tokio::test]
+async fn a_leader_without_a_majority_neither_leads_nor_serves() {
+    let mut ensemble = Ensemble::start(3).await.unwrap();
+    for fault in [Ensemble::pause, Ensemble::cut_off, Ensemble::kill] {
+        let leader = ensemble.leader().unwrap();
+        let (one, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+        fault(&mut ensemble, one);
+        assert_eq!(ensemble.leader(), Some(leader));
+        fault(&mut ensemble, other);
+        assert_eq!(ensemble.leader(), None);
+        let refused = ensemble.serving().await.unwrap_err().to_string();
+        assert!(refused.contains("1 of 3 servers"), "{refused}");
+        for server in 1..=3 {
+            ensemble.kill(server);
+        }
+        for server in 1..=3 {
+            ensemble.restart(server).unwrap();
+        }
+        ensemble.serving().await.unwrap();
+    }
+}
