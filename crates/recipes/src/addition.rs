@@ -9,7 +9,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use client_core::{ClientError, ClientRequest, MultiOp, Response};
 use core::mem;
-use zk_types::{Acl, ErrorCode};
+use zk_types::{Acl, ErrorCode, mutant};
 
 /// How the data of a counter's node is written. An empty node stands for zero.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -137,7 +137,7 @@ impl Addition {
         let set = MultiOp::SetData {
             path: self.path.clone(),
             data: Some(data),
-            version: Some(version),
+            version: mutant!("counter-without-a-version", Some(version), None),
         };
         let transaction = Transaction::new(&self.path, &token, [set].into(), self.acl.clone());
         Ok(Step::Writing(Box::new(transaction), sum))

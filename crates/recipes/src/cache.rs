@@ -134,7 +134,7 @@ impl Cache {
             _ if below.starts_with('/') => below.matches('/').count(),
             _ => return None,
         };
-        (depth <= self.depth).then_some(depth)
+        mutant!("cache-ignores-its-depth", depth <= self.depth, true).then_some(depth)
     }
 
     /// Removes a node and its descendants, apart from children in `kept`.
@@ -172,7 +172,11 @@ impl Cache {
                     self.read(Read::Data(path.clone()));
                 }
             }
-            EventKind::NodeDeleted => self.remove(path, None),
+            EventKind::NodeDeleted => {
+                if mutant!("cache-keeps-a-deleted-root", true, *path != self.root) {
+                    self.remove(path, None);
+                }
+            }
             EventKind::None
             | EventKind::NodeChildrenChanged
             | EventKind::DataWatchRemoved
@@ -196,6 +200,7 @@ impl Cache {
                 self.remove(&path, Some(&kept));
                 let parent = path.trim_end_matches('/');
                 let is_deeper = self.depth_of(&path).is_some_and(|at| at + 1 < self.depth);
+                let is_deeper = mutant!("cache-reads-one-level", is_deeper, false);
                 for name in &names {
                     let child = [parent, "/", name].concat();
                     self.unread.insert(Read::Data(child.clone()));

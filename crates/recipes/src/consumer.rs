@@ -176,6 +176,7 @@ impl Consumer {
         }
         let path = [&*self.path, ENTRIES].concat();
         let watch = (watching == Watching::Yes).then_some(Watcher::Own);
+        let watch = mutant!("queue-misses-a-new-item", watch, None);
         let request = ClientRequest::GetChildren { path, watch };
         self.ask(Step::ListingItems(watching), request);
         self.note_watch(watching);
@@ -190,6 +191,7 @@ impl Consumer {
     fn list_taken(&mut self, watching: Watching, items: Vec<String>) {
         let path = [&*self.path, TAKEN].concat();
         let watch = (watching == Watching::Yes).then_some(Watcher::Own);
+        let watch = mutant!("queue-misses-a-returned-item", watch, None);
         let request = ClientRequest::GetChildren { path, watch };
         self.ask(Step::ListingTaken(watching, items), request);
         self.note_watch(watching);

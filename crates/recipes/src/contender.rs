@@ -371,7 +371,11 @@ impl Contender {
     fn woken(&mut self) {
         match self.step {
             Step::Waiting(_) | Step::WaitingForList(_) => self.list(),
-            Step::Holding => self.read_own(),
+            Step::Holding => {
+                if mutant!("lock-deaf-to-revocation", true, false) {
+                    self.read_own();
+                }
+            }
             Step::Creating
             | Step::Making(_)
             | Step::Syncing

@@ -7,7 +7,7 @@ use crate::machine::{
 use alloc::vec::Vec;
 use client_core::{ClientError, ClientRequest, Create, CreateMode, CreateReply, Response, Watcher};
 use core::mem;
-use zk_types::{Acl, SessionId};
+use zk_types::{Acl, SessionId, mutant};
 
 /// An ephemeral node that is created again when another client deletes it.
 ///
@@ -171,7 +171,7 @@ impl Presence {
 
     fn watch(&mut self) {
         let path = self.node.path.clone();
-        let watch = Some(Watcher::Own);
+        let watch = mutant!("member-without-a-watch", Some(Watcher::Own), None);
         self.ask(Step::Watching, ClientRequest::Exists { path, watch });
     }
 
@@ -270,8 +270,12 @@ impl Presence {
             }
             (Step::Watching, Ok(_)) => {
                 self.seat = Seat::Missing;
-                self.is_own = false;
-                self.create();
+                let is_deleted = mem::take(&mut self.is_own) && !self.is_leaving;
+                if is_deleted && mutant!("member-not-created-again", false, true) {
+                    self.step = Step::Watching;
+                } else {
+                    self.create();
+                }
             }
             (Step::Watching, Err(error)) if is_transient(error) => self.watch(),
             (Step::Updating(data), Ok(_)) => {

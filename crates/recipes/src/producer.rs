@@ -6,7 +6,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use client_core::{ClientError, ClientRequest, Create, CreateMode, CreateReply, Response};
-use zk_types::Acl;
+use zk_types::{Acl, mutant};
 
 /// An item that is being added to a queue.
 ///
@@ -87,7 +87,13 @@ impl Recipe for Producer {
                 self.making = Some(making);
                 self.make(Progress::Ask(request));
             }
-            Err(error) if is_transient(error) => self.create(),
+            Err(error) if is_transient(error) => {
+                if mutant!("queue-trusts-a-lost-put", true, false) {
+                    self.create();
+                } else {
+                    self.outcome = Some(Ok(self.item.path.clone()));
+                }
+            }
             Err(error) => self.outcome = Some(Err(error)),
             Ok(response) => unreachable!("{response:?} answers no creation"),
         }
