@@ -1,7 +1,13 @@
 //! A client that follows a recipe: it drives the machines of the crate `recipes`, and reports their outcomes.
 
+mod errand;
+mod last_item;
+mod mirror;
 mod plays;
+mod revocation;
 
+use self::errand::Errand;
+use self::last_item::LastItem;
 use crate::decide::Dice;
 use client_core::{ClientError, ClientRequest, EventKind, Response, Ticket, WatchedEvent};
 use recipes::{
@@ -11,7 +17,8 @@ use recipes::{
 use std::collections::{BTreeMap, VecDeque};
 use zk_types::{Instant, Zxid};
 
-pub(crate) use self::plays::{GROUP, Mood, Play};
+pub(crate) use self::mirror::TREE;
+pub(crate) use self::plays::{COUNTER, GROUP, Mood, Play};
 
 #[derive(Clone, Debug)]
 enum Machine {
@@ -27,6 +34,7 @@ enum Machine {
     Gate(Gate),
     Participant(Participant),
     Addition(Addition),
+    Errand(Errand),
 }
 
 impl Machine {
@@ -41,12 +49,14 @@ impl Machine {
             Machine::Gate(machine) => machine,
             Machine::Participant(machine) => machine,
             Machine::Addition(machine) => machine,
+            Machine::Errand(machine) => machine,
         }
     }
 }
 
-/// One of the two machines that a client runs at once.
+/// One of the machines that a client runs at once: two of recipes, and an errand.
 type Slot = usize;
+const ERRAND: Slot = 2;
 
 /// What a client did.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,6 +71,12 @@ pub(crate) enum Deed {
     Passed,
     /// The client added one to the counter; the number is the counter's value after the addition.
     Counted(i64),
+    /// The client asks the contender with this node for the lock.
+    Revokes(String),
+    /// The holder with this node was told that another client asks for the lock.
+    WasRevoked(String),
+    /// The client's cache shows the node at this path as this transaction left it, after it showed a later one.
+    WentBack(String, Zxid),
 }
 
 /// What a client with a certain session believes.
@@ -76,13 +92,24 @@ pub(crate) enum Belief {
     IsInside,
 }
 
+/// What decides a client's beliefs, apart from its machines.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Condition {
+    /// The client stands still, or its session is over.
+    Absent,
+    /// The session may be over.
+    Uncertain,
+    /// The session lives for certain.
+    Certain,
+}
+
 /// The recipes of one client.
 #[derive(Clone, Debug)]
 pub(crate) struct Player {
     play: Play,
     index: usize,
     dice: Dice,
-    machines: [Option<Machine>; 2],
+    machines: [Option<Machine>; 3],
     asked: BTreeMap<Ticket, (Slot, Ask)>,
     orders: VecDeque<(Slot, Ask, ClientRequest)>,
     /// The number of machines so far, which is part of the machines' names.
@@ -91,8 +118,15 @@ pub(crate) struct Player {
     free: VecDeque<String>,
     /// The data of the item that the client wants gone.
     acknowledging: Option<String>,
+    last_item: LastItem,
     /// The client's news for the other members of the group.
     news: String,
+    /// The node of the last holder whom the client has asked for the lock.
+    revoked: Option<String>,
+    /// The latest change of each node that the client's cache has shown.
+    shown: BTreeMap<String, Zxid>,
+    /// The client's condition when it was judged last; `None` if a machine has moved since.
+    judged: Option<Condition>,
     /// How often the client did its part since everything healed.
     finished: u64,
     /// How many sessions ended.
@@ -108,13 +142,17 @@ impl Player {
             play,
             index,
             dice,
-            machines: [None, None],
+            machines: [None, None, None],
             asked: BTreeMap::new(),
             orders: VecDeque::new(),
             started: 0,
             free: VecDeque::new(),
             acknowledging: None,
+            last_item: LastItem::Due(0),
             news: String::new(),
+            revoked: None,
+            shown: BTreeMap::new(),
+            judged: None,
             finished: 0,
             sessions: 0,
             deeds: Vec::new(),
@@ -135,9 +173,11 @@ impl Player {
     }
 
     pub(crate) fn woken(&mut self, ticket: Ticket, event: &WatchedEvent) {
-        let is_contender = matches!(self.machines[0], Some(Machine::Contender(..)));
-        let is_due = matches!(event.kind, EventKind::NodeDeleted);
-        if is_contender && !is_due && self.asked.contains_key(&ticket) {
+        if let Some(Machine::Contender(contender, _)) = &self.machines[0]
+            && event.kind != EventKind::NodeDeleted
+            && contender.node() != Some(&event.path)
+            && self.asked.contains_key(&ticket)
+        {
             self.disturbance = Some(format!("{:?} of {}", event.kind, event.path));
         }
         self.tell(ticket, |ask| Input::Event { ask, event });
@@ -148,6 +188,7 @@ impl Player {
     }
 
     fn tell<'a>(&mut self, ticket: Ticket, input: impl FnOnce(Ask) -> Input<'a>) {
+        self.judged = None;
         if let Some((slot, ask)) = self.asked.get(&ticket).copied()
             && let Some(machine) = &mut self.machines[slot]
         {
@@ -162,10 +203,17 @@ impl Player {
         if let Some(data) = self.acknowledging.take() {
             self.deeds.push(Deed::MaybeAcknowledged(data));
         }
-        self.machines = [None, None];
+        self.machines = [None, None, None];
+        self.shown.clear();
+        self.judged = None;
         self.asked.clear();
         self.orders.clear();
         self.sessions += 1;
+    }
+
+    /// Whether the client's deeds or beliefs may have changed since the last call.
+    pub(crate) fn has_changed(&mut self, condition: Condition) -> bool {
+        self.judged.replace(condition) != Some(condition)
     }
 
     /// What the client believes at `now`, if its session lives for certain.
@@ -199,7 +247,8 @@ impl Player {
             | Machine::Producer(..)
             | Machine::Cache(_)
             | Machine::Gate(_)
-            | Machine::Addition(_) => None,
+            | Machine::Addition(_)
+            | Machine::Errand(_) => None,
         })
     }
 
@@ -248,9 +297,9 @@ impl Player {
         for slot in 0..self.machines.len() {
             let is_over = |machine: &mut Machine| machine.recipe().is_over();
             if let Some(machine) = self.machines[slot].take_if(is_over) {
-                self.note(machine);
                 self.asked.retain(|_, (of, _)| *of != slot);
                 self.orders.retain(|(of, _, _)| *of != slot);
+                self.note(machine);
             }
         }
     }
@@ -282,7 +331,9 @@ impl Player {
                     self.deeds.push(Deed::Counted(number));
                 }
             }
+            Machine::Errand(errand) if self.play == Play::Revocation => self.go_on_revoking(errand),
             Machine::Contender(..)
+            | Machine::Errand(_)
             | Machine::Lease(_)
             | Machine::Producer(..)
             | Machine::Presence(_)
@@ -296,6 +347,13 @@ impl Player {
     fn start(&mut self, slot: Slot, machine: Machine) {
         self.started += 1;
         self.machines[slot] = Some(machine);
+    }
+
+    /// Sends a single request, unless one is on its way.
+    fn send(&mut self, request: ClientRequest) {
+        if self.machines[ERRAND].is_none() {
+            self.start(ERRAND, Machine::Errand(Errand::new(request)));
+        }
     }
 
     /// A name that is unique among the machines of the world.

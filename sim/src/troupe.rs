@@ -1,8 +1,10 @@
 //! Worlds whose clients follow recipes, and the rules for recipes.
 
+mod outcome;
+
 use crate::decide::{Dice, Stream};
 use crate::oracle::broken::{Broken, client_name};
-use crate::player::{Belief, Deed, GROUP, Mood, Play, Player};
+use crate::player::{Belief, Condition, Deed, GROUP, Mood, Play, Player};
 use crate::script::{Ask, Op};
 use crate::world::{Phase, World};
 use recipes::Claim;
@@ -24,6 +26,8 @@ pub(crate) struct Troupe {
     barred: BTreeMap<usize, (u64, bool)>,
     /// The numbers that the counter had after additions.
     counted: BTreeSet<i64>,
+    /// The nodes of contenders that were asked for the lock.
+    revoked: BTreeSet<String>,
 }
 
 impl World {
@@ -74,6 +78,9 @@ impl World {
     /// Compares the clients' deeds and beliefs. A client that stands still believes nothing.
     pub(crate) fn judge_recipes(&mut self) -> Result<(), Broken> {
         let now = Instant::from_micros(self.queue.now());
+        if !self.has_a_player_changed(now) {
+            return Ok(());
+        }
         let mut players = self.clients.iter().flat_map(|client| &client.player);
         let Some(play) = players.next().map(Player::play) else {
             return Ok(());
@@ -102,16 +109,36 @@ impl World {
             );
         }
         match play {
-            Play::Lock(_) | Play::ReadWrite => self.troupe.judge_holders(&beliefs),
-            Play::Semaphore(size) => judge_leases(&beliefs, size),
+            Play::Lock(_) | Play::Revocation | Play::ReadWrite => {
+                self.troupe.judge_holders(&beliefs)
+            }
+            Play::Semaphore(size, _) => judge_leases(&beliefs, size),
             Play::Queue => judge_items(&beliefs),
             Play::Barrier => {
                 self.watch_barrier(!beliefs.is_empty());
                 Ok(())
             }
             Play::Meeting => self.judge_meeting(&beliefs),
-            Play::Group | Play::Counter => Ok(()),
+            Play::Group | Play::Mirror(_) | Play::Counter(_) => Ok(()),
         }
+    }
+
+    /// Whether there is anything new to judge. Most events are the servers' own.
+    fn has_a_player_changed(&mut self, now: Instant) -> bool {
+        let mut has_changed = false;
+        for client in &mut self.clients {
+            let condition = if !client.can_ask() {
+                Condition::Absent
+            } else if client.certain_until().is_some_and(|until| now < until) {
+                Condition::Certain
+            } else {
+                Condition::Uncertain
+            };
+            if let Some(player) = &mut client.player {
+                has_changed |= player.has_changed(condition);
+            }
+        }
+        has_changed
     }
 
     /// Notes for each client at the barrier whether the barrier was up for certain since the client came.
@@ -177,7 +204,8 @@ impl World {
             }
         }
         let lost = self.troupe.put.difference(&self.troupe.gone).next();
-        lost.map(|item| format!("nobody got the item {item}"))
+        let lost = lost.map(|item| format!("nobody got the item {item}"));
+        lost.or_else(|| self.difference_from_the_tree())
     }
 }
 
@@ -196,6 +224,18 @@ impl Troupe {
                     let rule = "R7 barrier: nobody passes a barrier that is up";
                     return broken(rule, format!("{who} passed"));
                 }
+            }
+            Deed::Revokes(node) => drop(self.revoked.insert(node)),
+            Deed::WasRevoked(node) => {
+                if !self.revoked.contains(&node) {
+                    let rule =
+                        "R10 revocation: a holder is told of a revocation only if it was asked";
+                    return broken(rule, format!("nobody asked {who} for {node}"));
+                }
+            }
+            Deed::WentBack(path, zxid) => {
+                let rule = "R11 forwards: a cache never goes back to an older state of a node";
+                return broken(rule, format!("{who} sees {path} of {:#x} again", zxid.0));
             }
             Deed::Counted(number) => {
                 let rule = "R9 once: each addition counts once";

@@ -1,6 +1,7 @@
 //! The clients' use of recipes, with a function per play.
 
-use super::{Machine, Player};
+use super::errand::deletion;
+use super::{ERRAND, LastItem, Machine, Player};
 use crate::decide::Dice;
 use recipes::{
     Addition, Attendance, Cache, Claim, Consumer, Contender, Delivery, Form, Gate, Lease,
@@ -9,48 +10,64 @@ use recipes::{
 use zk_types::{Acl, SessionId};
 
 /// The directory of each recipe.
-const LOCK: &str = "/recipes/lock";
+pub(super) const LOCK: &str = "/recipes/lock";
 const SEMAPHORE: &str = "/recipes/semaphore";
 const QUEUE: &str = "/recipes/queue";
 pub(crate) const GROUP: &str = "/recipes/group";
 const BARRIER: &str = "/recipes/barrier";
 const MEETING: &str = "/recipes/meeting";
-const COUNTER: &str = "/recipes/counter";
+pub(crate) const COUNTER: &str = "/recipes/counter";
 
 /// The recipe that the clients of a world follow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Play {
     /// The clients take turns with a lock, or with a leadership.
     Lock(Claim),
+    /// The clients keep a lock until another client asks for it.
+    Revocation,
     /// The clients read and write under a read-write lock.
     ReadWrite,
     /// The clients share this number of leases.
-    Semaphore(usize),
+    Semaphore(usize, Layout),
     /// The clients put items into a queue, and take items from the queue.
     Queue,
-    /// The clients are members of a group, and follow the list of members.
+    /// The clients are members of a group, and follow the list of members. Now and then a client deletes the node of a
+    /// member.
     Group,
+    /// The clients change a tree, and follow it with caches of this depth.
+    Mirror(usize),
     /// The first client keeps a barrier up for a while, and the remaining clients wait at the barrier.
     Barrier,
     /// The clients enter and leave a double barrier together.
     Meeting,
     /// The clients add to a counter.
-    Counter,
+    Counter(Form),
+}
+
+/// Whose nodes a semaphore has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Layout {
+    Kazoo,
+    Curator,
 }
 
 impl Play {
     pub(crate) fn draw(dice: &mut Dice) -> Play {
-        match dice.below(15) {
-            0 | 1 => Play::Lock(Claim::Lock),
+        let layouts = [Layout::Kazoo, Layout::Curator];
+        match dice.below(16) {
+            0 => Play::Lock(Claim::Lock),
+            1 => Play::Revocation,
             2 => Play::Lock(Claim::Latch),
             3 | 4 => Play::ReadWrite,
-            5 => Play::Semaphore(1),
-            6 => Play::Semaphore(2),
+            5 => Play::Semaphore(1, dice.pick(&layouts)),
+            6 => Play::Semaphore(2, dice.pick(&layouts)),
             7 | 8 => Play::Queue,
-            9 | 10 => Play::Group,
+            9 => Play::Group,
+            10 => Play::Mirror(dice.pick(&[2, usize::MAX])),
+            14 => Play::Mirror(0),
             11 => Play::Barrier,
             12 | 13 => Play::Meeting,
-            _ => Play::Counter,
+            _ => Play::Counter(dice.pick(&[Form::Text, Form::Int, Form::Long])),
         }
     }
 }
@@ -71,6 +88,7 @@ pub(crate) enum Mood {
 impl Player {
     /// Decides what to do next. `clients` follow the same recipe.
     pub(crate) fn act(&mut self, mood: Mood, session: SessionId, clients: usize) {
+        self.judged = None;
         self.settle();
         match self.play {
             Play::Lock(claim) => self.take_turns(claim, mood),
@@ -78,13 +96,15 @@ impl Player {
                 let claim = self.dice.pick(&[Claim::Read, Claim::Read, Claim::Write]);
                 self.take_turns(claim, mood);
             }
-            Play::Semaphore(size) => self.share(size, mood),
+            Play::Revocation => self.hold_until_revoked(mood),
+            Play::Semaphore(size, layout) => self.share(size, layout, mood),
             Play::Queue => self.work(mood),
-            Play::Group => self.belong(mood, session),
+            Play::Group => self.belong(mood, session, clients),
+            Play::Mirror(depth) => self.mirror(depth, mood),
             Play::Barrier if self.index == 0 => self.bar(mood, session),
             Play::Barrier => self.pass(mood),
             Play::Meeting => self.meet(mood, clients),
-            Play::Counter => self.count(mood),
+            Play::Counter(form) => self.count(form, mood),
         }
         for slot in 0..self.machines.len() {
             self.take_orders(slot);
@@ -95,38 +115,46 @@ impl Player {
     pub(crate) fn missing(&self) -> Option<&'static str> {
         let is_busy = self.machines[0].is_some();
         match self.play {
-            Play::Lock(_) | Play::ReadWrite if self.finished == 0 => Some("never had the lock"),
-            Play::Lock(_) | Play::ReadWrite if is_busy => Some("has not given the lock back"),
-            Play::Semaphore(_) if self.finished == 0 => Some("never had a lease"),
-            Play::Semaphore(_) if is_busy => Some("has not returned the lease"),
+            _ if self.machines[ERRAND].is_some() => Some("waits for an answer"),
+            Play::Lock(_) | Play::Revocation | Play::ReadWrite if self.finished == 0 => {
+                Some("never had the lock")
+            }
+            Play::Lock(_) | Play::Revocation | Play::ReadWrite if is_busy => {
+                Some("has not given the lock back")
+            }
+            Play::Semaphore(..) if self.finished == 0 => Some("never had a lease"),
+            Play::Semaphore(..) if is_busy => Some("has not returned the lease"),
             Play::Queue if is_busy => Some("still puts an item"),
+            Play::Queue if self.index == 0 && matches!(self.last_item, LastItem::Due(_)) => {
+                Some("has not put the last item")
+            }
             Play::Barrier if self.index > 0 && self.finished == 0 => Some("waits at the barrier"),
             Play::Meeting if self.finished == 0 => Some("waits for the others"),
             Play::Meeting if self.is_leaving() => Some("waits for others to leave"),
-            Play::Counter if self.finished == 0 => Some("has not counted"),
+            Play::Counter(_) if self.finished == 0 => Some("has not counted"),
             Play::Lock(_)
             | Play::ReadWrite
-            | Play::Semaphore(_)
+            | Play::Revocation
+            | Play::Semaphore(..)
             | Play::Queue
             | Play::Group
             | Play::Barrier
             | Play::Meeting
-            | Play::Counter => None,
+            | Play::Mirror(_)
+            | Play::Counter(_) => None,
         }
     }
 
     /// The members of the group that the client knows, with their sessions and news; `None` while the client reads the
     /// group.
     pub(crate) fn members(&self) -> Option<Vec<(String, SessionId, String)>> {
-        let Some(Machine::Cache(cache)) = &self.machines[1] else {
-            return None;
-        };
+        let cache = self.complete_cache()?;
         let members = cache.nodes().filter(|(path, _)| *path != GROUP);
         let members = members.map(|(path, node)| {
             let news = String::from_utf8_lossy(&node.data).into_owned();
             (path.to_owned(), node.stat.ephemeral_owner, news)
         });
-        cache.is_complete().then(|| members.collect())
+        Some(members.collect())
     }
 
     /// The client's news for the other members of the group.
@@ -146,20 +174,23 @@ impl Player {
         mood == Mood::Busy || self.finished == 0
     }
 
+    /// Queues for the lock, sooner or later.
+    pub(super) fn contend(&mut self, claim: Claim, mood: Mood) {
+        if self.is_willing(mood) && self.dice.percent(50) {
+            let place = Place {
+                directory: LOCK.to_owned(),
+                claim,
+                token: self.token(),
+                data: Vec::new(),
+                acl: Acl::open().to_vec(),
+            };
+            self.start(0, Machine::Contender(Contender::new(place), claim));
+        }
+    }
+
     fn take_turns(&mut self, claim: Claim, mood: Mood) {
-        let is_willing = self.is_willing(mood);
         let Some(Machine::Contender(contender, _)) = &mut self.machines[0] else {
-            if is_willing && self.dice.percent(50) {
-                let place = Place {
-                    directory: LOCK.to_owned(),
-                    claim,
-                    token: self.token(),
-                    data: Vec::new(),
-                    acl: Acl::open().to_vec(),
-                };
-                self.start(0, Machine::Contender(Contender::new(place), claim));
-            }
-            return;
+            return self.contend(claim, mood);
         };
         let standing = contender.standing();
         if matches!(standing, Standing::Held { .. }) && self.dice.percent(30) {
@@ -170,11 +201,19 @@ impl Player {
         }
     }
 
-    fn share(&mut self, size: usize, mood: Mood) {
+    fn share(&mut self, size: usize, layout: Layout, mood: Mood) {
+        // Curator's directories are containers, which go when they are empty.
+        if layout == Layout::Curator && mood == Mood::Busy && self.dice.percent(4) {
+            let directory = self.dice.pick(&["leases", "locks"]);
+            self.send(deletion(&format!("{SEMAPHORE}/{directory}")));
+        }
         let is_willing = self.is_willing(mood);
         let Some(Machine::Lease(lease)) = &mut self.machines[0] else {
             if is_willing && self.dice.percent(50) {
-                let pool = Pool::new(SEMAPHORE, size);
+                let pool = match layout {
+                    Layout::Kazoo => Pool::new(SEMAPHORE, size),
+                    Layout::Curator => Pool::of_curator(SEMAPHORE, size),
+                };
                 let lease = Lease::new(&pool, &self.token(), Vec::new(), Acl::open().to_vec());
                 self.start(0, Machine::Lease(lease));
             }
@@ -189,13 +228,19 @@ impl Player {
         }
     }
 
+    pub(super) fn put(&mut self, data: String) {
+        let priority = u16::try_from(self.dice.below(3)).expect("small");
+        let acl = Acl::open().to_vec();
+        let producer = Producer::new(QUEUE, priority, data.clone().into_bytes(), acl);
+        self.start(0, Machine::Producer(producer, data));
+    }
+
     fn work(&mut self, mood: Mood) {
         if self.machines[0].is_none() && mood == Mood::Busy && self.dice.percent(40) {
-            let data = self.token();
-            let priority = u16::try_from(self.dice.below(3)).expect("small");
-            let acl = Acl::open().to_vec();
-            let producer = Producer::new(QUEUE, priority, data.clone().into_bytes(), acl);
-            self.start(0, Machine::Producer(producer, data));
+            self.put(self.token());
+        }
+        if self.index == 0 && mood != Mood::Busy && self.is_busy_with_the_last_item() {
+            return;
         }
         let Some(Machine::Consumer(consumer)) = &mut self.machines[1] else {
             let (acl, free) = (Acl::open().to_vec(), std::mem::take(&mut self.free));
@@ -214,7 +259,7 @@ impl Player {
         }
     }
 
-    fn belong(&mut self, mood: Mood, session: SessionId) {
+    fn belong(&mut self, mood: Mood, session: SessionId, clients: usize) {
         if self.machines[1].is_none() {
             self.start(1, Machine::Cache(Cache::new(GROUP, 1)));
         }
@@ -236,6 +281,10 @@ impl Player {
             1 | 2 => {
                 self.news = format!("{token}-{}", self.dice.below(1_000));
                 presence.set_data(self.news.clone().into_bytes());
+            }
+            3 if self.dice.percent(20) => {
+                let member = self.dice.index(clients);
+                self.send(deletion(&format!("{GROUP}/member-{member}")));
             }
             _ => {}
         }
@@ -278,10 +327,10 @@ impl Player {
         }
     }
 
-    fn count(&mut self, mood: Mood) {
+    fn count(&mut self, form: Form, mood: Mood) {
         if self.machines[0].is_none() && self.is_willing(mood) {
             let (token, acl) = (self.token(), Acl::open().to_vec());
-            let addition = Addition::new(COUNTER, Form::Text, 1, &token, acl);
+            let addition = Addition::new(COUNTER, form, 1, &token, acl);
             self.start(0, Machine::Addition(addition));
         }
     }
