@@ -47,7 +47,7 @@ pub enum Input<'a> {
 pub enum Output {
     /// Dial a server; answered by [`Input::Connected`] or [`Input::ConnectFailed`].
     Connect {
-        /// Which, below [`crate::ClientConfig::servers`].
+        /// Which, below [`crate::ClientConfig::servers`]; after [`crate::Client::use_servers`] a number of the roster.
         server: usize,
     },
     /// Send to the server.
@@ -132,7 +132,7 @@ pub enum Loss {
     ConnectFailed,
     /// Neither a connection nor a handshake within its time.
     HandshakeTimeout,
-    /// The server ended it.
+    /// The server ended it, or is none of the client's servers any more.
     Closed,
     /// Silence for two thirds of the session timeout.
     ReadTimeout,

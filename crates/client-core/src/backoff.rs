@@ -9,6 +9,8 @@ use rand_chacha::rand_core::Rng;
 #[derive(Clone, Debug)]
 pub(crate) struct Servers {
     order: Vec<usize>,
+    /// How many servers at the end of the order are tried only after all others.
+    spare: usize,
     next: usize,
     /// Attempts since a session was last served.
     failures: u32,
@@ -25,16 +27,41 @@ impl Servers {
     ) -> Self {
         assert!(count > 0, "a client has a server to talk to");
         let mut order: Vec<usize> = (0..count).collect();
-        for last in (1..count).rev() {
-            order.swap(last, below(rng, last + 1));
-        }
+        shuffle(&mut order, rng);
         Servers {
             order,
+            spare: 0,
             next: 0,
             failures: 0,
             pause_min,
             pause_max,
         }
+    }
+
+    /// Begins a round over other servers.
+    pub(crate) fn replace(
+        &mut self,
+        mut first: Vec<usize>,
+        mut spare: Vec<usize>,
+        rng: &mut ChaCha8Rng,
+    ) {
+        shuffle(&mut first, rng);
+        shuffle(&mut spare, rng);
+        self.spare = spare.len();
+        first.append(&mut spare);
+        self.order = first;
+        self.next = 0;
+        self.failures = 0;
+    }
+
+    /// Begins a round in which `server`, unless it is spare, comes after the others of its rank.
+    pub(crate) fn put_last(&mut self, server: usize) {
+        let end = self.order.len() - self.spare;
+        let first = &mut self.order[..end];
+        if let Some(at) = first.iter().position(|other| *other == server) {
+            first.rotate_left(at + 1);
+        }
+        self.next = 0;
     }
 
     pub(crate) fn count(&self) -> usize {
@@ -50,6 +77,10 @@ impl Servers {
 
     pub(crate) fn on_success(&mut self) {
         self.failures = 0;
+        if self.spare > 0 {
+            let count = self.order.len();
+            self.put_last(self.order[(self.next + count - 1) % count]);
+        }
     }
 
     pub(crate) fn on_failure(&mut self) {
@@ -69,6 +100,12 @@ impl Servers {
         let longest = self.pause_min.saturating_mul(factor).min(self.pause_max);
         let micros = u64::try_from(longest.as_micros()).unwrap_or(u64::MAX - 1);
         Duration::from_micros(rng.next_u64() % (micros + 1))
+    }
+}
+
+fn shuffle(order: &mut [usize], rng: &mut ChaCha8Rng) {
+    for last in (1..order.len()).rev() {
+        order.swap(last, below(rng, last + 1));
     }
 }
 

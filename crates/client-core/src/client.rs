@@ -1,6 +1,7 @@
 //! The client: inputs in, outputs out.
 
 mod connection;
+mod moving;
 mod proving;
 mod requests;
 mod settling;
@@ -16,6 +17,7 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
+use moving::Following;
 use proving::Exchange;
 use rand_chacha::ChaCha8Rng;
 use zk_proto::{EventKind, FrameDecoder, Incoming, KeeperState, PASSWORD_BYTES, Request, Xid};
@@ -44,6 +46,7 @@ pub struct Client {
     state: ConnectionState,
     closing: Closing,
     exchange: Option<Exchange>,
+    following: Following,
     outputs: VecDeque<Output>,
 }
 
@@ -110,6 +113,7 @@ impl Client {
             state: ConnectionState::Connecting,
             closing: Closing::No,
             exchange: None,
+            following: Following::No,
             outputs: VecDeque::new(),
         };
         client.timeout_ms();

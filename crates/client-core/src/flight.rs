@@ -34,6 +34,8 @@ pub(crate) enum Purpose {
     Rearm(Portion),
     /// The removal of a watch without listeners.
     Unwatch,
+    /// The list of the ensemble's members.
+    Members,
     /// The end of the session.
     Close,
 }
@@ -116,7 +118,11 @@ impl Flight {
                 effect: Effect::Watch(wish),
                 ..
             } => wish.table == table && *wish.path == *path && wish.listener != Listener::Gone,
-            Purpose::User { .. } | Purpose::Rearm(_) | Purpose::Unwatch | Purpose::Close => false,
+            Purpose::User { .. }
+            | Purpose::Rearm(_)
+            | Purpose::Unwatch
+            | Purpose::Members
+            | Purpose::Close => false,
         })
     }
 

@@ -18,6 +18,7 @@ mod outgoing;
 mod replies;
 mod request;
 mod response;
+mod roster;
 mod shown;
 mod watches;
 
@@ -30,6 +31,7 @@ pub use request::{
     ClientRequest, Create, CreateMode, CreateReply, MultiOp, MultiReadOp, PageEnd, Watcher,
 };
 pub use response::{PartResponse, Response};
+pub use roster::{Roster, Transport};
 pub use zk_proto::{AddWatchMode, EventKind, KeeperState, WatcherType};
 
 #[cfg(test)]

@@ -100,6 +100,13 @@ impl Watches {
         self.tables[table.index()].contains_key(path)
     }
 
+    /// Whether any watch is on the node, or a recursive one on an ancestor.
+    pub(crate) fn covers(&self, path: &str) -> bool {
+        let ancestors = path.match_indices('/').map(|(cut, _)| &path[..cut.max(1)]);
+        let mut recursive = ancestors.map(|ancestor| self.contains(Table::Recursive, ancestor));
+        Table::ALL.iter().any(|table| self.contains(*table, path)) || recursive.any(|is_set| is_set)
+    }
+
     /// Fires the watches for an event, and removes one-shot watches.
     pub(crate) fn fire(&mut self, kind: EventKind, path: &str) -> Fired {
         let mut fired = Fired::default();

@@ -88,6 +88,7 @@ impl Client {
         if zk_types::mutant!("lost-setwatches", true, false) {
             self.rearm(now);
         }
+        self.read_members(now);
         self.send_waiting(now);
     }
 

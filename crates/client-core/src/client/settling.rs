@@ -15,7 +15,7 @@ impl Client {
     pub(super) fn on_reply(&mut self, now: Instant, frame: &[u8]) -> Result<(), Loss> {
         let (header, body) = ReplyHeader::decode(frame).map_err(|_| Loss::Protocol)?;
         match header.xid {
-            Xid::NOTIFICATION => self.on_event(header.zxid, body),
+            Xid::NOTIFICATION => self.on_event(now, header.zxid, body),
             Xid::PING => Ok(()),
             Xid::AUTH => {
                 if header.err == ErrorCode::AuthFailed.code() {
@@ -62,6 +62,7 @@ impl Client {
             // Watches that were not armed would be silent for ever.
             Purpose::Rearm(_) => Err(Loss::Protocol),
             Purpose::Unwatch => Ok(()),
+            Purpose::Members => self.on_members(now, header, body),
             Purpose::Close => {
                 self.finish(End::Closed);
                 Ok(())
@@ -104,6 +105,10 @@ impl Client {
             for (kind, fired) in removed {
                 self.tell(kind, path, None, fired);
             }
+            // The server has one watch for the caller and for the client itself.
+            if self.follows(path) {
+                self.read_members(now);
+            }
         }
         Ok(())
     }
@@ -115,8 +120,14 @@ impl Client {
         self.unwatch_if_idle(now, table, &path);
     }
 
-    pub(super) fn on_event(&mut self, zxid: Zxid, body: &[u8]) -> Result<(), Loss> {
+    pub(super) fn on_event(&mut self, now: Instant, zxid: Zxid, body: &[u8]) -> Result<(), Loss> {
         let event = WatcherEvent::decode(body).map_err(|_| Loss::Protocol)?;
+        if self.follows(&event.path) {
+            self.read_members(now);
+            if !self.watches.covers(&event.path) {
+                return Ok(());
+            }
+        }
         let fired = self.watches.fire(event.kind, &event.path);
         let zxid = (zxid != ReplyHeader::NO_ZXID).then_some(zxid);
         self.tell(event.kind, &event.path, zxid, fired);

@@ -1,0 +1,160 @@
+//! The servers of a client by name, as the program and the ensemble list them.
+
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use core::net::IpAddr;
+use zk_types::{ClientAddress, Member, Membership};
+
+/// The servers that a client may use. A name keeps its number for ever, so several clients can share a roster, and an
+/// attempt at a connection can outlast a change. Names are never resolved here.
+///
+/// Members of the ensemble come first. The program's servers stay behind them, because the addresses that an ensemble
+/// announces may be out of the client's reach.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Roster {
+    names: Vec<String>,
+    given: Vec<usize>,
+    members: Vec<usize>,
+}
+
+/// Which of a member's ports a client needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Transport {
+    /// The port for clients.
+    Plain,
+    /// The port for TLS, or the only port.
+    Tls,
+}
+
+impl Roster {
+    /// The servers that the program names. A name that is repeated counts once.
+    ///
+    /// # Panics
+    /// Without a server.
+    pub fn new(servers: &[String]) -> Roster {
+        let mut roster = Roster {
+            names: Vec::new(),
+            given: Vec::new(),
+            members: Vec::new(),
+        };
+        roster.replace(servers);
+        roster
+    }
+
+    /// Replaces all servers by those that the program names.
+    ///
+    /// # Panics
+    /// Without a server.
+    pub fn replace(&mut self, servers: &[String]) {
+        assert!(!servers.is_empty(), "a client has a server to talk to");
+        self.given = self.numbers(servers.iter().cloned());
+        self.members.clear();
+    }
+
+    /// Replaces the members by those of `members` that have an address for clients. Returns whether they differ.
+    pub fn follow(&mut self, members: &Membership, transport: Transport) -> bool {
+        let addresses = members
+            .iter()
+            .filter_map(|(_, member)| address(member, transport));
+        let members = self.numbers(addresses);
+        let differs = members != self.members;
+        self.members = members;
+        differs
+    }
+
+    /// The numbers of all servers that may be used, the members first.
+    pub fn servers(&self) -> impl Iterator<Item = usize> {
+        self.members.iter().copied().chain(self.others())
+    }
+
+    /// The name of a server that is or was in the roster.
+    ///
+    /// # Panics
+    /// For any other number.
+    pub fn name(&self, server: usize) -> &str {
+        &self.names[server]
+    }
+
+    /// The servers to try first, and those to try when none of them serves.
+    pub(crate) fn ranks(&self) -> (Vec<usize>, Vec<usize>) {
+        if self.members.is_empty() {
+            (self.given.clone(), Vec::new())
+        } else {
+            (self.members.clone(), self.others().collect())
+        }
+    }
+
+    fn others(&self) -> impl Iterator<Item = usize> {
+        let given = self.given.iter().copied();
+        given.filter(|server| !self.members.contains(server))
+    }
+
+    fn numbers(&mut self, names: impl Iterator<Item = String>) -> Vec<usize> {
+        let mut numbers = Vec::new();
+        for name in names {
+            let known = self.names.iter().position(|known| *known == name);
+            let number = known.unwrap_or_else(|| {
+                self.names.push(name);
+                self.names.len() - 1
+            });
+            if !numbers.contains(&number) {
+                numbers.push(number);
+            }
+        }
+        numbers
+    }
+}
+
+/// A member that listens on all its addresses is reached where the other servers reach it.
+fn address(member: &Member, transport: Transport) -> Option<String> {
+    let ClientAddress { host, port } = match transport {
+        Transport::Plain => member.client.as_ref()?,
+        Transport::Tls => member.secure_client.as_ref().or(member.client.as_ref())?,
+    };
+    let is_any = host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified());
+    let host = if is_any {
+        &member.addresses.first()?.host
+    } else {
+        host
+    };
+    let (host, port) = (host.clone(), *port);
+    Some(ClientAddress { host, port }.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn names(roster: &Roster) -> Vec<&str> {
+        roster.servers().map(|server| roster.name(server)).collect()
+    }
+
+    #[test]
+    fn members_are_named_by_their_addresses_for_clients() {
+        let members = "server.1=a:1:2;2181\nserver.2=b:1:2:observer;c:2182;c:2282\n\
+                       server.3=[::1]:1:2;[::]:2183\nserver.4=d:1:2\nversion=100000000";
+        let members = Membership::parse(members).unwrap();
+        let mut roster = Roster::new(&["given:1".into(), "a:2181".into()]);
+        assert!(roster.follow(&members, Transport::Plain));
+        assert_eq!(
+            names(&roster),
+            ["a:2181", "c:2182", "[::1]:2183", "given:1"]
+        );
+        assert!(!roster.follow(&members, Transport::Plain));
+        assert!(roster.follow(&members, Transport::Tls));
+        assert_eq!(
+            names(&roster),
+            ["a:2181", "c:2282", "[::1]:2183", "given:1"]
+        );
+    }
+
+    #[test]
+    fn a_name_keeps_its_number() {
+        let mut roster = Roster::new(&["a".into(), "b".into(), "a".into()]);
+        assert_eq!(names(&roster), ["a", "b"]);
+        roster.replace(&["c".into(), "b".into()]);
+        assert_eq!(roster.servers().collect::<Vec<_>>(), [2, 1]);
+        assert_eq!(roster.name(0), "a");
+    }
+}
