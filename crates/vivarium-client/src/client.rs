@@ -2,6 +2,7 @@
 
 mod origin;
 mod reads;
+mod servers;
 mod trees;
 mod updates;
 #[cfg(feature = "json")]

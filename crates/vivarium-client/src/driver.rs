@@ -1,5 +1,8 @@
 //! The task of one client: a loop around `client-core` that moves bytes and wakes whoever waits.
 
+mod servers;
+
+use self::servers::Servers;
 use crate::Tls;
 use crate::clock::Clock;
 use crate::fault::{Reason, ServerFault};
@@ -7,7 +10,7 @@ use crate::link::{Arrival, Link, Names};
 use crate::watch::Watch;
 use client_core::{
     Auth, Client, ClientError, ClientRequest, ConnectionState, Input, KeeperState, Loss, Output,
-    Response, Ticket, WatchedEvent,
+    Response, Roster, Ticket, WatchedEvent,
 };
 use std::collections::BTreeMap;
 use std::fmt;
@@ -72,6 +75,8 @@ pub(crate) enum Command {
     },
     AddAuth(Auth),
     Events(mpsc::Sender<WatchedEvent>),
+    /// Answered once the handles know the effect of an earlier change of the servers.
+    Settle(oneshot::Sender<()>),
     Close,
 }
 
@@ -92,7 +97,7 @@ pub(crate) struct Answer {
 pub(crate) struct Driver {
     core: Client,
     clock: Clock,
-    servers: Vec<String>,
+    servers: Servers,
     attempts: usize,
     /// Why the last connection failed, where more is known than `client-core` tells.
     why: Option<Reason>,
@@ -129,16 +134,18 @@ enum Handles {
 
 impl Driver {
     pub(crate) fn new(
-        core: Client,
-        servers: Vec<String>,
+        mut core: Client,
+        roster: watch::Sender<Roster>,
         tls: Option<Tls>,
         commands: mpsc::Receiver<Command>,
     ) -> (Self, watch::Receiver<Known>) {
         let clock = Clock::start();
+        let servers = Servers::new(roster);
+        core.use_servers(clock.now(), servers.roster());
         let (known, receiver) = watch::channel(Known {
             session: session_of(&core, &servers),
             faults: Vec::new(),
-            untried: servers.len(),
+            untried: servers.count(),
             certain_until: None,
             clock,
         });
@@ -189,6 +196,7 @@ impl Driver {
                         self.on_dropped(ticket);
                     }
                 }
+                () = self.servers.changed() => self.on_servers(),
                 () = self.clock.sleep_until(deadline) => self.handle(Input::Timeout),
             }
             self.publish();
@@ -219,15 +227,33 @@ impl Driver {
             },
         );
         self.execute();
+        if let Some(members) = self.core.take_members() {
+            self.servers.follow(&members, self.tls.as_ref());
+        }
+    }
+
+    fn on_servers(&mut self) {
+        self.faults.retain(|&server, _| self.servers.has(server));
+        let roster = self.servers.roster();
+        self.core.use_servers(self.clock.now(), roster);
+        self.execute();
     }
 
     fn on_command(&mut self, command: Option<Command>) {
+        // A change of the servers comes before the commands that were sent after it.
+        if self.servers.refresh() {
+            self.on_servers();
+        }
         match command {
             None => {
                 self.handles = Handles::None;
                 self.handle(Input::Close);
             }
             Some(Command::Close) => self.handle(Input::Close),
+            Some(Command::Settle(done)) => {
+                self.publish();
+                let _ = done.send(());
+            }
             Some(Command::AddAuth(auth)) => self.handle(Input::AddAuth(auth)),
             Some(Command::Events(events)) => self.on_listener(events),
             Some(Command::Request {
@@ -272,10 +298,10 @@ impl Driver {
             match output {
                 Output::Connect { server } => {
                     // A round tries each server once, and each round begins at the next of its addresses.
-                    let round = self.attempts / self.servers.len();
+                    let round = self.attempts / self.servers.count();
                     self.attempts = self.attempts.wrapping_add(1);
                     self.why = None;
-                    let (tls, server) = (self.tls.clone(), self.servers[server].clone());
+                    let (tls, server) = (self.tls.clone(), self.servers.name(server).to_owned());
                     self.link = Link::dial(&self.names, tls, server, round);
                 }
                 Output::Send(bytes) => self.link.send(&bytes),
@@ -302,7 +328,7 @@ impl Driver {
     /// server may take the session up again at once.
     fn on_lost(&mut self, server: usize, loss: Loss) {
         let reason = match loss {
-            _ if self.is_served => return,
+            _ if self.is_served || !self.servers.has(server) => return,
             Loss::ConnectFailed | Loss::HandshakeTimeout | Loss::ReadTimeout => Reason::NoAnswer,
             Loss::Closed => Reason::Closed,
             Loss::Protocol => Reason::OtherProtocol,
@@ -349,32 +375,36 @@ impl Driver {
             let is_stale = session.state != core.state()
                 || session.id != core.session_id()
                 || session.last_zxid_seen != core.last_zxid_seen()
-                || session.server.as_ref() != core.server().map(|server| &servers[server]);
+                || session.server.as_deref() != core.server().map(|server| servers.name(server));
             if is_stale {
                 known.session = session_of(core, servers);
             }
-            let reasons = known.faults.iter().map(|fault| &fault.reason);
-            let has_news = !reasons.eq(faults.values());
+            let shown = known.faults.iter().map(|it| (&*it.server, &it.reason));
+            let present = faults
+                .iter()
+                .map(|(&server, why)| (servers.name(server), why));
+            let untried = servers.count() - faults.len();
+            let has_news = known.untried != untried || !shown.eq(present);
             if has_news {
                 let fault = |(&server, reason): (&usize, &Reason)| ServerFault {
-                    server: servers[server].clone(),
+                    server: servers.name(server).to_owned(),
                     reason: reason.clone(),
                 };
                 known.faults = faults.iter().map(fault).collect();
-                known.untried = servers.len() - faults.len();
+                known.untried = untried;
             }
             is_stale || has_news
         });
     }
 }
 
-fn session_of(core: &Client, servers: &[String]) -> Session {
+fn session_of(core: &Client, servers: &Servers) -> Session {
     Session {
         state: core.state(),
         id: core.session_id(),
         password: core.password().to_vec(),
         timeout: core.session_timeout(),
         last_zxid_seen: core.last_zxid_seen(),
-        server: core.server().map(|server| servers[server].clone()),
+        server: core.server().map(|server| servers.name(server).to_owned()),
     }
 }

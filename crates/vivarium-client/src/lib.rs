@@ -32,7 +32,7 @@ pub use client_core::{
 pub use driver::Session;
 pub use error::{ConnectError, Error, MultiError, OpenError};
 pub use fault::{Reason, ServerFault};
-pub use options::{ConnectOptions, ConnectSettings};
+pub use options::{ConnectOptions, ConnectSettings, ServerList};
 pub use secure::Tls;
 pub use tls;
 pub use watch::{Events, Watch};

@@ -79,6 +79,19 @@ pub struct ConnectSettings {
     pub frame_bytes_max: usize,
     /// TLS to the servers. Default plain text.
     pub tls: Option<Tls>,
+    /// Where the list of servers comes from. Default the program alone.
+    pub server_list: ServerList,
+}
+
+/// Where a client's list of servers comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ServerList {
+    /// From the connection string and [`crate::Client::set_servers`].
+    Given,
+    /// Also from `/zookeeper/config`, which the client follows, so that a session outlasts the replacement of every server.
+    /// Members count whose `server.N` line has a port for clients. The given servers are tried when no member serves.
+    Members,
 }
 
 impl Default for ConnectSettings {
@@ -99,6 +112,7 @@ impl From<ConnectOptions> for ConnectSettings {
             requests_max: options.requests_max,
             frame_bytes_max: options.frame_bytes_max,
             tls: None,
+            server_list: ServerList::Given,
         }
     }
 }

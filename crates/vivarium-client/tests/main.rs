@@ -4,6 +4,7 @@
 mod calls;
 mod features;
 mod first_release;
+mod moving;
 mod recipes;
 mod sharing;
 

@@ -3,8 +3,8 @@
 use super::Client;
 use crate::driver::{Command, Driver, Known};
 use crate::error::ConnectError;
-use crate::{Addresses, ConnectSettings};
-use client_core::{Auth, Chroot, ConnectionState, End};
+use crate::{Addresses, ConnectSettings, ServerList};
+use client_core::{Auth, Chroot, ConnectionState, End, Roster};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,6 +15,8 @@ use tokio::sync::{Semaphore, SemaphorePermit, mpsc, watch};
 #[derive(Debug)]
 pub(super) struct Origin {
     addresses: Addresses,
+    /// The present servers of this session, and of those before and after it.
+    roster: watch::Sender<Roster>,
     settings: ConnectSettings,
     /// The runtime of the session's task.
     runtime: Handle,
@@ -35,15 +37,25 @@ struct Next {
 }
 
 impl Origin {
-    fn new(addresses: Addresses, settings: ConnectSettings, runtime: Handle) -> Origin {
+    fn new(
+        addresses: Addresses,
+        roster: watch::Sender<Roster>,
+        settings: ConnectSettings,
+        runtime: Handle,
+    ) -> Origin {
         Origin {
             addresses,
+            roster,
             auths: Mutex::new(settings.auths.clone()),
             settings,
             runtime,
             next: Mutex::new(None),
             asking: Semaphore::new(1),
         }
+    }
+
+    pub(super) fn roster(&self) -> &watch::Sender<Roster> {
+        &self.roster
     }
 
     /// Notes an identity for later sessions.
@@ -63,11 +75,9 @@ impl Client {
         if i32::try_from(millis).is_err() || millis == 0 {
             return Err(ConnectError::SessionTimeout);
         }
-        Ok(Client::run(Origin::new(
-            addresses,
-            settings,
-            Handle::current(),
-        )))
+        let roster = watch::Sender::new(Roster::new(&addresses.servers));
+        let origin = Origin::new(addresses, roster, settings, Handle::current());
+        Ok(Client::run(origin))
     }
 
     /// Begins another session with the same servers and settings, for a program whose session has ended. The new client
@@ -80,7 +90,8 @@ impl Client {
             settings.auths.clone_from(&lock(&self.origin.auths));
         }
         let runtime = Handle::try_current().unwrap_or_else(|_| self.origin.runtime.clone());
-        let origin = Origin::new(self.origin.addresses.clone(), settings, runtime);
+        let (addresses, roster) = (self.origin.addresses.clone(), self.origin.roster.clone());
+        let origin = Origin::new(addresses, roster, settings, runtime);
         self.beside(Client::run(origin))
     }
 
@@ -128,13 +139,15 @@ impl Client {
         let _entered = runtime.enter();
         let settings = origin.settings.clone();
         let tls = settings.tls.clone();
-        let core = client_core::Client::new(
+        let mut core = client_core::Client::new(
             settings.into_config(&origin.addresses),
             ChaCha8Rng::from_seed(rand::random()),
         );
+        if origin.settings.server_list == ServerList::Members {
+            core = core.following_members();
+        }
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
-        let servers = origin.addresses.servers.clone();
-        let (driver, known) = Driver::new(core, servers, tls.clone(), received);
+        let (driver, known) = Driver::new(core, origin.roster.clone(), tls.clone(), received);
         tokio::spawn(driver.run());
         // A session is taken up once.
         origin.settings.session = None;
