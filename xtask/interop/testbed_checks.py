@@ -25,6 +25,16 @@ def test_an_ensemble_outlives_its_leader() -> None:
         assert ensemble.leader() not in (None, leader)
 
 
+def test_servers_come_back_one_by_one_after_all_were_killed() -> None:
+    with Ensemble(servers=3) as ensemble:
+        for server in (1, 2, 3):
+            ensemble.kill(server)
+        ensemble.restart(1)
+        assert ensemble.leader() is None
+        ensemble.restart(2)
+        assert ensemble.leader() in (1, 2)
+
+
 def test_an_ensemble_ends_before_a_process_that_the_test_has_forked() -> None:
     fork = multiprocessing.get_context("fork")
     may_end = fork.Event()

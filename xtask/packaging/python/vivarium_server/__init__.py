@@ -41,35 +41,50 @@ class Ensemble:
             stdout=subprocess.PIPE,
             text=True,
         )
+        self._servers = servers
+        self._killed: set[int] = set()
+        self._paused: set[int] = set()
+        self._cut_off: set[int] = set()
         self.hosts = self._answer().removeprefix("connect string: ")
 
     def kill(self, server: int) -> None:
         """Ends a server like a killed process."""
         self._ask(f"kill {server}")
+        self._killed.add(server)
 
     def restart(self, server: int) -> None:
-        """Starts a server again on its data, and waits until it serves."""
+        """Starts a server again on its data, and waits until it serves.
+
+        While no majority of the servers runs and is reachable, nobody can serve, and this returns at once.
+        """
         self._ask(f"restart {server}")
-        self.wait_until_serving()
+        for faulty in (self._killed, self._paused, self._cut_off):
+            faulty.discard(server)
+        if 2 * len(self._killed | self._paused | self._cut_off) < self._servers:
+            self.wait_until_serving()
 
     def pause(self, server: int) -> None:
         """Lets a server hang: connections stay open, and requests get no answer."""
         self._ask(f"pause {server}")
+        self._paused.add(server)
 
     def resume(self, server: int) -> None:
         """Lets a paused server go on."""
         self._ask(f"resume {server}")
+        self._paused.discard(server)
 
     def cut_off(self, server: int) -> None:
         """Cuts a server off from the others. Clients still reach it."""
         self._ask(f"cut-off {server}")
+        self._cut_off.add(server)
 
     def heal(self) -> None:
         """Lets servers that were cut off reach the others again."""
         self._ask("heal")
+        self._cut_off.clear()
 
     def wait_until_serving(self) -> None:
-        """Waits until all reachable servers serve clients under one leader."""
+        """Waits until all reachable servers serve clients under one leader. Fails without a majority."""
         self._ask("serving")
 
     def leader(self) -> int | None:
