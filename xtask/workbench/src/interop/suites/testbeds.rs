@@ -1,12 +1,17 @@
-//! Servers in tests of other languages: the wheel with its fixture for pytest, and the class in place of Curator's
-//! `TestingServer`.
+//! Servers in tests of other languages: the wheel with its fixture for pytest, and the classes in place of Curator's
+//! `TestingServer` and `TestingCluster`.
 
 use super::super::report::Report;
 use super::super::{checks, install};
-use super::curator;
 use crate::ensemble;
 use crate::process::{output, program, root, target};
 use anyhow::Result;
+
+const JAVA_SOURCES: [&str; 3] = [
+    "xtask/packaging/java/TestingServer.java",
+    "xtask/packaging/java/TestingCluster.java",
+    "xtask/interop/testbeds/Embedded.java",
+];
 
 pub(in super::super) fn run(report: &mut Report) -> Result<()> {
     let installed = install::pytest().and_then(|python| Ok((python, install::curator()?)));
@@ -46,8 +51,13 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
     tests.arg(root().join("xtask/interop/testbed_checks.py"));
     checks::run(&mut tests, None, report)?;
 
-    let words = curator::java("Embedded", &jars)?;
-    let mut java = program(&words[0]);
-    java.args(&words[1..]).env("VIVARIUM", binary);
+    let classes = target().join("interop/testbeds");
+    let path = format!("{}:{}/*", classes.display(), jars.display());
+    let mut javac = program("javac");
+    javac.arg("-d").arg(&classes).args(["-cp", &path]);
+    output(javac.args(JAVA_SOURCES.map(|source| root().join(source))))?;
+    let mut java = program("java");
+    java.args(["-cp", &path, "Embedded"]);
+    java.env("VIVARIUM", binary);
     checks::run(&mut java, None, report)
 }
