@@ -72,6 +72,8 @@ pub struct Contender {
     held: Option<(Zxid, bool)>,
     /// How the contender ends, once that is certain.
     end: Option<Standing>,
+    /// A watch told of the deletion of the own node. The read that tells why may have to wait for a connection.
+    is_deleted: bool,
     doubts: Doubts,
 }
 
@@ -104,6 +106,7 @@ impl Contender {
             nodes: Vec::new(),
             held: None,
             end: None,
+            is_deleted: false,
             doubts: Doubts::default(),
         };
         contender.create();
@@ -130,7 +133,7 @@ impl Contender {
     pub fn holds(&self, now: Instant, certain_until: Option<Instant>) -> bool {
         let is_alive = certain_until.is_some_and(|until| now < until);
         let is_alive = mutant!("lock-kept-after-expiry", is_alive, true);
-        is_alive && matches!(self.standing(), Standing::Held { .. })
+        is_alive && !self.is_deleted && matches!(self.standing(), Standing::Held { .. })
     }
 
     /// Gives the lock up, or the place in the queue.
@@ -391,6 +394,8 @@ impl Recipe for Contender {
         match input {
             Input::Answer { ask, result } if self.awaited == Some(ask) => self.answered(result),
             Input::Event { ask, .. } | Input::WatchEnded { ask } if self.awaited == Some(ask) => {
+                let is_holder = self.held.is_some() && matches!(self.step, Step::Holding);
+                self.is_deleted |= is_holder && input.is_deletion();
                 self.woken();
             }
             Input::Answer { .. } | Input::Event { .. } | Input::WatchEnded { .. } => {}

@@ -82,6 +82,8 @@ pub struct Lease {
     awaited: Option<Ask>,
     /// How the lease ends, once that is certain.
     end: Option<Tenure>,
+    /// A watch told of the deletion of the own node. The read that tells why may have to wait for a connection.
+    is_deleted: bool,
     doubts: Doubts,
 }
 
@@ -125,6 +127,7 @@ impl Lease {
             step: Step::Queueing,
             awaited: None,
             end: None,
+            is_deleted: false,
             doubts: Doubts::default(),
         }
     }
@@ -142,7 +145,7 @@ impl Lease {
     pub fn holds(&self, now: Instant, certain_until: Option<Instant>) -> bool {
         let is_alive = certain_until.is_some_and(|until| now < until);
         let is_alive = mutant!("lease-kept-after-expiry", is_alive, true);
-        is_alive && self.tenure() == Tenure::Held
+        is_alive && !self.is_deleted && self.tenure() == Tenure::Held
     }
 
     /// Returns the lease, or the place in the queue.
@@ -295,7 +298,10 @@ impl Recipe for Lease {
             Input::Answer { result, .. } => self.answered(result),
             Input::Event { .. } | Input::WatchEnded { .. } => match self.step {
                 Step::Counting => self.count(),
-                Step::Holding => self.watch(),
+                Step::Holding => {
+                    self.is_deleted |= input.is_deletion();
+                    self.watch();
+                }
                 Step::Queueing | Step::Making(_) | Step::Taking | Step::Returning | Step::Over => {}
             },
         }

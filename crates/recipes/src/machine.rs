@@ -1,7 +1,7 @@
 //! Inputs and outputs of recipes: the contract with their driver.
 
 use alloc::collections::VecDeque;
-use client_core::{ClientError, ClientRequest, PartError, Response, WatchedEvent};
+use client_core::{ClientError, ClientRequest, EventKind, PartError, Response, WatchedEvent};
 use zk_types::ErrorCode;
 
 /// The number of a request, and of the watch that the request sets.
@@ -48,6 +48,11 @@ impl Input<'_> {
                 *ask
             }
         }
+    }
+
+    /// Whether the input tells that the watched node was deleted.
+    pub(crate) fn is_deletion(&self) -> bool {
+        matches!(self, Input::Event { event, .. } if event.kind == EventKind::NodeDeleted)
     }
 }
 

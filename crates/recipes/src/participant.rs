@@ -335,7 +335,7 @@ impl Participant {
             (Step::Withdrawing, Err(error))
                 if is_transient(error) || self.doubts.call_for_a_look(error) =>
             {
-                self.withdraw()
+                self.withdraw();
             }
             (Step::Writing, Ok(_) | Err(NO_NODE)) | (Step::Syncing, Ok(_)) => {
                 self.list(Watching::No);

@@ -1,5 +1,6 @@
 //! Answers given by hand, where a simulated world would tell less.
 
+mod deleted_nodes;
 mod unknown_codes;
 
 use crate::*;

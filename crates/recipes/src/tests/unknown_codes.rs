@@ -3,7 +3,7 @@
 use super::*;
 
 const UNKNOWN: ClientError = ClientError::UnknownCode(-999);
-const QUEUED: [&str; 2] = ["_c_me-lock-0000000001", "_c_me__lock__0000000002"];
+pub(super) const QUEUED: [&str; 2] = ["_c_me-lock-0000000001", "_c_me__lock__0000000002"];
 const ITEM: &str = "entry-100-0000000000";
 const MARK: &str = "/queue/taken/entry-100-0000000000";
 
@@ -29,7 +29,7 @@ fn finds_and_deletes(contender: &mut Contender) {
 }
 
 /// A client that asks for the node of its lease next.
-fn first_in_the_queue() -> Lease {
+pub(super) fn first_in_the_queue() -> Lease {
     let pool = Pool::new("/pool", 1);
     let mut lease = Lease::new(&pool, "me", Vec::new(), Acl::open().to_vec());
     answer(&mut lease, created(OWN));

@@ -1,0 +1,55 @@
+//! A holder that is told of the deletion of its node holds no longer, even without a connection.
+
+use super::unknown_codes::{QUEUED, first_in_the_queue};
+use super::*;
+use client_core::{EventKind, KeeperState, WatchedEvent};
+use zk_types::Instant;
+
+/// Answers the next request, fires its watch, and tells whether the machine holds before and after the event.
+fn holds_around<M: Recipe>(
+    machine: &mut M,
+    result: Result<Response, ClientError>,
+    kind: EventKind,
+    holds: fn(&M, Instant, Option<Instant>) -> bool,
+) -> [bool; 2] {
+    let holds = |machine: &M| holds(machine, Instant::ZERO, Some(Instant::from_micros(1)));
+    let (ask, _) = asked(machine);
+    machine.handle(Input::Answer { ask, result });
+    let before = holds(machine);
+    let event = &WatchedEvent {
+        kind,
+        state: KeeperState::SyncConnected,
+        path: String::new(),
+        zxid: None,
+    };
+    machine.handle(Input::Event { ask, event });
+    [before, holds(machine)]
+}
+
+const EVENTS: [(EventKind, bool); 2] = [
+    (EventKind::NodeDeleted, false),
+    (EventKind::NodeDataChanged, true),
+];
+
+#[test]
+fn a_lock_ends_with_the_news_of_its_deletion() {
+    for (kind, outlasts) in EVENTS {
+        let mut contender = contender();
+        answer(&mut contender, created(OWN));
+        answer(&mut contender, children(&QUEUED));
+        let holds = holds_around(&mut contender, data(b""), kind, Contender::holds);
+        assert_eq!(holds, [true, outlasts], "{kind:?}");
+    }
+}
+
+#[test]
+fn a_lease_ends_with_the_news_of_its_deletion() {
+    for (kind, outlasts) in EVENTS {
+        let mut lease = first_in_the_queue();
+        let path = "/pool/_c_me".to_owned();
+        answer(&mut lease, Ok(Response::Created { path, stat: None }));
+        let exists = Ok(Response::Exists(Some(STAT)));
+        let holds = holds_around(&mut lease, exists, kind, Lease::holds);
+        assert_eq!(holds, [true, outlasts], "{kind:?}");
+    }
+}
