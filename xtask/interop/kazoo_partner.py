@@ -23,7 +23,7 @@ NAME = "kazoo"
 
 
 class SharedLock(Lock):
-    """Curator counts nodes with names of its own only, so all locks have such names."""
+    """Curator counts nodes with names of its own only, so locks shared with it have such names."""
 
     _NODE_NAME = "-lock-"
     _EXCLUDE_NAMES = ["-lock-"]
@@ -98,6 +98,9 @@ def main() -> None:
         word = f"{NAME}-{turns}"
         with SharedLock(zk, "/shared/lock", NAME):
             write_alone(zk, "/shared/locked", word)
+        # With kazoo's own names the lock is shared with vivarium-client alone.
+        with zk.Lock("/shared/kazoo-lock", NAME):
+            write_alone(zk, "/shared/kazoo-locked", word)
         election.run(write_alone, zk, "/shared/led", word)
         turns += 1
         worker.put()

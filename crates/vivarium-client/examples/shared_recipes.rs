@@ -33,6 +33,7 @@ async fn main() -> Outcome<()> {
     let client = client.repeating_reads();
     for path in [
         "locked",
+        "kazoo-locked",
         "led",
         "told",
         "done",
@@ -69,6 +70,7 @@ async fn share(client: &Client, duration: Duration, partners: &mut [Child]) -> O
         are_alive(partners)?;
     }
     let lock = Lock::new(client, "/shared/lock").named(NAME);
+    let kazoo_lock = Lock::new(client, "/shared/kazoo-lock").named(NAME);
     let election = Election::new(client, "/shared/election").named(NAME);
     let queue = Queue::new(client, "/shared/queue");
     let (end, mut fault) = (Instant::now() + duration, Fault::default());
@@ -78,6 +80,9 @@ async fn share(client: &Client, duration: Duration, partners: &mut [Child]) -> O
         let word = format!("{NAME}-{turns}");
         let guard = lock.acquire().await?;
         write_alone(client, "/shared/locked", &word).await?;
+        guard.release().await;
+        let guard = kazoo_lock.acquire().await?;
+        write_alone(client, "/shared/kazoo-locked", &word).await?;
         guard.release().await;
         let leadership = election.campaign().await?;
         write_alone(client, "/shared/led", &word).await?;
@@ -125,6 +130,10 @@ async fn share(client: &Client, duration: Duration, partners: &mut [Child]) -> O
 async fn judge(client: &Client, queue: &Queue, put: &BTreeSet<String>) -> Outcome<()> {
     for (path, what) in [
         ("/shared/locked", "a lock has one holder at a time"),
+        (
+            "/shared/kazoo-locked",
+            "a lock with kazoo's own names has one holder at a time",
+        ),
         ("/shared/led", "an election has one leader at a time"),
     ] {
         let mut seen = Vec::new();
