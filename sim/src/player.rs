@@ -23,7 +23,7 @@ pub(crate) use self::plays::{COUNTER, GROUP, Mood, Play};
 #[derive(Clone, Debug)]
 enum Machine {
     Contender(Contender, Claim),
-    Lease(Lease),
+    Lease(Box<Lease>),
     /// With the item's data.
     Producer(Producer, String),
     Consumer(Consumer),
@@ -41,7 +41,7 @@ impl Machine {
     fn recipe(&mut self) -> &mut dyn Recipe {
         match self {
             Machine::Contender(machine, _) => machine,
-            Machine::Lease(machine) => machine,
+            Machine::Lease(machine) => &mut **machine,
             Machine::Producer(machine, _) => machine,
             Machine::Consumer(machine) => machine,
             Machine::Presence(machine) | Machine::Bar(machine, _) => machine,

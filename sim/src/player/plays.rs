@@ -215,7 +215,7 @@ impl Player {
                     Layout::Curator => Pool::of_curator(SEMAPHORE, size),
                 };
                 let lease = Lease::new(&pool, &self.token(), Vec::new(), Acl::open().to_vec());
-                self.start(0, Machine::Lease(lease));
+                self.start(0, Machine::Lease(Box::new(lease)));
             }
             return;
         };
@@ -236,7 +236,8 @@ impl Player {
     }
 
     fn work(&mut self, mood: Mood) {
-        if self.machines[0].is_none() && mood == Mood::Busy && self.dice.percent(40) {
+        // Items come about as fast as they are taken, so that the queue is empty at times.
+        if self.machines[0].is_none() && mood == Mood::Busy && self.dice.percent(15) {
             self.put(self.token());
         }
         if self.index == 0 && mood != Mood::Busy && self.is_busy_with_the_last_item() {
