@@ -132,8 +132,8 @@ impl Contender {
     /// is [`client_core::Client::certain_until`].
     pub fn holds(&self, now: Instant, certain_until: Option<Instant>) -> bool {
         let is_alive = certain_until.is_some_and(|until| now < until);
-        let is_alive = mutant!("lock-kept-after-expiry", is_alive, true);
-        is_alive && !self.is_deleted && matches!(self.standing(), Standing::Held { .. })
+        let is_alive = mutant!("lock-kept-after-expiry", is_alive && !self.is_deleted, true);
+        is_alive && matches!(self.standing(), Standing::Held { .. })
     }
 
     /// Gives the lock up, or the place in the queue.

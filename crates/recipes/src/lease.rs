@@ -144,8 +144,12 @@ impl Lease {
     /// Whether the client surely has the lease at `now`; see [`Contender::holds`].
     pub fn holds(&self, now: Instant, certain_until: Option<Instant>) -> bool {
         let is_alive = certain_until.is_some_and(|until| now < until);
-        let is_alive = mutant!("lease-kept-after-expiry", is_alive, true);
-        is_alive && !self.is_deleted && self.tenure() == Tenure::Held
+        let is_alive = mutant!(
+            "lease-kept-after-expiry",
+            is_alive && !self.is_deleted,
+            true
+        );
+        is_alive && self.tenure() == Tenure::Held
     }
 
     /// Returns the lease, or the place in the queue.

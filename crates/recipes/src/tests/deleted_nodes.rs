@@ -53,3 +53,20 @@ fn a_lease_ends_with_the_news_of_its_deletion() {
         assert_eq!(holds, [true, outlasts], "{kind:?}");
     }
 }
+
+#[test]
+fn a_holder_without_news_holds_only_while_its_session_is_certain() {
+    let mut contender = contender();
+    answer(&mut contender, created(OWN));
+    answer(&mut contender, children(&QUEUED));
+    answer(&mut contender, data(b""));
+    let mut lease = first_in_the_queue();
+    let path = "/pool/_c_me".to_owned();
+    answer(&mut lease, Ok(Response::Created { path, stat: None }));
+    let until = Some(Instant::from_micros(1));
+    for (micros, is_certain) in [(0, true), (1, false)] {
+        let now = Instant::from_micros(micros);
+        assert_eq!(contender.holds(now, until), is_certain);
+        assert_eq!(lease.holds(now, until), is_certain);
+    }
+}
