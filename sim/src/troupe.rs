@@ -4,12 +4,13 @@ mod outcome;
 
 use crate::decide::{Dice, Stream};
 use crate::oracle::broken::{Broken, client_name};
+use crate::oracle::txn::{self, Change, Entry};
 use crate::player::{Belief, Condition, Deed, GROUP, Mood, Play, Player};
 use crate::script::{Ask, Op};
 use crate::world::{Phase, World};
 use recipes::Claim;
 use std::collections::{BTreeMap, BTreeSet};
-use zk_types::{Instant, Zxid};
+use zk_types::{Instant, RecordBody, Zxid};
 
 /// What all clients together did.
 #[derive(Clone, Debug, Default)]
@@ -28,6 +29,8 @@ pub(crate) struct Troupe {
     counted: BTreeSet<i64>,
     /// The nodes of contenders that were asked for the lock.
     revoked: BTreeSet<String>,
+    /// How many committed records were searched for expiries.
+    records_seen: usize,
 }
 
 impl World {
@@ -78,6 +81,7 @@ impl World {
     /// Compares the clients' deeds and beliefs. A client that stands still believes nothing.
     pub(crate) fn judge_recipes(&mut self) -> Result<(), Broken> {
         let now = Instant::from_micros(self.queue.now());
+        self.judge_certainty(now)?;
         if !self.has_a_player_changed(now) {
             return Ok(());
         }
@@ -121,6 +125,34 @@ impl World {
             Play::Meeting => self.judge_meeting(&beliefs),
             Play::Group | Play::Mirror(_) | Play::Counter(_) => Ok(()),
         }
+    }
+
+    /// Compares each newly committed expiry with what its client believes, also if the client stands still.
+    fn judge_certainty(&mut self, now: Instant) -> Result<(), Broken> {
+        let entries = self.judges.ledger.entries();
+        let seen = std::mem::replace(&mut self.troupe.records_seen, entries.len());
+        for committed in entries.iter().skip(seen) {
+            let RecordBody::Txn(payload) = &committed.record.body else {
+                continue;
+            };
+            // A client that closes its session gives the request a number.
+            let expires = |entry: &Entry| {
+                entry.cxid == 0 && matches!(entry.change, Change::CloseSession { .. })
+            };
+            let Some(expiry) = txn::read(payload).ok().filter(expires) else {
+                continue;
+            };
+            let mut clients = self.clients.iter();
+            if let Some(client) = clients.find(|client| client.session().0 == expiry.session)
+                && let Some(until) = client.certain_until().filter(|until| now < *until)
+            {
+                let (name, left) = (client_name(client.index), until.since(now));
+                let seen = format!("the session of {name} expired {left:?} before it could");
+                let rule = "R14 certain: no session expires while its client takes it for certain";
+                return Err(Broken::safety(rule, seen).client(client.index));
+            }
+        }
+        Ok(())
     }
 
     /// Whether there is anything new to judge. Most events are the servers' own.

@@ -8,6 +8,7 @@ mod settling;
 
 use crate::api::{ConnectionState, End, Input, Loss, Output};
 use crate::backoff::Servers;
+use crate::certainty::Certainty;
 use crate::chroot::Chroot;
 use crate::config::{ClientConfig, Unreachable};
 use crate::flight::Flight;
@@ -98,7 +99,7 @@ impl Client {
             rearm_from: None,
             origin,
             last_heard: None,
-            answered_from: None,
+            certainty: Certainty::default(),
         };
         let client = Client {
             chroot: Chroot::new(config.chroot.clone()),
@@ -195,14 +196,14 @@ impl Client {
         self.session.timeout
     }
 
-    /// Until when the session lives for certain, whatever happens to the connection: two thirds of its timeout after the
-    /// client sent the latest message that the leader had a part in: a handshake, a write or a sync. A server that has lost
-    /// its leader answers reads and pings for a while, and meanwhile the leader may end the session. The last third is for
-    /// the way of that news between servers. `None` before the first server with a quorum, and after the end.
+    /// Until when the session lives for certain, whatever happens to the connection. Only a handshake, a write or a sync
+    /// moves it, to at most two thirds of the timeout after the client sent that message: a server that has lost its leader
+    /// answers reads and pings for a while. After a silence of the client, the first writes and syncs move nothing, because
+    /// the leader may end the session before the server reports it as alive. Holds for timeouts of at least two ticks,
+    /// the default minimum. `None` before the first server with a quorum, and after the end.
     pub fn certain_until(&self) -> Option<Instant> {
         let is_over = matches!(self.phase, Phase::Over(_));
-        let from = self.session.answered_from.filter(|_| !is_over)?;
-        Some(from + self.session.timeout * 2 / 3)
+        self.session.certainty.until().filter(|_| !is_over)
     }
 
     /// The server of the connection, or of the attempt at one.
@@ -245,6 +246,7 @@ impl Client {
             {
                 let mut frame = Vec::new();
                 Request::Ping.encode(Xid::PING, &mut frame);
+                self.session.certainty.on_ping(now);
                 self.send(now, frame);
             }
             Phase::Waiting { .. }

@@ -8,6 +8,7 @@ extern crate std;
 
 mod api;
 mod backoff;
+mod certainty;
 mod chroot;
 mod client;
 mod config;

@@ -1,6 +1,7 @@
 //! Where the connection stands, and until when it may stay there.
 
 use crate::End;
+use crate::certainty::Certainty;
 use alloc::vec::Vec;
 use core::time::Duration;
 use zk_proto::Xid;
@@ -38,9 +39,7 @@ pub(crate) struct Session {
     pub(crate) origin: Origin,
     /// When a server was last heard of, since the session exists.
     pub(crate) last_heard: Option<Instant>,
-    /// When the latest message was sent that was answered with the leader's help: servers and their leader heard of each
-    /// other at that time or later.
-    pub(crate) answered_from: Option<Instant>,
+    pub(crate) certainty: Certainty,
 }
 
 /// Which kind of server knows the session.
@@ -78,11 +77,6 @@ impl Session {
     pub(crate) fn ping_interval(&self) -> Duration {
         let interval = (self.timeout / 3).min(PING_INTERVAL_MAX);
         zk_types::mutant!("client-pings-too-late", interval, self.timeout * 2)
-    }
-
-    /// A message that was sent then was answered with the leader's help.
-    pub(crate) fn on_answer(&mut self, sent: Instant) {
-        self.answered_from = self.answered_from.max(Some(sent));
     }
 
     /// When the session is given up, if no server is found until then.

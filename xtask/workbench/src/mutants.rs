@@ -215,10 +215,11 @@ fn hunt(
     first: Option<u64>,
 ) -> Result<Hunted> {
     let started = Instant::now();
-    // Only clients that follow recipes run this crate.
-    let profile = match &*package {
-        "recipes" => "recipes",
-        _ => &options.profile,
+    // Only clients that follow recipes run this crate, and ask whether their session is certain.
+    let profile = if package == "recipes" || name.starts_with("certain-") {
+        "recipes"
+    } else {
+        &options.profile
     };
     let mut command = program(simulator);
     command.args(["--mutant", &name, "--profile", profile]);

@@ -61,11 +61,14 @@ impl Client {
         self.session.timeout = Duration::from_millis(timeout_ms);
         self.session.id = response.session;
         self.session.password = response.password.to_vec();
+        self.session.certainty.on_connection();
         if state == ConnectionState::Connected {
             self.session.origin = Origin::Quorum;
             // Read-only servers of Apache before 3.7 take up any session that they know, and have no leader to ask.
             if let Phase::Handshaking { since, .. } = self.phase {
-                self.session.on_answer(since);
+                self.session
+                    .certainty
+                    .on_handshake(since, self.session.timeout);
             }
         }
         self.phase = Phase::Up {

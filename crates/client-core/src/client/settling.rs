@@ -14,9 +14,13 @@ use zk_types::{ErrorCode, Instant, Zxid};
 impl Client {
     pub(super) fn on_reply(&mut self, now: Instant, frame: &[u8]) -> Result<(), Loss> {
         let (header, body) = ReplyHeader::decode(frame).map_err(|_| Loss::Protocol)?;
+        let (certainty, timeout) = (&mut self.session.certainty, self.session.timeout);
         match header.xid {
             Xid::NOTIFICATION => self.on_event(now, header.zxid, body),
-            Xid::PING => Ok(()),
+            Xid::PING => {
+                certainty.on_pong(now, timeout);
+                Ok(())
+            }
             Xid::AUTH => {
                 if header.err == ErrorCode::AuthFailed.code() {
                     self.finish(End::AuthFailed);
@@ -28,8 +32,9 @@ impl Client {
                 let request = self.flight.next_in_flight().ok_or(Loss::Protocol)?;
                 let settled = if request.xid == xid {
                     if header.err == 0 && concerns_the_leader(request.opcode) {
-                        self.session.on_answer(request.sent);
+                        certainty.on_leaders_answer(request.sent, timeout);
                     }
+                    certainty.on_answer(request.sent, now, timeout);
                     self.session.on_reply(xid, header.zxid);
                     self.settle(now, header, body, &request)
                 } else {

@@ -196,7 +196,8 @@ fn a_handshake_that_is_not_answered_is_given_up_for_the_next_server() {
 #[test]
 fn only_answers_of_the_leader_make_a_session_certain() {
     let mut bench = Bench::served(config());
-    let certain = Some(bench.now + TIMEOUT * 2 / 3);
+    let opened = bench.now;
+    let certain = Some(opened + TIMEOUT * 2 / 3);
     assert_eq!(bench.client.certain_until(), certain);
     bench.wait();
     bench.void(Xid::PING);
@@ -206,12 +207,42 @@ fn only_answers_of_the_leader_make_a_session_certain() {
     // A server that has lost its leader gives all these answers.
     assert_eq!(bench.client.certain_until(), certain);
 
-    let asked = bench.now;
+    // The server may not have reported the ping yet, so the handshake is all that the leader has heard for certain.
+    sync_now(&mut bench);
+    assert_eq!(
+        bench.client.certain_until(),
+        Some(opened + TIMEOUT * 11 / 12)
+    );
+    bench.pass(TIMEOUT * 7 / 24);
+    sync_now(&mut bench);
+    let pinged = opened + TIMEOUT / 3;
+    assert_eq!(
+        bench.client.certain_until(),
+        Some(pinged + TIMEOUT * 11 / 12)
+    );
+}
+
+#[test]
+fn a_sync_after_a_silence_proves_nothing_until_the_server_has_reported_the_session() {
+    let mut bench = Bench::served(config());
+    // The client stands still, and reads its socket before it looks at its timers.
+    bench.pass(TIMEOUT);
+    bench.void(Xid::PING);
+    let is_certain = |bench: &Bench| bench.client.certain_until() > Some(bench.now);
+    sync_now(&mut bench);
+    assert!(!is_certain(&bench));
+    bench.pass(TIMEOUT / 4);
+    sync_now(&mut bench);
+    assert!(!is_certain(&bench));
+    bench.pass(TIMEOUT / 12);
+    sync_now(&mut bench);
+    assert!(is_certain(&bench));
+}
+
+fn sync_now(bench: &mut Bench) {
     bench.exchange(ClientRequest::Sync { path: "/".into() }, |out, xid| {
         reply::path(out, xid, Zxid(41), "/");
     });
-    let certain = Some(asked + TIMEOUT * 2 / 3);
-    assert_eq!(bench.client.certain_until(), certain);
 }
 
 #[test]

@@ -65,8 +65,8 @@ async fn renew(client: &Client) -> Result<(), ClientError> {
     }
 }
 
-/// Whether the latest message that the leader has answered is older than a sixth of the session timeout. Its answer made
-/// two thirds of the timeout certain. Holders look every sixth, so a third is left for the next answer.
+/// Whether at most half of the session timeout is certain. Holders look every sixth, so a third is left for the next
+/// answer.
 fn is_old(now: Instant, certain_until: Option<Instant>, timeout: Duration) -> bool {
     certain_until.is_none_or(|until| until <= now + timeout / 2)
 }

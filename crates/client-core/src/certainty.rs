@@ -1,0 +1,86 @@
+//! Until when a session cannot expire.
+//!
+//! Only the leader ends sessions. A follower reports the sessions that it has heard once per half tick, on the link that
+//! also carries writes and syncs. So an answer with the leader's help does not prove that this request renewed the session.
+//! It proves that earlier messages did: those that the follower had heard half a tick before.
+
+use alloc::collections::VecDeque;
+use core::time::Duration;
+use zk_types::{Instant, mutant};
+
+/// What the answers of servers prove about a session.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Certainty {
+    until: Option<Instant>,
+    /// Some recent messages that the present server answered, the oldest first.
+    heard: VecDeque<Heard>,
+    /// When the oldest ping without an answer was sent, and how many pings have none.
+    pings: Option<(Instant, u64)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Heard {
+    sent: Instant,
+    /// When the leader has heard of the message at the latest, if the server reaches the leader at all.
+    reported: Instant,
+}
+
+impl Certainty {
+    pub(crate) fn until(&self) -> Option<Instant> {
+        self.until
+    }
+
+    /// A connection begins. The last server may never report what it has heard.
+    pub(crate) fn on_connection(&mut self) {
+        self.heard.clear();
+        self.pings = None;
+    }
+
+    /// A server with a quorum has answered the handshake, for which the leader itself renews the session.
+    pub(crate) fn on_handshake(&mut self, sent: Instant, timeout: Duration) {
+        self.until = self.until.max(Some(sent + timeout * 2 / 3));
+        self.heard.push_back(Heard {
+            sent,
+            reported: sent,
+        });
+    }
+
+    pub(crate) fn on_ping(&mut self, now: Instant) {
+        self.pings.get_or_insert((now, 0)).1 += 1;
+    }
+
+    pub(crate) fn on_pong(&mut self, now: Instant, timeout: Duration) {
+        if let Some((sent, count)) = self.pings.take() {
+            self.pings = (count > 1).then(|| (sent, count - 1));
+            self.on_answer(sent, now, timeout);
+        }
+    }
+
+    /// The server has answered a message.
+    pub(crate) fn on_answer(&mut self, sent: Instant, now: Instant, timeout: Duration) {
+        // A few messages per timeout suffice, however busy the client is.
+        let is_due = |last: &Heard| sent >= last.sent + timeout / 24;
+        if self.heard.back().is_none_or(is_due) {
+            if self.heard.len() == HEARD_MAX {
+                self.heard.pop_front();
+            }
+            // A timeout is at least two ticks, so half a tick is at most a quarter of it.
+            let reported = now + timeout * 7 / 24;
+            self.heard.push_back(Heard { sent, reported });
+        }
+    }
+
+    /// A write or a sync that was sent then has succeeded.
+    pub(crate) fn on_leaders_answer(&mut self, sent: Instant, timeout: Duration) {
+        let is_reported = |heard: &&Heard| heard.reported <= sent;
+        let reported = self.heard.iter().rfind(is_reported).map(|heard| heard.sent);
+        if let Some(renewed) = mutant!("certain-by-the-request-itself", reported, Some(sent)) {
+            // A twelfth is left for clocks of different rates.
+            let until = (renewed + timeout * 11 / 12).min(sent + timeout * 2 / 3);
+            self.until = self.until.max(Some(until));
+        }
+    }
+}
+
+/// Enough for half a timeout.
+const HEARD_MAX: usize = 12;
