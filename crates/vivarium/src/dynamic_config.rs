@@ -178,6 +178,29 @@ mod tests {
     }
 
     #[test]
+    fn the_wildcard_of_the_leader_does_not_replace_the_host_that_a_file_knows() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("zoo.cfg");
+        let before = "server.1=a:1:2\nserver.2=0.0.0.0:1:2";
+        fs::write(&file, before).unwrap();
+        let listed = Membership::parse(before).unwrap();
+        let mut config = DynamicConfig::new(&file, ServerId(2), listed);
+        for (version, role) in [("1f", "observer"), ("20", "participant")] {
+            let of_leader = format!(
+                "server.1=0.0.0.0:1:2\nserver.2=b:1:2\nserver.3=c:1:2:{role}\nversion={version}"
+            );
+            config
+                .write(&Membership::parse(&of_leader).unwrap())
+                .unwrap();
+            let written = directory.path().join(format!("zoo.cfg.dynamic.{version}"));
+            let expected = format!(
+                "server.1=a:1:2:participant\nserver.2=0.0.0.0:1:2:participant\nserver.3=c:1:2:{role}"
+            );
+            assert_eq!(fs::read_to_string(written).unwrap(), expected);
+        }
+    }
+
+    #[test]
     fn a_file_in_any_encoding_keeps_its_settings_and_its_readers() {
         let text = "\u{feff}dataDir=/d\r\nserver.2=b:1:2;2181\r\nssl.keyStore.password=x\r\n";
         let utf_16 = text.encode_utf16().flat_map(u16::to_le_bytes);

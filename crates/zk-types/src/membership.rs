@@ -189,9 +189,32 @@ impl Membership {
     /// What the configuration file of server `me` lists from now on, in place of `before`. A server that is no
     /// member lists itself beside the members, as a new one does: by an old list it might found an ensemble of its
     /// own when it has lost its disk.
+    ///
+    /// A wildcard address is of use to its own server only. So the file keeps the address that it has for a member
+    /// with a wildcard, and the wildcard in its own line: the host that others dial may be no address of the machine.
     #[must_use]
     pub fn for_file_of(&self, me: ServerId, before: &Membership) -> Membership {
         let mut listed = self.clone();
+        let is_wildcard = |member: &Member| {
+            let mut hosts = member.addresses.iter().map(|address| &*address.host);
+            hosts.any(|host| ["0.0.0.0", "::"].contains(&host))
+        };
+        for (id, known) in before.iter() {
+            if let Some(member) = listed.members.get_mut(&id)
+                && is_wildcard(member)
+                && !known.addresses.is_empty()
+            {
+                member.addresses.clone_from(&known.addresses);
+            }
+        }
+        // Two wildcards with the same ports would make the file unreadable.
+        if !listed.members.values().any(is_wildcard)
+            && let Some(known) = before.get(me).filter(|known| is_wildcard(known))
+            && let Some(own) = listed.members.get_mut(&me)
+            && let ([address], [known]) = (&mut *own.addresses, &*known.addresses)
+        {
+            address.host.clone_from(&known.host);
+        }
         if let (None, Some(own)) = (self.get(me), before.get(me)) {
             let group = self.voters().find_map(|(_, member)| member.group);
             let own = own.clone();
@@ -342,6 +365,37 @@ mod tests {
         // Where groups decide, a voter without a group would make the file unreadable, and the reverse.
         assert!(listed("server.2=b:1:2\ngroup.7=2", alone).contains("group.7=1:2"));
         assert!(!listed(others, "server.1=a:1:2\ngroup.7=1").contains("group"));
+    }
+
+    #[test]
+    fn a_file_keeps_the_hosts_of_others_and_its_own_wildcard() {
+        let addresses = |members: &str, before: &str| {
+            let [members, before] = [members, before].map(|text| Membership::parse(text).unwrap());
+            let listed = members.for_file_of(ServerId(1), &before);
+            [1, 2].map(|id| listed.members[&ServerId(id)].addresses[0].to_string())
+        };
+        let before = "server.1=0.0.0.0:1:2\nserver.2=b:1:2";
+        for (members, expected) in [
+            (
+                "server.1=a:1:2\nserver.2=0.0.0.0:1:2",
+                ["0.0.0.0:1:2", "b:1:2"],
+            ),
+            (
+                "server.1=a:3:4\nserver.2=[::]:5:6",
+                ["0.0.0.0:3:4", "b:1:2"],
+            ),
+            (
+                "server.1=0.0.0.0:1:2\nserver.2=c:3:4",
+                ["0.0.0.0:1:2", "c:3:4"],
+            ),
+        ] {
+            assert_eq!(addresses(members, before), expected);
+        }
+        let unknown = addresses(
+            "server.1=a:1:2\nserver.2=0.0.0.0:1:2",
+            "server.1=0.0.0.0:1:2",
+        );
+        assert_eq!(unknown, ["a:1:2", "0.0.0.0:1:2"]);
     }
 
     #[test]
