@@ -1,0 +1,35 @@
+//! What a member says about itself, and where it is asked.
+
+use crate::way::Way;
+use zk_types::Member;
+
+/// Role and last transaction of a member that serves clients.
+pub(super) fn state_of(way: &Way, member: Option<&Member>) -> Result<(String, u64), String> {
+    let place = member
+        .and_then(place_of)
+        .ok_or("its client port is not known")?;
+    let answer = way.ask(&place, "srvr");
+    let answer = answer.map_err(|error| format!("{place}: {error}"))?;
+    let field = |name: &str| answer.lines().find_map(|line| line.strip_prefix(name));
+    let mode = field("Mode: ").ok_or_else(|| format!("{place} does not serve yet"))?;
+    let zxid = field("Zxid: 0x").and_then(|zxid| u64::from_str_radix(zxid, 16).ok());
+    Ok((mode.to_owned(), zxid.unwrap_or_default()))
+}
+
+/// The address of a member for clients. A member that listens on all addresses is named by its address for other
+/// servers.
+pub(super) fn place_of(member: &Member) -> Option<String> {
+    let client = member.client.as_ref()?;
+    let is_any = ["0.0.0.0", "::"].contains(&&*client.host);
+    let host = if is_any {
+        &member.addresses.first()?.host
+    } else {
+        &client.host
+    };
+    let host = if host.contains(':') {
+        format!("[{host}]")
+    } else {
+        host.clone()
+    };
+    Some(format!("{host}:{}", client.port))
+}
