@@ -8,6 +8,7 @@ mod backup;
 mod console;
 mod ensemble;
 mod members;
+mod members_command;
 mod metrics;
 mod packaging;
 mod recording;

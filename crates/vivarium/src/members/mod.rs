@@ -6,6 +6,7 @@
     reason = "a command waits for servers by the real clock"
 )]
 
+mod ensemble;
 mod plan;
 mod state;
 
@@ -13,6 +14,7 @@ use crate::cli::{MembersArguments, MembersCommand};
 use crate::log::Log;
 use crate::shell::options::SessionOptions;
 use crate::way::Way;
+use ensemble::{Ensemble, Unchanged};
 use plan::{Goal, Step};
 use state::{place_of, state_of};
 use std::fmt::Write as _;
@@ -20,28 +22,15 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::thread;
 use std::time::{Duration, Instant};
-use vivarium_client::{BlockingClient, ErrorCode};
+use vivarium_client::ErrorCode;
 use zk_types::{Member, Membership, ServerId};
 
 /// Pause between two looks at servers that are expected to get ready.
 const PAUSE: Duration = Duration::from_millis(500);
-const CONFIG: &str = "/zookeeper/config";
 
 /// Lists the members, or changes them. The options say whether servers are asked by TLS.
 pub fn members(arguments: &MembersArguments, options: &SessionOptions, log: Log) -> ExitCode {
-    let outcome = plan::goals(&arguments.command).and_then(|goals| {
-        let ensemble = Ensemble::open(arguments, Way::of(options)?)?;
-        if arguments.command == MembersCommand::List {
-            let text = table(&ensemble.way, &ensemble.members()?);
-            // A closed pipe has no reader for the error either.
-            let _ = write!(io::stdout(), "{text}");
-        }
-        let until = Instant::now() + Duration::from_secs(arguments.patience);
-        goals
-            .iter()
-            .try_for_each(|goal| ensemble.reach(goal, until, log))
-    });
-    match outcome {
+    match run(arguments, options, log) {
         Ok(()) => ExitCode::SUCCESS,
         Err(why) => {
             log.error(why);
@@ -50,125 +39,132 @@ pub fn members(arguments: &MembersArguments, options: &SessionOptions, log: Log)
     }
 }
 
-struct Ensemble {
-    client: BlockingClient,
-    way: Way,
+fn run(arguments: &MembersArguments, options: &SessionOptions, log: Log) -> Result<(), String> {
+    let goals = plan::goals(&arguments.command)?;
+    let mut ensemble = Ensemble::open(arguments, Way::of(options)?)?;
+    let mut waiting = Waiting {
+        until: Instant::now() + Duration::from_secs(arguments.patience),
+        log,
+        said: String::new(),
+    };
+    if arguments.command == MembersCommand::List {
+        ensemble.look()?;
+    } else {
+        look(&mut ensemble, &mut waiting)?;
+    }
+    if ensemble.members().is_empty() {
+        return Err(
+            "this server stands alone: with standaloneEnabled=false and \
+                    reconfigEnabled=true in its zoo.cfg others can join it"
+                .to_owned(),
+        );
+    }
+    if arguments.command == MembersCommand::List {
+        let text = table(ensemble.way(), ensemble.members());
+        // A closed pipe has no reader for the error either.
+        let _ = write!(io::stdout(), "{text}");
+    }
+    goals
+        .iter()
+        .try_for_each(|goal| reach(&mut ensemble, goal, &mut waiting))
 }
 
-impl Ensemble {
-    fn open(arguments: &MembersArguments, way: Way) -> Result<Ensemble, String> {
-        let client = way.connect(&arguments.server, &arguments.auth)?;
-        Ok(Ensemble { client, way })
+/// Takes one step after the other until the goal is reached.
+fn reach(ensemble: &mut Ensemble<'_>, goal: &Goal, waiting: &mut Waiting) -> Result<(), String> {
+    loop {
+        let members = ensemble.members().clone();
+        let state = |id| state_of(ensemble.way(), members.get(id));
+        let step = plan::next(goal, &members, |id| state(id).is_ok())?;
+        let why = match &step {
+            Step::Done => {
+                waiting.say(done(goal));
+                return Ok(());
+            }
+            Step::Await(id) => {
+                let why = state(*id).err().unwrap_or_default();
+                Some(format!(
+                    "server {id} has to catch up before it votes ({why})"
+                ))
+            }
+            Step::Join(line) => {
+                waiting.say(format!("adds {line}"));
+                let refused = ensemble.change(Some(line), None).err();
+                refused.map(|error| why_to_wait(&error)).transpose()?
+            }
+            Step::Leave(id) => {
+                waiting.say(format!("removes server {id}"));
+                let refused = ensemble.change(None, Some(&id.to_string())).err();
+                refused.map(|error| why_to_wait(&error)).transpose()?
+            }
+        };
+        if let Some(why) = why {
+            waiting.pause(why)?;
+            look(ensemble, waiting)?;
+        }
+    }
+}
+
+/// Reads the members anew, as soon as a server answers.
+fn look(ensemble: &mut Ensemble<'_>, waiting: &mut Waiting) -> Result<(), String> {
+    while let Err(why) = ensemble.look() {
+        waiting.pause(why)?;
+    }
+    Ok(())
+}
+
+/// The patience of a command, and what it said last.
+struct Waiting {
+    until: Instant,
+    log: Log,
+    said: String,
+}
+
+impl Waiting {
+    fn say(&mut self, text: String) {
+        if self.said != text {
+            self.log.info(&text);
+            self.said = text;
+        }
     }
 
-    /// The members in force. Whoever was connected to a removed server finds another one first.
-    fn members(&self) -> Result<Membership, String> {
-        let node = self.client.wait(async {
-            // What the last change was answered with may be newer than what another server shows.
-            self.client.sync(CONFIG).await?;
-            self.client.get_data(CONFIG).await
-        });
-        let node = node.map_err(|error| error.to_string())?;
-        let text = String::from_utf8_lossy(&node.data);
-        let members = Membership::parse(&text).map_err(|error| error.to_string())?;
-        if members.is_empty() {
-            return Err(
-                "this server stands alone: with standaloneEnabled=false and \
-                        reconfigEnabled=true in its zoo.cfg others can join it"
-                    .to_owned(),
+    /// An error when the patience is over.
+    fn pause(&mut self, why: String) -> Result<(), String> {
+        if Instant::now() >= self.until {
+            return Err(format!("{why}; run the command again to go on"));
+        }
+        self.say(why);
+        thread::sleep(PAUSE);
+        Ok(())
+    }
+}
+
+/// The reason to ask for a change again; an error where that cannot help.
+fn why_to_wait(error: &Unchanged) -> Result<String, String> {
+    let help = match error.code {
+        Some(ErrorCode::ReconfigDisabled) => {
+            "the ensemble does not take changes: set reconfigEnabled=true in the zoo.cfg of each \
+             server, and restart one server after the other"
+        }
+        Some(ErrorCode::NoAuth) => {
+            "you may not write /zookeeper/config: prove who you are with --auth \
+             digest:super:PASSWORD"
+        }
+        Some(ErrorCode::BadArguments) => {
+            "the ensemble refuses these members: the last voter cannot leave, and no two servers \
+             share an address; with standaloneEnabled=true two voters have to stay"
+        }
+        Some(ErrorCode::NewConfigNoQuorum) => {
+            return Ok(
+                "too few of the members after this change run and have caught up".to_owned(),
             );
         }
-        Ok(members)
-    }
-
-    fn reach(&self, goal: &Goal, until: Instant, log: Log) -> Result<(), String> {
-        let mut said = String::new();
-        let mut say = |text: String| {
-            if said != text {
-                log.info(&text);
-                said = text;
-            }
-        };
-        loop {
-            let why = match self.members() {
-                Ok(members) => {
-                    let serves = |id| state_of(&self.way, members.get(id)).is_ok();
-                    match plan::next(goal, &members, serves)? {
-                        Step::Done => {
-                            say(done(goal));
-                            return Ok(());
-                        }
-                        Step::Await(id) => {
-                            let why = state_of(&self.way, members.get(id)).err();
-                            let why = why.unwrap_or_default();
-                            format!("server {id} has to catch up before it votes ({why})")
-                        }
-                        Step::Join(line) => {
-                            say(format!("adds {line}"));
-                            match self.change(Some(&line), None)? {
-                                None => continue,
-                                Some(why) => why,
-                            }
-                        }
-                        Step::Leave(id) => {
-                            say(format!("removes server {id}"));
-                            match self.change(None, Some(&id.to_string()))? {
-                                None => continue,
-                                Some(why) => why,
-                            }
-                        }
-                    }
-                }
-                Err(why) => why,
-            };
-            if Instant::now() >= until {
-                return Err(format!("{why}; run the command again to go on"));
-            }
-            say(why);
-            thread::sleep(PAUSE);
+        Some(ErrorCode::ReconfigInProgress) => {
+            return Ok("another change of the members is under way".to_owned());
         }
-    }
-
-    /// Asks for a change; gives a reason to try again, if there is one.
-    fn change(
-        &self,
-        joining: Option<&str>,
-        leaving: Option<&str>,
-    ) -> Result<Option<String>, String> {
-        let changed = self
-            .client
-            .wait(self.client.reconfig(joining, leaving, None));
-        let Err(error) = changed else {
-            return Ok(None);
-        };
-        let help = match error.code() {
-            Some(ErrorCode::ReconfigDisabled) => {
-                "the ensemble does not take changes: set reconfigEnabled=true in the zoo.cfg of each \
-                 server, and restart one server after the other"
-            }
-            Some(ErrorCode::NoAuth) => {
-                "you may not write /zookeeper/config: prove who you are with --auth \
-                 digest:super:PASSWORD"
-            }
-            Some(ErrorCode::BadArguments) => {
-                "the ensemble refuses these members: the last voter cannot leave, and no two servers \
-                 share an address; with standaloneEnabled=true two voters have to stay"
-            }
-            Some(ErrorCode::NewConfigNoQuorum) => {
-                return Ok(Some(
-                    "too few of the members after this change run and have caught up".to_owned(),
-                ));
-            }
-            Some(ErrorCode::ReconfigInProgress) => {
-                return Ok(Some(
-                    "another change of the members is under way".to_owned(),
-                ));
-            }
-            // The answer was lost with its server: the next look tells whether the change was made.
-            _ => return Ok(Some(error.to_string())),
-        };
-        Err(help.to_owned())
-    }
+        // The answer was lost with its server: the next look tells whether the change was made.
+        _ => return Ok(error.text.clone()),
+    };
+    Err(help.to_owned())
 }
 
 fn done(goal: &Goal) -> String {
@@ -216,5 +212,13 @@ mod tests {
         let members = Membership::parse("server.1=a:1:2\nserver.2=b:1:2:observer").unwrap();
         let text = table(&Way::default(), &members);
         assert_eq!(text.matches("not known").count(), 2, "{text}");
+    }
+
+    #[test]
+    fn a_wildcard_is_no_place_to_ask_at() {
+        let place = |line| place_of(&Member::parse(line).unwrap());
+        assert_eq!(place("0.0.0.0:1:2;3"), None);
+        assert_eq!(place("0.0.0.0:1:2;a:3").as_deref(), Some("a:3"));
+        assert_eq!(place("[::1]:1:2;3").as_deref(), Some("[::1]:3"));
     }
 }

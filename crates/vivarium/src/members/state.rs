@@ -7,7 +7,7 @@ use zk_types::Member;
 pub(super) fn state_of(way: &Way, member: Option<&Member>) -> Result<(String, u64), String> {
     let place = member
         .and_then(place_of)
-        .ok_or("its client port is not known")?;
+        .ok_or("its line names no host and port for clients")?;
     let answer = way.ask(&place, "srvr");
     let answer = answer.map_err(|error| format!("{place}: {error}"))?;
     let field = |name: &str| answer.lines().find_map(|line| line.strip_prefix(name));
@@ -17,15 +17,12 @@ pub(super) fn state_of(way: &Way, member: Option<&Member>) -> Result<(String, u6
 }
 
 /// The address of a member for clients. A member that listens on all addresses is named by its address for other
-/// servers.
+/// servers. `None` where that is a wildcard too: it would lead to the machine of the command.
 pub(super) fn place_of(member: &Member) -> Option<String> {
     let client = member.client.as_ref()?;
-    let is_any = ["0.0.0.0", "::"].contains(&&*client.host);
-    let host = if is_any {
-        &member.addresses.first()?.host
-    } else {
-        &client.host
-    };
+    let for_servers = member.addresses.iter().map(|address| &address.host);
+    let mut hosts = [&client.host].into_iter().chain(for_servers);
+    let host = hosts.find(|host| !["0.0.0.0", "::"].contains(&host.as_str()))?;
     let host = if host.contains(':') {
         format!("[{host}]")
     } else {

@@ -6,6 +6,7 @@
 )]
 
 pub(crate) mod http;
+pub(crate) mod members;
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};

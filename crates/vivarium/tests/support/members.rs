@@ -1,0 +1,80 @@
+//! Ensembles whose members may change.
+
+use super::{Home, Running, free_ports, run, shell};
+use std::fs;
+
+/// A server with its files.
+pub(crate) struct Machine {
+    pub(crate) running: Running,
+    _home: Home,
+}
+
+impl Machine {
+    /// Starts server `id`, which knows these lines of servers.
+    pub(crate) fn start(id: usize, lines: &[String], more: &str) -> Machine {
+        let home = Home::new();
+        fs::create_dir_all(home.data()).unwrap();
+        fs::write(home.data().join("myid"), id.to_string()).unwrap();
+        let lines = lines.join("\n");
+        let file = home.config(&format!(
+            "dataDir=DATA\ntickTime=200\ninitLimit=50\nsyncLimit=25\nreconfigEnabled=true\n\
+             skipACL=yes\nstandaloneEnabled=false\n{lines}\n{more}\n"
+        ));
+        let mut running = Running::start(&["serve", &file]);
+        running.port = running.logged("listens for clients on port ");
+        Machine {
+            running,
+            _home: home,
+        }
+    }
+
+    pub(crate) fn address(&self) -> String {
+        self.running.address()
+    }
+
+    /// Runs `vivarium members` with this server alone: exit code, standard output, standard error.
+    pub(crate) fn members(&self, words: &[&str]) -> (Option<i32>, String, String) {
+        let server = ["members", "--patience", "20", "-s", &self.address()];
+        run(&[&server[..], words].concat())
+    }
+
+    /// The number, the role and the mode of each member.
+    pub(crate) fn list(&self) -> Vec<[String; 3]> {
+        let (code, table, said) = self.members(&["list"]);
+        assert_eq!(code, Some(0), "{said}");
+        let row = |line: &str| {
+            let mut cells = line.split_whitespace();
+            [(); 3].map(|()| cells.next().unwrap().to_owned())
+        };
+        table.lines().skip(1).map(row).collect()
+    }
+
+    /// The index of the leader among the members.
+    pub(crate) fn leader(&self) -> usize {
+        let list = self.list();
+        let leads = |[_, _, mode]: &[String; 3]| mode == "leader";
+        list.iter().position(leads).unwrap()
+    }
+}
+
+/// The line of a server with these ports: quorum, election, clients.
+pub(crate) fn line(id: usize, [quorum, election, client]: [u16; 3]) -> String {
+    format!("server.{id}=127.0.0.1:{quorum}:{election};127.0.0.1:{client}")
+}
+
+/// Lines for the servers from 1 to `N`, on free ports.
+pub(crate) fn lines<const N: usize>() -> [String; N] {
+    let ports: [u16; 12] = free_ports();
+    std::array::from_fn(|index| line(index + 1, ports.as_chunks().0[index]))
+}
+
+/// Starts a server for each line, and waits until all serve.
+pub(crate) fn ensemble(lines: &[String], more: &str) -> Vec<Machine> {
+    let start = |id| Machine::start(id, lines, more);
+    let machines: Vec<Machine> = (1..=lines.len()).map(start).collect();
+    for machine in &machines {
+        let (code, _, said) = shell(&machine.address(), &["--wait", "ls", "/"]);
+        assert_eq!(code, Some(0), "{said}");
+    }
+    machines
+}
