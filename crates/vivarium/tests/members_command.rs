@@ -1,10 +1,15 @@
 //! `vivarium members`, with processes.
 
-use crate::support::members::{Machine, ensemble, lines};
+use crate::support::free_ports;
+use crate::support::members::{Machine, ensemble, line, lines};
 
 fn roles(machine: &Machine) -> Vec<String> {
     let role = |[id, role, _]: [String; 3]| format!("{id} {role}");
     machine.list().into_iter().map(role).collect()
+}
+
+fn observing(line: &str) -> String {
+    line.replace(';', ":observer;")
 }
 
 #[test]
@@ -27,4 +32,26 @@ fn the_only_server_that_the_command_knows_may_be_replaced() {
     let (code, _, said) = old[0].members(&["replace", "1", &lines[1]]);
     assert_eq!(code, Some(0), "{said}");
     assert_eq!(roles(&new), ["2 participant"]);
+}
+
+#[test]
+fn the_successor_of_an_observer_observes() {
+    let [voter, old, new] = lines();
+    let machines = ensemble(&[voter.clone(), observing(&old)], "");
+    let _new = Machine::start(3, &[voter, new.clone()], "");
+    for _ in 0..2 {
+        let (code, _, said) = machines[0].members(&["replace", "2", &new]);
+        assert_eq!(code, Some(0), "{said}");
+        assert_eq!(roles(&machines[0]), ["1 participant", "3 observer"]);
+    }
+}
+
+#[test]
+fn an_observer_with_another_port_for_clients_still_observes() {
+    let [a, b, c, quorum, election, before, after] = free_ports();
+    let observer = observing(&line(2, [quorum, election, before]));
+    let machines = ensemble(&[line(1, [a, b, c]), observer], "");
+    let (code, _, said) = machines[0].members(&["add", &line(2, [quorum, election, after])]);
+    assert_eq!(code, Some(0), "{said}");
+    assert_eq!(roles(&machines[0]), ["1 participant", "2 observer"]);
 }

@@ -9,6 +9,7 @@
 mod ensemble;
 mod plan;
 mod state;
+mod wish;
 
 use crate::cli::{MembersArguments, MembersCommand};
 use crate::log::Log;
@@ -23,6 +24,7 @@ use std::process::ExitCode;
 use std::thread;
 use std::time::{Duration, Instant};
 use vivarium_client::ErrorCode;
+use wish::Wish;
 use zk_types::{Member, Membership, ServerId};
 
 /// Pause between two looks at servers that are expected to get ready.
@@ -40,7 +42,7 @@ pub fn members(arguments: &MembersArguments, options: &SessionOptions, log: Log)
 }
 
 fn run(arguments: &MembersArguments, options: &SessionOptions, log: Log) -> Result<(), String> {
-    let goals = plan::goals(&arguments.command)?;
+    let wish = Wish::of(&arguments.command)?;
     let mut ensemble = Ensemble::open(arguments, Way::of(options)?)?;
     let mut waiting = Waiting {
         until: Instant::now() + Duration::from_secs(arguments.patience),
@@ -64,7 +66,7 @@ fn run(arguments: &MembersArguments, options: &SessionOptions, log: Log) -> Resu
         // A closed pipe has no reader for the error either.
         let _ = write!(io::stdout(), "{text}");
     }
-    goals
+    wish.goals(ensemble.members())?
         .iter()
         .try_for_each(|goal| reach(&mut ensemble, goal, &mut waiting))
 }

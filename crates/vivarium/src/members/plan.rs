@@ -1,7 +1,6 @@
 //! The next step towards the members that an operator wants. Each step is found anew from what is there,
 //! so a change that was interrupted goes on where it stood.
 
-use crate::cli::MembersCommand;
 use zk_types::{Member, Membership, PeerRole, ServerId};
 
 /// What an operator wants.
@@ -26,46 +25,6 @@ pub(super) enum Step {
     Join(String),
     /// Let this server leave.
     Leave(ServerId),
-}
-
-/// The goals of a command, in order.
-///
-/// # Errors
-/// For a line that describes no server, as a sentence.
-pub(super) fn goals(command: &MembersCommand) -> Result<Vec<Goal>, String> {
-    Ok(match command {
-        MembersCommand::List => Vec::new(),
-        MembersCommand::Add { server, observer } => vec![present(server, *observer)?],
-        MembersCommand::Remove { number } => vec![Goal::Absent(ServerId(*number))],
-        MembersCommand::Promote { number } => vec![Goal::Votes(ServerId(*number))],
-        MembersCommand::Replace { old, new } => {
-            let new = present(new, false)?;
-            if matches!(&new, Goal::Present(id, _) if id.0 == *old) {
-                return Err(format!(
-                    "the new server needs a number of its own, and {old} is the old one's"
-                ));
-            }
-            vec![new, Goal::Absent(ServerId(*old))]
-        }
-    })
-}
-
-fn present(text: &str, observes: bool) -> Result<Goal, String> {
-    let line = text.strip_prefix("server.").unwrap_or(text);
-    let wrong = |why: &str| format!("`{text}` is no server: {why}; such as 4=zoo4:2888:3888;2181");
-    let (number, line) = line.split_once('=').ok_or_else(|| wrong("it has no `=`"))?;
-    let number = number
-        .trim()
-        .parse()
-        .map_err(|_| wrong("its number is none"))?;
-    let mut member = Member::parse(line).map_err(|error| wrong(&error.to_string()))?;
-    if member.client.is_none() {
-        return Err(wrong("it lacks the port for clients behind `;`"));
-    }
-    if observes {
-        member.role = PeerRole::Observer;
-    }
-    Ok(Goal::Present(ServerId(number), member))
 }
 
 /// The next step; `serves` says whether a member answers clients.
@@ -123,7 +82,7 @@ fn step_towards(
         Some(now) if role == PeerRole::Participant && now.client.is_none() => {
             return Err(format!(
                 "the line of server {id} has no port for clients: `vivarium members add \
-                 '{id}={};PORT'` adds the port, and gives the server a vote",
+                 '{id}={};PORT'` adds the port; promote the server then",
                 now.addresses[0]
             ));
         }
@@ -141,7 +100,8 @@ mod tests {
     }
 
     fn add(server: &str) -> Goal {
-        present(server, false).unwrap()
+        let (id, line) = server.split_once('=').unwrap();
+        Goal::Present(ServerId(id.parse().unwrap()), Member::parse(line).unwrap())
     }
 
     #[test]
@@ -157,7 +117,7 @@ mod tests {
         assert_eq!(next(&goal, &joined, |_| true), joins("participant"));
         let votes = members("server.4=d:1:2;3");
         assert_eq!(next(&goal, &votes, |_| false), Ok(Step::Done));
-        let observer = present("4=d:1:2;3", true).unwrap();
+        let observer = add("4=d:1:2:observer;3");
         assert_eq!(next(&observer, &joined, |_| false), Ok(Step::Done));
         assert_eq!(
             next(&Goal::Votes(ServerId(4)), &joined, |_| true),
@@ -213,21 +173,5 @@ mod tests {
         );
         let rest = Membership::parse("server.1=a:1:2;3").unwrap();
         assert_eq!(next(&goal, &rest, |_| true), Ok(Step::Done));
-    }
-
-    #[test]
-    fn a_replacement_comes_before_the_old_server_leaves() {
-        let replace = |old, new: &str| {
-            goals(&MembersCommand::Replace {
-                old,
-                new: new.to_owned(),
-            })
-        };
-        let both = replace(2, "server.4=d:1:2;3").unwrap();
-        assert_eq!(both, [add("4=d:1:2;3"), Goal::Absent(ServerId(2))]);
-        assert!(replace(2, "2=d:1:2;3").is_err());
-        for wrong in ["4", "x=d:1:2;3", "4=d:1;3", "4=d:1:2"] {
-            assert!(replace(2, wrong).is_err(), "{wrong}");
-        }
     }
 }
