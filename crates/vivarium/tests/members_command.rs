@@ -1,7 +1,10 @@
 //! `vivarium members`, with processes.
 
-use crate::support::free_ports;
 use crate::support::members::{Machine, ensemble, line, lines};
+use crate::support::{free_ports, run};
+use std::io::{Read, Write};
+use std::net::TcpListener;
+use std::thread;
 
 fn roles(machine: &Machine) -> Vec<String> {
     let role = |[id, role, _]: [String; 3]| format!("{id} {role}");
@@ -54,4 +57,23 @@ fn an_observer_with_another_port_for_clients_still_observes() {
     let (code, _, said) = machines[0].members(&["add", &line(2, [quorum, election, after])]);
     assert_eq!(code, Some(0), "{said}");
     assert_eq!(roles(&machines[0]), ["1 participant", "2 observer"]);
+}
+
+#[test]
+fn a_server_that_serves_reads_alone_has_not_caught_up() {
+    let read_only = TcpListener::bind("127.0.0.1:0").unwrap();
+    let [a, b, c, quorum, election] = free_ports();
+    let port = read_only.local_addr().unwrap().port();
+    thread::spawn(move || {
+        for mut asker in read_only.incoming().flatten() {
+            asker.read_exact(&mut [0; 4]).unwrap();
+            asker.write_all(b"Zxid: 0x0\nMode: read-only\n").unwrap();
+        }
+    });
+    let machines = ensemble(&[line(1, [a, b, c])], "");
+    let (new, server) = (line(2, [quorum, election, port]), machines[0].address());
+    let (code, _, said) = run(&["members", "add", &new, "--patience", "0", "-s", &server]);
+    assert_eq!(code, Some(1), "{said}");
+    assert!(said.contains("has to catch up"), "{said}");
+    assert!(said.contains("read-only"), "{said}");
 }

@@ -17,7 +17,7 @@ use crate::shell::options::SessionOptions;
 use crate::way::Way;
 use ensemble::{Ensemble, Unchanged};
 use plan::{Goal, Step};
-use state::{place_of, state_of};
+use state::{place_of, state_of, why_behind};
 use std::fmt::Write as _;
 use std::io::{self, Write as _};
 use std::process::ExitCode;
@@ -75,15 +75,15 @@ fn run(arguments: &MembersArguments, options: &SessionOptions, log: Log) -> Resu
 fn reach(ensemble: &mut Ensemble<'_>, goal: &Goal, waiting: &mut Waiting) -> Result<(), String> {
     loop {
         let members = ensemble.members().clone();
-        let state = |id| state_of(ensemble.way(), members.get(id));
-        let step = plan::next(goal, &members, |id| state(id).is_ok())?;
+        let behind = |id| why_behind(ensemble.way(), members.get(id));
+        let step = plan::next(goal, &members, |id| behind(id).is_none())?;
         let why = match &step {
             Step::Done => {
                 waiting.say(done(goal));
                 return Ok(());
             }
             Step::Await(id) => {
-                let why = state(*id).err().unwrap_or_default();
+                let why = behind(*id).unwrap_or_default();
                 Some(format!(
                     "server {id} has to catch up before it votes ({why})"
                 ))

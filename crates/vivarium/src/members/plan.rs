@@ -19,7 +19,7 @@ pub(super) enum Goal {
 pub(super) enum Step {
     /// The goal is reached.
     Done,
-    /// Wait until this server serves: only then has it caught up.
+    /// Wait until this server serves under a leader: only then has it caught up.
     Await(ServerId),
     /// Let this server join, or change its role; the text is its `server.N` line.
     Join(String),
@@ -27,7 +27,7 @@ pub(super) enum Step {
     Leave(ServerId),
 }
 
-/// The next step; `serves` says whether a member answers clients.
+/// The next step; `serves` says whether a member answers clients under a leader.
 ///
 /// # Errors
 /// When a person has to do something first, as a sentence.

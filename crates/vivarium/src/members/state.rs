@@ -16,6 +16,16 @@ pub(super) fn state_of(way: &Way, member: Option<&Member>) -> Result<(String, u6
     Ok((mode.to_owned(), zxid.unwrap_or_default()))
 }
 
+/// Why a member has not caught up, if it has not. A server that is cut off may serve reads, and one with a wrong
+/// configuration may stand alone.
+pub(super) fn why_behind(way: &Way, member: Option<&Member>) -> Option<String> {
+    match state_of(way, member) {
+        Ok((mode, _)) if ["observer", "follower", "leader"].contains(&&*mode) => None,
+        Ok((mode, _)) => Some(format!("its mode is {mode}: it follows no leader")),
+        Err(why) => Some(why),
+    }
+}
+
 /// The address of a member for clients. A member that listens on all addresses is named by its address for other
 /// servers. `None` where that is a wildcard too: it would lead to the machine of the command.
 pub(super) fn place_of(member: &Member) -> Option<String> {
