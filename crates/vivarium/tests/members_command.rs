@@ -77,3 +77,17 @@ fn a_server_that_serves_reads_alone_has_not_caught_up() {
     assert!(said.contains("has to catch up"), "{said}");
     assert!(said.contains("read-only"), "{said}");
 }
+
+#[test]
+fn a_refusal_names_its_one_reason() {
+    let [quorum, election, client, a, b] = free_ports();
+    let machines = ensemble(&[line(1, [quorum, election, client])], "");
+    let (code, _, said) = machines[0].members(&["remove", "1"]);
+    assert_eq!(code, Some(1), "{said}");
+    assert!(said.contains("server 1 is the last voter"), "{said}");
+    assert!(!said.contains("standaloneEnabled"), "{said}");
+    let (code, _, said) = machines[0].members(&["add", &line(2, [a, election, b])]);
+    assert_eq!(code, Some(1), "{said}");
+    let taken = format!("server 1 has port {election} of 127.0.0.1");
+    assert!(said.contains(&taken), "{said}");
+}

@@ -8,6 +8,7 @@
 
 mod ensemble;
 mod plan;
+mod refusal;
 mod state;
 mod wish;
 
@@ -15,15 +16,15 @@ use crate::cli::{MembersArguments, MembersCommand};
 use crate::log::Log;
 use crate::shell::options::SessionOptions;
 use crate::way::Way;
-use ensemble::{Ensemble, Unchanged};
+use ensemble::Ensemble;
 use plan::{Goal, Step};
+use refusal::why_to_wait;
 use state::{place_of, state_of, why_behind};
 use std::fmt::Write as _;
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::thread;
 use std::time::{Duration, Instant};
-use vivarium_client::ErrorCode;
 use wish::Wish;
 use zk_types::{Member, Membership, ServerId};
 
@@ -91,12 +92,16 @@ fn reach(ensemble: &mut Ensemble<'_>, goal: &Goal, waiting: &mut Waiting) -> Res
             Step::Join(line) => {
                 waiting.say(format!("adds {line}"));
                 let refused = ensemble.change(Some(line), None).err();
-                refused.map(|error| why_to_wait(&error)).transpose()?
+                refused
+                    .map(|error| why_to_wait(error, &step, &members))
+                    .transpose()?
             }
             Step::Leave(id) => {
                 waiting.say(format!("removes server {id}"));
                 let refused = ensemble.change(None, Some(&id.to_string())).err();
-                refused.map(|error| why_to_wait(&error)).transpose()?
+                refused
+                    .map(|error| why_to_wait(error, &step, &members))
+                    .transpose()?
             }
         };
         if let Some(why) = why {
@@ -138,35 +143,6 @@ impl Waiting {
         thread::sleep(PAUSE);
         Ok(())
     }
-}
-
-/// The reason to ask for a change again; an error where that cannot help.
-fn why_to_wait(error: &Unchanged) -> Result<String, String> {
-    let help = match error.code {
-        Some(ErrorCode::ReconfigDisabled) => {
-            "the ensemble does not take changes: set reconfigEnabled=true in the zoo.cfg of each \
-             server, and restart one server after the other"
-        }
-        Some(ErrorCode::NoAuth) => {
-            "you may not write /zookeeper/config: prove who you are with --auth \
-             digest:super:PASSWORD"
-        }
-        Some(ErrorCode::BadArguments) => {
-            "the ensemble refuses these members: the last voter cannot leave, and no two servers \
-             share an address; with standaloneEnabled=true two voters have to stay"
-        }
-        Some(ErrorCode::NewConfigNoQuorum) => {
-            return Ok(
-                "too few of the members after this change run and have caught up".to_owned(),
-            );
-        }
-        Some(ErrorCode::ReconfigInProgress) => {
-            return Ok("another change of the members is under way".to_owned());
-        }
-        // The answer was lost with its server: the next look tells whether the change was made.
-        _ => return Ok(error.text.clone()),
-    };
-    Err(help.to_owned())
 }
 
 fn done(goal: &Goal) -> String {
