@@ -10,7 +10,7 @@ use crate::door::Doorkeepers;
 use crate::encryption::Accepts;
 use crate::failure::{ServerFailure, SpawnError};
 use crate::inbox::{Event, Inbox};
-use crate::listening::{BoundPort, PORT_AGAIN, Port};
+use crate::listening::{BoundPort, NamedPorts, PORT_AGAIN, Port};
 use crate::queue;
 use crate::report::Report;
 use crate::server_loop::ServerLoop;
@@ -45,6 +45,10 @@ pub(crate) struct Reactor {
     is_cut_off: bool,
     /// The version of the members that were looked at last.
     members: u64,
+    /// What the members said last about the ports for other servers.
+    peer_ports: NamedPorts,
+    /// How many of `ports` the configuration has. The others are open during a change of the members.
+    lasting_ports: usize,
 }
 
 /// A port that takes connections.
@@ -58,6 +62,18 @@ struct Listening {
     paused_until: Instant,
 }
 
+impl From<Port> for Listening {
+    /// The next turn begins to listen.
+    fn from(port: Port) -> Listening {
+        Listening {
+            port,
+            listener: None,
+            ready: true,
+            paused_until: Instant::ZERO,
+        }
+    }
+}
+
 impl Reactor {
     pub(crate) fn new(
         poll: Poll,
@@ -68,19 +84,14 @@ impl Reactor {
     ) -> Result<Reactor, SpawnError> {
         let clients = ports.first_mut().expect("every server takes clients");
         let clients = clients.listen(backlog)?;
-        let listening = ports.into_iter().map(|port| Listening {
-            port,
-            listener: None,
-            ready: true,
-            paused_until: Instant::ZERO,
-        });
-        let mut listening: Vec<Listening> = listening.collect();
+        let mut listening: Vec<Listening> = ports.into_iter().map(Listening::from).collect();
         listening[0].listener = Some(register(clients, poll.registry(), 0)?);
         let mut reactor = Reactor {
             poll,
             events: Events::with_capacity(EVENTS_MAX),
             inbox,
             room: queue::room(),
+            lasting_ports: listening.len(),
             ports: listening,
             backlog,
             server,
@@ -89,6 +100,7 @@ impl Reactor {
             doorkeepers,
             is_cut_off: false,
             members: 0,
+            peer_ports: NamedPorts::default(),
         };
         // The configuration file has the old port where it could not be written.
         reactor.move_with_the_members();
@@ -155,8 +167,13 @@ impl Reactor {
         ControlFlow::Continue(())
     }
 
-    /// Takes clients at another port when new members say so. Connected clients stay.
+    /// Listens at other ports when new members say so. Open connections stay.
     fn move_with_the_members(&mut self) {
+        self.move_client_port();
+        self.move_peer_ports();
+    }
+
+    fn move_client_port(&mut self) {
         let (version, place) = self.server.replica().place_for_clients();
         if version == self.members {
             return;
@@ -168,10 +185,25 @@ impl Reactor {
         let moves = |place: &&ClientAddress| place.port != clients.port.address().port();
         let place = place.filter(|place| is_named && moves(place));
         if let Some(address) = place.and_then(address_of) {
-            clients.port = clients.port.moved(address);
-            clients.listener = None;
-            clients.ready = true;
-            clients.paused_until = Instant::ZERO;
+            *clients = clients.port.moved(address).into();
+        }
+    }
+
+    fn move_peer_ports(&mut self) {
+        let named = NamedPorts::of(self.server.replica());
+        if named == self.peer_ports {
+            return;
+        }
+        self.peer_ports = named;
+        let lasting = self.ports[..self.lasting_ports].iter();
+        let wanted = named.wanted(lasting.map(|listening| &listening.port));
+        self.ports.truncate(wanted.len());
+        for (index, port) in wanted.into_iter().enumerate() {
+            match self.ports.get_mut(index) {
+                Some(listening) if listening.port.is_like(&port) => {}
+                Some(listening) => *listening = port.into(),
+                None => self.ports.push(port.into()),
+            }
         }
     }
 

@@ -9,6 +9,7 @@ mod console;
 mod ensemble;
 mod members;
 mod members_command;
+mod members_ports;
 mod metrics;
 mod packaging;
 mod recording;

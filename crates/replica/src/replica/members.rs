@@ -32,6 +32,21 @@ impl Replica {
         (version, own.and_then(|own| own.client.as_ref()))
     }
 
+    /// Where the log says that this server takes connections of servers: by the members that are applied and in
+    /// force, and by the lists that other servers may go by during a change. A wildcard address says nothing, as for
+    /// [`Replica::address_of`].
+    pub fn places_for_servers(&self) -> (Option<&MemberAddress>, [Option<&MemberAddress>; 3]) {
+        let stated = self.state.members().filter(|_| !self.zab.is_founding());
+        let lists = [stated, Some(self.zab.members()), self.zab.pending_members()];
+        let places = lists.map(|members| {
+            let members = members.filter(|members| members.version() != 0)?;
+            let address = members.get(self.config.me)?.addresses.first()?;
+            (!["0.0.0.0", "::"].contains(&&*address.host)).then_some(address)
+        });
+        let is_in_force = stated.map(Membership::version) == Some(self.zab.members().version());
+        (places[0].filter(|_| is_in_force), places)
+    }
+
     /// Makes a leader propose a list of members, as for a client that may do everything; for simulations.
     /// Outputs may be waiting.
     ///

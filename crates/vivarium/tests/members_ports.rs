@@ -1,0 +1,63 @@
+//! New members name other quorum and election ports for servers that run.
+
+use crate::support::members::{ensemble, line};
+use crate::support::{free_ports, shell};
+use std::net::{Ipv4Addr, TcpStream};
+use std::thread;
+
+fn listens(port: u16) -> bool {
+    TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_ok()
+}
+
+#[test]
+fn servers_elect_and_follow_at_the_ports_that_new_members_name() {
+    let ports: [u16; 15] = free_ports();
+    let ports: &[[u16; 5]] = ports.as_chunks().0;
+    let (mut before, mut after) = (Vec::new(), Vec::new());
+    for (id, &[a, b, quorum, election, client]) in (1..).zip(ports) {
+        before.push(line(id, [a, b, client]));
+        after.push(line(id, [quorum, election, client]));
+    }
+    let mut machines = ensemble(&before, "");
+    let change = ["reconfig", "-members", &after.join(",")];
+    let (code, _, said) = shell(&machines[0].address(), &change);
+    assert_eq!(code, Some(0), "{said}");
+    for (machine, ports) in machines.iter().zip(ports) {
+        // The server applies the members before it answers a later write.
+        let write = ["--wait", "create", "-s", "/a"];
+        assert_eq!(shell(&machine.address(), &write).0, Some(0));
+        assert_eq!(ports.map(listens), [false, false, true, true, true]);
+    }
+    let leader = machines[0].leader();
+    machines.remove(leader).running.stop();
+    for machine in &mut machines {
+        let (code, _, said) = shell(&machine.address(), &["--wait", "ls", "/"]);
+        assert_eq!(code, Some(0), "{said}");
+    }
+}
+
+#[test]
+fn a_server_listens_at_both_places_while_the_members_are_only_proposed() {
+    let ports: [u16; 8] = free_ports();
+    let (before, [quorum, election]) = (ports.as_chunks().0, [ports[6], ports[7]]);
+    let machines = ensemble(&[line(1, before[0]), line(2, before[1])], "");
+    let leader = machines[0].leader();
+    let [old_quorum, old_election, client] = before[leader];
+    let moved = line(leader + 1, [quorum, election, client]);
+    // A session needs the follower, and the change must not get its word.
+    let address = machines[leader].address();
+    let settings = vivarium_client::ConnectSettings::default();
+    let client = vivarium_client::BlockingClient::open(&address, settings).unwrap();
+    let follower = &machines[1 - leader].running;
+    follower.signal("STOP");
+    let open = thread::scope(|scope| {
+        let asking = scope.spawn(|| client.wait(client.reconfig(Some(&moved), None, None)));
+        while !(asking.is_finished() || listens(quorum) && listens(election)) {
+            thread::yield_now();
+        }
+        let open = [old_quorum, old_election, quorum, election].map(listens);
+        follower.signal("CONT");
+        open
+    });
+    assert_eq!(open, [true; 4]);
+}
