@@ -17,7 +17,7 @@ fn observing(line: &str) -> String {
 
 #[test]
 fn the_only_server_that_the_command_knows_may_leave() {
-    let mut machines = ensemble(&lines::<3>(), "");
+    let mut machines = ensemble(&lines::<3>());
     // The leader closes its connections at once.
     let leader = machines[0].leader();
     let number = (leader + 1).to_string();
@@ -30,18 +30,34 @@ fn the_only_server_that_the_command_knows_may_leave() {
 #[test]
 fn the_only_server_that_the_command_knows_may_be_replaced() {
     let lines = lines::<2>();
-    let old = ensemble(&lines[..1], "");
-    let new = Machine::start(2, &lines, "");
+    let old = ensemble(&lines[..1]);
+    let new = Machine::start(2, &lines);
     let (code, _, said) = old[0].members(&["replace", "1", &lines[1]]);
     assert_eq!(code, Some(0), "{said}");
     assert_eq!(roles(&new), ["2 participant"]);
 }
 
 #[test]
+fn a_command_that_loses_its_only_server_goes_on_with_the_other_members() {
+    let lines = lines::<4>();
+    let machines = ensemble(&lines[..3]);
+    let (new, (code, _, said)) = thread::scope(|scope| {
+        let adding = scope.spawn(|| machines[0].members(&["add", &lines[3]]));
+        while !adding.is_finished() && machines[1].list().len() < 4 {
+            thread::yield_now();
+        }
+        machines[0].running.signal("KILL");
+        (Machine::start(4, &lines), adding.join().unwrap())
+    });
+    assert_eq!(code, Some(0), "{said}");
+    assert_eq!(roles(&new)[3], "4 participant");
+}
+
+#[test]
 fn the_successor_of_an_observer_observes() {
     let [voter, old, new] = lines();
-    let machines = ensemble(&[voter.clone(), observing(&old)], "");
-    let _new = Machine::start(3, &[voter, new.clone()], "");
+    let machines = ensemble(&[voter.clone(), observing(&old)]);
+    let _new = Machine::start(3, &[voter, new.clone()]);
     for _ in 0..2 {
         let (code, _, said) = machines[0].members(&["replace", "2", &new]);
         assert_eq!(code, Some(0), "{said}");
@@ -53,7 +69,7 @@ fn the_successor_of_an_observer_observes() {
 fn an_observer_with_another_port_for_clients_still_observes() {
     let [a, b, c, quorum, election, before, after] = free_ports();
     let observer = observing(&line(2, [quorum, election, before]));
-    let machines = ensemble(&[line(1, [a, b, c]), observer], "");
+    let machines = ensemble(&[line(1, [a, b, c]), observer]);
     let (code, _, said) = machines[0].members(&["add", &line(2, [quorum, election, after])]);
     assert_eq!(code, Some(0), "{said}");
     assert_eq!(roles(&machines[0]), ["1 participant", "2 observer"]);
@@ -70,7 +86,7 @@ fn a_server_that_serves_reads_alone_has_not_caught_up() {
             asker.write_all(b"Zxid: 0x0\nMode: read-only\n").unwrap();
         }
     });
-    let machines = ensemble(&[line(1, [a, b, c])], "");
+    let machines = ensemble(&[line(1, [a, b, c])]);
     let (new, server) = (line(2, [quorum, election, port]), machines[0].address());
     let (code, _, said) = run(&["members", "add", &new, "--patience", "0", "-s", &server]);
     assert_eq!(code, Some(1), "{said}");
@@ -81,7 +97,7 @@ fn a_server_that_serves_reads_alone_has_not_caught_up() {
 #[test]
 fn a_refusal_names_its_one_reason() {
     let [quorum, election, client, a, b] = free_ports();
-    let machines = ensemble(&[line(1, [quorum, election, client])], "");
+    let machines = ensemble(&[line(1, [quorum, election, client])]);
     let (code, _, said) = machines[0].members(&["remove", "1"]);
     assert_eq!(code, Some(1), "{said}");
     assert!(said.contains("server 1 is the last voter"), "{said}");

@@ -18,7 +18,7 @@ fn servers_elect_and_follow_at_the_ports_that_new_members_name() {
         before.push(line(id, [a, b, client]));
         after.push(line(id, [quorum, election, client]));
     }
-    let mut machines = ensemble(&before, "");
+    let mut machines = ensemble(&before);
     let change = ["reconfig", "-members", &after.join(",")];
     let (code, _, said) = shell(&machines[0].address(), &change);
     assert_eq!(code, Some(0), "{said}");
@@ -40,7 +40,7 @@ fn servers_elect_and_follow_at_the_ports_that_new_members_name() {
 fn a_server_listens_at_both_places_while_the_members_are_only_proposed() {
     let ports: [u16; 8] = free_ports();
     let (before, [quorum, election]) = (ports.as_chunks().0, [ports[6], ports[7]]);
-    let machines = ensemble(&[line(1, before[0]), line(2, before[1])], "");
+    let machines = ensemble(&[line(1, before[0]), line(2, before[1])]);
     let leader = machines[0].leader();
     let [old_quorum, old_election, client] = before[leader];
     let moved = line(leader + 1, [quorum, election, client]);

@@ -3,7 +3,7 @@
 use super::state::place_of;
 use crate::cli::MembersArguments;
 use crate::way::Way;
-use vivarium_client::{BlockingClient, Error, ErrorCode, Node};
+use vivarium_client::{BlockingClient, ErrorCode, Node};
 use zk_types::Membership;
 
 const CONFIG: &str = "/zookeeper/config";
@@ -70,8 +70,7 @@ impl<'a> Ensemble<'a> {
     ) -> Result<(), Unchanged> {
         let client = self.client.take().expect("a look leaves a client");
         let answer = client.wait(client.reconfig(joining, leaving, None));
-        let is_unanswered = |error: &Error| error.is_outcome_unknown() || error.code().is_none();
-        if !answer.as_ref().is_err_and(is_unanswered) {
+        if !answer.as_ref().is_err_and(|error| error.code().is_none()) {
             self.client = Some(client);
         }
         let node = answer.map_err(|error| Unchanged {

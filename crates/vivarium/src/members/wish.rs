@@ -125,7 +125,7 @@ mod tests {
     fn role(command: &MembersCommand, lines: &str) -> PeerRole {
         match &goals(command, lines).unwrap()[0] {
             Goal::Present(_, member) => member.role,
-            other => panic!("{other:?}"),
+            Goal::Votes(_) | Goal::Absent(_) => panic!("no server joins"),
         }
     }
 

@@ -11,14 +11,14 @@ pub(crate) struct Machine {
 
 impl Machine {
     /// Starts server `id`, which knows these lines of servers.
-    pub(crate) fn start(id: usize, lines: &[String], more: &str) -> Machine {
+    pub(crate) fn start(id: usize, lines: &[String]) -> Machine {
         let home = Home::new();
         fs::create_dir_all(home.data()).unwrap();
         fs::write(home.data().join("myid"), id.to_string()).unwrap();
         let lines = lines.join("\n");
         let file = home.config(&format!(
             "dataDir=DATA\ntickTime=200\ninitLimit=50\nsyncLimit=25\nreconfigEnabled=true\n\
-             skipACL=yes\nstandaloneEnabled=false\n{lines}\n{more}\n"
+             skipACL=yes\nstandaloneEnabled=false\n{lines}\n"
         ));
         let mut running = Running::start(&["serve", &file]);
         running.port = running.logged("listens for clients on port ");
@@ -69,8 +69,8 @@ pub(crate) fn lines<const N: usize>() -> [String; N] {
 }
 
 /// Starts a server for each line, and waits until all serve.
-pub(crate) fn ensemble(lines: &[String], more: &str) -> Vec<Machine> {
-    let start = |id| Machine::start(id, lines, more);
+pub(crate) fn ensemble(lines: &[String]) -> Vec<Machine> {
+    let start = |id| Machine::start(id, lines);
     let machines: Vec<Machine> = (1..=lines.len()).map(start).collect();
     for machine in &machines {
         let (code, _, said) = shell(&machine.address(), &["--wait", "ls", "/"]);
