@@ -155,6 +155,15 @@ impl Ensemble {
 
     /// Starts one server. The output goes to a file in the server's folder.
     pub(crate) fn spawn(&mut self, index: usize) -> Result<()> {
+        self.spawn_with(&self.command.clone(), index)
+    }
+
+    /// As [`Ensemble::spawn`], with another program of ours than the ensemble's.
+    pub(crate) fn spawn_of(&mut self, binary: PathBuf, index: usize) -> Result<()> {
+        self.spawn_with(&[binary.into(), "serve".into()], index)
+    }
+
+    fn spawn_with(&mut self, command: &[OsString], index: usize) -> Result<()> {
         let server = &mut self.servers[index];
         ensure!(
             server.process.is_none(),
@@ -166,7 +175,7 @@ impl Ensemble {
             .append(true)
             .open(server.folder.join("server.log"))
             .context("cannot open a server's log")?;
-        let (name, words) = self.command.split_first().context("nothing starts it")?;
+        let (name, words) = command.split_first().context("nothing starts it")?;
         let child = program(name)
             .args(words)
             .arg(server.folder.join("zoo.cfg"))

@@ -60,6 +60,8 @@ enum Suite {
     Shared,
     /// Every server is replaced while clients write.
     Members,
+    /// Servers of the released commit, or of the program that `RELEASED` names, are upgraded while clients write.
+    Upgrade,
     /// Servers that tests in Python and Java start.
     Testbeds,
     /// kazoo's own tests.
@@ -115,6 +117,7 @@ impl Suite {
             Suite::Kazoo => suites::kazoo::run(options.against, report),
             Suite::Shared => suites::shared::run(options.shared_seconds, report),
             Suite::Members => suites::members::run(report),
+            Suite::Upgrade => suites::upgrade::run(options.against, report),
             Suite::Testbeds => suites::testbeds::run(report),
             Suite::KazooTests => suites::kazoo_tests::run(options.against, report),
             Suite::JavaShell => suites::java_shell::run(options.against, report),

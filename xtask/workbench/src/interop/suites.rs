@@ -17,3 +17,4 @@ pub(super) mod shared;
 pub(super) mod systems;
 pub(super) mod testbeds;
 pub(super) mod tls;
+pub(super) mod upgrade;

@@ -1,0 +1,253 @@
+//! A rolling upgrade while clients write: three servers of the released commit become servers of this tree, and on the
+//! way each of the two programs leads the other.
+
+#[path = "members/writers.rs"]
+#[expect(clippy::duplicate_mod, reason = "both suites have the same clients")]
+mod writers;
+
+use super::super::Against;
+use super::super::report::Report;
+use crate::ensemble::{Ensemble, binary};
+use crate::process::{self, cargo, output, program, target};
+use crate::zk::{Session, Zk};
+use anyhow::{Context, Result, bail, ensure};
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::PathBuf;
+use std::thread;
+use std::time::{Duration, Instant};
+use writers::{ALIVE, Writers, Written, folder, longest_gap};
+
+const RELEASED_COMMIT: &str = "04d516c";
+
+const SERVERS: usize = 3;
+const CLIENTS: usize = 30;
+/// Writes that every server applies before the next one stops.
+const WRITES_BETWEEN: u64 = 500;
+/// Elections that may choose another server than the wanted one.
+const ELECTIONS_MAX: usize = 20;
+const PATIENCE: Duration = Duration::from_secs(30);
+const POLL: Duration = Duration::from_millis(10);
+
+const EXTRA: &str = "maxClientCnxns=0\nclientPortAddress=127.0.0.1\n";
+
+pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()> {
+    if against == Against::Apache {
+        report.skipped("Apache's servers do not form an ensemble with ours");
+        return Ok(());
+    }
+    let Some(released) = released()? else {
+        report.skipped(&format!(
+            "git does not have the commit {RELEASED_COMMIT}: name its program in RELEASED"
+        ));
+        return Ok(());
+    };
+    let parent = target().join("ensembles");
+    let mut rollout = Rollout {
+        ensemble: Ensemble::prepare_of(released, &parent, "upgrade", SERVERS, EXTRA)?,
+        new_program: binary()?,
+        upgraded: BTreeSet::new(),
+        steps: Vec::new(),
+    };
+    name_client_ports(&rollout.ensemble)?;
+    rollout.ensemble.start_all()?;
+    let writers = Writers::start(rollout.ensemble.client(0), CLIENTS)?;
+    let upgraded = rollout.upgrade_all();
+    let written = writers.stop();
+    upgraded?;
+
+    let mut longest = Duration::ZERO;
+    for (what, from, to) in &rollout.steps {
+        let gap = longest_gap(&written.times, *from, *to);
+        println!("        {what:<58} longest time without a write {gap:>4.0?}");
+        longest = longest.max(gap);
+    }
+    println!("        longest time without an acknowledged write: {longest:.0?}");
+    judge(&rollout.ensemble, &written, report)?;
+    if report.good() {
+        rollout.ensemble.discard();
+    }
+    Ok(())
+}
+
+/// The program that `RELEASED` names, or else a build of the released commit; `None` where git lacks the commit.
+fn released() -> Result<Option<PathBuf>> {
+    if let Some(path) = std::env::var_os("RELEASED") {
+        return Ok(Some(std::path::absolute(path)?));
+    }
+    let sources = target().join("released").join(RELEASED_COMMIT);
+    let built = sources.join("target/release/vivarium");
+    if built.exists() {
+        return Ok(Some(built));
+    }
+    if output(program("git").args(["cat-file", "-e", RELEASED_COMMIT])).is_err() {
+        return Ok(None);
+    }
+    eprintln!("building vivarium of {RELEASED_COMMIT}");
+    fs::create_dir_all(&sources)?;
+    let archive = sources.with_extension("tar");
+    let mut git = program("git");
+    process::run(git.args(["archive", RELEASED_COMMIT, "-o"]).arg(&archive))?;
+    process::run(
+        program("tar")
+            .arg("-xf")
+            .arg(&archive)
+            .current_dir(&sources),
+    )?;
+    fs::remove_file(archive)?;
+    let mut build = cargo();
+    build.args(["build", "--quiet", "--locked", "--release"]);
+    build.args(["--package", "vivarium", "--target-dir", "target"]);
+    process::run(build.current_dir(&sources))?;
+    Ok(Some(built))
+}
+
+/// Adds the ports for clients to the lines of the servers: the writers find the servers by these lines.
+fn name_client_ports(ensemble: &Ensemble) -> Result<()> {
+    for server in 0..SERVERS {
+        let file = ensemble.home(server).join("zoo.cfg");
+        let mut text = fs::read_to_string(&file)?;
+        for named in 0..SERVERS {
+            let [quorum, election] = ensemble.peer_ports(named);
+            let ports = format!(":{quorum}:{election}");
+            text = text.replace(&ports, &format!("{ports};{}", ensemble.client(named)));
+        }
+        fs::write(file, text)?;
+    }
+    Ok(())
+}
+
+/// Looks at every server for the sessions and the acknowledged writes of all clients.
+fn judge(ensemble: &Ensemble, written: &Written, report: &mut Report) -> Result<()> {
+    let (mut expired, mut lost) = (BTreeSet::new(), BTreeSet::new());
+    for server in ensemble.clients() {
+        // The server has applied all earlier writes when it answers with the new session.
+        let mut reader = Zk::connect(server, PATIENCE, Session::default())?;
+        for writer in &written.clients {
+            let names = BTreeSet::from_iter(reader.children(&folder(writer.number))?);
+            if writer.sessions > 1 || !names.contains(ALIVE) {
+                expired.insert(writer.number);
+            }
+            let acknowledged = writer.acknowledged.iter();
+            let missing = acknowledged.filter(|name| !names.contains(*name));
+            lost.extend(missing.map(|name| (writer.number, name)));
+        }
+    }
+    for (what, count, all) in [
+        ("sessions", expired.len(), CLIENTS),
+        ("acknowledged writes", lost.len(), written.times.len()),
+    ] {
+        let text = format!("{what} lost: {count} of {all}");
+        if count == 0 {
+            report.ok(&text);
+        } else {
+            report.failed(&text);
+        }
+    }
+    Ok(())
+}
+
+/// The servers, of which some are upgraded, and what was done with them.
+struct Rollout {
+    ensemble: Ensemble,
+    new_program: PathBuf,
+    upgraded: BTreeSet<usize>,
+    steps: Vec<(String, Instant, Instant)>,
+}
+
+impl Rollout {
+    /// Of servers with equal logs the higher number wins an election, so the first server never has to lead.
+    fn upgrade_all(&mut self) -> Result<()> {
+        let [first, second, third] = [0, 1, 2];
+        self.await_writes()?;
+        self.elect(second)?;
+        self.upgrade(third)?;
+        // A new leader of two old followers.
+        self.elect(third)?;
+        self.upgrade(first)?;
+        // An old leader of two new followers.
+        self.elect(second)?;
+        self.upgrade(second)
+    }
+
+    fn upgrade(&mut self, server: usize) -> Result<()> {
+        self.upgraded.insert(server);
+        self.restart("upgrade", server)
+    }
+
+    /// Restarts each leader until the wanted server leads.
+    fn elect(&mut self, wanted: usize) -> Result<()> {
+        for _ in 0..ELECTIONS_MAX {
+            match self.leader()? {
+                leader if leader == wanted => return Ok(()),
+                leader => self.restart("restart", leader)?,
+            }
+        }
+        bail!(
+            "server {} wins none of {ELECTIONS_MAX} elections",
+            wanted + 1
+        )
+    }
+
+    fn restart(&mut self, verb: &str, server: usize) -> Result<()> {
+        let role = if self.leader()? == server {
+            "leader"
+        } else {
+            "follower"
+        };
+        let what = format!("{verb} {role} {}", server + 1);
+        let from = Instant::now();
+        let status = self.ensemble.terminate(server)?;
+        ensure!(status.success(), "{what}: it ended with {status}");
+        if self.upgraded.contains(&server) {
+            self.ensemble.spawn_of(self.new_program.clone(), server)?;
+        } else {
+            self.ensemble.spawn(server)?;
+        }
+        self.await_writes().with_context(|| what.clone())?;
+        let what = format!("{what}, then {}", self.who_leads_whom()?);
+        self.steps.push((what, from, Instant::now()));
+        Ok(())
+    }
+
+    /// Waits until all servers serve, and each has applied further writes.
+    fn await_writes(&mut self) -> Result<()> {
+        self.ensemble.wait_until_all_serve(PATIENCE)?;
+        let nodes = |server| self.ensemble.status(server).map(|status| status.nodes);
+        let most = (0..SERVERS).filter_map(nodes).max();
+        let wanted = most.context("nobody serves")? + WRITES_BETWEEN;
+        let started = Instant::now();
+        while (0..SERVERS).any(|server| nodes(server) < Some(wanted)) {
+            ensure!(
+                started.elapsed() < PATIENCE,
+                "not all servers apply {WRITES_BETWEEN} writes in {PATIENCE:?}"
+            );
+            thread::sleep(POLL);
+        }
+        self.ensemble.look_for_deaths()
+    }
+
+    fn leader(&self) -> Result<usize> {
+        self.ensemble.leader().context("nobody leads")
+    }
+
+    /// Such as `old 2 leads old 1 and new 3`.
+    fn who_leads_whom(&self) -> Result<String> {
+        let name = |server: usize| {
+            let age = if self.upgraded.contains(&server) {
+                "new"
+            } else {
+                "old"
+            };
+            format!("{age} {}", server + 1)
+        };
+        let leader = self.leader()?;
+        let followers = (0..SERVERS).filter(|server| *server != leader);
+        let followers: Vec<String> = followers.map(name).collect();
+        Ok(format!(
+            "{} leads {}",
+            name(leader),
+            followers.join(" and ")
+        ))
+    }
+}
