@@ -8,6 +8,7 @@ mod report;
 pub(crate) mod stand_in;
 mod suites;
 mod transcript;
+mod writers;
 
 use anyhow::Result;
 use clap::{Args, ValueEnum};

@@ -78,7 +78,6 @@ fn compile(jars: &Path) -> Result<PathBuf> {
     for file in fs::read_dir(root().join("xtask/interop/curator"))? {
         command.arg(file?.path());
     }
-    command.arg(root().join("xtask/packaging/java/TestingServer.java"));
     output(&mut command)?;
     Ok(classes)
 }

@@ -1,9 +1,8 @@
 //! Every machine of an ensemble changes while clients write: one server becomes three and five, each of them is
 //! replaced, and three are left.
 
-mod writers;
-
 use super::super::report::Report;
+use super::super::writers::{ALIVE, Writers, folder, longest_gap};
 use crate::ensemble::{Ensemble, binary};
 use crate::process::{output, program};
 use crate::zk::{Session, Zk};
@@ -13,7 +12,6 @@ use std::fs;
 use std::path::PathBuf;
 use std::thread;
 use std::time::{Duration, Instant};
-use writers::{ALIVE, Writers, folder, longest_gap};
 
 const CLIENTS: usize = 30;
 const GAP_MAX: Duration = Duration::from_millis(500);

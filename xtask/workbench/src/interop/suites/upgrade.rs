@@ -1,12 +1,9 @@
 //! A rolling upgrade while clients write: three servers of the released commit become servers of this tree, and on the
 //! way each of the two programs leads the other.
 
-#[path = "members/writers.rs"]
-#[expect(clippy::duplicate_mod, reason = "both suites have the same clients")]
-mod writers;
-
 use super::super::Against;
 use super::super::report::Report;
+use super::super::writers::{ALIVE, Writers, Written, folder, longest_gap};
 use crate::ensemble::{Ensemble, binary};
 use crate::process::{self, cargo, output, program, target};
 use crate::zk::{Session, Zk};
@@ -16,7 +13,6 @@ use std::fs;
 use std::path::PathBuf;
 use std::thread;
 use std::time::{Duration, Instant};
-use writers::{ALIVE, Writers, Written, folder, longest_gap};
 
 const RELEASED_COMMIT: &str = "04d516c";
 
