@@ -8,6 +8,7 @@ extern crate self as shell_std;
 mod addresses;
 mod around;
 mod batch;
+mod by_socket;
 mod clock;
 mod closing;
 mod connection;

@@ -2,6 +2,7 @@
 //! hands over all ready events, and then ends the batch.
 
 use crate::around::{Around, Connection, Listener, PeerKerberosDesk, SocketId};
+use crate::by_socket::BySocket;
 use crate::failure::ServerFailure;
 use crate::lanes::LaneReport;
 use crate::listening::BindError;
@@ -35,7 +36,7 @@ pub struct ServerLoop<A: Around> {
     observer_port: Option<u16>,
     /// Servers whose quorum port could not be reached last.
     by_observer_port: BTreeSet<ServerId>,
-    sockets: BTreeMap<SocketId, A::Connection>,
+    sockets: BySocket<A::Connection>,
     dialling: BTreeMap<LinkId, (ServerId, PeerPort)>,
     /// Where the accepted links of other servers come from.
     origins: BTreeMap<LinkId, IpAddr>,
@@ -75,7 +76,7 @@ impl<A: Around> ServerLoop<A> {
             peers,
             observer_port: None,
             by_observer_port: BTreeSet::new(),
-            sockets: BTreeMap::new(),
+            sockets: BySocket::default(),
             dialling: BTreeMap::new(),
             origins: BTreeMap::new(),
             unflushed: Vec::new(),
@@ -250,7 +251,9 @@ impl<A: Around> ServerLoop<A> {
     /// All connections with other servers ended.
     pub fn lose_peers(&mut self) {
         let is_peer = |id: &&SocketId| matches!(id, SocketId::Peer(_));
-        self.gone.extend(self.sockets.keys().filter(is_peer));
+        // In the order of their ids, whatever the size of the table.
+        let peers: BTreeSet<&SocketId> = self.sockets.keys().filter(is_peer).collect();
+        self.gone.extend(peers);
     }
 
     /// What a lane of the disk says.

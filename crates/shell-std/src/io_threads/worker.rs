@@ -3,6 +3,7 @@
 use super::Order;
 use crate::around::{Connection as _, SocketId};
 use crate::batch::{Batch, SENT_BYTES_TOLD, Unreported};
+use crate::by_socket::BySocket;
 use crate::clock::Clock;
 use crate::closing::Closing;
 use crate::connection::Connection;
@@ -11,7 +12,7 @@ use crate::queue::{self, Queue};
 use crate::stream::Stream;
 use crate::tokens::{register, socket_of};
 use mio::{Events, Poll, Token};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::io;
 use std::mem;
 use std::ops::ControlFlow;
@@ -24,7 +25,7 @@ pub(super) struct Worker {
     clock: Clock,
     orders: Queue<Order>,
     to_loop: Inbox,
-    sockets: BTreeMap<SocketId, Socket>,
+    sockets: BySocket<Socket>,
     closing: Closing,
     /// Sockets that may have news for the loop, each once, in the order of their turns.
     due: VecDeque<SocketId>,
@@ -57,7 +58,7 @@ impl Worker {
             clock,
             orders,
             to_loop,
-            sockets: BTreeMap::new(),
+            sockets: BySocket::default(),
             closing: Closing::default(),
             due: VecDeque::new(),
             unflushed: Vec::new(),
@@ -84,10 +85,12 @@ impl Worker {
                 }
             }
             room = orders;
+            // Reads go first, so that the loop decides while this thread writes. The next answers are
+            // then ready before this thread would sleep, and the loop need not wake it.
+            self.tell_news();
             for id in mem::take(&mut self.unflushed) {
                 self.flush(id);
             }
-            self.tell_news();
         }
     }
 

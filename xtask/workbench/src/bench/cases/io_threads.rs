@@ -68,7 +68,11 @@ pub(in crate::bench) fn reads_beside_writes(bench: &Bench, kind: Kind) -> Result
 
 fn start(bench: &Bench, kind: Kind, threads: usize) -> Result<Subject> {
     // The cost of snapshots has a row of its own.
-    let lines = format!("vivarium.ioThreads={threads}\n{SELDOM}");
+    let mut lines = SELDOM.to_owned();
+    // Another build runs with its defaults, because it may not know the key.
+    if kind == Kind::Vivarium {
+        lines.push_str(&format!("vivarium.ioThreads={threads}\n"));
+    }
     let mut subject = Subject::prepare(&bench.programs, kind, 1, &lines)?;
     subject.run()?;
     Ok(subject)

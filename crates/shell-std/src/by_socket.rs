@@ -1,0 +1,31 @@
+//! A table of sockets. A request looks its socket up several times, and in a tree of a thousand sockets each look-up
+//! misses the cache more than once.
+
+use crate::around::SocketId;
+use std::hash::{BuildHasherDefault, Hasher};
+
+pub(crate) type BySocket<T> = hashbrown::HashMap<SocketId, T, BuildHasherDefault<IdHasher>>;
+
+/// The shell counts the ids, so no client chooses where they fall.
+#[derive(Default)]
+pub(crate) struct IdHasher(u64);
+
+impl Hasher for IdHasher {
+    fn write(&mut self, bytes: &[u8]) {
+        for byte in bytes {
+            self.write_u64(u64::from(*byte));
+        }
+    }
+
+    fn write_usize(&mut self, number: usize) {
+        self.write_u64(number as u64);
+    }
+
+    fn write_u64(&mut self, number: u64) {
+        self.0 = (self.0 ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    }
+
+    fn finish(&self) -> u64 {
+        self.0
+    }
+}
