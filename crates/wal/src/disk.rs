@@ -194,14 +194,22 @@ impl DiskTask {
         }
     }
 
-    /// Takes the first task out of `waiting` that may overtake `stopped` and all tasks queued earlier.
+    /// Takes the first task out of `waiting` that may overtake `stopped` and the tasks queued earlier.
     pub fn take_one_that_may_pass(
         stopped: &DiskOp,
         waiting: &mut VecDeque<DiskTask>,
     ) -> Option<DiskTask> {
         let at = (0..waiting.len()).find(|at| {
             let task = &waiting[*at];
-            let mut before = waiting.iter().take(*at).map(|task| &task.op);
+            // Names that were changed before an earlier sync of the directory are left to that sync. Else the
+            // rename of a snapshot that waits for space would hold up the removals that make space.
+            let is_same_sync = |before: &DiskTask| {
+                matches!(task.op, DiskOp::SyncDirectory { .. }) && before.op == task.op
+            };
+            let before = waiting.iter().take(*at).rev();
+            let mut before = before
+                .take_while(|before| !is_same_sync(before))
+                .map(|task| &task.op);
             task.may_pass(stopped) && before.all(|before| task.may_pass(before))
         })?;
         waiting.remove(at)
