@@ -59,7 +59,9 @@ impl Durability {
                 && !self.lost[*other]
         });
         let others: Servers = others.fold(0, |set, other| set | bit(other));
-        let rules = self.rules_in_play();
+        // After its start the server goes by the members that the true disk names. Under those it may be a quorum alone.
+        let mut rules = self.rules_in_play();
+        rules.extend(self.council.rules_by(server, &image));
         let is_whole = self.is_member(server) && !self.is_rotten(server);
         !same_promise || !is_whole || !all_agree(&rules, others)
     }
