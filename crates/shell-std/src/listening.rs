@@ -148,7 +148,9 @@ impl NamedPorts {
         let indexed = |numbers: [u16; 2]| [quorum, election].into_iter().zip(numbers);
         for (index, number) in self.settled.into_iter().flat_map(indexed) {
             let moved = ports[index].at(number);
-            if !ports.iter().any(|port| port.is_like(&moved)) {
+            // A server on all addresses may be in a container that publishes its ports under the members' numbers.
+            let may_be_mapped = moved.address.ip().is_unspecified();
+            if !may_be_mapped && !ports.iter().any(|port| port.is_like(&moved)) {
                 ports[index] = moved;
             }
         }
@@ -348,6 +350,9 @@ mod tests {
         assert_eq!(wanted(&lasting, Some([3, 2]), None), [1, 3, 2, 4]);
         assert_eq!(wanted(&lasting, Some([4, 3]), None), [1, 2, 3, 4]);
         assert_eq!(wanted(&lasting[..1], Some([5, 6]), None), [1]);
+        let mapped =
+            lasting.map(|port| port.moved((Ipv4Addr::UNSPECIFIED, port.address.port()).into()));
+        assert_eq!(wanted(&mapped, Some([5, 6]), None), [1, 2, 3, 4, 5, 6]);
     }
 
     #[test]
