@@ -82,5 +82,5 @@ impl Certainty {
     }
 }
 
-/// Enough for half a timeout.
-const HEARD_MAX: usize = 12;
+/// Enough for a whole timeout: older messages prove nothing.
+const HEARD_MAX: usize = 24;

@@ -76,6 +76,10 @@ impl Roster {
         &self.names[server]
     }
 
+    pub(crate) fn has_members(&self) -> bool {
+        !self.members.is_empty()
+    }
+
     /// The servers to try first, and those to try when none of them serves.
     pub(crate) fn ranks(&self) -> (Vec<usize>, Vec<usize>) {
         if self.members.is_empty() {
@@ -106,18 +110,18 @@ impl Roster {
     }
 }
 
-/// A member that listens on all its addresses is reached where the other servers reach it.
+/// A member that listens on all its addresses is reached where the other servers reach it. A member that names only
+/// wildcards is left out: they would lead to the client's own machine.
 fn address(member: &Member, transport: Transport) -> Option<String> {
     let ClientAddress { host, port } = match transport {
         Transport::Plain => member.client.as_ref()?,
         Transport::Tls => member.secure_client.as_ref().or(member.client.as_ref())?,
     };
-    let is_any = host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified());
-    let host = if is_any {
-        &member.addresses.first()?.host
-    } else {
-        host
-    };
+    let is_any = |host: &str| host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified());
+    let others = member.addresses.iter().map(|address| &address.host);
+    let host = core::iter::once(host)
+        .chain(others)
+        .find(|host| !is_any(host))?;
     let (host, port) = (host.clone(), *port);
     Some(ClientAddress { host, port }.to_string())
 }
@@ -133,7 +137,8 @@ mod tests {
     #[test]
     fn members_are_named_by_their_addresses_for_clients() {
         let members = "server.1=a:1:2;2181\nserver.2=b:1:2:observer;c:2182;c:2282\n\
-                       server.3=[::1]:1:2;[::]:2183\nserver.4=d:1:2\nversion=100000000";
+                       server.3=[::1]:1:2;[::]:2183\nserver.4=d:1:2\nserver.5=0.0.0.0:1:2;2185\n\
+                       version=100000000";
         let members = Membership::parse(members).unwrap();
         let mut roster = Roster::new(&["given:1".into(), "a:2181".into()]);
         assert!(roster.follow(&members, Transport::Plain));

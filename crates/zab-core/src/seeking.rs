@@ -3,6 +3,8 @@
 //! until they know. So observers need no place in elections, and voters need no addresses of observers.
 //! An observer master answers like a leader, and a leader leaves observers to the observer masters for a while.
 //!
+//! From LEADERINFO on, the handshake of an observer is that of a follower: `follower/discovery.rs`.
+//!
 //! Source: `zab.md` §11.
 
 use crate::context::{Context, Next};

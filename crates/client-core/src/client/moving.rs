@@ -38,6 +38,10 @@ impl Client {
         };
         if roster.servers().any(|listed| listed == server) {
             self.servers.put_last(server);
+            if !roster.has_members() {
+                // The program has replaced the members, and no new connection will read them.
+                self.read_members(now);
+            }
         } else if self.closing == Closing::No {
             self.drop_connection(now, Loss::Closed);
         }

@@ -82,6 +82,14 @@ fn a_session_stays_with_a_server_that_is_still_listed() {
 }
 
 #[test]
+fn members_are_read_again_when_the_program_replaces_the_servers() {
+    let (mut bench, read) = following(config());
+    answer(&mut bench, &read, "server.1=a:1:2;3");
+    let roster = Roster::new(&list("a,b,c"));
+    read_of_members(&use_servers(&mut bench, &roster));
+}
+
+#[test]
 fn members_are_tried_before_the_servers_of_the_program() {
     let (mut bench, read) = following(ClientConfig {
         servers: 1,

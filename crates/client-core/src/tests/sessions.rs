@@ -239,6 +239,22 @@ fn a_sync_after_a_silence_proves_nothing_until_the_server_has_reported_the_sessi
     assert!(is_certain(&bench));
 }
 
+#[test]
+fn a_busy_client_stays_certain_where_answers_take_a_quarter_of_the_timeout() {
+    let mut bench = Bench::served(config());
+    let mut asked = std::collections::VecDeque::new();
+    for _ in 0..100 {
+        bench.pass(TIMEOUT / 24);
+        asked.push_back(bench.ask(ClientRequest::Sync { path: "/".into() }).1.xid());
+        if asked.len() > 6 {
+            let mut wire = Vec::new();
+            reply::path(&mut wire, asked.pop_front().unwrap(), Zxid(41), "/");
+            bench.bytes(&wire);
+        }
+        assert!(bench.client.certain_until() > Some(bench.now));
+    }
+}
+
 fn sync_now(bench: &mut Bench) {
     bench.exchange(ClientRequest::Sync { path: "/".into() }, |out, xid| {
         reply::path(out, xid, Zxid(41), "/");

@@ -10,6 +10,7 @@ use rand_chacha::rand_core::SeedableRng;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc, watch};
+use zk_types::Instant;
 
 /// What a session began with, and what the next one takes over.
 #[derive(Debug)]
@@ -26,6 +27,8 @@ pub(super) struct Origin {
     /// One permit, for whoever asks the leader whether the session lives. With a mutex of tokio in its place, programs could
     /// not use the client where they catch panics.
     asking: Semaphore,
+    /// When the leader last answered the holder of that permit.
+    answered: Mutex<Option<Instant>>,
 }
 
 /// The session in which the recipes of a session go on. It ends with the last of them.
@@ -51,6 +54,7 @@ impl Origin {
             runtime,
             next: Mutex::new(None),
             asking: Semaphore::new(1),
+            answered: Mutex::new(None),
         }
     }
 
@@ -121,6 +125,12 @@ impl Client {
     pub(crate) async fn turn_to_ask(&self) -> SemaphorePermit<'_> {
         let turn = self.origin.asking.acquire().await;
         turn.expect("the semaphore is never closed")
+    }
+
+    /// When the leader last answered somebody whose turn it was.
+    pub(crate) fn leader_answered(&self) -> MutexGuard<'_, Option<Instant>> {
+        let answered = self.origin.answered.lock();
+        answered.unwrap_or_else(PoisonError::into_inner)
     }
 
     /// A handle on the session of `client` that sees the tree as this one does.

@@ -31,7 +31,8 @@ impl Certainty {
         renew(&client).await?;
         let asking = tokio::spawn(async move {
             while !matches!(client.session().state, ConnectionState::Over(_)) {
-                time::sleep(client.session().timeout / 6).await;
+                let (now, certain_until) = client.certainty();
+                time::sleep(pause(now, certain_until, client.session().timeout)).await;
                 // Without an answer the session soon counts as uncertain, and the holder need not know more.
                 let _ = renew(&client).await;
             }
@@ -57,19 +58,30 @@ impl Drop for Certainty {
 /// Asks the leader, unless it has just answered. A session may have thousands of holders, and one of them asks for all.
 async fn renew(client: &Client) -> Result<(), ClientError> {
     let _turn = client.turn_to_ask().await;
-    let (now, certain_until) = client.certainty();
-    if is_old(now, certain_until, client.session().timeout) {
-        hear_leader(client).await
-    } else {
-        Ok(())
+    let ((now, certain_until), timeout) = (client.certainty(), client.session().timeout);
+    let answered = *client.leader_answered();
+    let is_recent = answered.is_some_and(|at| now.since(at) < timeout / ASKED_MAX);
+    if is_old(now, certain_until, timeout) && !is_recent {
+        hear_leader(client).await?;
+        *client.leader_answered() = Some(client.certainty().0);
     }
+    Ok(())
 }
 
-/// Whether at most half of the session timeout is certain. Holders look every sixth, so a third is left for the next
-/// answer.
+/// Whether at most half of the session timeout is certain.
 fn is_old(now: Instant, certain_until: Option<Instant>, timeout: Duration) -> bool {
     certain_until.is_none_or(|until| until <= now + timeout / 2)
 }
+
+/// How long a holder may wait: until the certainty is old. An answer proves only what the server had heard a while
+/// before, so after idle times it takes several answers until the certainty is fresh again.
+fn pause(now: Instant, certain_until: Option<Instant>, timeout: Duration) -> Duration {
+    let left = certain_until.map_or(Duration::ZERO, |until| until.since(now));
+    left.saturating_sub(timeout / 2).max(timeout / ASKED_MAX)
+}
+
+/// How often the leader is asked within a session timeout, at most.
+const ASKED_MAX: u32 = 24;
 
 /// Waits for an answer of the leader, also while the client has too much else to ask.
 pub(super) async fn hear_leader(client: &Client) -> Result<(), ClientError> {
@@ -97,5 +109,10 @@ mod tests {
         assert!(!is_old(asked + second, certain_until, timeout));
         assert!(is_old(asked + second * 2, certain_until, timeout));
         assert!(is_old(asked, None, timeout));
+        assert_eq!(pause(asked, certain_until, timeout), second * 2);
+        assert_eq!(
+            pause(asked + second * 2, certain_until, timeout),
+            second / 2
+        );
     }
 }
