@@ -33,6 +33,8 @@ final class Leaders {
             if (latches.size() == 3) {
                 world.middle(client);
             }
+            // A client that notices the kill late gives its leadership up for a moment, so the leader is not asked for again.
+            LeaderLatch[] known = new LeaderLatch[1];
             World.eventually("everybody to know the leader", () -> {
                 List<LeaderLatch> leaders = leading(latches);
                 for (LeaderLatch latch : latches) {
@@ -42,9 +44,10 @@ final class Leaders {
                         return false;
                     }
                 }
+                known[0] = leaders.get(0);
                 return true;
             });
-            LeaderLatch leader = leading(latches).get(0);
+            LeaderLatch leader = known[0];
             latches.remove(leader);
             leader.close();
         }
