@@ -147,7 +147,10 @@ impl Leaders {
         let holding = disks.holding(sending.from);
         let has_marker = holding.image.has(marker) || disks.is_excused(sending.from);
         let own = if has_marker { bit(sending.from) } else { 0 };
-        if all_agree(&disks.council.rules_of(sending.from), followers | own) {
+        // Members that this very epoch proposes had no say in its beginning.
+        let mut known = disks.council.known(sending.from);
+        known.pending = known.pending.filter(|version| *version < marker);
+        if all_agree(&disks.council.rules_known(known), followers | own) {
             return Ok(());
         }
         let seen = format!(
