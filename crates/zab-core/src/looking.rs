@@ -87,6 +87,16 @@ impl Looking {
         self.seeking.end(cx);
     }
 
+    /// See [`Seeking::take_link_to`].
+    pub(crate) fn take_link_to(
+        &mut self,
+        cx: &Context,
+        now: Instant,
+        leader: ServerId,
+    ) -> Option<LinkId> {
+        self.seeking.take_link_to(cx, now, leader)
+    }
+
     /// Whether this server asked for a leader over the link.
     pub(crate) fn dialled(&self, link: LinkId) -> bool {
         self.seeking.dialled(link)

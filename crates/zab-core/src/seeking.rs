@@ -73,6 +73,23 @@ impl Seeking {
         }
     }
 
+    /// Gives up the link on which this server has lately introduced itself to `leader`, without closing it. The leader
+    /// counts on that link, and would end its reign if the link were closed for a new one.
+    pub(crate) fn take_link_to(
+        &mut self,
+        cx: &Context,
+        now: Instant,
+        leader: ServerId,
+    ) -> Option<LinkId> {
+        let is_it = |asked: &Asked| {
+            (asked.voter, asked.stage) == (leader, Stage::Informed)
+                && now.since(asked.at) < cx.patience()
+        };
+        let (&link, _) = self.asked.iter().find(|(_, asked)| is_it(asked))?;
+        self.asked.remove(&link);
+        Some(link)
+    }
+
     pub(crate) fn dialled(&self, link: LinkId) -> bool {
         self.asked.contains_key(&link)
     }

@@ -623,11 +623,19 @@ impl Zab {
                     } else {
                         Vec::new()
                     };
+                    let asked = match &mut self.role {
+                        RoleState::Looking(looking) => {
+                            looking.take_link_to(&self.cx, now, vote.leader)
+                        }
+                        RoleState::Seeking(_) | RoleState::Leading(_) | RoleState::Following(_) => {
+                            None
+                        }
+                    };
                     self.end_role(now);
                     self.cx.note(Note::Elected {
                         leader: vote.leader,
                     });
-                    let mut follower = Follower::start(&mut self.cx, now, vote);
+                    let mut follower = Follower::start(&mut self.cx, now, vote, asked);
                     follower.keep_observers(&mut self.cx, now, waiting);
                     self.role = RoleState::Following(follower);
                     return;

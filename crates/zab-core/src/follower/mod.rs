@@ -106,14 +106,21 @@ enum Refusal {
 }
 
 impl Follower {
-    pub(crate) fn start(cx: &mut Context, now: Instant, vote: Vote) -> Self {
+    /// Follows an elected leader, on the link over which this server has asked it already, if there is one.
+    pub(crate) fn start(cx: &mut Context, now: Instant, vote: Vote, asked: Option<LinkId>) -> Self {
         cx.begin_role();
         cx.show_role(Role::FollowingPrepare {
             leader: vote.leader,
         });
         Follower::begin_tending(cx, now);
         let mut follower = Follower::new(cx, vote);
-        follower.begin_dialling(cx, now);
+        match asked {
+            Some(link) => {
+                (follower.link, follower.stage) = (link, Stage::Informed);
+                follower.arm_silence(cx, now);
+            }
+            None => follower.begin_dialling(cx, now),
+        }
         follower
     }
 
@@ -165,6 +172,7 @@ impl Follower {
             if matches!(self.stage, Stage::Planned) && has > (self.vote.epoch, self.vote.zxid) {
                 // The elected server saw the need for this server's records.
                 cx.passed_over = None;
+                cx.is_remote = false;
             }
         }
         if self.link != LinkId(0) {
