@@ -60,8 +60,8 @@ impl Generator {
                     self.conns[conn].open = false;
                 }
             }
-            // Nothing asks what these may show: see `send_and_await`.
-            5 | 6 if sets_watches => {}
+            // These could make the request readable, and nothing asks what it may show: see `send_and_await`.
+            5..=7 if sets_watches => {}
             5 => request.fields.push(Field::Raw(vec![1, 2, 3])),
             6 => {
                 let length = FRAME_BYTES_MAX + 1 - self.index(3);
