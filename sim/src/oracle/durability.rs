@@ -306,7 +306,8 @@ impl Durability {
         applied: u64,
     ) -> Result<(), Broken> {
         if let Some(provable) = &mut self.provable[server] {
-            *provable = now.last.0.min(*provable);
+            // Records may be cut, and others appended, within one step.
+            *provable = now.durable.0.min(*provable);
         }
         self.look_at(server, disk)?;
         self.stated[server] = self.stated[server].max(self.images[server].committed());
