@@ -257,6 +257,11 @@ impl Leader {
             Stage::Choosing | Stage::Promising(_) => Err(()),
             Stage::Collecting(epoch) => {
                 let (last, committed) = (position.last(), position.committed);
+                let has_data = !position
+                    .segments
+                    .lasts()
+                    .iter()
+                    .all(|last| last.is_marker());
                 learner.stage = LearnerStage::Positioned(position);
                 // Members may be in force that this server took for proposed: then they alone decide.
                 if committed > cx.store.committed() && cx.store.log.holds(committed) {
@@ -266,7 +271,11 @@ impl Leader {
                 if !counted || !votes || !counts_among(self.basis, learner.standing) {
                     return Ok(self.collect(cx, now, epoch));
                 }
-                let is_ahead = last > cx.store.log.last();
+                // A founder without weight is never elected, and the marker of a failed founding is no data to wait for.
+                let is_negligible = self.basis == Standing::Fresh
+                    && !has_data
+                    && !cx.quorum().electors().contains(learner.server);
+                let is_ahead = last > cx.store.log.last() && !is_negligible;
                 if mutant!("stale-follower-elected", is_ahead, false) {
                     if self.basis == Standing::Fresh {
                         return Ok(Next::LOOK);
