@@ -2,7 +2,7 @@
 //!
 //! Only the leader ends sessions. A follower reports the sessions that it has heard once per half tick, on the link that
 //! also carries writes and syncs. So an answer with the leader's help does not prove that this request renewed the session.
-//! It proves that earlier messages did: those that the follower had heard half a tick before.
+//! The answer proves a renewal only by messages that the follower had heard half a tick earlier.
 
 use alloc::collections::VecDeque;
 use core::time::Duration;

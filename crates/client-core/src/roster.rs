@@ -42,7 +42,7 @@ impl Roster {
         roster
     }
 
-    /// Replaces all servers by those that the program names.
+    /// Replaces all servers, the members included, by the program's list.
     ///
     /// # Panics
     /// Without a server.

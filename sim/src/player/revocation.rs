@@ -1,4 +1,4 @@
-//! A lock whose holders keep it until they are asked for it.
+//! A lock that a holder releases only after a revocation.
 
 use super::errand::Errand;
 use super::plays::LOCK;

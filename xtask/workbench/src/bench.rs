@@ -47,7 +47,7 @@ pub(crate) struct Options {
     /// Ours alone, and the floor.
     #[arg(long)]
     alone: bool,
-    /// Another binary of Vivarium, such as the last release. It takes turns with this build, as `other`.
+    /// A second binary of Vivarium to measure in turns with this build, such as the last release; its rows are `other`.
     #[arg(long, value_name = "BINARY")]
     beside: Option<PathBuf>,
     /// How many znodes many are: 5000000 takes a quarter of an hour with Apache's.

@@ -39,7 +39,7 @@ impl Servers {
         self.roster.name(server)
     }
 
-    /// Tells all sessions of the members, this one included.
+    /// Passes the members to every session of this client.
     pub(super) fn follow(&self, members: &Membership, tls: Option<&Tls>) {
         let transport = tls.map_or(Transport::Plain, |_| Transport::Tls);
         let follow = |roster: &mut Roster| roster.follow(members, transport);
