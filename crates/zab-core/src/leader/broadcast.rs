@@ -83,7 +83,7 @@ impl Leader {
             learner.progress_at = now;
             learner.await_readmission(self.learners.ping_round);
             // The learner lost the promise with its disk, or a stranger spoke in its name.
-            self.locked_out.remove(learner.server);
+            self.locked_out.remove(&learner.server);
             if self.locked_out.is_empty() {
                 cx.timers.clear(Timer::Renew);
             }

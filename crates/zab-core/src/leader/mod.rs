@@ -25,7 +25,7 @@ use crate::quorum::Quorum;
 use crate::server_set::ServerSet;
 use crate::summary::Phase;
 use crate::timers::Timer;
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use confirm::PendingSync;
 use zk_types::{Epoch, Instant, ServerId, Standing, Zxid, mutant};
@@ -45,8 +45,8 @@ pub(crate) struct Leader {
     promised: ServerSet,
     /// Who may still be expected to follow, before the epoch is established.
     supporters: ServerSet,
-    /// Who showed a later promise than this epoch, and has not followed since.
-    locked_out: ServerSet,
+    /// Who showed a later promise than this epoch, and has not followed since; observers too.
+    locked_out: BTreeSet<ServerId>,
     pub(crate) learners: Learners,
     syncs: VecDeque<PendingSync>,
     /// When the epoch was established; before that, when the reign began.
@@ -95,7 +95,7 @@ impl Leader {
             promises: BTreeMap::new(),
             promised: ServerSet::EMPTY,
             supporters: support,
-            locked_out: ServerSet::EMPTY,
+            locked_out: BTreeSet::new(),
             learners: Learners::default(),
             syncs: VecDeque::new(),
             established_at: now,

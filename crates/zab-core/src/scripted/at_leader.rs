@@ -327,6 +327,16 @@ pub(super) fn offering() -> Machine {
 }
 
 #[test]
+fn a_follower_that_catches_up_does_not_cancel_the_new_epoch_for_a_locked_out_observer() {
+    let mut machine = leading();
+    inform(&mut machine, 4, promise(9, Standing::Member));
+    inform(&mut machine, 3, promise(1, Standing::Member));
+    synchronise(&mut machine, 3);
+    machine.say(link(3), Message::Ack { zxid: z(2, 0) });
+    assert!(machine.zab.cx.timers.is_set(crate::timers::Timer::Renew));
+}
+
+#[test]
 fn observers_take_snapshots_in_turn_and_voters_at_once() {
     let mut machine = offering();
     machine.zab.limit_observer_snapshots(NonZeroUsize::MIN);
