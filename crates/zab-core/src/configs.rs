@@ -6,6 +6,7 @@
 use crate::config_record::ConfigRecord;
 use crate::quorum::{Quorum, QuorumRule, reached_by_quorum};
 use crate::server_set::ServerSet;
+use alloc::collections::BTreeSet;
 use zk_types::{Membership, Record, RecordBody, ServerId, Zxid, mutant};
 
 /// The members in force, and the proposed members.
@@ -18,8 +19,8 @@ pub(crate) struct Configs {
     /// What servers of a new ensemble go by, whatever their logs say: they are its beginning.
     founding: Option<Listed>,
     rule: QuorumRule,
-    /// The voters of the configuration file. If the log names other members, these voters may still know them.
-    listed: ServerSet,
+    /// The servers of the configuration file, observers too. One of them may lead when all members that the log names are gone.
+    listed: BTreeSet<ServerId>,
     /// How often the members changed, for those who follow the changes.
     changes: u64,
     /// Whether this server stands alone, whatever members its log names.
@@ -38,6 +39,11 @@ struct Listed {
 impl Configs {
     /// Before the first record of a log. `members` may be empty, where only the rule is known.
     pub(crate) fn new(rule: QuorumRule, members: Membership) -> Self {
+        let voters = rule.voters();
+        let listed = voters
+            .iter()
+            .chain(members.iter().map(|(id, _)| id))
+            .collect();
         let current = Listed {
             at: Zxid::ZERO,
             members,
@@ -47,7 +53,7 @@ impl Configs {
             current,
             pending: None,
             founding: None,
-            listed: rule.voters(),
+            listed,
             rule,
             changes: 0,
             is_alone: false,
@@ -105,8 +111,8 @@ impl Configs {
         pending.map(|pending| &pending.members)
     }
 
-    pub(crate) fn listed(&self) -> ServerSet {
-        self.listed
+    pub(crate) fn listed(&self) -> &BTreeSet<ServerId> {
+        &self.listed
     }
 
     pub(crate) fn changes(&self) -> u64 {

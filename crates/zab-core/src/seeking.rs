@@ -112,7 +112,7 @@ impl Seeking {
         let configs = cx.store.configs();
         // An observer that was away may not know yet that another observer has a vote now, and leads.
         let members = configs.members().iter().map(|(id, _)| id);
-        let voters = cx.voters().iter().chain(configs.listed().iter());
+        let voters = cx.voters().iter().chain(configs.listed().iter().copied());
         let voters: BTreeSet<ServerId> = voters.chain(members).collect();
         for voter in self.in_turn(cx, voters) {
             if voter != cx.me && self.asked.values().all(|asked| asked.voter != voter) {
