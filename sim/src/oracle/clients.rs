@@ -289,6 +289,11 @@ impl Watches {
                 if forgiving && timeline.node_at(&watch.path, last).is_none() {
                     return Ok(());
                 }
+                // A client that comes back is told nothing of a node that it may not read by then; W5 judges that moment.
+                let mut later = timeline.moments.iter().filter(|moment| moment.zxid > first);
+                if watch.moved && later.any(|moment| timeline.is_hidden(&watch.path, moment.zxid)) {
+                    return Ok(());
+                }
                 broken(
                     "W2 not lost: no watch is lost",
                     format!("{} changed it, and no event came", zxid_name(first)),
