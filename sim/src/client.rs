@@ -2,6 +2,7 @@
 
 mod outputs;
 mod proof;
+mod roaming;
 
 use self::proof::{PROOF_ROUNDS, Proof};
 use crate::decide::{Dice, Stream};
@@ -69,6 +70,10 @@ pub(crate) struct SimClient {
     conn: Option<ConnNumber>,
     is_up: bool,
     is_over: bool,
+    /// Whether its program has given it only some of the servers.
+    roams: bool,
+    /// Whether its program has asked it to close the session.
+    is_closing: bool,
     timer_due: Option<Micros>,
     paused: bool,
     held: Vec<Told>,
@@ -105,6 +110,8 @@ impl SimClient {
             conn: None,
             is_up: false,
             is_over: false,
+            roams: false,
+            is_closing: false,
             timer_due: None,
             paused: false,
             held: Vec::new(),
@@ -207,7 +214,10 @@ impl SimClient {
     ) -> Result<(), Broken> {
         match ask {
             Ask::Request(request) => self.ask(request.clone(), taps, around).map(|_| ()),
-            Ask::Close => self.handle(Input::Close, taps, around),
+            Ask::Close => {
+                self.is_closing = true;
+                self.handle(Input::Close, taps, around)
+            }
         }
     }
 
@@ -276,6 +286,7 @@ impl SimClient {
                 if self.aim == Aim::Proof {
                     self.prove_soon(around);
                     if self.can_ask() {
+                        self.use_all_servers(taps, around)?;
                         return self.act_for_proof(taps, around);
                     }
                 }
@@ -396,6 +407,7 @@ impl SimClient {
             recorder.invoked(self.node, ticket.0, &words);
         });
         self.handle(Input::Request { ticket, request }, taps, around)?;
+        self.roam(ticket, taps, around)?;
         Ok(ticket)
     }
 
@@ -408,6 +420,7 @@ impl SimClient {
         self.generation += 1;
         self.machine = machine(around.noise, self.index, self.generation, around.swarm);
         self.is_over = false;
+        self.is_closing = false;
         self.timer_due = None;
         self.asked.clear();
         self.watches.session_over();

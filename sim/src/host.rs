@@ -279,6 +279,7 @@ impl Host {
         settings.observer_masters = self.has_masters;
         // Worlds have few observers, which reach no higher limit.
         settings.observer_snapshots_max = core::num::NonZeroUsize::MIN;
+        settings.root_age = around.swarm.work.root_age;
         settings.peer_auth = around.swarm.peer_proofs.rules();
         let disk = &mut self.disk;
         self.accepted = 0;

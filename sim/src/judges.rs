@@ -67,8 +67,10 @@ impl Judges {
     pub(crate) fn new(swarm: &Swarm) -> Self {
         let servers = swarm.servers;
         let ms = |time: Micros| i32::try_from(time / 1_000).expect("some seconds");
+        let mut ledger = Ledger::new(servers);
+        ledger.root_age = swarm.work.root_age;
         Judges {
-            ledger: Ledger::new(servers),
+            ledger,
             durability: Durability::new(servers, Rule::of(&listed(swarm))),
             peers: Peers::default(),
             votes: Votes::new(servers),

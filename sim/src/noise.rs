@@ -54,11 +54,15 @@ pub enum Domain {
     /// In which order a server hears of its connections after a pause; by server and start, each
     /// connection.
     Wakeup,
+    /// Whether a client is given other servers; by client, each request.
+    Roam,
+    /// Which servers; as `Roam`.
+    Roster,
 }
 
 impl Domain {
     /// Every domain.
-    pub const ALL: [Domain; 21] = [
+    pub const ALL: [Domain; 23] = [
         Domain::Tie,
         Domain::Start,
         Domain::Drift,
@@ -80,6 +84,8 @@ impl Domain {
         Domain::Anew,
         Domain::Prove,
         Domain::Wakeup,
+        Domain::Roam,
+        Domain::Roster,
     ];
 }
 

@@ -102,6 +102,8 @@ impl Stage {
         swarm.snapshot_log_bytes = 0;
         swarm.window_bytes_max = sizes.window_bytes_max;
         swarm.counter_max = u32::MAX - 65_536;
+        swarm.work.root_age = 0;
+        swarm.roaming = 0;
         swarm.outstanding_max = 1_000;
         swarm.requests_max = 0;
         swarm.connects_max = 0;

@@ -7,8 +7,8 @@ mod fault;
 mod mishaps;
 
 use self::apart::{
-    Apart, late_and_marked, locality, masters, minority, net_knobs, observers, peer_proofs, volume,
-    weights,
+    Apart, late_and_marked, locality, masters, minority, net_knobs, observers, peer_proofs,
+    roaming, root_age, volume, weights,
 };
 pub use self::disk_faults::DiskFault;
 pub use self::fault::Fault;
@@ -56,6 +56,8 @@ pub struct Swarm {
     /// How many servers, the last ones, start when the others may have an ensemble.
     pub(crate) late: usize,
     pub(crate) clients: usize,
+    /// After how many of a million requests a program gives its client other servers.
+    pub(crate) roaming: u32,
     pub(crate) tick: Micros,
     pub(crate) init_limit: u32,
     pub(crate) sync_limit: u32,
@@ -144,6 +146,9 @@ pub struct WorkWeights {
     /// Of twenty values, how many are long.
     pub(crate) long: u64,
     pub(crate) recipes: Recipes,
+    /// Where the counters of the root begin. If not at zero, they overflow soon, and clients write the root.
+    #[serde(default)]
+    pub(crate) root_age: i32,
 }
 
 impl Swarm {
@@ -194,6 +199,7 @@ impl Swarm {
             marked: 0,
             late: 0,
             clients: usize::try_from(clients).expect("few"),
+            roaming: roaming(seed, servers),
             tick,
             init_limit: u32::try_from(dice.range(5, 10)).expect("small"),
             sync_limit: u32::try_from(dice.range(2, 6)).expect("small"),
@@ -301,6 +307,7 @@ impl Swarm {
         self.locality = Locality::Global;
         self.minority = Minority::Silent;
         self.work.close = 0;
+        self.work.root_age = 0;
         // Rude clients take over the sessions of other clients.
         let is_wanted = |fault: Fault| fault != Fault::Rudeness && fault != Fault::ClientPause;
         self.faults.retain(|(fault, _)| is_wanted(*fault));
@@ -324,7 +331,10 @@ impl Swarm {
 
     /// Whether nothing is broken on purpose, and no limit makes a client wait.
     pub(crate) fn is_calm(&self) -> bool {
-        let is_unbroken = self.faults.is_empty() && self.adversary.is_none() && !self.by_hand;
+        let is_unbroken = self.faults.is_empty()
+            && self.adversary.is_none()
+            && !self.by_hand
+            && self.roaming == 0;
         let is_unthrottled = self.requests_max == 0 && self.connects_max == 0;
         // A full epoch ends, and the next one may come later than a short session.
         is_unbroken && is_unthrottled && self.counter_max > 1_000_000
@@ -415,6 +425,7 @@ fn work(dice: &mut Dice, seed: u64) -> WorkWeights {
         paths: 2 + usize::try_from(weight(10)).expect("small"),
         long: 1 + u64::from(weight(12).saturating_sub(6)),
         recipes: Recipes::draw(&mut Apart::Recipes.dice(seed)),
+        root_age: root_age(seed),
     }
 }
 

@@ -91,6 +91,11 @@ impl Draw<'_> {
         }
     }
 
+    /// Whether the next write raises a counter of the root that is about to overflow.
+    fn wears_root(&mut self) -> bool {
+        self.weights.root_age != 0 && self.dice.percent(50)
+    }
+
     fn data(&mut self) -> Option<Vec<u8>> {
         match self.dice.below(20) {
             0 => None,
@@ -131,7 +136,11 @@ impl Draw<'_> {
     }
 
     fn sequential(&mut self) -> Create {
-        let path = format!("{}/q-", self.top());
+        let path = if self.wears_root() {
+            "/q-".to_owned()
+        } else {
+            format!("{}/q-", self.top())
+        };
         let mode = if self.dice.percent(50) {
             CreateMode::PersistentSequential
         } else {
@@ -154,7 +163,11 @@ impl Draw<'_> {
     }
 
     fn set(&mut self) -> ClientRequest {
-        let path = self.path();
+        let path = if self.wears_root() {
+            "/".to_owned()
+        } else {
+            self.path()
+        };
         ClientRequest::SetData {
             version: self.version(&path),
             data: self.data(),

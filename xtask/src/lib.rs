@@ -106,13 +106,17 @@ fn build_command(profile: &str, package: &str, binary: &str) -> Command {
 /// Builds the simulator with our mutants in it and says where it is.
 pub fn build_mutants() -> Result<PathBuf> {
     eprintln!("building simulate with mutants");
-    let folder = target().join("mutants");
     let mut command = build_command("release", "sim", "simulate");
-    command.arg("--target-dir").arg(&folder);
+    run(with_mutants(&mut command))?;
+    Ok(target().join("mutants").join("release").join("simulate"))
+}
+
+/// Makes a command of cargo build our mutants in, in a folder of their own.
+pub fn with_mutants(cargo: &mut Command) -> &mut Command {
     // Warnings appear in the ordinary build.
     let flags = "--cfg\u{1f}mutants\u{1f}-Awarnings";
-    run(command.env("CARGO_ENCODED_RUSTFLAGS", flags))?;
-    Ok(folder.join("release").join("simulate"))
+    cargo.arg("--target-dir").arg(target().join("mutants"));
+    cargo.env("CARGO_ENCODED_RUSTFLAGS", flags)
 }
 
 /// A program of LLVM that belongs to the compiler.

@@ -53,6 +53,10 @@ pub struct Settings {
     /// How many observers are sent a snapshot at once (`leader.maxConcurrentSnapSyncs`); ten by default.
     #[serde(default = "observer_snapshots_default")]
     pub observer_snapshots_max: NonZeroUsize,
+    /// Where the counters of the root begin in a new ensemble, equal on all servers. For tests of their overflow; zero by
+    /// default.
+    #[serde(default)]
+    pub root_age: i32,
 }
 
 fn observer_snapshots_default() -> NonZeroUsize {
@@ -79,6 +83,7 @@ impl From<Config> for Settings {
             migrate_from: Vec::new(),
             observer_masters: false,
             observer_snapshots_max: observer_snapshots_default(),
+            root_age: 0,
         }
     }
 }

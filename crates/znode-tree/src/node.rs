@@ -80,7 +80,11 @@ pub(crate) fn reported_cversion(created: i32, children: u32) -> i32 {
 /// Whether a counter of creations that stands at `before` reaches `counter` by going on. Behind the largest number
 /// comes the smallest.
 pub(crate) fn is_later(counter: i32, before: i32) -> bool {
-    counter.wrapping_sub(before) > 0
+    zk_types::mutant!(
+        "counter-freezes-at-its-overflow",
+        counter.wrapping_sub(before) > 0,
+        counter > before
+    )
 }
 
 /// The session of an ephemeral node; clients are told of no other owner.

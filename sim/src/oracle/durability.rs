@@ -477,7 +477,8 @@ impl Durability {
         self.look_at(server, disk)?;
         let image = &self.images[server];
         let records = image.first_records(disk);
-        let members = self.council.newest_named(image.base.0, &records);
+        let base = image.newest_sound_snapshot(disk, &self.rotten[server]);
+        let members = self.council.newest_named(base, &records);
         Ok(members.voters & !bit(server) != 0)
     }
 

@@ -12,6 +12,7 @@ use files::{
     segment_header, snapshot_mark,
 };
 pub(crate) use files::{newest_slot, sealed};
+use std::collections::BTreeSet;
 use wal::{Directory, File};
 
 /// Smallest unit that reaches the platter whole.
@@ -368,6 +369,24 @@ impl Image {
         };
         image.follow(disk);
         image.records
+    }
+
+    /// The zxid of the newest snapshot that a server can load, or 0. The base is known by its header alone, and may have
+    /// rotted behind the header.
+    pub(crate) fn newest_sound_snapshot(
+        &self,
+        disk: &impl DurableDisk,
+        rotten: &BTreeSet<File>,
+    ) -> u64 {
+        let named = self
+            .manifest
+            .iter()
+            .flat_map(|manifest| &manifest.snapshots);
+        let sound = named.filter(|(zxid, _, checksum)| {
+            let file = snapshot(*zxid, *checksum);
+            *zxid <= self.base.0 && disk.durable_file(&file).is_some() && !rotten.contains(&file)
+        });
+        sound.map(|(zxid, ..)| *zxid).max().unwrap_or(0)
     }
 
     /// Whether the disk holds the history up to `mark`; `chain_at` is the true history.

@@ -33,6 +33,8 @@ pub(crate) struct Ledger {
     entries: Vec<Committed>,
     /// How many entries stand behind each server's state.
     positions: Vec<usize>,
+    /// Where the counters of the root began.
+    pub(crate) root_age: i32,
 }
 
 impl Ledger {
@@ -40,6 +42,7 @@ impl Ledger {
         Ledger {
             entries: Vec::new(),
             positions: vec![0; servers],
+            root_age: 0,
         }
     }
 
@@ -53,7 +56,7 @@ impl Ledger {
         };
         Ledger {
             entries: records.into_iter().map(committed).collect(),
-            positions: Vec::new(),
+            ..Ledger::default()
         }
     }
 

@@ -55,7 +55,7 @@ struct Pending {
 pub(crate) fn history(seed: u64, operations: usize, clients: usize) -> History {
     let mut maker = Maker {
         dice: Dice::new(seed, Stream::Workload, 0),
-        model: Model::new(),
+        model: Model::new(0),
         zxid: 0x1_0000_0000,
         order: 0,
         entries: Vec::new(),

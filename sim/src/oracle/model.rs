@@ -74,7 +74,7 @@ impl Node {
             ctime: self.ctime,
             mtime: self.mtime,
             version: self.version,
-            cversion: self.creations * 2 - children,
+            cversion: self.creations.wrapping_mul(2).wrapping_sub(children),
             aversion: self.aversion,
             owner: self.owner,
             data_length: i32::try_from(self.data.as_ref().map_or(0, |data| data.len()))
@@ -88,7 +88,11 @@ impl Node {
     fn written(&self, data: Option<Rc<[u8]>>, zxid: u64, time: i64) -> Node {
         Node {
             data,
-            version: self.version + 1,
+            // As an expected version −1 means "any", so no node has it.
+            version: match self.version {
+                -2 => 0,
+                version => version.wrapping_add(1),
+            },
             mzxid: zxid,
             mtime: time,
             ..*self
@@ -99,7 +103,7 @@ impl Node {
     fn with_another(&self, zxid: u64) -> Node {
         Node {
             data: self.data.clone(),
-            creations: self.creations + 1,
+            creations: self.creations.wrapping_add(1),
             children: self.children + 1,
             pzxid: zxid,
             ..*self
@@ -196,8 +200,8 @@ pub(crate) struct Model {
 pub(crate) struct Impossible(pub(crate) String);
 
 impl Model {
-    /// The state before any transaction.
-    pub(crate) fn new() -> Self {
+    /// The state before any transaction. The counters of the root begin at `root_age`.
+    pub(crate) fn new(root_age: i32) -> Self {
         let mut model = Model {
             paths: Paths::default(),
             owned: BTreeMap::new(),
@@ -207,8 +211,11 @@ impl Model {
         for path in FIRST {
             let below = |child: &&&str| split(child).is_some_and(|(parent, _)| parent == path);
             let children = FIRST.iter().filter(below).count();
+            let age = if path == "/" { root_age } else { 0 };
             let node = Node {
                 data: Some(Rc::from([])),
+                version: age,
+                creations: age,
                 perms: perms::ALL,
                 children: i32::try_from(children).expect("few"),
                 ..Node::default()

@@ -38,6 +38,8 @@ pub(crate) struct Timeline {
     /// By epoch: its first zxid, and where that stands; zxids of an epoch have no gaps.
     epochs: Vec<(u64, usize)>,
     pub(crate) last: Model,
+    /// Where the counters of the root began.
+    pub(crate) root_age: i32,
     pub(crate) locality: Locality,
 }
 
@@ -59,7 +61,8 @@ impl<'l> Telling<'l> {
             timeline: Timeline {
                 moments: Vec::with_capacity(ledger.entries().len()),
                 epochs: Vec::new(),
-                last: Model::new(),
+                last: Model::new(ledger.root_age),
+                root_age: ledger.root_age,
                 locality,
             },
             rest: ledger.entries().iter(),

@@ -7,7 +7,7 @@ use crate::swarm::Swarm;
 /// Each sets one thing back.
 type Reset = fn(&mut Swarm, &Swarm);
 
-const RESETS: [Reset; 26] = [
+const RESETS: [Reset; 28] = [
     |knobs, calm| knobs.net = calm.net.clone(),
     |knobs, calm| knobs.disk = calm.disk.clone(),
     |knobs, calm| knobs.drift_ppm = calm.drift_ppm,
@@ -30,6 +30,8 @@ const RESETS: [Reset; 26] = [
     |knobs, calm| knobs.backlog_bytes_max = calm.backlog_bytes_max,
     |knobs, calm| knobs.chunk_bytes = calm.chunk_bytes,
     |knobs, calm| knobs.counter_max = calm.counter_max,
+    |knobs, calm| knobs.work.root_age = calm.work.root_age,
+    |knobs, calm| knobs.roaming = calm.roaming,
     |knobs, calm| knobs.outstanding_max = calm.outstanding_max,
     |knobs, calm| knobs.frame_bytes_max = calm.frame_bytes_max,
     |knobs, calm| knobs.init_limit = calm.init_limit,

@@ -28,6 +28,8 @@ pub(super) enum Apart {
     Founding = 15,
     Masters = 18,
     PeerProofs = 19,
+    RootAge = 20,
+    Roaming = 21,
 }
 
 impl Apart {
@@ -104,6 +106,27 @@ pub(super) fn peer_proofs(seed: u64) -> PeerProofs {
         0..6 => PeerProofs::Password,
         6..12 => PeerProofs::Ticket,
         _ => PeerProofs::Nothing,
+    }
+}
+
+/// In some worlds the counters of the root begin shortly before 2³¹, or before −1, which as a version means "any".
+pub(super) fn root_age(seed: u64) -> i32 {
+    let dice = &mut Apart::RootAge.dice(seed);
+    let before = i32::try_from(dice.range(1, 12)).expect("small");
+    match dice.below(100) {
+        0..5 => i32::MAX - before,
+        5..8 => -1 - before,
+        _ => 0,
+    }
+}
+
+/// In some worlds programs change the servers of their clients.
+pub(super) fn roaming(seed: u64, servers: usize) -> u32 {
+    let dice = &mut Apart::Roaming.dice(seed);
+    if servers > 1 && dice.percent(8) {
+        rate(dice, 10_000, 100_000)
+    } else {
+        0
     }
 }
 

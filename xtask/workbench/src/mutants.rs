@@ -1,20 +1,20 @@
 //! Enables the wrong variants of `mutant!` one at a time, until a simulated world fails.
 //! `sim/mutants.md` lists them.
 
-use crate::process::{build_mutants, output, program, root, target};
+mod table;
+
+use self::table::{Killer, Table};
+use crate::process::{build_mutants, cargo, output, program, root, with_mutants};
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 use std::sync::{Mutex, mpsc};
 use std::thread;
 use std::time::Instant;
-
-/// Where it is told what each of them breaks.
-const TABLE: &str = "sim/mutants.md";
 
 /// Twenty that die soon, from every crate that has one and by many rules.
 const QUICK: [&str; 20] = [
@@ -61,6 +61,9 @@ pub(crate) struct Options {
     /// Mutants to hunt side by side.
     #[arg(long)]
     jobs: Option<usize>,
+    /// Write the seeds and rules that killed them into sim/mutants.md.
+    #[arg(long, conflicts_with = "profile")]
+    bless: bool,
     /// Print one JSON object per mutant instead of text.
     #[arg(long)]
     json: bool,
@@ -71,8 +74,9 @@ struct Hunted {
     name: String,
     /// The crate whose code it is.
     package: String,
-    /// The seeds that noticed, in the order in which they were asked, and the rules they broke.
-    kills: Vec<(u64, String)>,
+    /// The seeds that noticed, in the order in which they were asked, and the rules they broke. A crate's tests have no
+    /// seed.
+    kills: Vec<(Option<u64>, String)>,
     seconds: f64,
 }
 
@@ -90,23 +94,27 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     mutants.retain(|name, _| only.is_empty() || only.contains(name));
     let simulator = build_mutants()?;
     let started = Instant::now();
-    let mut known = Known::load();
+    let table = Table::load()?;
+    let mut blessed = table.clone();
     if !options.json {
         println!("{:<44} {:<12} {:>6}  rule", "mutant", "crate", "seed");
     }
     let mut survivors = Vec::new();
-    let names: Vec<String> = mutants.keys().cloned().collect();
-    let count = names.len();
-    side_by_side(options, &simulator, mutants, &mut known, |hunted| {
+    let count = mutants.len();
+    side_by_side(options, &simulator, mutants, &table, |hunted| {
         print(options, &hunted);
-        if hunted.kills.is_empty() {
-            survivors.push(hunted.name);
+        match hunted.kills.first() {
+            Some((Some(seed), rule)) => blessed.note(&hunted.name, *seed, rule),
+            Some((None, _)) => {}
+            None => survivors.push(hunted.name),
         }
     })?;
-    known.save()?;
+    if options.bless {
+        blessed.save()?;
+    }
     if !options.json {
         println!(
-            "{} of {count} mutants killed within {} worlds of {} each, in {} s",
+            "{} of {count} mutants killed, by tests or within {} worlds of {} each, in {} s",
             count - survivors.len(),
             options.seeds,
             options.profile,
@@ -114,13 +122,6 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
         );
         for name in &survivors {
             println!("{name} survived");
-        }
-        let told = fs::read_to_string(root().join(TABLE))?;
-        for name in names
-            .iter()
-            .filter(|name| !told.contains(&format!("| `{name}` |")))
-        {
-            println!("{TABLE} does not tell of {name}");
         }
     }
     Ok(if survivors.is_empty() {
@@ -139,7 +140,7 @@ fn print(options: &Options, hunted: &Hunted) {
             "crate": hunted.package,
             "profile": options.profile,
             "killed": first.is_some(),
-            "seed": first.map(|(seed, _)| seed),
+            "seed": first.and_then(|(seed, _)| *seed),
             "rule": first.map(|(_, rule)| rule),
             "rules": rules,
             "seeds_that_notice": options.count.then_some(hunted.kills.len()),
@@ -152,13 +153,14 @@ fn print(options: &Options, hunted: &Hunted) {
     let (name, package) = (&hunted.name, &hunted.package);
     match first {
         None => println!("{name:<44} {package:<12} {:>6}  survived", "-"),
-        Some((seed, _)) if options.count => {
+        Some((None, tests)) => println!("{name:<44} {package:<12} {:>6}  {tests}", "-"),
+        Some((Some(seed), _)) if options.count => {
             let kills = hunted.kills.len();
             let rules: Vec<&str> = rules.into_iter().collect();
             let rules = rules.join(" / ");
             println!("{name:<44} {package:<12} {seed:>6}  {kills} seeds: {rules}");
         }
-        Some((seed, rule)) => println!("{name:<44} {package:<12} {seed:>6}  {rule}"),
+        Some((Some(seed), rule)) => println!("{name:<44} {package:<12} {seed:>6}  {rule}"),
     }
 }
 
@@ -166,26 +168,30 @@ fn side_by_side(
     options: &Options,
     simulator: &Path,
     mutants: BTreeMap<String, String>,
-    known: &mut Known,
+    table: &Table,
     mut tell: impl FnMut(Hunted),
 ) -> Result<()> {
     let jobs = options
         .jobs
         .unwrap_or_else(|| thread::available_parallelism().map_or(1, usize::from));
     let waiting: Mutex<VecDeque<(String, String)>> = Mutex::new(mutants.into_iter().collect());
-    let before = known.seeds.clone();
     thread::scope(|scope| {
         let (sender, receiver) = mpsc::channel();
         for _ in 0..jobs.max(1) {
-            let (sender, waiting, before) = (sender.clone(), &waiting, &before);
+            let (sender, waiting) = (sender.clone(), &waiting);
             scope.spawn(move || {
                 loop {
                     let next = waiting.lock().expect("nobody panics").pop_front();
                     let Some((name, package)) = next else {
                         return;
                     };
-                    let first = before.get(&(options.profile.clone(), name.clone()));
-                    let hunted = hunt(options, simulator, name, package, first.copied());
+                    let hunted = match table.killer(&name) {
+                        Some(Killer::Tests) => hunt_by_tests(name, package),
+                        Some(Killer::Seed(seed)) => {
+                            hunt(options, simulator, name, package, Some(seed))
+                        }
+                        None => hunt(options, simulator, name, package, None),
+                    };
                     if sender.send(hunted).is_err() {
                         return;
                     }
@@ -194,12 +200,7 @@ fn side_by_side(
         }
         drop(sender);
         for hunted in receiver {
-            let hunted = hunted?;
-            if let Some((seed, _)) = hunted.kills.first() {
-                let key = (options.profile.clone(), hunted.name.clone());
-                known.seeds.insert(key, *seed);
-            }
-            tell(hunted);
+            tell(hunted?);
         }
         Ok(())
     })
@@ -236,7 +237,7 @@ fn hunt(
     for line in printed.lines() {
         let kill = line.strip_prefix("killed ").and_then(|rest| {
             let (seed, rule) = rest.split_once(' ')?;
-            Some((seed.parse().ok()?, rule.to_owned()))
+            Some((Some(seed.parse().ok()?), rule.to_owned()))
         });
         match kill {
             Some(kill) => kills.push(kill),
@@ -257,40 +258,25 @@ fn hunt(
     })
 }
 
-fn folder() -> PathBuf {
-    target().join("mutants")
-}
-
-/// The seeds that noticed mutants the last time: they are asked first.
-struct Known {
-    /// By profile and mutant.
-    seeds: BTreeMap<(String, String), u64>,
-}
-
-impl Known {
-    fn load() -> Self {
-        let text = fs::read_to_string(Self::file()).unwrap_or_default();
-        let seeds = text.lines().filter_map(|line| {
-            let (profile, rest) = line.split_once('\t')?;
-            let (name, seed) = rest.split_once('\t')?;
-            Some(((profile.to_owned(), name.to_owned()), seed.parse().ok()?))
-        });
-        Self {
-            seeds: seeds.collect(),
-        }
-    }
-
-    fn save(&self) -> Result<()> {
-        let lines = self.seeds.iter();
-        let lines = lines.map(|((profile, name), seed)| format!("{profile}\t{name}\t{seed}\n"));
-        let file = Self::file();
-        fs::write(&file, lines.collect::<String>())
-            .with_context(|| format!("cannot write {}", file.display()))
-    }
-
-    fn file() -> PathBuf {
-        folder().join("killed.tsv")
-    }
+/// Runs the tests that a crate has for its mutants. They print the name of each mutant that they notice.
+fn hunt_by_tests(name: String, package: String) -> Result<Hunted> {
+    let started = Instant::now();
+    let tests = if package == "replica" {
+        "protocol"
+    } else {
+        "mutants"
+    };
+    let mut command = cargo();
+    command.args(["test", "--quiet", "--package", &package, "--test", tests]);
+    with_mutants(&mut command).args(["--", "mutant", "--nocapture"]);
+    let printed = output(&mut command)?;
+    let is_noticed = printed.contains(&format!("{name}: "));
+    Ok(Hunted {
+        name,
+        kills: Vec::from_iter(is_noticed.then(|| (None, format!("tests of `{package}`")))),
+        package,
+        seconds: started.elapsed().as_secs_f64(),
+    })
 }
 
 /// The names that stand in the sources of the crates, each with its crate.
@@ -315,6 +301,7 @@ fn mutants_in(text: &str) -> impl Iterator<Item = String> {
 
 #[cfg(test)]
 mod tests {
+    use super::table::TABLE;
     use super::*;
 
     #[test]
@@ -325,15 +312,18 @@ mod tests {
     }
 
     #[test]
-    fn every_quick_mutant_and_every_one_that_is_told_of_is_in_the_sources() {
+    fn the_table_lists_the_mutants_of_the_sources_and_so_the_quick_ones() {
         let there = mutants().unwrap();
         for name in QUICK {
             assert!(there.contains_key(name), "{name}");
         }
-        let told = fs::read_to_string(root().join(TABLE)).unwrap();
-        let rows = told.lines().filter_map(|line| line.strip_prefix("| `"));
-        for name in rows.filter_map(|row| row.split('`').next()) {
-            assert!(there.contains_key(name), "sim/mutants.md tells of {name}");
-        }
+        let table = Table::load().unwrap();
+        let listed: BTreeSet<&str> = table.names().collect();
+        let there: BTreeSet<&str> = there.keys().map(String::as_str).collect();
+        let odd: Vec<_> = listed.symmetric_difference(&there).collect();
+        assert!(
+            odd.is_empty(),
+            "{odd:?}: in {TABLE} or in the sources alone"
+        );
     }
 }

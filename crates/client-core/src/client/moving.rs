@@ -36,7 +36,8 @@ impl Client {
         let Some(server) = self.server() else {
             return;
         };
-        if roster.servers().any(|listed| listed == server) {
+        let is_listed = roster.servers().any(|listed| listed == server);
+        if zk_types::mutant!("client-stays-at-a-dropped-server", is_listed, true) {
             self.servers.put_last(server);
             if !roster.has_members() {
                 // The program has replaced the members, and no new connection will read them.

@@ -62,6 +62,7 @@ impl Replica {
             migrate_from,
             observer_masters,
             observer_snapshots_max,
+            root_age,
         } = settings.into();
         // A server that follows another ensemble may wake without data. Two such servers must not found an
         // empty ensemble, so every server has to be there.
@@ -98,6 +99,9 @@ impl Replica {
         );
         let (mut state, recovered) = State::recover(Arc::clone(&config), configs, disk, &chance)
             .map_err(StartError::Recovery)?;
+        if root_age != 0 && recovered.base.is_none() {
+            state.age_root(root_age);
+        }
         state.show_members(&members, wall);
         let listed = members;
         let members = match state.members() {

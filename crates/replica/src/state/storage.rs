@@ -204,6 +204,11 @@ impl State {
         Ok((state, recovered))
     }
 
+    /// See [`crate::Settings::root_age`].
+    pub(crate) fn age_root(&mut self, count: i32) {
+        self.replicated.tree.age_root(count);
+    }
+
     /// The role is another one.
     pub(crate) fn on_role(&mut self, role: Role) {
         self.role = role;

@@ -12,4 +12,5 @@ fn a_refusal_by_a_deposed_leader_is_noticed() {
     let noticed = catch_unwind(check);
     zk_types::activate_mutant("");
     assert!(noticed.is_err());
+    println!("refusal-by-a-deposed-leader: a deposed leader refuses");
 }

@@ -174,7 +174,11 @@ impl Leader {
     fn suffices(&self, cx: &Context, servers: ServerSet) -> bool {
         match self.founders(cx, servers) {
             Some(founders) => founders != Founders::TooFew,
-            None => cx.quorum().is_quorum(servers),
+            None => mutant!(
+                "discovery-asks-only-the-committed-members",
+                cx.quorum().is_quorum(servers),
+                cx.store.configs().is_quorum_in_force(servers)
+            ),
         }
     }
 

@@ -329,7 +329,7 @@ fn check_version(expected: i32, actual: i32) -> Result<(), ErrorCode> {
 /// The version after `version`; −1 is skipped, for it means "any".
 fn next_version(version: i32) -> i32 {
     match version.wrapping_add(1) {
-        -1 => 0,
+        -1 => zk_types::mutant!("version-becomes-any", 0, -1),
         next => next,
     }
 }

@@ -73,6 +73,18 @@ impl Tree {
         tree
     }
 
+    /// Lets the root's version and its counter of sequential names begin at `count`, so that tests reach their overflow.
+    ///
+    /// # Panics
+    /// After the first transaction.
+    pub fn age_root(&mut self, count: i32) {
+        assert_eq!(self.last_zxid, Zxid::ZERO, "the tree is new");
+        let root = self.find("/").expect("the root cannot be deleted");
+        self.alter("/", root, |node| {
+            (node.version, node.cversion) = (count, count)
+        });
+    }
+
     /// How many nodes there are, the root included once.
     pub fn node_count(&self) -> usize {
         self.node_count

@@ -62,7 +62,7 @@ pub(crate) fn both_agree(timeline: &Timeline, taps: &[Tap]) -> Result<(), Broken
 pub(crate) fn search(timeline: &Timeline, taps: &[Tap]) -> Found {
     let ends: Vec<Request> = vec![Request::CloseSession];
     let operations = operations(timeline, taps, &ends[0]);
-    let mut start = Model::new();
+    let mut start = Model::new(timeline.root_age);
     let sessions: BTreeSet<i64> = operations.iter().map(|each| each.session).collect();
     for session in sessions {
         let begins = Change::CreateSession { timeout_ms: 1 };

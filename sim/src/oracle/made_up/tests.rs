@@ -306,7 +306,7 @@ fn every_kind_of_damage_is_noticed() {
 fn one_after_the_other(first: Request, second: Vec<Request>) -> (Maker, Vec<Tap>, Vec<Request>) {
     let mut maker = Maker {
         dice: Dice::new(0, Stream::Workload, 0),
-        model: Model::new(),
+        model: Model::new(0),
         zxid: 0x1_0000_0000,
         order: 0,
         entries: Vec::new(),

@@ -160,7 +160,7 @@ impl Scratch<'_, '_> {
         if above.owner != 0 {
             return Err(code::NO_CHILDREN_FOR_EPHEMERALS);
         }
-        let parent_cversion = above.creations + 1;
+        let parent_cversion = above.creations.wrapping_add(1);
         self.renew(parent, |above| above.with_another(zxid));
         let node = Node {
             mortality,

@@ -17,7 +17,7 @@ fn perform(model: &mut Model, session: i64, zxid: u64, request: &Request) -> Ans
 }
 
 fn with_session() -> Model {
-    let mut model = Model::new();
+    let mut model = Model::new(0);
     model
         .apply(7, 1, 0, &Change::CreateSession { timeout_ms: 9 })
         .unwrap();
@@ -26,7 +26,7 @@ fn with_session() -> Model {
 
 #[test]
 fn a_fresh_root_looks_as_documented() {
-    let stat = Model::new().node("/").unwrap().stat();
+    let stat = Model::new(0).node("/").unwrap().stat();
     assert_eq!((stat.cversion, stat.children), (-1, 1));
 }
 

@@ -41,12 +41,14 @@ impl Pair {
     pub(super) fn start(profile: &Profile, servers: usize) -> Result<Pair> {
         let name = format!("differential-{}-{servers}", profile.name);
         let lines = profile.lines();
-        let mut ours = Ensemble::prepare_in(&apache::scratch(), &name, servers, &lines)?;
+        // No container may be reaped in the middle of a script.
+        let seldom = ("znode.container.checkIntervalMs", "3600000");
+        let our_lines = format!("{lines}{}={}\n", seldom.0, seldom.1);
+        let mut ours = Ensemble::prepare_in(&apache::scratch(), &name, servers, &our_lines)?;
         ours.start_all()?;
         let settings = apache::Settings {
             lines: &lines,
-            // What is reaped in the middle of a script is not the script's doing.
-            properties: &[("znode.container.checkIntervalMs", "3600000")],
+            properties: &[seldom],
         };
         let apache = Apache::start(&name, servers, settings)?;
         let addresses = [
