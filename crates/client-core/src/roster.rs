@@ -110,8 +110,8 @@ impl Roster {
     }
 }
 
-/// A member that listens on all its addresses is reached where the other servers reach it. A member that names only
-/// wildcards is left out: they would lead to the client's own machine.
+/// If the client address of a member is a wildcard, the host of its quorum address is used. A member that names only
+/// wildcards is left out: a wildcard would lead to the client's own machine.
 fn address(member: &Member, transport: Transport) -> Option<String> {
     let ClientAddress { host, port } = match transport {
         Transport::Plain => member.client.as_ref()?,

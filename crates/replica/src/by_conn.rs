@@ -9,7 +9,7 @@ use hashbrown::HashTable;
 pub(crate) struct ByConn<T> {
     /// The shell counts the ids, so no client chooses where they fall.
     all: HashTable<(ConnId, T)>,
-    /// most look-ups repeat the look-up before.
+    /// The bucket of the last connection that was changed: most look-ups repeat the look-up before.
     latest: Option<(ConnId, usize)>,
 }
 
@@ -47,29 +47,28 @@ impl<T> ByConn<T> {
 
     #[inline]
     pub(crate) fn get(&self, conn: ConnId) -> Option<&T> {
-        let found = match self.latest {
-            Some((id, bucket)) if id == conn => self.all.get_bucket(bucket),
-            Some(_) | None => self.all.find(hash(conn), |(id, _)| *id == conn),
+        let bucket = match self.latest {
+            Some((id, bucket)) if id == conn => bucket,
+            Some(_) | None => self.search(conn)?,
         };
-        found.map(|(_, value)| value)
+        self.all.get_bucket(bucket).map(|(_, value)| value)
     }
 
     #[inline]
     pub(crate) fn get_mut(&mut self, conn: ConnId) -> Option<&mut T> {
         let bucket = match self.latest {
             Some((id, bucket)) if id == conn => bucket,
-            Some(_) | None => self.find(conn)?,
+            Some(_) | None => self.latest.insert((conn, self.search(conn)?)).1,
         };
         let found = self.all.get_bucket_mut(bucket);
         found.map(|(_, value)| value)
     }
 
-    fn find(&mut self, conn: ConnId) -> Option<usize> {
-        let found = self
-            .all
-            .find_bucket_index(hash(conn), |(id, _)| *id == conn)?;
-        self.latest = Some((conn, found));
-        Some(found)
+    /// Stays out of line, so that the repeated look-up is small enough to be inlined.
+    #[inline(never)]
+    fn search(&self, conn: ConnId) -> Option<usize> {
+        self.all
+            .find_bucket_index(hash(conn), |(id, _)| *id == conn)
     }
 
     /// All connections by age.

@@ -1,25 +1,22 @@
 //! The whole machine behind one face: the role takes the input, the face carries out what follows.
 
+mod inputs;
 mod invariants;
+mod start;
 
-use crate::configs::Configs;
 use crate::context::{Context, Next};
 use crate::follower::Follower;
-use crate::interface::{CloseReason, Config, DiskMark, Input, LinkId, Note, Output, Recovered};
-
+use crate::interface::{DiskMark, Input, Note, Output};
 use crate::leader::Leader;
-use crate::learners::Learners;
-use crate::learners::Waiting;
+use crate::learners::{Learners, Waiting};
 use crate::looking::Looking;
-use crate::message::{Notification, Vote};
+use crate::message::Vote;
 use crate::quorum::QuorumRule;
 use crate::seeking::Seeking;
 use crate::server_set::ServerSet;
 use crate::summary::{Phase, Summary};
-use crate::timers::Timer;
 use alloc::vec::Vec;
-use rand_chacha::ChaCha8Rng;
-use zk_types::{Instant, Membership, Promise, RecordBody, ServerId, Standing, Zxid};
+use zk_types::{Instant, Membership, ServerId, Zxid};
 
 /// Reserved capacity for outputs.
 const OUTBOX_KEPT: usize = 1_024;
@@ -29,13 +26,6 @@ const OUTBOX_KEPT: usize = 1_024;
 pub struct Zab {
     pub(crate) cx: Context,
     pub(crate) role: RoleState,
-}
-
-/// Who feeds observers.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Feeders {
-    Leader,
-    Followers,
 }
 
 /// The role of a server, with all state that ends with the role.
@@ -68,113 +58,6 @@ impl RoleState {
 }
 
 impl Zab {
-    /// A machine on what recovery found. Outputs may be waiting: committed records to deliver,
-    /// first notifications; a voter that stands alone starts to lead.
-    ///
-    /// # Panics
-    /// When the configuration or the recovered history is not well formed.
-    pub fn new(config: Config, recovered: Recovered, rng: ChaCha8Rng, now: Instant) -> Zab {
-        let quorum = QuorumRule::majority(config.voters.iter().copied());
-        Zab::with_quorum(config, quorum, recovered, rng, now)
-    }
-
-    /// As [`Zab::new`], for an ensemble that may change its members. `listed` are the members of the configuration
-    /// file. `stated` are the members named by the base snapshot, if a record of the log named them before. `mark` is
-    /// that of this server's disk.
-    ///
-    /// # Panics
-    /// As [`Zab::new`].
-    pub fn with_members(
-        config: Config,
-        members: (&Membership, Option<Membership>),
-        found: (Recovered, DiskMark),
-        rng: ChaCha8Rng,
-        now: Instant,
-    ) -> Zab {
-        Zab::of_ensemble(config, members, found, Feeders::Leader, rng, now)
-    }
-
-    /// As [`Zab::with_members`], in an ensemble whose followers may feed observers: then observers cost the leader
-    /// nothing. A follower begins to do so with [`Zab::feed_observers`].
-    ///
-    /// # Panics
-    /// As [`Zab::new`].
-    pub fn with_observer_masters(
-        config: Config,
-        members: (&Membership, Option<Membership>),
-        found: (Recovered, DiskMark),
-        rng: ChaCha8Rng,
-        now: Instant,
-    ) -> Zab {
-        Zab::of_ensemble(config, members, found, Feeders::Followers, rng, now)
-    }
-
-    fn of_ensemble(
-        config: Config,
-        (listed, stated): (&Membership, Option<Membership>),
-        found: (Recovered, DiskMark),
-        feeders: Feeders,
-        rng: ChaCha8Rng,
-        now: Instant,
-    ) -> Zab {
-        let rule = QuorumRule::from(listed);
-        let mut configs = Configs::new(rule.clone(), listed.clone());
-        configs.restart(stated);
-        if found.0.promise.standing == Standing::Fresh {
-            configs.found(rule, listed.clone());
-        }
-        Zab::begin(config, configs, found, feeders, rng, now)
-    }
-
-    /// As [`Zab::new`], with the voters of `quorum` in place of those that `config` names. A server outside the voters
-    /// is an observer: it counts in no quorum, and learns committed records.
-    ///
-    /// # Panics
-    /// As [`Zab::new`].
-    pub fn with_quorum(
-        config: Config,
-        quorum: QuorumRule,
-        recovered: Recovered,
-        rng: ChaCha8Rng,
-        now: Instant,
-    ) -> Zab {
-        let configs = Configs::new(quorum, Membership::default());
-        let found = (recovered, DiskMark::None);
-        Zab::begin(config, configs, found, Feeders::Leader, rng, now)
-    }
-
-    /// As [`Zab::new`], for a server that stands alone. Members that its log names have no say: the log may be that of an
-    /// ensemble.
-    ///
-    /// # Panics
-    /// As [`Zab::new`].
-    pub fn alone(config: Config, recovered: Recovered, rng: ChaCha8Rng, now: Instant) -> Zab {
-        let configs = Configs::alone(config.me);
-        let found = (recovered, DiskMark::None);
-        Zab::begin(config, configs, found, Feeders::Leader, rng, now)
-    }
-
-    fn begin(
-        mut config: Config,
-        configs: Configs,
-        (recovered, mark): (Recovered, DiskMark),
-        feeders: Feeders,
-        rng: ChaCha8Rng,
-        now: Instant,
-    ) -> Zab {
-        config.voters.clear();
-        let mut cx = Context::new(config, configs, recovered, rng);
-        cx.has_masters = feeders == Feeders::Followers;
-        let voters = cx.voters();
-        cx.marks.note(cx.me, mark, voters);
-        heal_promise(&mut cx);
-        let (role, next) = look(&mut cx, now, ServerSet::EMPTY);
-        let mut zab = Zab { cx, role };
-        zab.go(now, next);
-        invariants::check(&zab);
-        zab
-    }
-
     /// Takes one input. The caller drains [`Zab::poll_output`] before the next.
     ///
     /// # Panics
@@ -385,215 +268,6 @@ impl Zab {
         }
     }
 
-    fn take(&mut self, now: Instant, input: Input) -> Next {
-        let cx = &mut self.cx;
-        match input {
-            Input::Connected { link, peer } => self.on_connected(now, link, peer),
-            Input::Disconnected { link } => match &mut self.role {
-                RoleState::Looking(looking) => {
-                    looking.on_disconnected(link);
-                    Next::Stay
-                }
-                RoleState::Seeking(seeking) => {
-                    seeking.on_disconnected(link);
-                    Next::Stay
-                }
-                RoleState::Leading(leader) => leader.on_disconnected(cx, link),
-                RoleState::Following(follower) => follower.on_disconnected(cx, now, link),
-            },
-            Input::Message { link, message } => match &mut self.role {
-                RoleState::Looking(looking) => looking.on_message(cx, now, link, &message),
-                RoleState::Seeking(seeking) => seeking.on_message(cx, link, &message),
-                RoleState::Leading(leader) => leader.on_message(cx, now, link, message),
-                RoleState::Following(follower) => follower.on_message(cx, now, link, message),
-            },
-            Input::Notification { from, notification } => {
-                self.on_notification(now, from, &notification)
-            }
-            Input::Persisted { ticket } => {
-                cx.on_persisted(ticket);
-                self.on_settled(now)
-            }
-            Input::Propose { payload } => match &mut self.role {
-                RoleState::Leading(leader) => leader.propose(cx, now, RecordBody::Txn(payload)),
-                RoleState::Looking(_) | RoleState::Seeking(_) | RoleState::Following(_) => {
-                    panic!("a transaction is proposed to a leader that serves")
-                }
-            },
-            Input::Sync { tag } => {
-                match &mut self.role {
-                    RoleState::Looking(_) | RoleState::Seeking(_) => {}
-                    RoleState::Leading(leader) => leader.on_sync(cx, tag),
-                    RoleState::Following(follower) => follower.on_sync(cx, tag),
-                }
-                Next::Stay
-            }
-            Input::ToLeader { bytes } => {
-                if let RoleState::Following(follower) = &mut self.role {
-                    follower.send_to_leader(cx, bytes);
-                }
-                Next::Stay
-            }
-            Input::ToLearner { to, bytes } => {
-                match &mut self.role {
-                    RoleState::Leading(leader) => leader.send_to_learner(cx, to, bytes),
-                    RoleState::Following(follower) => follower.send_to_observer(cx, to, bytes),
-                    RoleState::Looking(_) | RoleState::Seeking(_) => {}
-                }
-                Next::Stay
-            }
-            Input::SnapshotTaken { id, meta } => {
-                cx.store.on_snapshot_taken(id, meta);
-                match &mut self.role {
-                    RoleState::Leading(leader) => leader.on_snapshot_taken(cx, now),
-                    RoleState::Following(follower) => {
-                        follower.on_snapshot_taken(cx, now);
-                        Next::Stay
-                    }
-                    RoleState::Looking(_) | RoleState::Seeking(_) => Next::Stay,
-                }
-            }
-            Input::SnapshotRead { ticket, bytes } => {
-                if let Some(learners) = self.role.learners_mut() {
-                    learners.on_snapshot_read(cx, ticket, &bytes);
-                }
-                Next::Stay
-            }
-            Input::Staged => {
-                cx.store.on_staged();
-                if let RoleState::Following(follower) = &mut self.role {
-                    follower.ask(cx);
-                }
-                Next::Stay
-            }
-            Input::Installed { ticket } => {
-                cx.store.on_installed(ticket);
-                self.on_install_ended(now)
-            }
-            Input::InstallFailed { ticket } => {
-                cx.store.on_install_failed(ticket);
-                self.on_install_ended(now)
-            }
-            Input::Timeout => self.on_timeout(now),
-        }
-    }
-
-    /// Learners need no vote; whoever lets strangers in decides who may learn.
-    fn on_connected(&mut self, now: Instant, link: LinkId, peer: ServerId) -> Next {
-        let cx = &mut self.cx;
-        match &mut self.role {
-            RoleState::Following(follower) if follower.dialled(link) => {
-                follower.on_connected(cx, now, link);
-            }
-            RoleState::Seeking(seeking) if seeking.dialled(link) => seeking.on_connected(cx, link),
-            RoleState::Following(follower) => follower.on_observer_connected(cx, now, link, peer),
-            RoleState::Seeking(_) => cx.close(link, CloseReason::RoleEnded),
-            RoleState::Looking(_) | RoleState::Leading(_) if peer == cx.me => {
-                cx.close(link, CloseReason::Illegal);
-            }
-            RoleState::Looking(looking) => looking.on_connected(cx, link, peer),
-            RoleState::Leading(leader) => leader.on_connected(cx, now, link, peer),
-        }
-        Next::Stay
-    }
-
-    fn on_notification(&mut self, now: Instant, from: ServerId, said: &Notification) -> Next {
-        let cx = &mut self.cx;
-        if from == cx.me {
-            return Next::Stay;
-        }
-        if !cx.votes(cx.me) {
-            // The sender counts this server among the voters, and this server cannot know yet: its disk is empty.
-            let is_new =
-                matches!(self.role, RoleState::Seeking(_)) && cx.standing() == Standing::Fresh;
-            let learns = is_new && cx.meet(said.standing).is_some();
-            return if learns { Next::LOOK } else { Next::Stay };
-        }
-        if !cx.votes(from) {
-            return Next::Stay;
-        }
-        let of_own_leader = match &self.role {
-            RoleState::Following(follower) => follower.leader() == from,
-            RoleState::Looking(_) | RoleState::Seeking(_) | RoleState::Leading(_) => false,
-        };
-        // The leader of a founding becomes a member first; its followers hear of it over the link.
-        let met = if of_own_leader {
-            None
-        } else {
-            cx.meet(said.standing)
-        };
-        match (&mut self.role, met) {
-            (RoleState::Following(follower), None | Some(Standing::Member)) => {
-                follower.on_notification(cx, from, said)
-            }
-            (RoleState::Seeking(_), _) => unreachable!("whoever votes takes part in elections"),
-            (RoleState::Looking(_) | RoleState::Leading(_) | RoleState::Following(_), Some(_)) => {
-                Next::LOOK
-            }
-            (RoleState::Looking(looking), None) => looking.on_notification(cx, now, from, said),
-            (RoleState::Leading(leader), None) => leader.on_notification(cx, from, said),
-        }
-    }
-
-    fn on_settled(&mut self, now: Instant) -> Next {
-        let cx = &mut self.cx;
-        match &mut self.role {
-            RoleState::Looking(looking) => looking.on_settled(cx, now),
-            RoleState::Seeking(seeking) => {
-                seeking.inform(cx);
-                Next::Stay
-            }
-            RoleState::Leading(leader) => leader.advance(cx, now),
-            RoleState::Following(follower) => {
-                follower.on_persisted(cx);
-                Next::Stay
-            }
-        }
-    }
-
-    fn on_install_ended(&mut self, now: Instant) -> Next {
-        // The snapshot may name other members than the log before it.
-        let votes = self.cx.votes(self.cx.me);
-        match &mut self.role {
-            RoleState::Looking(_) if !votes => Next::LOOK,
-            RoleState::Seeking(_) if votes => Next::LOOK,
-            RoleState::Looking(looking) => looking.on_settled(&mut self.cx, now),
-            RoleState::Seeking(seeking) => {
-                seeking.inform(&mut self.cx);
-                Next::Stay
-            }
-            RoleState::Following(follower) => {
-                follower.on_install_ended(&mut self.cx);
-                Next::Stay
-            }
-            RoleState::Leading(_) => unreachable!("nobody leads while its log is replaced"),
-        }
-    }
-
-    /// Timers are taken one at a time; a change of role clears the rest.
-    fn on_timeout(&mut self, now: Instant) -> Next {
-        while let Some(timer) = self.cx.timers.take_due(now) {
-            let next = self.on_timer(now, timer);
-            if next != Next::Stay {
-                return next;
-            }
-        }
-        Next::Stay
-    }
-
-    fn on_timer(&mut self, now: Instant, timer: Timer) -> Next {
-        let cx = &mut self.cx;
-        match &mut self.role {
-            RoleState::Looking(looking) => looking.on_timer(cx, now, timer),
-            RoleState::Seeking(seeking) => {
-                seeking.on_timer(cx, now, timer);
-                Next::Stay
-            }
-            RoleState::Leading(leader) => leader.on_timer(cx, now, timer),
-            RoleState::Following(follower) => follower.on_timer(cx, now, timer),
-        }
-    }
-
     /// Changes roles until one stays. The old role's links are closed before the new one begins.
     fn go(&mut self, now: Instant, mut next: Next) {
         loop {
@@ -680,25 +354,5 @@ fn look(cx: &mut Context, now: Instant, unreachable: ServerSet) -> (RoleState, N
         (RoleState::Looking(looking), next)
     } else {
         (RoleState::Seeking(Seeking::start(cx, now)), Next::Stay)
-    }
-}
-
-/// A log of a later epoch than the promise means that the promise is lost. A server that stands
-/// alone has promised nothing to a peer, and goes on.
-fn heal_promise(cx: &mut Context) {
-    let found = cx.store.promise();
-    let mut promise = found;
-    if cx.store.current_epoch() > found.accepted {
-        promise = Promise {
-            accepted: cx.store.current_epoch(),
-            standing: Standing::Amnesiac,
-        };
-    }
-    if promise.standing == Standing::Amnesiac && cx.voters() == ServerSet::from_iter([cx.me]) {
-        promise.standing = Standing::Member;
-    }
-    if promise != found {
-        cx.store.write_promise(&mut cx.outbox, promise);
-        cx.note(Note::Standing(promise.standing));
     }
 }

@@ -64,6 +64,12 @@ impl ZnodePath {
         if text.ends_with('/') {
             return Err(PathError::TrailingSlash);
         }
+        // Nearly all paths are printable ASCII in which no component begins with a dot. One pass proves them valid.
+        let is_plain =
+            |pair: &[u8]| (0x20..0x7f).contains(&pair[1]) && !matches!(pair, [b'/', b'/' | b'.']);
+        if text.as_bytes().windows(2).all(is_plain) {
+            return Ok(());
+        }
         text[1..].split('/').try_for_each(check_component)
     }
 
@@ -102,10 +108,6 @@ fn check_component(component: &str) -> Result<(), PathError> {
         "" => return Err(PathError::EmptyComponent),
         "." | ".." => return Err(PathError::RelativeComponent),
         _ => {}
-    }
-    // Nearly all are of such characters only, and need not be decoded.
-    if component.bytes().all(|byte| (0x20..0x7f).contains(&byte)) {
-        return Ok(());
     }
     match component.chars().find(|&character| !is_allowed(character)) {
         Some(bad) => Err(PathError::Character(u32::from(bad))),

@@ -35,7 +35,12 @@ impl Instant {
 
     /// The time from `earlier` to `self`, zero when `earlier` is later.
     pub fn since(self, earlier: Instant) -> Duration {
-        Duration::from_micros(self.0.saturating_sub(earlier.0))
+        Duration::from_micros(self.micros_since(earlier))
+    }
+
+    /// As [`Instant::since`], in microseconds.
+    pub fn micros_since(self, earlier: Instant) -> u64 {
+        self.0.saturating_sub(earlier.0)
     }
 }
 

@@ -14,6 +14,7 @@ use core::num::NonZeroU32;
 use core::ops::Bound;
 use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
+use smol_str::SmolStr;
 use zk_types::{NodeKind, SessionId, Stat, WallTime, Zxid};
 
 /// The changes of transactions that were prepared but not applied, so that the next request is
@@ -54,7 +55,7 @@ const LOOKED_AT_MAX: usize = 1 << 21;
 /// The paths of pending nodes in order, kept from the first question for a subtree until nothing
 /// is pending: most leaders are never asked.
 #[derive(Clone, Default)]
-struct Ordered(Option<BTreeSet<Arc<str>>>);
+struct Ordered(Option<BTreeSet<SmolStr>>);
 
 impl Ordered {
     fn forget(&mut self, path: &str) {
@@ -130,7 +131,8 @@ enum Note {
 /// What a transaction makes of a node.
 #[derive(Clone, Debug)]
 struct NodeNote {
-    path: Arc<str>,
+    /// A short path needs no allocation.
+    path: SmolStr,
     hash: u32,
     /// How far before this note the last one of the node is, if one was pending.
     last: Option<NonZeroU32>,
@@ -256,11 +258,11 @@ impl Pending {
 
     /// Paths that are changed and begin with `prefix`, in order, those of deleted nodes among
     /// them. The first call since nothing was pending takes time in proportion to all that is.
-    pub(crate) fn changed_below(&mut self, prefix: &str) -> impl Iterator<Item = &Arc<str>> {
+    pub(crate) fn changed_below(&mut self, prefix: &str) -> impl Iterator<Item = &SmolStr> {
         let ordered = self.ordered.0.get_or_insert_with(|| {
             self.nodes
                 .iter()
-                .map(|&last| Arc::clone(&self.notes.node(last).path))
+                .map(|&last| self.notes.node(last).path.clone())
                 .collect()
         });
         ordered
@@ -286,14 +288,14 @@ impl Pending {
             Entry::Occupied(mut entry) => {
                 let last = core::mem::replace(entry.get_mut(), number);
                 let distance = u32::try_from(number - last).expect("fewer are pending");
-                let path = Arc::clone(&self.notes.node(last).path);
+                let path = self.notes.node(last).path.clone();
                 (path, NonZeroU32::new(distance))
             }
             Entry::Vacant(entry) => {
                 entry.insert(number);
-                let path: Arc<str> = Arc::from(path);
+                let path = SmolStr::new(path);
                 if let Some(ordered) = &mut self.ordered.0 {
-                    ordered.insert(Arc::clone(&path));
+                    ordered.insert(path.clone());
                 }
                 (path, None)
             }

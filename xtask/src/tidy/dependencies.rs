@@ -7,7 +7,7 @@ use xtask::{cargo, output};
 
 /// Libraries that build without std and are worth their weight. Without std `time` is a calendar and
 /// no clock.
-const LIBRARIES: [&str; 17] = [
+const LIBRARIES: [&str; 18] = [
     "adler2",
     "base64",
     "constant_time_eq",
@@ -21,6 +21,7 @@ const LIBRARIES: [&str; 17] = [
     "sha2",
     "sha3",
     "siphasher",
+    "smol_str",
     "thiserror",
     "time",
     "triomphe",

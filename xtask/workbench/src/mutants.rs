@@ -258,7 +258,7 @@ fn hunt(
     })
 }
 
-/// Runs the tests that a crate has for its mutants. They print the name of each mutant that they notice.
+/// Runs the tests that a crate has for its mutants. The tests print the name of each killed mutant.
 fn hunt_by_tests(name: String, package: String) -> Result<Hunted> {
     let started = Instant::now();
     let tests = if package == "replica" {

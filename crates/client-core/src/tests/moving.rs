@@ -20,7 +20,7 @@ fn use_servers(bench: &mut Bench, roster: &Roster) -> Vec<Output> {
     core::iter::from_fn(|| bench.client.poll_output()).collect()
 }
 
-/// The next attempts, which all fail.
+/// Fails the next `count` connection attempts, and returns their servers.
 fn attempts<'r>(bench: &mut Bench, roster: &'r Roster, count: usize) -> Vec<&'r str> {
     let attempt = |_| {
         let [Output::Connect { server }] = bench.wait()[..] else {

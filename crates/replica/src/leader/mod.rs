@@ -13,7 +13,7 @@ use crate::api::Config;
 use crate::between::{FromLeader, ToLeader};
 use crate::envelope::{self, Origin};
 use crate::notice::Notice;
-use crate::report::{LeaderCounts, LeaderShown, SessionSet, whole_ms};
+use crate::report::{LeaderCounts, LeaderShown, SessionSet};
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -241,9 +241,9 @@ impl Leader {
             *payload,
             "what was proposed is what the record says"
         );
-        let took = now.since(proposed.at);
-        self.counts.latency.record(whole_ms(took));
-        self.counts.proposal_times.record(took);
+        let micros = now.micros_since(proposed.at);
+        self.counts.latency.record(micros / 1_000);
+        self.counts.proposal_times.record(micros);
         Some((proposed.origin, proposed.header, proposed.txn))
     }
 

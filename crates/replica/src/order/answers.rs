@@ -9,7 +9,7 @@ use super::sending::UNREAD_BY_ALL_BYTES_MAX;
 use super::{Effect, Order, replies};
 use crate::api::ConnId;
 use crate::between::RequestTag;
-use crate::report::{Answers, OrderCounts, whole_ms};
+use crate::report::{Answers, OrderCounts};
 use crate::request::{AfterAnswer, is_update};
 use crate::view::View;
 use alloc::vec::Vec;
@@ -436,15 +436,15 @@ fn count(
     if matches!(op, OpCode::Auth | OpCode::Sasl) {
         return;
     }
-    let exactly = now.since(received);
-    let took = whole_ms(exactly);
+    let micros = now.micros_since(received);
+    let took = micros / 1_000;
     counts.latency.record(took);
     if is_update(op) {
         counts.updates.record(took);
-        counts.update_times.record(exactly);
+        counts.update_times.record(micros);
     } else {
         counts.reads.record(took);
-        counts.read_times.record(exactly);
+        counts.read_times.record(micros);
     }
     answers.last_op = operation_name(op);
     // Pings have a number of their own, and operators look for the last request.

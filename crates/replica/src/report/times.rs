@@ -1,7 +1,6 @@
 //! Durations counted by their length, for histograms.
 
 use super::metric::Durations;
-use core::time::Duration;
 
 /// How many durations were at most as long as each of [`BOUNDS_MICROS`], and longer than the bound
 /// before.
@@ -14,8 +13,7 @@ pub(crate) struct Times {
 
 impl Times {
     /// Counts one duration.
-    pub(crate) fn record(&mut self, took: Duration) {
-        let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
+    pub(crate) fn record(&mut self, micros: u64) {
         self.sum_micros = self.sum_micros.saturating_add(micros);
         let bucket = BOUNDS_MICROS.partition_point(|bound| *bound < micros);
         *self.buckets.get_mut(bucket).unwrap_or(&mut self.longer) += 1;
@@ -51,7 +49,7 @@ mod tests {
     fn each_bucket_holds_the_durations_up_to_its_bound() {
         let mut times = Times::default();
         for micros in [0, 50, 51, 10_000_000, 10_000_001] {
-            times.record(Duration::from_micros(micros));
+            times.record(micros);
         }
         let durations = Durations::from(&times);
         assert_eq!(durations.buckets[..3], [(50, 2), (100, 3), (250, 3)]);

@@ -269,7 +269,7 @@ impl State {
         if let Some(began) = self.storage.syncs.remove(&id) {
             let took = now.since(began);
             self.counts.syncs.record(whole_ms(took));
-            self.counts.sync_times.record(took);
+            self.counts.sync_times.record(now.micros_since(began));
             if took > SLOW_SYNC {
                 self.world(Output::Event(Event::SlowSync { took }));
             }

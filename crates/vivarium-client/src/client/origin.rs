@@ -127,7 +127,7 @@ impl Client {
         turn.expect("the semaphore is never closed")
     }
 
-    /// When the leader last answered somebody whose turn it was.
+    /// When the leader last confirmed this session to a holder of a lock or lease.
     pub(crate) fn leader_answered(&self) -> MutexGuard<'_, Option<Instant>> {
         let answered = self.origin.answered.lock();
         answered.unwrap_or_else(PoisonError::into_inner)

@@ -1,4 +1,4 @@
-//! What a command asks for, and the goals that this means for the members that are there.
+//! The change that a `members` command requests, and its goals for the present members.
 
 use super::plan::Goal;
 use crate::cli::MembersCommand;
@@ -64,7 +64,7 @@ impl Wish {
             Wish::Remove(id) => vec![Goal::Absent(*id)],
             Wish::Promote(id) => vec![Goal::Votes(*id)],
             Wish::Replace(old, new) => {
-                // The old server leaves last: once it is gone, the new one has its role.
+                // The old server leaves last: by then the new server has the same role.
                 let role = match [*old, new.id].map(|id| members.get(id).map(|now| now.role)) {
                     [None, None] => {
                         return Err(format!(

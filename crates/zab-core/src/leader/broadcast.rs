@@ -3,7 +3,6 @@
 use crate::context::{Context, Next};
 use crate::interface::{LinkId, Note, Output};
 use crate::leader::{Leader, Stage, is_counted};
-use crate::learners::learner::Learner;
 use crate::message::Message;
 use crate::timers::Timer;
 use alloc::vec::Vec;
@@ -56,10 +55,12 @@ impl Leader {
 
     /// Sends these learners their next records.
     fn pump_all(&mut self, cx: &mut Context, now: Instant, which: Learners) -> Next {
-        let are_meant =
-            |learner: &&Learner| cx.votes(learner.server) == (which == Learners::Voters);
-        let links = self.learners.by_link.values().filter(are_meant);
-        let links: Vec<LinkId> = links.map(|learner| learner.link).collect();
+        let mut links = Vec::new();
+        for learner in self.learners.by_link.values() {
+            if cx.votes(learner.server) == (which == Learners::Voters) {
+                links.push(learner.link);
+            }
+        }
         let mut next = Next::Stay;
         for link in links {
             if next == Next::Stay {

@@ -8,7 +8,6 @@ use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use zk_types::{CreateOp, ErrorCode, KeeperOp, KeeperTxn, Perms, Stat, Txn};
 
@@ -174,10 +173,10 @@ impl Preparation<'_> {
         };
         let mut total = add(String::from(top))?;
         let below = format!("{top}/");
-        let mut changed: Vec<Arc<str>> = Vec::new();
+        let mut changed = Vec::new();
         for path in self.pending.changed_below(&below) {
             charge(&mut self.visited_bytes, path)?;
-            changed.push(Arc::clone(path));
+            changed.push(path.clone());
         }
         for path in changed {
             if self.look(&path).is_some() && self.tree.find(&path).is_none() {

@@ -81,7 +81,7 @@ impl Tree {
         assert_eq!(self.last_zxid, Zxid::ZERO, "the tree is new");
         let root = self.find("/").expect("the root cannot be deleted");
         self.alter("/", root, |node| {
-            (node.version, node.cversion) = (count, count)
+            (node.version, node.cversion) = (count, count);
         });
     }
 

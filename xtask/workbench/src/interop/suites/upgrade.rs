@@ -18,7 +18,7 @@ const RELEASED_COMMIT: &str = "04d516c";
 
 const SERVERS: usize = 3;
 const CLIENTS: usize = 30;
-/// Writes that every server applies before the next one stops.
+/// How many writes all servers apply between two restarts.
 const WRITES_BETWEEN: u64 = 500;
 /// Elections that may choose another server than the wanted one.
 const ELECTIONS_MAX: usize = 20;
@@ -143,7 +143,7 @@ fn judge(ensemble: &Ensemble, written: &Written, report: &mut Report) -> Result<
     Ok(())
 }
 
-/// The servers, of which some are upgraded, and what was done with them.
+/// An ensemble during a rolling upgrade, and the steps so far.
 struct Rollout {
     ensemble: Ensemble,
     new_program: PathBuf,

@@ -1,0 +1,219 @@
+//! Which method of the present role takes an input.
+
+use super::{RoleState, Zab};
+use crate::context::Next;
+use crate::interface::{CloseReason, Input, LinkId};
+use crate::message::Notification;
+use crate::timers::Timer;
+use zk_types::{Instant, RecordBody, ServerId, Standing};
+
+impl Zab {
+    pub(super) fn take(&mut self, now: Instant, input: Input) -> Next {
+        let cx = &mut self.cx;
+        match input {
+            Input::Connected { link, peer } => self.on_connected(now, link, peer),
+            Input::Disconnected { link } => match &mut self.role {
+                RoleState::Looking(looking) => {
+                    looking.on_disconnected(link);
+                    Next::Stay
+                }
+                RoleState::Seeking(seeking) => {
+                    seeking.on_disconnected(link);
+                    Next::Stay
+                }
+                RoleState::Leading(leader) => leader.on_disconnected(cx, link),
+                RoleState::Following(follower) => follower.on_disconnected(cx, now, link),
+            },
+            Input::Message { link, message } => match &mut self.role {
+                RoleState::Looking(looking) => looking.on_message(cx, now, link, &message),
+                RoleState::Seeking(seeking) => seeking.on_message(cx, link, &message),
+                RoleState::Leading(leader) => leader.on_message(cx, now, link, message),
+                RoleState::Following(follower) => follower.on_message(cx, now, link, message),
+            },
+            Input::Notification { from, notification } => {
+                self.on_notification(now, from, &notification)
+            }
+            Input::Persisted { ticket } => {
+                cx.on_persisted(ticket);
+                self.on_settled(now)
+            }
+            Input::Propose { payload } => match &mut self.role {
+                RoleState::Leading(leader) => leader.propose(cx, now, RecordBody::Txn(payload)),
+                RoleState::Looking(_) | RoleState::Seeking(_) | RoleState::Following(_) => {
+                    panic!("a transaction is proposed to a leader that serves")
+                }
+            },
+            Input::Sync { tag } => {
+                match &mut self.role {
+                    RoleState::Looking(_) | RoleState::Seeking(_) => {}
+                    RoleState::Leading(leader) => leader.on_sync(cx, tag),
+                    RoleState::Following(follower) => follower.on_sync(cx, tag),
+                }
+                Next::Stay
+            }
+            Input::ToLeader { bytes } => {
+                if let RoleState::Following(follower) = &mut self.role {
+                    follower.send_to_leader(cx, bytes);
+                }
+                Next::Stay
+            }
+            Input::ToLearner { to, bytes } => {
+                match &mut self.role {
+                    RoleState::Leading(leader) => leader.send_to_learner(cx, to, bytes),
+                    RoleState::Following(follower) => follower.send_to_observer(cx, to, bytes),
+                    RoleState::Looking(_) | RoleState::Seeking(_) => {}
+                }
+                Next::Stay
+            }
+            Input::SnapshotTaken { id, meta } => {
+                cx.store.on_snapshot_taken(id, meta);
+                match &mut self.role {
+                    RoleState::Leading(leader) => leader.on_snapshot_taken(cx, now),
+                    RoleState::Following(follower) => {
+                        follower.on_snapshot_taken(cx, now);
+                        Next::Stay
+                    }
+                    RoleState::Looking(_) | RoleState::Seeking(_) => Next::Stay,
+                }
+            }
+            Input::SnapshotRead { ticket, bytes } => {
+                if let Some(learners) = self.role.learners_mut() {
+                    learners.on_snapshot_read(cx, ticket, &bytes);
+                }
+                Next::Stay
+            }
+            Input::Staged => {
+                cx.store.on_staged();
+                if let RoleState::Following(follower) = &mut self.role {
+                    follower.ask(cx);
+                }
+                Next::Stay
+            }
+            Input::Installed { ticket } => {
+                cx.store.on_installed(ticket);
+                self.on_install_ended(now)
+            }
+            Input::InstallFailed { ticket } => {
+                cx.store.on_install_failed(ticket);
+                self.on_install_ended(now)
+            }
+            Input::Timeout => self.on_timeout(now),
+        }
+    }
+
+    /// Learners need no vote; whoever lets strangers in decides who may learn.
+    fn on_connected(&mut self, now: Instant, link: LinkId, peer: ServerId) -> Next {
+        let cx = &mut self.cx;
+        match &mut self.role {
+            RoleState::Following(follower) if follower.dialled(link) => {
+                follower.on_connected(cx, now, link);
+            }
+            RoleState::Seeking(seeking) if seeking.dialled(link) => seeking.on_connected(cx, link),
+            RoleState::Following(follower) => follower.on_observer_connected(cx, now, link, peer),
+            RoleState::Seeking(_) => cx.close(link, CloseReason::RoleEnded),
+            RoleState::Looking(_) | RoleState::Leading(_) if peer == cx.me => {
+                cx.close(link, CloseReason::Illegal);
+            }
+            RoleState::Looking(looking) => looking.on_connected(cx, link, peer),
+            RoleState::Leading(leader) => leader.on_connected(cx, now, link, peer),
+        }
+        Next::Stay
+    }
+
+    fn on_notification(&mut self, now: Instant, from: ServerId, said: &Notification) -> Next {
+        let cx = &mut self.cx;
+        if from == cx.me {
+            return Next::Stay;
+        }
+        if !cx.votes(cx.me) {
+            // The sender counts this server among the voters, and this server cannot know yet: its disk is empty.
+            let is_new =
+                matches!(self.role, RoleState::Seeking(_)) && cx.standing() == Standing::Fresh;
+            let learns = is_new && cx.meet(said.standing).is_some();
+            return if learns { Next::LOOK } else { Next::Stay };
+        }
+        if !cx.votes(from) {
+            return Next::Stay;
+        }
+        let of_own_leader = match &self.role {
+            RoleState::Following(follower) => follower.leader() == from,
+            RoleState::Looking(_) | RoleState::Seeking(_) | RoleState::Leading(_) => false,
+        };
+        // The leader of a founding becomes a member first; its followers hear of it over the link.
+        let met = if of_own_leader {
+            None
+        } else {
+            cx.meet(said.standing)
+        };
+        match (&mut self.role, met) {
+            (RoleState::Following(follower), None | Some(Standing::Member)) => {
+                follower.on_notification(cx, from, said)
+            }
+            (RoleState::Seeking(_), _) => unreachable!("whoever votes takes part in elections"),
+            (RoleState::Looking(_) | RoleState::Leading(_) | RoleState::Following(_), Some(_)) => {
+                Next::LOOK
+            }
+            (RoleState::Looking(looking), None) => looking.on_notification(cx, now, from, said),
+            (RoleState::Leading(leader), None) => leader.on_notification(cx, from, said),
+        }
+    }
+
+    fn on_settled(&mut self, now: Instant) -> Next {
+        let cx = &mut self.cx;
+        match &mut self.role {
+            RoleState::Looking(looking) => looking.on_settled(cx, now),
+            RoleState::Seeking(seeking) => {
+                seeking.inform(cx);
+                Next::Stay
+            }
+            RoleState::Leading(leader) => leader.advance(cx, now),
+            RoleState::Following(follower) => {
+                follower.on_persisted(cx);
+                Next::Stay
+            }
+        }
+    }
+
+    fn on_install_ended(&mut self, now: Instant) -> Next {
+        // The snapshot may name other members than the log before it.
+        let votes = self.cx.votes(self.cx.me);
+        match &mut self.role {
+            RoleState::Looking(_) if !votes => Next::LOOK,
+            RoleState::Seeking(_) if votes => Next::LOOK,
+            RoleState::Looking(looking) => looking.on_settled(&mut self.cx, now),
+            RoleState::Seeking(seeking) => {
+                seeking.inform(&mut self.cx);
+                Next::Stay
+            }
+            RoleState::Following(follower) => {
+                follower.on_install_ended(&mut self.cx);
+                Next::Stay
+            }
+            RoleState::Leading(_) => unreachable!("nobody leads while its log is replaced"),
+        }
+    }
+
+    /// Timers are taken one at a time; a change of role clears the rest.
+    fn on_timeout(&mut self, now: Instant) -> Next {
+        while let Some(timer) = self.cx.timers.take_due(now) {
+            let next = self.on_timer(now, timer);
+            if next != Next::Stay {
+                return next;
+            }
+        }
+        Next::Stay
+    }
+
+    fn on_timer(&mut self, now: Instant, timer: Timer) -> Next {
+        let cx = &mut self.cx;
+        match &mut self.role {
+            RoleState::Looking(looking) => looking.on_timer(cx, now, timer),
+            RoleState::Seeking(seeking) => {
+                seeking.on_timer(cx, now, timer);
+                Next::Stay
+            }
+            RoleState::Leading(leader) => leader.on_timer(cx, now, timer),
+            RoleState::Following(follower) => follower.on_timer(cx, now, timer),
+        }
+    }
+}
