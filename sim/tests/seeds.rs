@@ -35,6 +35,12 @@ fn an_observer_that_missed_a_change_of_members_finds_the_new_leader() {
 }
 
 #[test]
+fn a_session_that_a_deposed_leader_resumes_is_not_taken_for_certain() {
+    let report = sim::run(&options(12_186, Profile::Recipes));
+    assert!(report.passed(), "{:#?}", report.story);
+}
+
+#[test]
 fn recipes_hold_in_small_worlds() {
     for seed in 0..30 {
         let report = sim::run(&options(seed, Profile::Recipes));

@@ -36,9 +36,14 @@ impl Certainty {
         self.pings = None;
     }
 
-    /// A server with a quorum has answered the handshake, for which the leader itself renews the session.
-    pub(crate) fn on_handshake(&mut self, sent: Instant, timeout: Duration) {
+    /// A quorum has committed the creation of the session, which the client asked for at `sent`.
+    pub(crate) fn on_creation(&mut self, sent: Instant, timeout: Duration) {
         self.until = self.until.max(Some(sent + timeout * 2 / 3));
+    }
+
+    /// A server has answered the handshake, for which its leader renews the session at once. That proves nothing yet: the
+    /// leader asks no quorum, and may be deposed without knowing it.
+    pub(crate) fn on_handshake(&mut self, sent: Instant) {
         self.heard.push_back(Heard {
             sent,
             reported: sent,

@@ -66,9 +66,11 @@ impl Client {
             self.session.origin = Origin::Quorum;
             // Read-only servers of Apache before 3.7 take up any session that they know, and have no leader to ask.
             if let Phase::Handshaking { since, .. } = self.phase {
-                self.session
-                    .certainty
-                    .on_handshake(since, self.session.timeout);
+                let certainty = &mut self.session.certainty;
+                certainty.on_handshake(since);
+                if asked == SessionId::NONE {
+                    certainty.on_creation(since, self.session.timeout);
+                }
             }
         }
         self.phase = Phase::Up {

@@ -262,6 +262,24 @@ fn sync_now(bench: &mut Bench) {
 }
 
 #[test]
+fn a_resumed_session_is_certain_only_after_an_answer_that_needs_a_quorum() {
+    let mut bench = Bench::served(config());
+    let certain = bench.client.certain_until();
+    bench.pass(TIMEOUT / 4);
+    bench.step(Input::Closed);
+    bench.connect();
+    let resumed = bench.now;
+    bench.accept();
+    // A deposed leader answers so, too.
+    assert_eq!(bench.client.certain_until(), certain);
+    sync_now(&mut bench);
+    assert_eq!(
+        bench.client.certain_until(),
+        Some(resumed + TIMEOUT * 2 / 3)
+    );
+}
+
+#[test]
 fn a_read_only_server_does_not_make_a_session_certain() {
     let read_only_servers = ReadOnlyServers::Accepted;
     let mut bench = Bench::served(ClientConfig {
