@@ -81,11 +81,11 @@ pub fn build_fastest(package: &str, binary: &str) -> Result<PathBuf> {
     build_as("dist", package, binary)
 }
 
-/// As [`build_fastest`], for the compiler with a further flag and in a folder of its own.
-pub fn build_with(flag: &str, folder: &Path, binary: &str) -> Result<PathBuf> {
-    eprintln!("building {binary} with {flag}");
+/// As [`build_fastest`], for the compiler with further flags and in a folder of its own.
+pub fn build_with(flags: &[String], folder: &Path, binary: &str) -> Result<PathBuf> {
+    eprintln!("building {binary} with {}", flags.join(" "));
     let mut command = build_command("dist", binary, binary);
-    command.env("CARGO_ENCODED_RUSTFLAGS", flag);
+    command.env("CARGO_ENCODED_RUSTFLAGS", flags.join("\u{1f}"));
     run(command.arg("--target-dir").arg(folder))?;
     Ok(folder.join("dist").join(binary))
 }

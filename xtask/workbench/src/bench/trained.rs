@@ -23,7 +23,7 @@ pub(super) fn build(load: &Path) -> Result<PathBuf> {
     let folder = target().join("trained");
     let (counts, counted) = (folder.join("counts"), folder.join("counted.profdata"));
     let flag = format!("-Cprofile-generate={}", counts.display());
-    let counting = build_with(&flag, &folder.join("counting"), "vivarium")?;
+    let counting = build_with(&[flag], &folder.join("counting"), "vivarium")?;
     let is_counted = counted.exists()
         && fs::metadata(&counted)?.modified()? > fs::metadata(&counting)?.modified()?;
     if !is_counted {
@@ -35,8 +35,12 @@ pub(super) fn build(load: &Path) -> Result<PathBuf> {
         let mut merge = program(merger);
         run(merge.arg("merge").arg(&counts).arg("-o").arg(&counted))?;
     }
-    let flag = format!("-Cprofile-use={}", counted.display());
-    let built = build_with(&flag, &folder, "vivarium")?;
+    let mut flags = vec![format!("-Cprofile-use={}", counted.display())];
+    if cfg!(target_os = "linux") {
+        // Code that a server never runs, such as the other commands, gets pages of its own and stays on the disk.
+        flags.push("-Clink-arg=-Wl,-z,keep-text-section-prefix".to_owned());
+    }
+    let built = build_with(&flags, &folder, "vivarium")?;
     let given = target().join("vivarium");
     // A running program cannot be overwritten, but can be replaced.
     if given.exists() {
