@@ -331,10 +331,7 @@ impl Swarm {
 
     /// Whether nothing is broken on purpose, and no limit makes a client wait.
     pub(crate) fn is_calm(&self) -> bool {
-        let is_unbroken = self.faults.is_empty()
-            && self.adversary.is_none()
-            && !self.by_hand
-            && self.roaming == 0;
+        let is_unbroken = self.faults.is_empty() && self.adversary.is_none() && !self.by_hand;
         let is_unthrottled = self.requests_max == 0 && self.connects_max == 0;
         // A full epoch ends, and the next one may come later than a short session.
         is_unbroken && is_unthrottled && self.counter_max > 1_000_000
@@ -345,7 +342,7 @@ impl Swarm {
         let faults: Vec<&str> = self.faults.iter().map(|(fault, _)| fault.name()).collect();
         format!(
             "{} servers, {} of them observers{}, proofs between them {:?}, {} late, {} marked, weights {:?}, {} clients, tick {} ms, limits {}/{}, segments {} B, snapshot every {} \
-             txns or {} nodes by txn, window {} B, backlog {} B, chunk {} B, counter to {}, outstanding {}, throttles {}/{}, \
+             txns or {} nodes by txn, window {} B, backlog {} B, chunk {} B, counter to {}, root's counters from {}, roaming {} ppm, outstanding {}, throttles {}/{}, \
              proofs {}, sessions {} to {} ms{}{}, drift {} ppm, {}{} s of {}",
             self.servers,
             self.observers,
@@ -365,6 +362,8 @@ impl Swarm {
             self.backlog_bytes_max,
             self.chunk_bytes,
             self.counter_max,
+            self.work.root_age,
+            self.roaming,
             self.outstanding_max,
             self.requests_max,
             self.connects_max,

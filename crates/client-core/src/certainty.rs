@@ -12,6 +12,9 @@ use zk_types::{Instant, mutant};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Certainty {
     until: Option<Instant>,
+    /// The shortest timeout that a server has granted to this session. Servers may have different bounds, and a new leader
+    /// goes by the timeout of the session's creation.
+    shortest: Option<Duration>,
     /// Some recent messages that the present server answered, the oldest first.
     heard: VecDeque<Heard>,
     /// When the oldest ping without an answer was sent, and how many pings have none.
@@ -36,14 +39,20 @@ impl Certainty {
         self.pings = None;
     }
 
-    /// A quorum has committed the creation of the session, which the client asked for at `sent`.
+    /// A server has created the session that the client asked for at `sent`. That needs a quorum, unless the session is
+    /// local; a local session owns no node.
     pub(crate) fn on_creation(&mut self, sent: Instant, timeout: Duration) {
-        self.until = self.until.max(Some(sent + timeout * 2 / 3));
+        self.shortest = Some(timeout);
+        self.until = Some(sent + timeout * 2 / 3);
     }
 
     /// A server has answered the handshake, for which its leader renews the session at once. That proves nothing yet: the
     /// leader asks no quorum, and may be deposed without knowing it.
-    pub(crate) fn on_handshake(&mut self, sent: Instant) {
+    pub(crate) fn on_handshake(&mut self, sent: Instant, timeout: Duration) {
+        if self.shortest.is_none_or(|shortest| timeout < shortest) {
+            self.shortest = Some(timeout);
+            self.until = self.until.min(Some(sent + timeout * 2 / 3));
+        }
         self.heard.push_back(Heard {
             sent,
             reported: sent,
@@ -77,6 +86,7 @@ impl Certainty {
 
     /// A write or a sync that was sent then has succeeded.
     pub(crate) fn on_leaders_answer(&mut self, sent: Instant, timeout: Duration) {
+        let timeout = self.shortest.unwrap_or(timeout);
         let is_reported = |heard: &&Heard| heard.reported <= sent;
         let reported = self.heard.iter().rfind(is_reported).map(|heard| heard.sent);
         if let Some(renewed) = mutant!("certain-by-the-request-itself", reported, Some(sent)) {

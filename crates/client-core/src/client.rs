@@ -199,8 +199,11 @@ impl Client {
     /// Until when the session lives for certain, whatever happens to the connection. Only the creation of the session, a write
     /// or a sync moves it, to at most two thirds of the timeout after the client sent that message: a deposed leader and its
     /// followers answer reads, pings and handshakes for a while. After a silence of the client, the first writes and syncs
-    /// move nothing, because the leader may end the session before the server reports it as alive. Holds for timeouts of at
-    /// least two ticks, the default minimum. `None` before the first such answer, and after the end.
+    /// move nothing, because the leader may end the session before the server reports it as alive. `None` before the
+    /// first such answer, and after the end.
+    ///
+    /// This holds for timeouts of at least two ticks, the default minimum, and not for local sessions. Apache's servers
+    /// answer a sync without a quorum, so with them a deposed leader can mislead the client until it notices.
     pub fn certain_until(&self) -> Option<Instant> {
         let is_over = matches!(self.phase, Phase::Over(_));
         self.session.certainty.until().filter(|_| !is_over)

@@ -180,7 +180,8 @@ impl SimClient {
                 }
                 let key = (self.entity(), self.generation);
                 self.think(Domain::Anew, key, ClientEvent::Anew, around);
-                if end == End::Expired && around.swarm.is_calm() {
+                // A program may have left its client only a server that has yet to start.
+                if end == End::Expired && around.swarm.is_calm() && around.swarm.roaming == 0 {
                     let seen = format!("the session of {} expired", self.name());
                     let rule = "G13 calm: without faults no session expires that its client keeps";
                     return Err(Broken::history(rule, seen).client(self.index));

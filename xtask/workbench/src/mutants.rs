@@ -1,4 +1,4 @@
-//! Enables the wrong variants of `mutant!` one at a time, until a simulated world fails.
+//! Enables the wrong variants of `mutant!` one at a time, until a simulated world or a test of its crate fails.
 //! `sim/mutants.md` lists them.
 
 mod table;
@@ -186,11 +186,11 @@ fn side_by_side(
                         return;
                     };
                     let hunted = match table.killer(&name) {
-                        Some(Killer::Tests) => hunt_by_tests(name, package),
+                        Some(Killer::Tests) if !options.count => hunt_by_tests(name, package),
                         Some(Killer::Seed(seed)) => {
                             hunt(options, simulator, name, package, Some(seed))
                         }
-                        None => hunt(options, simulator, name, package, None),
+                        Some(Killer::Tests) | None => hunt(options, simulator, name, package, None),
                     };
                     if sender.send(hunted).is_err() {
                         return;
@@ -260,23 +260,39 @@ fn hunt(
 
 /// Runs the tests that a crate has for its mutants. The tests print the name of each killed mutant.
 fn hunt_by_tests(name: String, package: String) -> Result<Hunted> {
+    static PRINTED: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
     let started = Instant::now();
-    let tests = if package == "replica" {
-        "protocol"
-    } else {
-        "mutants"
-    };
-    let mut command = cargo();
-    command.args(["test", "--quiet", "--package", &package, "--test", tests]);
-    with_mutants(&mut command).args(["--", "mutant", "--nocapture"]);
-    let printed = output(&mut command)?;
-    let is_noticed = printed.contains(&format!("{name}: "));
+    let mut by_package = PRINTED.lock().expect("nobody panics");
+    if !by_package.contains_key(&package) {
+        by_package.insert(package.clone(), run_tests(&package)?);
+    }
+    let is_noticed = by_package[&package].contains(&format!("{name}: "));
     Ok(Hunted {
         name,
         kills: Vec::from_iter(is_noticed.then(|| (None, format!("tests of `{package}`")))),
         package,
         seconds: started.elapsed().as_secs_f64(),
     })
+}
+
+/// What the tests print. They fail if a mutant survives, which is no error here.
+fn run_tests(package: &str) -> Result<String> {
+    let tests = if package == "replica" {
+        "protocol"
+    } else {
+        "mutants"
+    };
+    let mut command = cargo();
+    command.args(["test", "--quiet", "--package", package, "--test", tests]);
+    with_mutants(&mut command).args(["--", "mutant", "--nocapture"]);
+    let output = command.output().context("cannot start cargo")?;
+    let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+    ensure!(
+        printed.contains("test result:"),
+        "the tests of {package} did not run: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    Ok(printed)
 }
 
 /// The names that stand in the sources of the crates, each with its crate.

@@ -67,7 +67,7 @@ impl Client {
             // Read-only servers of Apache before 3.7 take up any session that they know, and have no leader to ask.
             if let Phase::Handshaking { since, .. } = self.phase {
                 let certainty = &mut self.session.certainty;
-                certainty.on_handshake(since);
+                certainty.on_handshake(since, self.session.timeout);
                 if asked == SessionId::NONE {
                     certainty.on_creation(since, self.session.timeout);
                 }

@@ -280,6 +280,28 @@ fn a_resumed_session_is_certain_only_after_an_answer_that_needs_a_quorum() {
 }
 
 #[test]
+fn the_shortest_granted_timeout_bounds_the_certainty() {
+    for granted in [TIMEOUT / 3, TIMEOUT * 3] {
+        let mut bench = Bench::served(config());
+        bench.step(Input::Closed);
+        bench.connect();
+        let mut wire = Vec::new();
+        ConnectResponse {
+            timeout_ms: i32::try_from(granted.as_millis()).unwrap(),
+            session: SESSION,
+            password: &PASSWORD,
+            read_only: Some(false),
+        }
+        .encode(&mut wire);
+        bench.bytes(&wire);
+        let bound = Some(bench.now + granted.min(TIMEOUT) * 2 / 3);
+        assert!(bench.client.certain_until() <= bound);
+        sync_now(&mut bench);
+        assert_eq!(bench.client.certain_until(), bound);
+    }
+}
+
+#[test]
 fn a_read_only_server_does_not_make_a_session_certain() {
     let read_only_servers = ReadOnlyServers::Accepted;
     let mut bench = Bench::served(ClientConfig {

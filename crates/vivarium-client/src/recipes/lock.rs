@@ -159,7 +159,7 @@ struct Held {
 
 impl LockGuard {
     /// Whether the lock is held for certain at this moment. Without a connection the answer becomes false before the
-    /// session can expire, and true again if a server still knows the session.
+    /// session can expire, and true again once the leader has confirmed the session.
     pub fn is_held(&self) -> bool {
         let (now, certain_until) = self.held.certainty.now();
         let holds = |contender: &Contender| contender.holds(now, certain_until);
