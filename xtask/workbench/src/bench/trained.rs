@@ -38,6 +38,7 @@ pub(super) fn build(load: &Path) -> Result<PathBuf> {
     let mut flags = vec![format!("-Cprofile-use={}", counted.display())];
     if cfg!(target_os = "linux") {
         // Code that a server never runs, such as the other commands, gets pages of its own and stays on the disk.
+        flags.push("-Cllvm-args=-profile-summary-cold-count=0".to_owned());
         flags.push("-Clink-arg=-Wl,-z,keep-text-section-prefix".to_owned());
     }
     let built = build_with(&flags, &folder, "vivarium")?;
