@@ -213,6 +213,8 @@ final class Queues {
                 new SimpleDistributedQueue(world.client(), world.root + "/queue");
         World.require(other.poll() == null && other.peek() == null, "it is empty");
         World.require(queue.offer(Basics.bytes("one")) && queue.offer(Basics.bytes("two")), "no");
+        // The server of the other client may not have applied the offers yet.
+        World.eventually("an item to peek at", () -> other.peek() != null);
         World.equal("one", Basics.text(other.peek()));
         World.equal("one", Basics.text(other.take()));
         world.middle(client);
