@@ -70,7 +70,7 @@ pub(crate) struct SimClient {
     conn: Option<ConnNumber>,
     is_up: bool,
     is_over: bool,
-    /// Whether its program has given it only some of the servers.
+    /// Whether the client's list of servers may be incomplete.
     roams: bool,
     /// Whether its program has asked it to close the session.
     is_closing: bool,

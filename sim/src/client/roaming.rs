@@ -49,7 +49,7 @@ impl SimClient {
     ) -> Result<(), Broken> {
         let name = |server: usize| format!("s{}", server + 1);
         let servers = 0..around.swarm.servers;
-        // The first list gives each server its index as its number.
+        // A roster numbers servers by first appearance, so listing all servers first makes numbers equal indices.
         let mut roster = Roster::new(&servers.clone().map(name).collect::<Vec<_>>());
         let chosen = servers.filter(|server| chosen >> server & 1 == 1);
         let names: Vec<String> = chosen.map(name).collect();

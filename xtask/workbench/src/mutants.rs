@@ -275,7 +275,7 @@ fn hunt_by_tests(name: String, package: String) -> Result<Hunted> {
     })
 }
 
-/// What the tests print. They fail if a mutant survives, which is no error here.
+/// The output of a crate's tests of mutants. A surviving mutant fails the tests; the caller reports the survivor.
 fn run_tests(package: &str) -> Result<String> {
     let tests = if package == "replica" {
         "protocol"

@@ -28,8 +28,8 @@ impl Zab {
     }
 
     /// As [`Zab::new`], for an ensemble that may change its members. `listed` are the members of the configuration
-    /// file. `stated` are the members named by the base snapshot, if a record of the log named them before. `mark` is
-    /// that of this server's disk.
+    /// file. `stated` are the members named by the base snapshot, if a record of the log named them before. The
+    /// [`DiskMark`] says whether the operator marked this server's disk as new.
     ///
     /// # Panics
     /// As [`Zab::new`].
@@ -92,8 +92,8 @@ impl Zab {
         Zab::begin(config, configs, found, Feeders::Leader, rng, now)
     }
 
-    /// As [`Zab::new`], for a server that stands alone. Members that its log names have no say: the log may be that of an
-    /// ensemble.
+    /// As [`Zab::new`], for a server that stands alone. Configuration records are ignored, because the log may
+    /// come from an ensemble.
     ///
     /// # Panics
     /// As [`Zab::new`].
