@@ -90,6 +90,8 @@ enum Work {
     Submit(Submission),
     /// The leader takes what the observers of this server ask.
     FeedObservers,
+    /// A client of this observer waits for a record that is committed.
+    Hurry(ServerId),
 }
 
 impl Replica {
@@ -336,6 +338,7 @@ impl Replica {
                 Some(Work::Zab(input)) => self.tell_zab(input),
                 Some(Work::Submit(submission)) => self.submit(submission),
                 Some(Work::FeedObservers) => self.zab.feed_observers(self.now),
+                Some(Work::Hurry(observer)) => self.zab.hurry_observer(self.now, observer),
                 None => break,
             }
         }

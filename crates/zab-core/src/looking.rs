@@ -217,7 +217,8 @@ impl Looking {
             | Timer::Silence
             | Timer::Prepare
             | Timer::Pulse
-            | Timer::Renew => unreachable!("a role that begins clears the timers of others"),
+            | Timer::Renew
+            | Timer::Feed => unreachable!("a role that begins clears the timers of others"),
         }
     }
 

@@ -20,6 +20,9 @@ use zk_types::{Instant, ServerId};
 
 /// First and longest pause before voters are asked again.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
+/// How often an observer asks voters alone. After an election a hundred observers would open ten thousand links to each
+/// other.
+const VOTERS_FIRST: u32 = 4;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Seeking {
@@ -111,9 +114,12 @@ impl Seeking {
         }
         let configs = cx.store.configs();
         // An observer that was away may not know yet that another observer has a vote now, and leads.
+        let asks_all = cx.votes(cx.me) || self.asked_times >= VOTERS_FIRST;
         let members = configs.members().iter().map(|(id, _)| id);
         let voters = cx.voters().iter().chain(configs.listed().iter().copied());
-        let voters: BTreeSet<ServerId> = voters.chain(members).collect();
+        let is_asked =
+            |id: &ServerId| asks_all || cx.votes(*id) || configs.members().get(*id).is_none();
+        let voters: BTreeSet<ServerId> = voters.chain(members).filter(is_asked).collect();
         for voter in self.in_turn(cx, voters) {
             if voter != cx.me && self.asked.values().all(|asked| asked.voter != voter) {
                 let link = cx.next_link();
@@ -162,7 +168,8 @@ impl Seeking {
             | Timer::Silence
             | Timer::Prepare
             | Timer::Pulse
-            | Timer::Renew => unreachable!("a role that begins clears the timers of others"),
+            | Timer::Renew
+            | Timer::Feed => unreachable!("a role that begins clears the timers of others"),
         }
     }
 

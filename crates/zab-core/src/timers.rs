@@ -21,9 +21,11 @@ pub(crate) enum Timer {
     Pulse,
     /// Leader: a new epoch is planned for a voter that is locked out.
     Renew,
+    /// Observer master: the pause between two rounds of records is over.
+    Feed,
 }
 
-const ALL: [Timer; 8] = [
+const ALL: [Timer; 9] = [
     Timer::Resend,
     Timer::Finalize,
     Timer::Dial,
@@ -32,6 +34,7 @@ const ALL: [Timer; 8] = [
     Timer::Prepare,
     Timer::Pulse,
     Timer::Renew,
+    Timer::Feed,
 ];
 
 /// The table of deadlines.

@@ -201,6 +201,21 @@ impl Zab {
         }
     }
 
+    /// An observer master sends an observer the committed records now, and not in its next round: a client of the
+    /// observer waits for one of them. Does nothing if this server does not feed that observer.
+    ///
+    /// # Panics
+    /// When outputs are still waiting.
+    pub fn hurry_observer(&mut self, now: Instant, observer: ServerId) {
+        assert!(
+            self.cx.outbox.is_empty(),
+            "outputs are drained between inputs"
+        );
+        if let RoleState::Following(follower) = &mut self.role {
+            follower.hurry_observer(&mut self.cx, now, observer);
+        }
+    }
+
     /// Another server says how its disk is marked, before its [`Input::Connected`].
     pub fn note_mark(&mut self, server: ServerId, mark: DiskMark) {
         let voters = self.cx.voters();

@@ -100,6 +100,8 @@ impl Replica {
         if is_own {
             let outcome = Restored::Applied(record.zxid);
             self.restoring.settle(origin.tag, outcome);
+        } else if self.has_observer_masters {
+            self.hurry_origin(origin.server);
         }
         let (order, mut view) = self.order();
         order.answer_due(&mut view);

@@ -138,6 +138,16 @@ impl Replica {
         }
     }
 
+    /// The server that a transaction came from has a client that waits for it.
+    pub(super) fn hurry_origin(&mut self, origin: ServerId) {
+        let voters = self.zab.quorum().voters();
+        let may_feed =
+            voters.contains(self.config.me) && matches!(self.role, Role::Following { .. });
+        if may_feed && !voters.contains(origin) {
+            self.work.push_back(Work::Hurry(origin));
+        }
+    }
+
     /// An observer of this server has a question for the leader.
     pub(super) fn relay(&mut self, from: ServerId, question: &[u8]) {
         let bytes = Bytes::from(question);
@@ -166,6 +176,8 @@ impl Replica {
             }
             Relay::Taken if is_of_leader => self.work.push_back(Work::FeedObservers),
             Relay::Answer { to, bytes } if is_of_leader => {
+                // An answer may name a record that the observer has to apply first.
+                self.work.push_back(Work::Hurry(to));
                 self.work
                     .push_back(Work::Zab(ZabInput::ToLearner { to, bytes }));
             }

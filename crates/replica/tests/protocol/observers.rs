@@ -168,6 +168,8 @@ fn an_observer_of_a_follower_serves_all_that_others_do_and_costs_the_leader_noth
     let watched = ensemble.ask(OBSERVER, &mut client, &get("/e", true));
     assert_eq!(watched[0].err(), 0);
     assert_eq!(ensemble.ask(leader, &mut other, &delete("/e"))[0].err(), 0);
+    // Its own clients were answered while the clock stood still. Changes by others come with the master's next round.
+    ensemble.pass(TICK / 8);
     assert!(ensemble.hear(OBSERVER, &mut client)[0].is_event());
     for (index, learners) in [(leader, 2), (master, 1)] {
         let summary = ensemble.replicas().nth(index).expect("all run").summary();

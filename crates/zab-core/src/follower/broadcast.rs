@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::follower::{Follower, PendingSync, Readmission, Refusal, Stage};
 use crate::interface::{Output, SyncTag};
 use crate::message::Message;
-use zk_types::{Bytes, Promise, Standing, Zxid, mutant};
+use zk_types::{Bytes, Instant, Promise, Standing, Zxid, mutant};
 
 impl Follower {
     /// Acknowledges everything durable that may be.
@@ -110,10 +110,15 @@ impl Follower {
     }
 
     /// The commit of everything that was proposed before the sync came before this message.
-    pub(super) fn on_sync_done(&mut self, cx: &mut Context, serial: u64) -> Result<(), Refusal> {
+    pub(super) fn on_sync_done(
+        &mut self,
+        cx: &mut Context,
+        now: Instant,
+        serial: u64,
+    ) -> Result<(), Refusal> {
         let waiting = self.syncs.iter_mut().find(|sync| sync.confirmed.is_none());
         let Some(sync) = waiting.filter(|sync| sync.serial == serial) else {
-            let is_known = self.on_observer_sync_done(cx, serial);
+            let is_known = self.on_observer_sync_done(cx, now, serial);
             return is_known.then_some(()).ok_or(Refusal::Illegal);
         };
         sync.confirmed = Some(cx.store.committed());

@@ -6,6 +6,7 @@
 //! Source: `operations.md` §12.5.
 
 use crate::context::Context;
+use crate::follower::feeding::Feeding;
 use crate::follower::{Follower, Stage};
 use crate::interface::{CloseReason, LinkId, Note, Output};
 use crate::learners::Learners;
@@ -14,17 +15,14 @@ use crate::learners::learner::{Learner, LearnerStage, Readmission};
 use crate::message::Message;
 use crate::plan::Position;
 use crate::timers::Timer;
-use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use zk_types::{Bytes, Epoch, Instant, ServerId, Standing, Zxid, mutant};
+use zk_types::{Bytes, Epoch, Instant, ServerId, Standing, Zxid};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Master {
     pub(crate) learners: Learners,
     takes: Takes,
-    /// The commit point, and the number of changes of the members, when observers were last fed.
-    fed: (Zxid, u64),
-    syncs: VecDeque<ObserverSync>,
+    pub(super) feeding: Feeding,
 }
 
 /// Which observers this server feeds.
@@ -42,17 +40,6 @@ enum Takes {
 
 /// How long other followers have to take their part of the observers, as a part of a tick.
 const OTHERS_FIRST: u32 = 8;
-
-/// A sync of an observer: asked of the leader, or confirmed and waiting until the observer was told the commit point.
-#[derive(Clone, Copy, Debug)]
-struct ObserverSync {
-    link: LinkId,
-    /// The observer's number for it.
-    serial: u64,
-    /// This server's number for it.
-    asked: u64,
-    confirmed: Option<Zxid>,
-}
 
 impl Follower {
     /// Observers that came while this server looked for a leader wait on.
@@ -108,7 +95,7 @@ impl Follower {
         self.master.learners.forget(cx, link);
     }
 
-    fn drop_observer(&mut self, cx: &mut Context, link: LinkId, why: CloseReason) {
+    pub(super) fn drop_observer(&mut self, cx: &mut Context, link: LinkId, why: CloseReason) {
         self.forget_observer(cx, link);
         cx.close(link, why);
     }
@@ -236,7 +223,7 @@ impl Follower {
 
     /// Plans for an observer, once this server knows as much as the observer: another server of the epoch may have fed
     /// the observer before.
-    fn synchronise_observer(
+    pub(super) fn synchronise_observer(
         &mut self,
         cx: &mut Context,
         now: Instant,
@@ -266,104 +253,18 @@ impl Follower {
     ) -> Result<(), ()> {
         let ping_round = self.master.learners.ping_round;
         let learner = self.master.learners.by_link.get_mut(&link).ok_or(())?;
-        let was_synced = learner.is_synced();
+        let (was_synced, was_backlogged) = (learner.is_synced(), learner.is_backlogged(cx));
         learner.on_ack(cx, zxid)?;
         if !was_synced {
             learner.progress_at = now;
             learner.await_readmission(ping_round);
             learner.tell_uptodate(cx);
         }
-        self.feed_observer(cx, now, link);
+        // Any other observer has its records from the next round.
+        if !was_synced || was_backlogged {
+            self.feed_observer(cx, now, link);
+        }
         Ok(())
-    }
-
-    /// A message of the leader was taken: observers are sent what is committed now.
-    pub(super) fn tend_observers(&mut self, cx: &mut Context, now: Instant) {
-        let known = (cx.store.committed(), cx.store.configs().changes());
-        if core::mem::replace(&mut self.master.fed, known) == known {
-            return;
-        }
-        let learners = self.master.learners.by_link.values();
-        let learners = learners.map(|learner| (learner.link, learner.server));
-        for (link, server) in learners.collect::<Vec<_>>() {
-            if !may_feed(cx, server) {
-                // It has a vote now, or will have one: the leader has to hear it.
-                self.drop_observer(cx, link, CloseReason::Standing);
-                continue;
-            }
-            let learner = &self.master.learners.by_link[&link];
-            if let LearnerStage::Positioned(position) = &learner.stage {
-                let position = position.clone();
-                self.synchronise_observer(cx, now, link, position);
-            } else {
-                self.feed_observer(cx, now, link);
-            }
-        }
-    }
-
-    /// Sends an observer its next records, and what waited for them.
-    fn feed_observer(&mut self, cx: &mut Context, now: Instant, link: LinkId) {
-        let learners = &mut self.master.learners;
-        if let Err(why) = learners.pump(cx, now, link, self.epoch) {
-            return self.drop_observer(cx, link, why);
-        }
-        if let Some(learner) = learners.by_link.get_mut(&link) {
-            learner.tell_commit(cx);
-        }
-        self.answer_observer_syncs(cx);
-    }
-
-    /// Only the leader knows whether it still leads, so it is asked.
-    fn on_observer_sync(&mut self, cx: &mut Context, link: LinkId, serial: u64) -> Result<(), ()> {
-        let learner = self.master.learners.by_link.get(&link).ok_or(())?;
-        if !learner.is_serving() {
-            return Err(());
-        }
-        if mutant!("master-answers-syncs-itself", false, true) {
-            cx.send(link, Message::SyncDone { serial });
-            return Ok(());
-        }
-        self.sync_serial += 1;
-        let asked = self.sync_serial;
-        self.master.syncs.push_back(ObserverSync {
-            link,
-            serial,
-            asked,
-            confirmed: None,
-        });
-        cx.send(self.link, Message::Sync { serial: asked });
-        Ok(())
-    }
-
-    /// The leader confirms the oldest sync of the observers, if it has this number.
-    pub(super) fn on_observer_sync_done(&mut self, cx: &mut Context, asked: u64) -> bool {
-        let mut syncs = self.master.syncs.iter_mut();
-        let waiting = syncs.find(|sync| sync.confirmed.is_none());
-        let Some(sync) = waiting.filter(|sync| sync.asked == asked) else {
-            return false;
-        };
-        sync.confirmed = Some(cx.store.committed());
-        self.answer_observer_syncs(cx);
-        true
-    }
-
-    fn answer_observer_syncs(&mut self, cx: &mut Context) {
-        let learners = &self.master.learners.by_link;
-        self.master.syncs.retain(|sync| {
-            let Some(upto) = sync.confirmed else {
-                return true;
-            };
-            let learner = learners.get(&sync.link);
-            let Some(stream) = learner.and_then(Learner::stream) else {
-                return false;
-            };
-            let waits = upto > stream.told;
-            if !waits {
-                let serial = sync.serial;
-                cx.send(sync.link, Message::SyncDone { serial });
-            }
-            waits
-        });
     }
 
     /// Twice per tick: observers that are silent or slow go, the others are pinged.
@@ -412,7 +313,7 @@ impl Follower {
 }
 
 /// Whether this server may feed another one. The leader has to hear everybody with a vote itself.
-fn may_feed(cx: &Context, server: ServerId) -> bool {
+pub(super) fn may_feed(cx: &Context, server: ServerId) -> bool {
     cx.votes(cx.me) && server != cx.me && cx.has_masters_for(server)
 }
 

@@ -12,6 +12,7 @@ mod broadcast;
 mod connection;
 mod discovery;
 mod download;
+mod feeding;
 mod master;
 mod synchronisation;
 
@@ -265,7 +266,7 @@ impl Follower {
             Message::UpToDate { committed } => self.on_up_to_date(cx, committed),
             Message::Readmitted => self.on_readmitted(cx),
             Message::Ping { round, committed } => self.on_ping(cx, round, committed),
-            Message::SyncDone { serial } => self.on_sync_done(cx, serial),
+            Message::SyncDone { serial } => self.on_sync_done(cx, now, serial),
             Message::App { bytes } => self.on_app(cx, bytes),
             Message::FollowerInfo { .. }
             | Message::AckEpoch { .. }
@@ -324,6 +325,10 @@ impl Follower {
             }
             Timer::Pulse => {
                 self.on_pulse(cx, now);
+                Next::Stay
+            }
+            Timer::Feed => {
+                self.tend_observers(cx, now);
                 Next::Stay
             }
             Timer::Resend | Timer::Finalize | Timer::Prepare | Timer::Renew => {

@@ -278,7 +278,12 @@ impl Leader {
             Timer::Prepare => Next::LOOK,
             Timer::Pulse => self.on_pulse(cx, now),
             Timer::Renew => Next::LOOK,
-            Timer::Resend | Timer::Finalize | Timer::Dial | Timer::Connect | Timer::Silence => {
+            Timer::Resend
+            | Timer::Finalize
+            | Timer::Dial
+            | Timer::Connect
+            | Timer::Silence
+            | Timer::Feed => {
                 unreachable!("a role that begins clears the timers of others")
             }
         }

@@ -187,6 +187,13 @@ impl Learner {
         !matches!(self.stage, LearnerStage::Connected | LearnerStage::Informed)
     }
 
+    /// Whether further records wait for an acknowledgement.
+    pub(crate) fn is_backlogged(&self, cx: &Context) -> bool {
+        let limit = cx.config.learner_backlog_bytes_max;
+        self.stream()
+            .is_some_and(|stream| stream.flight_bytes >= limit)
+    }
+
     /// The last record that the learner may be sent now.
     fn horizon(&self, cx: &Context) -> Zxid {
         let last = cx.store.log.last();

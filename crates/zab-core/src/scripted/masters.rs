@@ -164,6 +164,69 @@ fn an_observer_is_sent_a_record_when_its_master_knows_that_it_is_committed() {
     assert_eq!(sent(&mut machine, link(4)), [proposal(1), commit]);
 }
 
+/// The leader proposes and commits a record.
+fn commit(machine: &mut Machine, counter: u32) -> Message {
+    let zxid = z(2, counter);
+    machine.say(UP, proposal(counter));
+    machine.say(UP, Message::Commit { zxid });
+    Message::Commit { zxid }
+}
+
+/// As [`feeding`], right after a round with the first transaction.
+fn pausing() -> Machine {
+    let mut machine = feeding();
+    commit(&mut machine, 1);
+    machine.take();
+    machine
+}
+
+#[test]
+fn commits_during_a_pause_go_to_an_observer_together_at_its_end() {
+    let mut machine = pausing();
+    commit(&mut machine, 2);
+    machine.say(link(4), Message::Ack { zxid: z(2, 1) });
+    let last = commit(&mut machine, 3);
+    assert_eq!(sent(&mut machine, link(4)), []);
+    let pause = Duration::from_micros(400);
+    assert_eq!(machine.zab.next_deadline(), Some(machine.now + pause));
+    machine.wait(pause);
+    machine.give(Input::Timeout);
+    let round = [proposal(2), proposal(3), last];
+    assert_eq!(sent(&mut machine, link(4)), round);
+    machine.wait(pause);
+    let next = commit(&mut machine, 4);
+    assert_eq!(
+        sent(&mut machine, link(4)),
+        [proposal(4), next],
+        "the pause is over"
+    );
+}
+
+#[test]
+fn an_observer_whose_client_waits_does_not_wait_for_the_end_of_a_pause() {
+    let mut machine = pausing();
+    let write = commit(&mut machine, 2);
+    machine.zab.hurry_observer(machine.now, ServerId(4));
+    machine.drain();
+    assert_eq!(sent(&mut machine, link(4)), [proposal(2), write]);
+    machine.say(link(4), Message::Sync { serial: 7 });
+    let other = commit(&mut machine, 3);
+    machine.say(UP, Message::SyncDone { serial: 1 });
+    let answer = [proposal(3), other, Message::SyncDone { serial: 7 }];
+    assert_eq!(sent(&mut machine, link(4)), answer);
+}
+
+#[test]
+fn an_observer_with_a_full_backlog_is_sent_more_when_it_acknowledges() {
+    let mut machine = pausing();
+    machine.zab.cx.config.learner_backlog_bytes_max = 1;
+    machine.wait(TICK / 100);
+    let held = commit(&mut machine, 2);
+    assert_eq!(sent(&mut machine, link(4)), []);
+    machine.say(link(4), Message::Ack { zxid: z(2, 1) });
+    assert_eq!(sent(&mut machine, link(4)), [proposal(2), held]);
+}
+
 #[test]
 fn an_observer_that_knows_more_than_its_master_waits() {
     let mut machine = following();

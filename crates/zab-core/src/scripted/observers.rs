@@ -80,11 +80,20 @@ fn an_ensemble_has_as_many_observers_with_large_numbers_as_it_likes() {
         let found = (recovered(&[], FRESH), DiskMark::New);
         let now = Instant::from_millis(1_000);
         let mut zab = Zab::with_members(config(me, 3), (&listed, None), found, rng, now);
-        let mut dialled = 0;
-        while let Some(output) = zab.poll_output() {
-            dialled += usize::from(matches!(output, Output::Dial { .. }));
+        let dialled = |zab: &mut Zab| {
+            let outputs = core::iter::from_fn(|| zab.poll_output());
+            outputs
+                .filter(|output| matches!(output, Output::Dial { .. }))
+                .count()
+        };
+        assert_eq!(dialled(&mut zab), if me == 1 { 0 } else { 3 }, "{me}");
+        if me != 1 {
+            let later = [(); 4].map(|()| {
+                zab.handle(zab.next_deadline().unwrap(), Input::Timeout);
+                dialled(&mut zab)
+            });
+            assert_eq!(later, [0, 0, 0, 11], "another observer may lead by now");
         }
-        assert_eq!(dialled, if me == 1 { 0 } else { 14 }, "{me}");
         for id in ids() {
             zab.note_mark(ServerId(id), DiskMark::New);
         }

@@ -1,0 +1,161 @@
+//! When an observer master sends committed records to its observers, and answers their syncs.
+//!
+//! Each batch for each observer is a system call on the thread that acknowledges the leader's proposals. So records go
+//! to all observers in rounds, with a pause after each. An observer whose client waits does not wait for a round.
+
+use crate::context::Context;
+use crate::follower::Follower;
+use crate::follower::master::may_feed;
+use crate::interface::{CloseReason, LinkId};
+use crate::learners::learner::{Learner, LearnerStage};
+use crate::message::Message;
+use crate::timers::Timer;
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use core::time::Duration;
+use zk_types::{Instant, ServerId, Zxid, mutant};
+
+/// Sending a batch and reading its acknowledgement take some 10 µs, so rounds take a few percent of a master's time,
+/// however many observers it has.
+const PAUSE_PER_OBSERVER: Duration = Duration::from_micros(400);
+/// The pause stays far below the limits that are counted in ticks.
+const PAUSES_PER_TICK_MIN: u32 = 8;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Feeding {
+    /// The commit point, and the number of changes of the members, at the last round.
+    fed: (Zxid, u64),
+    /// The end of the pause after that round.
+    next_round: Instant,
+    syncs: VecDeque<ObserverSync>,
+}
+
+/// A sync of an observer: asked of the leader, or confirmed and waiting until the observer was told the commit point.
+#[derive(Clone, Copy, Debug)]
+struct ObserverSync {
+    link: LinkId,
+    /// The observer's number for it.
+    serial: u64,
+    /// This server's number for it.
+    asked: u64,
+    confirmed: Option<Zxid>,
+}
+
+impl Follower {
+    /// Sends the observers what is committed, now or when the pause after the last round is over. New members do not
+    /// wait.
+    pub(super) fn tend_observers(&mut self, cx: &mut Context, now: Instant) {
+        let known = (cx.store.committed(), cx.store.configs().changes());
+        let feeding = &mut self.master.feeding;
+        if feeding.fed == known {
+            return;
+        }
+        if now < feeding.next_round && feeding.fed.1 == known.1 {
+            return cx.set_timer(Timer::Feed, feeding.next_round);
+        }
+        cx.timers.clear(Timer::Feed);
+        let observers = u32::try_from(self.master.learners.by_link.len()).unwrap_or(u32::MAX);
+        let pause = PAUSE_PER_OBSERVER.saturating_mul(observers);
+        feeding.next_round = now + pause.min(cx.config.tick / PAUSES_PER_TICK_MIN);
+        feeding.fed = known;
+        let learners = self.master.learners.by_link.values();
+        let learners = learners.map(|learner| (learner.link, learner.server));
+        for (link, server) in learners.collect::<Vec<_>>() {
+            if !may_feed(cx, server) {
+                // It has a vote now, or will have one: the leader has to hear it.
+                self.drop_observer(cx, link, CloseReason::Standing);
+                continue;
+            }
+            let learner = &self.master.learners.by_link[&link];
+            if let LearnerStage::Positioned(position) = &learner.stage {
+                let position = position.clone();
+                self.synchronise_observer(cx, now, link, position);
+            } else {
+                self.feed_observer(cx, now, link);
+            }
+        }
+    }
+
+    /// A client of this observer waits for a committed record.
+    pub(crate) fn hurry_observer(&mut self, cx: &mut Context, now: Instant, observer: ServerId) {
+        if let Some(link) = self.master.learners.link_of(observer) {
+            self.feed_observer(cx, now, link);
+        }
+    }
+
+    /// Sends an observer its next records, and what waited for them.
+    pub(super) fn feed_observer(&mut self, cx: &mut Context, now: Instant, link: LinkId) {
+        let learners = &mut self.master.learners;
+        if let Err(why) = learners.pump(cx, now, link, self.epoch) {
+            return self.drop_observer(cx, link, why);
+        }
+        if let Some(learner) = learners.by_link.get_mut(&link) {
+            learner.tell_commit(cx);
+        }
+        self.answer_observer_syncs(cx);
+    }
+
+    /// Only the leader knows whether it still leads, so it is asked.
+    pub(super) fn on_observer_sync(
+        &mut self,
+        cx: &mut Context,
+        link: LinkId,
+        serial: u64,
+    ) -> Result<(), ()> {
+        let learner = self.master.learners.by_link.get(&link).ok_or(())?;
+        if !learner.is_serving() {
+            return Err(());
+        }
+        if mutant!("master-answers-syncs-itself", false, true) {
+            cx.send(link, Message::SyncDone { serial });
+            return Ok(());
+        }
+        self.sync_serial += 1;
+        let asked = self.sync_serial;
+        self.master.feeding.syncs.push_back(ObserverSync {
+            link,
+            serial,
+            asked,
+            confirmed: None,
+        });
+        cx.send(self.link, Message::Sync { serial: asked });
+        Ok(())
+    }
+
+    /// The leader confirms the oldest sync of the observers, if it has this number.
+    pub(super) fn on_observer_sync_done(
+        &mut self,
+        cx: &mut Context,
+        now: Instant,
+        asked: u64,
+    ) -> bool {
+        let mut syncs = self.master.feeding.syncs.iter_mut();
+        let waiting = syncs.find(|sync| sync.confirmed.is_none());
+        let Some(sync) = waiting.filter(|sync| sync.asked == asked) else {
+            return false;
+        };
+        sync.confirmed = Some(cx.store.committed());
+        let link = sync.link;
+        self.feed_observer(cx, now, link);
+        true
+    }
+
+    fn answer_observer_syncs(&mut self, cx: &mut Context) {
+        let learners = &self.master.learners.by_link;
+        self.master.feeding.syncs.retain(|sync| {
+            let Some(upto) = sync.confirmed else {
+                return true;
+            };
+            let learner = learners.get(&sync.link);
+            let Some(stream) = learner.and_then(Learner::stream) else {
+                return false;
+            };
+            let waits = upto > stream.told;
+            if !waits {
+                let serial = sync.serial;
+                cx.send(sync.link, Message::SyncDone { serial });
+            }
+            waits
+        });
+    }
+}
