@@ -24,6 +24,7 @@ mod io_threads;
 mod lanes;
 mod listening;
 mod look;
+mod observer_port;
 mod options;
 mod pair;
 mod queue;

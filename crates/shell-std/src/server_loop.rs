@@ -6,6 +6,7 @@ use crate::by_socket::BySocket;
 use crate::failure::ServerFailure;
 use crate::lanes::LaneReport;
 use crate::listening::BindError;
+use crate::observer_port::ObserverPort;
 use crate::options::{Notice, NoticeSink, PeerAddress};
 use crate::report::{Report, ReportSink, only_notices};
 use crate::settings::KerberosDesk;
@@ -32,10 +33,7 @@ pub struct ServerLoop<A: Around> {
     kerberos: Option<KerberosDesk>,
     peer_kerberos: Option<PeerKerberosDesk>,
     peers: BTreeMap<ServerId, PeerAddress>,
-    /// The other servers' further port for observers.
-    observer_port: Option<u16>,
-    /// Servers whose quorum port could not be reached last.
-    by_observer_port: BTreeSet<ServerId>,
+    observer_port: ObserverPort,
     sockets: BySocket<A::Connection>,
     dialling: BTreeMap<LinkId, (ServerId, PeerPort)>,
     /// Where the accepted links of other servers come from.
@@ -74,8 +72,7 @@ impl<A: Around> ServerLoop<A> {
             kerberos: None,
             peer_kerberos: None,
             peers,
-            observer_port: None,
-            by_observer_port: BTreeSet::new(),
+            observer_port: ObserverPort::default(),
             sockets: BySocket::default(),
             dialling: BTreeMap::new(),
             origins: BTreeMap::new(),
@@ -102,7 +99,7 @@ impl<A: Around> ServerLoop<A> {
     /// Where an observer reaches servers whose quorum ports are closed to it
     /// ([`crate::ServerSettings::observer_port`]).
     pub fn set_observer_port(&mut self, port: Option<u16>) {
-        self.observer_port = port;
+        self.observer_port.number = port;
     }
 
     /// When the next batch must begin, even if nothing comes.
@@ -204,11 +201,12 @@ impl<A: Around> ServerLoop<A> {
             return;
         };
         match outcome.and_then(|stream| self.open(SocketId::Peer(link), stream)) {
-            Ok(()) => self.tell(Input::PeerConnected { link }),
+            Ok(()) => {
+                self.observer_port.connected(link);
+                self.tell(Input::PeerConnected { link });
+            }
             Err(error) => {
-                if port == PeerPort::Quorum && !self.by_observer_port.remove(&peer) {
-                    self.by_observer_port.insert(peer);
-                }
+                self.observer_port.lost(link);
                 self.notice(Notice::DialFailed { peer, port, error });
                 self.tell(Input::PeerClosed { link });
             }
@@ -222,7 +220,10 @@ impl<A: Around> ServerLoop<A> {
         }
         match id {
             SocketId::Client(conn) => self.tell(Input::ClientBytes { conn, bytes }),
-            SocketId::Peer(link) => self.tell(Input::PeerBytes { link, bytes }),
+            SocketId::Peer(link) => {
+                self.observer_port.answered(link);
+                self.tell(Input::PeerBytes { link, bytes });
+            }
         }
     }
 
@@ -384,6 +385,7 @@ impl<A: Around> ServerLoop<A> {
             SocketId::Client(conn) => self.tell(Input::ClientClosed { conn }),
             SocketId::Peer(link) => {
                 self.origins.remove(&link);
+                self.observer_port.lost(link);
                 self.tell(Input::PeerClosed { link });
             }
         }
@@ -417,7 +419,10 @@ impl<A: Around> ServerLoop<A> {
             Output::PeerDial { link, to, port } => {
                 self.dialling.insert(link, (to, port));
                 let seen = self.seen_at(to, port);
+                let is_observing = port == PeerPort::Quorum && self.observes();
+                let further = is_observing.then(|| self.observer_port.dial(self.now.0, link, to));
                 let (host, port) = self.place_of(to, port);
+                let port = further.flatten().unwrap_or(port);
                 match seen {
                     Some(seen) => self.around.dial_seen(link, &host, port, seen),
                     None => self.around.dial(link, &host, port),
@@ -432,6 +437,7 @@ impl<A: Around> ServerLoop<A> {
             Output::PeerClose { link } => {
                 self.dialling.remove(&link);
                 self.origins.remove(&link);
+                self.observer_port.given_up(self.now.0, link);
                 if let Some(mut connection) = self.sockets.remove(&SocketId::Peer(link)) {
                     // The last messages of a leader say what is committed. What the socket does not take at
                     // once was meant for a server that is slow or gone.
@@ -451,12 +457,9 @@ impl<A: Around> ServerLoop<A> {
             quorum_port: member.quorum_port,
             election_port: member.election_port,
         });
-        let other_port = self.observer_port.filter(|_| {
-            port == PeerPort::Quorum && self.by_observer_port.contains(&server) && self.observes()
-        });
         match stated.or_else(|| self.peers.get(&server).cloned()) {
             Some(peer) => {
-                let port = other_port.unwrap_or_else(|| peer.port(port));
+                let port = peer.port(port);
                 (peer.host, port)
             }
             // A new member whose line names no address that others can reach. Such names lead nowhere.

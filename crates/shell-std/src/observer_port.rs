@@ -1,0 +1,77 @@
+//! Which port of another server an observer dials: the quorum port, or `observerMasterPort` where a firewall closes the
+//! quorum port. The observer changes to the other port whenever one leads nowhere.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use zab_core::LinkId;
+use zk_types::{Instant, ServerId};
+
+/// A dial that takes this long has failed: most firewalls drop packets without an answer, and the replica gives a dial up
+/// before the system does. A dial that is given up sooner was only slower than a dial to another server.
+const SILENCE: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Default)]
+pub(crate) struct ObserverPort {
+    pub(crate) number: Option<u16>,
+    /// Servers that are dialled at `number` next.
+    preferred_for: BTreeSet<ServerId>,
+    /// Links over which no byte has come yet.
+    unanswered: BTreeMap<LinkId, Attempt>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Attempt {
+    server: ServerId,
+    is_at_number: bool,
+    /// When the dial began; `None` once it has connected.
+    dialling_since: Option<Instant>,
+}
+
+impl ObserverPort {
+    /// An observer dials a server. Returns the port that replaces the server's quorum port.
+    pub(crate) fn dial(&mut self, now: Instant, link: LinkId, server: ServerId) -> Option<u16> {
+        let is_at_number = self.preferred_for.contains(&server);
+        let attempt = Attempt {
+            server,
+            is_at_number,
+            dialling_since: Some(now),
+        };
+        self.unanswered.insert(link, attempt);
+        self.number.filter(|_| is_at_number)
+    }
+
+    pub(crate) fn connected(&mut self, link: LinkId) {
+        if let Some(attempt) = self.unanswered.get_mut(&link) {
+            attempt.dialling_since = None;
+        }
+    }
+
+    pub(crate) fn answered(&mut self, link: LinkId) {
+        self.unanswered.remove(&link);
+    }
+
+    /// The dial failed, or the other side closed the link. A server that feeds nobody closes links to its quorum port,
+    /// too. But whoever closes one to `number` may be another server of the same machine.
+    pub(crate) fn lost(&mut self, link: LinkId) {
+        self.end(link, |attempt| {
+            attempt.dialling_since.is_some() || attempt.is_at_number
+        });
+    }
+
+    /// The replica needs the link no more.
+    pub(crate) fn given_up(&mut self, now: Instant, link: LinkId) {
+        let is_long = |since| now.since(since) >= SILENCE;
+        self.end(link, |attempt| attempt.dialling_since.is_some_and(is_long));
+    }
+
+    fn end(&mut self, link: LinkId, has_failed: impl FnOnce(&Attempt) -> bool) {
+        let Some(attempt) = self.unanswered.remove(&link).filter(has_failed) else {
+            return;
+        };
+        if attempt.is_at_number {
+            self.preferred_for.remove(&attempt.server);
+        } else {
+            self.preferred_for.insert(attempt.server);
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! An observer finds the port that is open to it, whatever happens at the other one.
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+use recording::Recorded;
+use replica::{Config, Reading, Settings};
+use shell_std::{
+    Around, Connection, DataDirectories, FileDisk, PeerAddress, ServerLoop, SocketId, WhenMissing,
+};
+use std::io;
+use std::time::Duration;
+use wal::DiskTask;
+use zab_core::LinkId;
+use zk_types::{Instant, Membership, ServerId, WallTime};
+
+const QUORUM: u16 = 2888;
+const FURTHER: u16 = 2889;
+
+#[derive(Default)]
+struct Network {
+    now: Instant,
+    dials: Vec<(LinkId, u16)>,
+}
+
+struct Socket;
+
+impl Around for Network {
+    type Stream = ();
+    type Connection = Socket;
+
+    fn now(&self) -> (Instant, WallTime) {
+        (self.now, WallTime(1))
+    }
+
+    fn open(&mut self, _: SocketId, (): ()) -> io::Result<Socket> {
+        Ok(Socket)
+    }
+
+    fn close(&mut self, _: SocketId, _: Socket) {}
+
+    fn set_reading(&mut self, _: SocketId, _: &mut Socket, _: Reading) {}
+
+    fn dial(&mut self, link: LinkId, _: &str, port: u16) {
+        if [QUORUM, FURTHER].contains(&port) {
+            self.dials.push((link, port));
+        }
+    }
+
+    fn push(&mut self, _: DiskTask) {}
+}
+
+impl Connection for Socket {
+    fn push(&mut self, _: Vec<u8>) -> usize {
+        0
+    }
+
+    fn flush(&mut self) -> io::Result<usize> {
+        Ok(0)
+    }
+
+    fn writable(&mut self) {}
+}
+
+/// What becomes of a dial.
+#[derive(Clone, Copy)]
+enum Fate {
+    Refused,
+    Dropped,
+    ClosedUnanswered,
+    /// It connects, and the server has no leader to tell of.
+    Kept,
+}
+
+/// The ports of an observer's first four dials to the only voter.
+fn ports(at_quorum: Fate, at_further: Fate) -> Vec<u16> {
+    let home = tempfile::tempdir().unwrap();
+    let directories = DataDirectories::open(home.path(), home.path(), WhenMissing::Create).unwrap();
+    let mut settings = Settings::from(Config::new(ServerId(2)));
+    let lines = "server.1=a:2888:3888\nserver.2=b:2888:3888:observer";
+    settings.members = Membership::parse(lines).unwrap();
+    settings.observer_masters = true;
+    let mut disk = FileDisk::new(directories);
+    let replica = Recorded::start(settings, &mut disk, Instant::ZERO, WallTime(1), None).unwrap();
+    let voter = PeerAddress {
+        host: "a".to_owned(),
+        quorum_port: QUORUM,
+        election_port: 3888,
+    };
+    let (peers, network) = ([(ServerId(1), voter)].into(), Network::default());
+    let mut server = ServerLoop::start(replica, network, peers, Box::new(|_| {}));
+    server.set_observer_port(Some(FURTHER));
+    let mut ports = Vec::new();
+    for _ in 0..600 {
+        server.around().now += Duration::from_millis(100);
+        server.begin_batch();
+        for (link, port) in std::mem::take(&mut server.around().dials) {
+            ports.push(port);
+            match if port == QUORUM {
+                at_quorum
+            } else {
+                at_further
+            } {
+                Fate::Refused => server.dialled(link, Err(io::ErrorKind::ConnectionRefused.into())),
+                Fate::Dropped => {}
+                Fate::Kept => server.dialled(link, Ok(())),
+                Fate::ClosedUnanswered => {
+                    server.dialled(link, Ok(()));
+                    server.gone(SocketId::Peer(link));
+                }
+            }
+        }
+        server.end_batch();
+    }
+    ports[..4].to_vec()
+}
+
+#[test]
+fn an_observer_keeps_to_an_open_quorum_port() {
+    for fate in [Fate::Kept, Fate::ClosedUnanswered] {
+        assert_eq!(ports(fate, Fate::Kept), [QUORUM; 4]);
+    }
+}
+
+#[test]
+fn an_observer_passes_a_firewall_that_refuses_or_drops() {
+    for fate in [Fate::Refused, Fate::Dropped] {
+        let ports = ports(fate, Fate::Kept);
+        assert_eq!(ports, [QUORUM, FURTHER, FURTHER, FURTHER]);
+    }
+}
+
+#[test]
+fn an_observer_returns_to_the_quorum_port_when_the_further_port_leads_nowhere() {
+    for fate in [Fate::Refused, Fate::Dropped, Fate::ClosedUnanswered] {
+        let ports = ports(Fate::Refused, fate);
+        assert_eq!(ports, [QUORUM, FURTHER, QUORUM, FURTHER]);
+    }
+}
