@@ -2,6 +2,7 @@
 
 use super::replicated::{Replicated, StateLoader, beginning, note_session};
 use crate::envelope;
+use crate::rules::CONFIG_PATH;
 use alloc::string::{String, ToString};
 use session::Sessions;
 use wal::{
@@ -125,11 +126,16 @@ impl StoredState {
             None => {
                 self.tree.advance(record.zxid);
                 if let RecordBody::Config(body) = &record.body
-                    && let Some(ConfigRecord { members, .. }) = ConfigRecord::decode(body)
+                    && let Some(ConfigRecord { members, payload, .. }) = ConfigRecord::decode(body)
+                    && let zxid = Zxid(members.version())
+                    // A leader repeats the members in force, without the time of their change.
+                    && self.tree.stat(CONFIG_PATH).is_none_or(|stat| stat.mzxid != zxid)
                 {
-                    let (text, zxid) = (members.to_string(), Zxid(members.version()));
-                    let tree = &mut self.tree;
-                    tree.set_config(text.as_bytes(), zxid, WallTime(0), &mut |_| {});
+                    let time =
+                        envelope::open_members(payload).map_or(WallTime(0), |(_, time)| time);
+                    let text = members.to_string();
+                    self.tree
+                        .set_config(text.as_bytes(), zxid, time, &mut |_| {});
                 }
             }
         }

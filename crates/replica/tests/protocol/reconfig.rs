@@ -1,11 +1,12 @@
 //! Members that come and go while clients are served. Source: `client-protocol.md` §4.1; `zab.md` §13.
 
 use crate::support::*;
-use replica::{Notice, Replica, Settings};
+use replica::{Notice, Replica, Settings, StoredState};
 use wal::Wal;
 use zab_core::Role;
 use zk_proto::{Reconfig, Request, Response};
 use zk_types::{Instant, Membership, ServerId, SessionId, Standing, Zxid};
+use znode_tree::TreeConfig;
 
 const STORAGE: Storage = Storage {
     snapshot_txns: 30,
@@ -400,4 +401,19 @@ fn an_observer_of_a_follower_becomes_a_voter_while_another_voter_is_down() {
     assert_eq!(heard[0].err(), 0);
     let learners = ensemble.replica(leader).summary().learners;
     assert!(learners.iter().any(|learner| learner.server == ServerId(4)));
+}
+
+#[test]
+fn a_stopped_server_shows_the_members_as_it_did_while_it_ran() {
+    let mut ensemble = Ensemble::start_growing(1, 2, STORAGE, 1);
+    let mut client = connect(&mut ensemble, 0);
+    let line = joining(2, "observer");
+    let (code, _) = change(&mut ensemble, (0, &mut client), Some(&line), None);
+    assert_eq!(code, 0);
+    let shown = ensemble.replica(0).observe().tree.stat("/zookeeper/config");
+    assert_ne!(shown.map(|stat| stat.mtime.0), Some(0));
+    ensemble.stop_server(0);
+    let stored = StoredState::read(ensemble.disk(0), TreeConfig::new([0; 2]));
+    let stored = stored.expect("its data is whole");
+    assert_eq!(stored.tree.stat("/zookeeper/config"), shown);
 }
