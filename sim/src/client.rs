@@ -16,13 +16,13 @@ use crate::panics;
 use crate::player::Player;
 use crate::queue::Micros;
 use crate::script::Ask;
-use crate::swarm::{Minority, Swarm};
+use crate::swarm::{MemberLists, Minority, Swarm};
 use crate::trace::ClientState;
 use crate::workload::{self, Known};
 use crate::world::Event;
 use client_core::{
     Auth, Client, ClientConfig, ClientError, ClientRequest, Input, ReadOnlyServers, Response,
-    Ticket, Unreachable,
+    Roster, Ticket, Unreachable,
 };
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
@@ -72,6 +72,9 @@ pub(crate) struct SimClient {
     is_over: bool,
     /// Whether the client's list of servers may be incomplete.
     roams: bool,
+    roster: Roster,
+    /// The version of the members that the client read last, if it follows them.
+    members_read: Option<u64>,
     /// Whether its program has asked it to close the session.
     is_closing: bool,
     timer_due: Option<Micros>,
@@ -111,6 +114,8 @@ impl SimClient {
             is_up: false,
             is_over: false,
             roams: false,
+            roster: roaming::whole_roster(swarm),
+            members_read: None,
             is_closing: false,
             timer_due: None,
             paused: false,
@@ -376,7 +381,8 @@ impl SimClient {
             let seen = format!("{} panicked: {panic}", client_name(self.index));
             Broken::safety("a client never panics", seen).client(self.index)
         })?;
-        self.outputs(taps, around)
+        self.outputs(taps, around)?;
+        self.follow_members(taps, around)
     }
 
     fn disconnected(&mut self) {
@@ -419,6 +425,8 @@ impl SimClient {
         self.disconnected();
         self.generation += 1;
         self.machine = machine(around.noise, self.index, self.generation, around.swarm);
+        self.roster = roaming::whole_roster(around.swarm);
+        self.members_read = None;
         self.is_over = false;
         self.is_closing = false;
         self.timer_due = None;
@@ -492,7 +500,11 @@ fn machine(noise: &Noise, index: usize, generation: u64, swarm: &Swarm) -> Clien
     };
     let benign = generation << 8 | entity;
     let rng = ChaCha8Rng::from_seed(noise.key(Domain::Client, key, benign));
-    Client::new(config, rng)
+    let client = Client::new(config, rng);
+    match swarm.member_lists {
+        MemberLists::Ignored => client,
+        MemberLists::Followed => client.following_members(),
+    }
 }
 
 fn proofs(swarm: &Swarm) -> Vec<Auth> {

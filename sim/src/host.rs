@@ -12,8 +12,8 @@ mod tuning;
 mod words;
 
 use self::clock::{Clock, SECOND};
+pub(crate) use self::config::{address, listed, members_of};
 use self::config::{config, lines_of, members, with_others};
-pub(crate) use self::config::{listed, members_of};
 use self::disk_lanes::LaneState;
 pub(crate) use self::disk_lanes::{CUT, LANES};
 pub(crate) use self::peer_proofs::PeerProofs;

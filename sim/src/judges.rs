@@ -15,6 +15,7 @@ use crate::oracle::durability::{Commit, Durability};
 use crate::oracle::history::search::both_agree;
 use crate::oracle::history::{self, Writes};
 use crate::oracle::ledger::{Ledger, State};
+use crate::oracle::model::CONFIG;
 use crate::oracle::peers::{Peers, Sending};
 use crate::oracle::reaping;
 use crate::oracle::resumes::{self, Terms};
@@ -507,6 +508,9 @@ impl Judges {
             client
                 .watches
                 .judge(&timeline, open_tap(client).is_some())?;
+            if let (Some(_), Some(members)) = (open_tap(client), timeline.last.node(CONFIG)) {
+                client.knows_the_members(members.mzxid)?;
+            }
         }
         for (server, host) in hosts.iter().enumerate().filter(|_| is_well) {
             same_tree(server, host, &timeline)?;

@@ -104,6 +104,7 @@ impl Stage {
         swarm.counter_max = u32::MAX - 65_536;
         swarm.work.root_age = 0;
         swarm.roaming = 0;
+        swarm.member_lists = crate::swarm::MemberLists::Ignored;
         swarm.outstanding_max = 1_000;
         swarm.requests_max = 0;
         swarm.connects_max = 0;

@@ -7,8 +7,8 @@ mod fault;
 mod mishaps;
 
 use self::apart::{
-    Apart, late_and_marked, locality, masters, minority, net_knobs, observers, peer_proofs,
-    roaming, root_age, volume, weights,
+    Apart, late_and_marked, locality, masters, member_lists, minority, net_knobs, observers,
+    peer_proofs, roaming, root_age, volume, weights,
 };
 pub use self::disk_faults::DiskFault;
 pub use self::fault::Fault;
@@ -22,6 +22,17 @@ pub use crate::oracle::evidence::Locality;
 use crate::queue::Micros;
 use crate::workload::Recipes;
 use serde::{Deserialize, Serialize};
+
+/// What clients do with the members in `/zookeeper/config`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum MemberLists {
+    /// They do not read the node.
+    #[default]
+    Ignored,
+    /// They watch the node, and prefer the servers that it names.
+    Followed,
+}
 
 /// What servers without a quorum do.
 #[derive(
@@ -58,6 +69,7 @@ pub struct Swarm {
     pub(crate) clients: usize,
     /// After how many of a million requests a program gives its client other servers.
     pub(crate) roaming: u32,
+    pub(crate) member_lists: MemberLists,
     pub(crate) tick: Micros,
     pub(crate) init_limit: u32,
     pub(crate) sync_limit: u32,
@@ -200,6 +212,7 @@ impl Swarm {
             late: 0,
             clients: usize::try_from(clients).expect("few"),
             roaming: roaming(seed, servers),
+            member_lists: MemberLists::Ignored,
             tick,
             init_limit: u32::try_from(dice.range(5, 10)).expect("small"),
             sync_limit: u32::try_from(dice.range(2, 6)).expect("small"),
@@ -288,6 +301,7 @@ impl Swarm {
         }
         swarm.reconfigures = swarm.faults.iter().any(|(fault, _)| *fault == changes);
         swarm.masters = masters(seed) && (swarm.observers > 0 || swarm.reconfigures);
+        swarm.member_lists = member_lists(seed, swarm.reconfigures);
         if swarm.reconfigures && swarm.peer_proofs == PeerProofs::Ticket {
             // A ticket has the host of a member, and here servers that have left must still follow.
             swarm.peer_proofs = PeerProofs::Password;
@@ -342,7 +356,7 @@ impl Swarm {
         let faults: Vec<&str> = self.faults.iter().map(|(fault, _)| fault.name()).collect();
         format!(
             "{} servers, {} of them observers{}, proofs between them {:?}, {} late, {} marked, weights {:?}, {} clients, tick {} ms, limits {}/{}, segments {} B, snapshot every {} \
-             txns or {} nodes by txn, window {} B, backlog {} B, chunk {} B, counter to {}, root's counters from {}, roaming {} ppm, outstanding {}, throttles {}/{}, \
+             txns or {} nodes by txn, window {} B, backlog {} B, chunk {} B, counter to {}, root's counters from {}, roaming {} ppm, member lists {:?}, outstanding {}, throttles {}/{}, \
              proofs {}, sessions {} to {} ms{}{}, drift {} ppm, {}{} s of {}",
             self.servers,
             self.observers,
@@ -364,6 +378,7 @@ impl Swarm {
             self.counter_max,
             self.work.root_age,
             self.roaming,
+            self.member_lists,
             self.outstanding_max,
             self.requests_max,
             self.connects_max,

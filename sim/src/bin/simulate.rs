@@ -96,6 +96,8 @@ enum Task {
 }
 
 fn main() -> ExitCode {
+    // A reader such as `head` may close the pipe, and `println!` would panic.
+    sigpipe::reset();
     let words = match Words::try_parse() {
         Ok(words) => words,
         // Help, or what is wrong with the options: clap prints either, and exits with 0 or 2.

@@ -8,7 +8,8 @@ pub(crate) mod search;
 
 pub(crate) use self::answers::names_are_right;
 use self::answers::{
-    Stamps, answer_matches, asks_for_features, children_are_right, features_are_right, turned_away,
+    Stamps, answer_matches, asks_for_features, children_are_right, features_are_right,
+    members_are_right, turned_away,
 };
 use self::past::{Past, at_most_once, in_order, own_writes_are_seen};
 use crate::oracle::asked::At;
@@ -16,7 +17,7 @@ use crate::oracle::broken::{Broken, zxid_name};
 use crate::oracle::bytes::{Bytes, Malformed};
 use crate::oracle::evidence::Locality;
 use crate::oracle::ledger::Ledger;
-use crate::oracle::model::{Ephemerals, Node, expect};
+use crate::oracle::model::{CONFIG, Ephemerals, Node, expect};
 use crate::oracle::timeline::{Telling, Timeline};
 use crate::oracle::txn::Change;
 use crate::oracle::wire::{Frame, FrameKind, Request, Tap, stat};
@@ -423,6 +424,9 @@ impl<'t> Replies<'t> {
                 Some(node) => Ok(error == 0 && stat(&mut bytes)? == node.stat()),
                 None => Ok(error == -101),
             },
+            Request::GetData { path, .. } if path == CONFIG => {
+                Ok(error == 0 && members_are_right(timeline, stamp, &mut bytes)?)
+            }
             Request::GetData { path, .. } => match timeline.node_at(path, stamp) {
                 Some(node) => {
                     let data_is_right = error == 0 && bytes.buffer()? == node.data.as_deref();

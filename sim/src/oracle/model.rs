@@ -31,7 +31,7 @@ pub(crate) mod code {
 const FIRST: [&str; 4] = ["/", "/zookeeper", CONFIG, "/zookeeper/quota"];
 
 /// Shows the members.
-const CONFIG: &str = "/zookeeper/config";
+pub(crate) const CONFIG: &str = "/zookeeper/config";
 
 /// What may be done to a node, as bits of `perms`.
 mod perms {

@@ -3,6 +3,7 @@
 use crate::oracle::asked::Asked;
 use crate::oracle::bytes::{Bytes, Malformed};
 use crate::oracle::evidence::{ConnNumber, Micros};
+use crate::oracle::model::CONFIG;
 use smol_str::SmolStr;
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -106,6 +107,7 @@ impl Request {
             | Request::SetWatches(_)
             | Request::CloseSession
             | Request::Other(100) => false,
+            Request::GetData { path, .. } if path == CONFIG => false,
             Request::Create { .. }
             | Request::Delete { .. }
             | Request::SetData { .. }

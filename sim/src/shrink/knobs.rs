@@ -7,7 +7,7 @@ use crate::swarm::Swarm;
 /// Each sets one thing back.
 type Reset = fn(&mut Swarm, &Swarm);
 
-const RESETS: [Reset; 28] = [
+const RESETS: [Reset; 29] = [
     |knobs, calm| knobs.net = calm.net.clone(),
     |knobs, calm| knobs.disk = calm.disk.clone(),
     |knobs, calm| knobs.drift_ppm = calm.drift_ppm,
@@ -32,6 +32,7 @@ const RESETS: [Reset; 28] = [
     |knobs, calm| knobs.counter_max = calm.counter_max,
     |knobs, calm| knobs.work.root_age = calm.work.root_age,
     |knobs, calm| knobs.roaming = calm.roaming,
+    |knobs, calm| knobs.member_lists = calm.member_lists,
     |knobs, calm| knobs.outstanding_max = calm.outstanding_max,
     |knobs, calm| knobs.frame_bytes_max = calm.frame_bytes_max,
     |knobs, calm| knobs.init_limit = calm.init_limit,

@@ -1,6 +1,6 @@
 //! Settings with separate streams of draws, so that a new setting shifts no other draw.
 
-use super::{Locality, Minority, rate};
+use super::{Locality, MemberLists, Minority, rate};
 use crate::decide::{Dice, Stream};
 use crate::disk::Volume;
 use crate::host::PeerProofs;
@@ -30,6 +30,7 @@ pub(super) enum Apart {
     PeerProofs = 19,
     RootAge = 20,
     Roaming = 21,
+    Following = 22,
 }
 
 impl Apart {
@@ -127,6 +128,15 @@ pub(super) fn roaming(seed: u64, servers: usize) -> u32 {
         rate(dice, 10_000, 100_000)
     } else {
         0
+    }
+}
+
+/// Clients follow `/zookeeper/config` in some of the worlds whose members change.
+pub(super) fn member_lists(seed: u64, reconfigures: bool) -> MemberLists {
+    if reconfigures && Apart::Following.dice(seed).percent(40) {
+        MemberLists::Followed
+    } else {
+        MemberLists::Ignored
     }
 }
 

@@ -21,6 +21,7 @@ impl Default for Swarm {
             late: 0,
             clients: 1,
             roaming: 0,
+            member_lists: super::MemberLists::Ignored,
             tick,
             init_limit: 10,
             sync_limit: 5,

@@ -249,6 +249,8 @@ fn take_turns<T: Copy>(
                 left.push((kind, taker));
             }
         }
+        // The first turn of a round meets what the last one left behind.
+        left.reverse();
         takers = left;
     }
     Ok(measured)

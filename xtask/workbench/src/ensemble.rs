@@ -49,6 +49,7 @@ pub(crate) enum Mode {
 pub(crate) struct Status {
     pub(crate) mode: Mode,
     pub(crate) nodes: u64,
+    pub(crate) zxid: u64,
 }
 
 impl Ensemble {
@@ -388,7 +389,8 @@ fn parse_status(text: &str) -> Option<Status> {
         _ => return None,
     };
     let nodes = field("Node count: ")?.parse().ok()?;
-    Some(Status { mode, nodes })
+    let zxid = u64::from_str_radix(field("Zxid: 0x")?, 16).ok()?;
+    Some(Status { mode, nodes, zxid })
 }
 
 /// The first port, and the number of ports. The ports lie below the system's range for outgoing connections: otherwise
@@ -458,6 +460,7 @@ mod tests {
         let status = Status {
             mode: Mode::Leader,
             nodes: 7,
+            zxid: 0x1_0000_000a,
         };
         assert_eq!(parse_status(text), Some(status));
         assert!(

@@ -128,7 +128,9 @@ impl Client {
     pub(super) fn on_event(&mut self, now: Instant, zxid: Zxid, body: &[u8]) -> Result<(), Loss> {
         let event = WatcherEvent::decode(body).map_err(|_| Loss::Protocol)?;
         if self.follows(&event.path) {
-            self.read_members(now);
+            if zk_types::mutant!("client-reads-the-members-once", true, false) {
+                self.read_members(now);
+            }
             if !self.watches.covers(&event.path) {
                 return Ok(());
             }

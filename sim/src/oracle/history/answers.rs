@@ -2,7 +2,7 @@
 
 use crate::oracle::bytes::{Bytes, Malformed};
 use crate::oracle::evidence::FEATURES;
-use crate::oracle::model::{Answer, Node};
+use crate::oracle::model::{Answer, CONFIG, Node};
 use crate::oracle::timeline::Timeline;
 use crate::oracle::wire::{Request, WireStat, stat};
 
@@ -211,4 +211,22 @@ pub(super) fn asks_for_features(request: &Request) -> bool {
 
 pub(super) fn features_are_right(error: i32, body: &[u8]) -> Result<bool, Malformed> {
     Ok(error == 0 && Bytes(body).buffer()? == Some(b"children-pages\n".as_slice()))
+}
+
+/// Whether a read shows the members that the log names at its stamp. Until the log names any, each server shows those of
+/// its own file.
+pub(super) fn members_are_right(
+    timeline: &Timeline,
+    stamp: u64,
+    bytes: &mut Bytes<'_>,
+) -> Result<bool, Malformed> {
+    let Some(node) = timeline
+        .node_at(CONFIG, stamp)
+        .filter(|node| node.mzxid != 0)
+    else {
+        return Ok(true);
+    };
+    let data_is_right = bytes.buffer()? == node.data.as_deref();
+    let shown = stat(bytes)?;
+    Ok(data_is_right && (shown.mzxid, shown.mtime) == (node.mzxid, node.mtime))
 }

@@ -49,6 +49,10 @@ const GOALS: &[(&str, &[Goal])] = &[
         "a leader's time for a write, fifty observers behind followers",
         &[AtMost(Growth, 1.1)],
     ),
+    (
+        "writes per second, fifty observers behind followers, 30 x 1",
+        &[AtLeast(Share, 0.9)],
+    ),
     ("a thousand watchers of one node", &[Better(LastTold, 5.0)]),
     (
         "3000 sessions opened, three servers",

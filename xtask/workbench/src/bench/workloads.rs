@@ -98,7 +98,7 @@ const OURS: &[Kind] = &[Kind::Vivarium];
 
 /// Rows with servers of their own: who has turns, how many at most, and a turn.
 type Turn = fn(&Bench, Kind) -> Result<Figures>;
-const MEASURES: [(&str, &[Kind], usize, Turn); 26] = [
+const MEASURES: [(&str, &[Kind], usize, Turn); 27] = [
     (
         "writes, five servers beside three, 30 x 16",
         BOTH,
@@ -110,6 +110,12 @@ const MEASURES: [(&str, &[Kind], usize, Turn); 26] = [
         OURS,
         3,
         observers::behind_followers,
+    ),
+    (
+        "writes per second, fifty observers behind followers, 30 x 1",
+        OURS,
+        3,
+        observers::at_full_load,
     ),
     (
         "a thousand watchers of one node",

@@ -1,20 +1,25 @@
-//! What observers cost a leader if followers feed them.
+//! What observers cost the voters if followers feed them.
 
 use crate::bench::Bench;
 use crate::bench::figures::{Figure, Figures};
-use crate::bench::subject::{Kind, Measured, Subject};
+use crate::bench::subject::{Kind, Measured, Subject, as_float};
 use crate::bench::workloads::{Load, WRITES};
 use crate::ensemble::{Ensemble, free_ports};
-use anyhow::{Context, Result};
+use crate::process::program;
+use anyhow::{Context, Result, ensure};
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs;
+use std::os::unix::fs::symlink;
+use std::path::Path;
 use std::thread;
+use std::time::{Duration, Instant};
 
 const VOTERS: usize = 3;
 const OBSERVERS: usize = 50;
 /// Pairs of loads in one turn.
 const PAIRS: usize = 3;
+const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Processor time of the leader for a write, with observers behind its two followers beside that without observers. The
 /// rate of writes leaves time for so many servers on one machine.
@@ -47,6 +52,100 @@ pub(in crate::bench) fn behind_followers(bench: &Bench, kind: Kind) -> Result<Fi
         (Figure::ServerTime, time),
         (Figure::Growth, with / without),
     ]))
+}
+
+/// Writes per second with observers behind the two followers, beside those without observers, and how long the last
+/// observer needs after the last write. Observers have machines of their own elsewhere, so here they have half of the
+/// processors and no disk; the voters and the load have the other half, with observers and without.
+pub(in crate::bench) fn at_full_load(bench: &Bench, kind: Kind) -> Result<Figures> {
+    let load = Load::of(30, 1, WRITES);
+    let processors = thread::available_parallelism()?.get();
+    ensure!(processors > 1, "observers need a processor of their own");
+    let near = format!("0-{}", processors / 2 - 1);
+    let far = format!("{}-{}", processors / 2, processors - 1);
+    let memory = tempfile::tempdir_in("/dev/shm")?;
+    let alone = Subject::start(&bench.programs, kind, VOTERS)?;
+    let mut observed = Subject::prepare(&bench.programs, kind, VOTERS + OBSERVERS, "")?;
+    make_observers(observed.ensemble()?)?;
+    move_data_of_observers(observed.ensemble()?, memory.path())?;
+    observed.run()?;
+    for pids in [alone.pids(), observed.pids()] {
+        for (index, pid) in pids.into_iter().enumerate() {
+            confine(pid, if index < VOTERS { &near } else { &far })?;
+        }
+    }
+    let writes = |subject: &Subject| {
+        let load = Subject::load(&bench.programs, &load, bench.length());
+        let mut command = program("taskset");
+        command.args(["--cpu-list", &near]);
+        command.arg(load.get_program()).args(load.get_args());
+        let (voters, pids) = (&subject.clients()[..VOTERS], &subject.pids()[..VOTERS]);
+        let measured: Measured = subject.under_of(command, voters, pids)?;
+        ensure!(measured.errors == 0, "{} writes failed", measured.errors);
+        Ok(measured)
+    };
+    let (mut without, mut with, mut behind) = (0.0, 0.0, Duration::ZERO);
+    let mut time = 0.0;
+    for _ in 0..PAIRS {
+        without += writes(&alone)?.per_second;
+        let measured = writes(&observed)?;
+        with += measured.per_second;
+        time += measured.server_us;
+        behind = behind.max(catch_up(observed.ensemble()?)?);
+    }
+    alone.discard();
+    observed.discard();
+    Ok(Figures::from([
+        (Figure::Throughput, with / as_float(PAIRS as u64)),
+        (Figure::ServerTime, time / as_float(PAIRS as u64)),
+        (Figure::CatchUp, behind.as_secs_f64() * 1e3),
+        (Figure::Share, with / without),
+    ]))
+}
+
+/// Lets all threads of a process run on these processors alone.
+fn confine(pid: u32, processors: &str) -> Result<()> {
+    let mut command = program("taskset");
+    command.args(["--all-tasks", "--pid", "--cpu-list", processors]);
+    let output = command.arg(pid.to_string()).output();
+    let output = output.context("cannot start taskset: install util-linux")?;
+    let said = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "{said}");
+    Ok(())
+}
+
+fn move_data_of_observers(ensemble: &Ensemble, to: &Path) -> Result<()> {
+    for index in VOTERS..ensemble.size() {
+        let (data, moved) = (
+            ensemble.home(index).join("data"),
+            to.join(index.to_string()),
+        );
+        fs::create_dir(&moved)?;
+        fs::copy(data.join("myid"), moved.join("myid"))?;
+        fs::remove_dir_all(&data)?;
+        symlink(moved, data)?;
+        // Filling fifty log files of the usual size with zeros would keep the observers' processors busy.
+        let path = ensemble.home(index).join("zoo.cfg");
+        fs::write(&path, fs::read_to_string(&path)? + "preAllocSize=1024\n")?;
+    }
+    Ok(())
+}
+
+/// How long it takes until all servers have applied what the first one has.
+fn catch_up(ensemble: &Ensemble) -> Result<Duration> {
+    let began = Instant::now();
+    let zxid = |index| ensemble.status(index).map(|status| status.zxid);
+    let goal = zxid(0).context("the first server does not serve")?;
+    for index in VOTERS..ensemble.size() {
+        while zxid(index).is_none_or(|zxid| zxid < goal) {
+            ensure!(
+                began.elapsed() < PATIENCE,
+                "server {} stays behind",
+                index + 1
+            );
+        }
+    }
+    Ok(began.elapsed())
 }
 
 /// Makes observers of all servers but the first ones, and lets followers feed them.
