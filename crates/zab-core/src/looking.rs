@@ -198,7 +198,12 @@ impl Looking {
                     }
                 }
                 let is_alone = !cx.quorum().is_quorum(self.within_reach);
-                let asks_after = cx.patience() * if is_new(cx) || is_alone { 1 } else { 3 };
+                let asks_after = match (is_new(cx), is_alone) {
+                    // An operator waits for a server that joins.
+                    (true, true) => Duration::ZERO,
+                    (true, false) | (false, true) => cx.patience(),
+                    (false, false) => cx.patience() * 3,
+                };
                 if cx.may_be_left_out && now.since(self.began_at) >= asks_after {
                     self.seeking.ask(cx, now);
                 }

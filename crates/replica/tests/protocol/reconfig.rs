@@ -2,6 +2,7 @@
 
 use crate::support::*;
 use replica::{Notice, Replica, Settings, StoredState};
+use std::time::Duration;
 use wal::Wal;
 use zab_core::Role;
 use zk_proto::{Reconfig, Request, Response};
@@ -416,4 +417,13 @@ fn a_stopped_server_shows_the_members_as_it_did_while_it_ran() {
     let stored = StoredState::read(ensemble.disk(0), TreeConfig::new([0; 2]));
     let stored = stored.expect("its data is whole");
     assert_eq!(stored.tree.stat("/zookeeper/config"), shown);
+}
+
+#[test]
+fn a_new_server_finds_the_leader_within_half_a_second() {
+    let mut ensemble = Ensemble::start_growing(3, 4, STORAGE, 1);
+    ensemble.start_server(3);
+    ensemble.pass(Duration::from_millis(500));
+    let role = ensemble.replica(3).role();
+    assert!(matches!(role, Role::Following { .. }), "{role:?}");
 }
