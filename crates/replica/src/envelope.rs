@@ -58,6 +58,11 @@ pub(crate) fn seal(origin: Origin, header: &TxnHeader, txn: &Txn, scratch: &mut 
     payload
 }
 
+/// The server that a transaction's request came to.
+pub(crate) fn server_of(payload: &[u8]) -> Option<ServerId> {
+    Some(ServerId(u64::from_be_bytes(*payload.first_chunk()?)))
+}
+
 /// The transaction of a payload.
 pub(crate) fn open(payload: &[u8]) -> Result<(Origin, TxnHeader, Txn), DecodeError> {
     let mut reader = Reader::new(payload, payload.len());

@@ -90,7 +90,7 @@ enum Work {
     Submit(Submission),
     /// The leader takes what the observers of this server ask.
     FeedObservers,
-    /// A client of this observer waits for a record that is committed.
+    /// A client of this observer waits for a record of the log.
     Hurry(ServerId),
 }
 

@@ -3,6 +3,8 @@
 //! until they know. So observers need no place in elections, and voters need no addresses of observers.
 //! An observer master answers like a leader, and a leader leaves observers to the observer masters for a while.
 //!
+//! When no voter answers, an observer asks the other observers too.
+//!
 //! From LEADERINFO on, the handshake of an observer is that of a follower: `follower/discovery.rs`.
 //!
 //! Source: `zab.md` §11.
@@ -20,8 +22,8 @@ use zk_types::{Instant, ServerId};
 
 /// First and longest pause before voters are asked again.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
-/// How often an observer asks voters alone. After an election a hundred observers would open ten thousand links to each
-/// other.
+/// In so many tries, which outlast a usual election, an observer leaves other observers out. A hundred observers open ten
+/// thousand links to each other.
 const VOTERS_FIRST: u32 = 4;
 
 #[derive(Clone, Debug)]
@@ -117,8 +119,8 @@ impl Seeking {
         let asks_all = cx.votes(cx.me) || self.asked_times >= VOTERS_FIRST;
         let members = configs.members().iter().map(|(id, _)| id);
         let voters = cx.voters().iter().chain(configs.listed().iter().copied());
-        let is_asked =
-            |id: &ServerId| asks_all || cx.votes(*id) || configs.members().get(*id).is_none();
+        let observes = |id| !cx.votes(id) && configs.members().get(id).is_some();
+        let is_asked = |id: &ServerId| asks_all || !observes(*id);
         let voters: BTreeSet<ServerId> = voters.chain(members).filter(is_asked).collect();
         for voter in self.in_turn(cx, voters) {
             if voter != cx.me && self.asked.values().all(|asked| asked.voter != voter) {

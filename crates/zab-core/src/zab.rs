@@ -201,8 +201,8 @@ impl Zab {
         }
     }
 
-    /// An observer master sends an observer the committed records now, and not in its next round: a client of the
-    /// observer waits for one of them. Does nothing if this server does not feed that observer.
+    /// An observer master sends an observer the records that are in its log now as soon as they are committed, and not
+    /// in its next round: a client of the observer waits for one of them. Does nothing if this server does not feed that observer.
     ///
     /// # Panics
     /// When outputs are still waiting.
@@ -350,7 +350,7 @@ impl Zab {
             RoleState::Looking(looking) => looking.end(&mut self.cx),
             RoleState::Seeking(seeking) => seeking.end(&mut self.cx),
             RoleState::Leading(leader) => leader.end(&mut self.cx, now),
-            RoleState::Following(follower) => follower.end(&mut self.cx),
+            RoleState::Following(follower) => follower.end(&mut self.cx, now),
         }
     }
 

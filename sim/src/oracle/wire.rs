@@ -101,7 +101,7 @@ impl Request {
     }
 
     /// Whether a user asked for it, and not the client's own machinery.
-    fn is_of_user(&self) -> bool {
+    pub(crate) fn is_of_user(&self) -> bool {
         match self {
             Request::Ping
             | Request::SetWatches(_)

@@ -249,7 +249,7 @@ fn take_turns<T: Copy>(
                 left.push((kind, taker));
             }
         }
-        // The first turn of a round meets what the last one left behind.
+        // The order changes, so that no kind always follows the same other kind and its leftovers.
         left.reverse();
         takers = left;
     }

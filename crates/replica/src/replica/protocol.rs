@@ -14,6 +14,11 @@ use zk_types::{Bytes, Record, RecordBody, ServerId, Txn, mutant};
 impl Replica {
     pub(super) fn on_zab_output(&mut self, output: ZabOutput) {
         self.follow_members();
+        if self.has_observer_masters
+            && let ZabOutput::Append { record, .. } = &output
+        {
+            self.hurry_origin(record);
+        }
         match output {
             ZabOutput::Notify { to, notification } => {
                 self.peers.notify(self.now, to, notification);
@@ -100,8 +105,6 @@ impl Replica {
         if is_own {
             let outcome = Restored::Applied(record.zxid);
             self.restoring.settle(origin.tag, outcome);
-        } else if self.has_observer_masters {
-            self.hurry_origin(origin.server);
         }
         let (order, mut view) = self.order();
         order.answer_due(&mut view);

@@ -5,11 +5,12 @@
 
 use super::{Replica, Work};
 use crate::between::{ToLeader, decode, encode};
+use crate::envelope;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use zab_core::{Input as ZabInput, LearnerState, LearnerSummary, LinkId, Role, Zab};
-use zk_types::{Bytes, ServerId, Zxid};
+use zk_types::{Bytes, Record, RecordBody, ServerId, Zxid};
 
 /// The first byte of these messages. No other message between replicas begins with it, and servers of earlier versions
 /// pass over such messages.
@@ -138,12 +139,15 @@ impl Replica {
         }
     }
 
-    /// The server that a transaction came from has a client that waits for it.
-    pub(super) fn hurry_origin(&mut self, origin: ServerId) {
+    /// If a proposal comes from an observer, has the observer fed at the commit: its client waits.
+    pub(super) fn hurry_origin(&mut self, proposal: &Record) {
         let voters = self.zab.quorum().voters();
-        let may_feed =
-            voters.contains(self.config.me) && matches!(self.role, Role::Following { .. });
-        if may_feed && !voters.contains(origin) {
+        if matches!(self.role, Role::Following { .. })
+            && voters.contains(self.config.me)
+            && let RecordBody::Txn(payload) = &proposal.body
+            && let Some(origin) = envelope::server_of(payload)
+            && !voters.contains(origin)
+        {
             self.work.push_back(Work::Hurry(origin));
         }
     }

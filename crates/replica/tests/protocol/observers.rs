@@ -193,6 +193,25 @@ fn an_observer_of_a_follower_serves_all_that_others_do_and_costs_the_leader_noth
 }
 
 #[test]
+fn clients_of_an_observer_wait_neither_for_a_round_nor_for_the_disk_of_its_master() {
+    let mut ensemble = fed();
+    let (leader, master) = (ensemble.leader(), master(&ensemble));
+    let mut client = connect(&mut ensemble, OBSERVER);
+    let mut other = connect(&mut ensemble, leader);
+    ensemble.set_hung(Some(master));
+    for number in 0..20 {
+        let request = create(format!("/{number}").leak(), b"x", 0);
+        // The clock stands still, and the other client's write is under way.
+        let bytes = other.encode(&request);
+        ensemble.send(leader, other.conn, &bytes);
+        let refused = ensemble.ask(OBSERVER, &mut client, &request);
+        assert_eq!(refused[0].err(), -110);
+        let own = create(format!("/own{number}").leak(), b"x", 0);
+        assert_eq!(ensemble.ask(OBSERVER, &mut client, &own)[0].err(), 0);
+    }
+}
+
+#[test]
 fn an_observer_goes_to_another_server_when_its_master_or_the_leader_dies() {
     for kill in [master as fn(&Ensemble) -> usize, |ensemble| {
         ensemble.leader()

@@ -27,6 +27,8 @@ pub(super) struct Feeding {
     fed: (Zxid, u64),
     /// The end of the pause after that round.
     next_round: Instant,
+    /// Observers that are fed as soon as a record is committed, by rising zxid.
+    hurried: VecDeque<(Zxid, LinkId)>,
     syncs: VecDeque<ObserverSync>,
 }
 
@@ -42,8 +44,8 @@ struct ObserverSync {
 }
 
 impl Follower {
-    /// Sends the observers what is committed, now or when the pause after the last round is over. New members do not
-    /// wait.
+    /// Sends the observers what is committed, now or when the pause after the last round is over. A change of the
+    /// members starts a round at once.
     pub(super) fn tend_observers(&mut self, cx: &mut Context, now: Instant) {
         let known = (cx.store.committed(), cx.store.configs().changes());
         let feeding = &mut self.master.feeding;
@@ -51,13 +53,15 @@ impl Follower {
             return;
         }
         if now < feeding.next_round && feeding.fed.1 == known.1 {
-            return cx.set_timer(Timer::Feed, feeding.next_round);
+            cx.set_timer(Timer::Feed, feeding.next_round);
+            return self.feed_hurried(cx, now);
         }
         cx.timers.clear(Timer::Feed);
         let observers = u32::try_from(self.master.learners.by_link.len()).unwrap_or(u32::MAX);
         let pause = PAUSE_PER_OBSERVER.saturating_mul(observers);
         feeding.next_round = now + pause.min(cx.config.tick / PAUSES_PER_TICK_MIN);
         feeding.fed = known;
+        feeding.hurried.retain(|(upto, _)| *upto > known.0);
         let learners = self.master.learners.by_link.values();
         let learners = learners.map(|learner| (learner.link, learner.server));
         for (link, server) in learners.collect::<Vec<_>>() {
@@ -76,11 +80,33 @@ impl Follower {
         }
     }
 
-    /// A client of this observer waits for a committed record.
+    /// Feeds an observer as soon as the records in the log are committed.
     pub(crate) fn hurry_observer(&mut self, cx: &mut Context, now: Instant, observer: ServerId) {
-        if let Some(link) = self.master.learners.link_of(observer) {
+        let Some(link) = self.master.learners.link_of(observer) else {
+            return;
+        };
+        let (hurried, mark) = (
+            &mut self.master.feeding.hurried,
+            (cx.store.log.last(), link),
+        );
+        if hurried.back() != Some(&mark) {
+            hurried.push_back(mark);
+        }
+        self.feed_hurried(cx, now);
+    }
+
+    fn feed_hurried(&mut self, cx: &mut Context, now: Instant) {
+        let committed = cx.store.committed();
+        let is_due = |(upto, _): &mut (Zxid, LinkId)| *upto <= committed;
+        while let Some((_, link)) = self.master.feeding.hurried.pop_front_if(is_due) {
             self.feed_observer(cx, now, link);
         }
+    }
+
+    /// Ends the pause with the role: the next master may come only after an election.
+    pub(super) fn feed_last_round(&mut self, cx: &mut Context, now: Instant) {
+        self.master.feeding.next_round = now;
+        self.tend_observers(cx, now);
     }
 
     /// Sends an observer its next records, and what waited for them.

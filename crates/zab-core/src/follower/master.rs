@@ -260,7 +260,7 @@ impl Follower {
             learner.await_readmission(ping_round);
             learner.tell_uptodate(cx);
         }
-        // Any other observer has its records from the next round.
+        // Otherwise the observer gets its records with the next round.
         if !was_synced || was_backlogged {
             self.feed_observer(cx, now, link);
         }

@@ -166,7 +166,7 @@ impl Follower {
     }
 
     /// Ends the role before or after its link.
-    pub(crate) fn end(&mut self, cx: &mut Context) {
+    pub(crate) fn end(&mut self, cx: &mut Context, now: Instant) {
         if !matches!(self.stage, Stage::Broadcasting) {
             cx.count_failure(self.vote.leader);
             let has = (cx.store.current_epoch(), cx.store.log.last());
@@ -180,6 +180,7 @@ impl Follower {
             cx.close(self.link, CloseReason::RoleEnded);
         }
         if cx.has_masters {
+            self.feed_last_round(cx, now);
             self.master.learners.end(cx);
         }
     }

@@ -205,15 +205,26 @@ fn commits_during_a_pause_go_to_an_observer_together_at_its_end() {
 #[test]
 fn an_observer_whose_client_waits_does_not_wait_for_the_end_of_a_pause() {
     let mut machine = pausing();
-    let write = commit(&mut machine, 2);
+    machine.say(UP, proposal(2));
     machine.zab.hurry_observer(machine.now, ServerId(4));
     machine.drain();
+    assert_eq!(sent(&mut machine, link(4)), [], "it is not committed");
+    let write = Message::Commit { zxid: z(2, 2) };
+    machine.say(UP, write.clone());
     assert_eq!(sent(&mut machine, link(4)), [proposal(2), write]);
     machine.say(link(4), Message::Sync { serial: 7 });
     let other = commit(&mut machine, 3);
     machine.say(UP, Message::SyncDone { serial: 1 });
     let answer = [proposal(3), other, Message::SyncDone { serial: 7 }];
     assert_eq!(sent(&mut machine, link(4)), answer);
+}
+
+#[test]
+fn a_master_that_loses_its_leader_during_a_pause_sends_what_is_committed() {
+    let mut machine = pausing();
+    let last = commit(&mut machine, 2);
+    machine.give(Input::Disconnected { link: UP });
+    assert_eq!(sent(&mut machine, link(4)), [proposal(2), last]);
 }
 
 #[test]

@@ -140,6 +140,8 @@ fn operations<'t>(timeline: &Timeline, taps: &'t [Tap], end: &'t Request) -> Vec
             each.request,
             Request::Exists { .. } | Request::GetData { .. } | Request::GetChildren { .. }
         );
+        // The operator changes the members, and no client's write explains them.
+        let is_read = is_read && each.request.is_of_user();
         !refused && (each.request.is_write() || (is_read && each.answer.is_some()))
     });
     all.sort_by_key(|each| each.sent);

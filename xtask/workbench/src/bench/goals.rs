@@ -1,7 +1,7 @@
 //! What the outcome has to be, by row.
 
 use super::figures::Figure::{
-    BytesEach, DecidingTime, Drift, Gap, Growth, LastTold, P50, P99, Processor, Resident,
+    BytesEach, CatchUp, DecidingTime, Drift, Gap, Growth, LastTold, P50, P99, Processor, Resident,
     ServerTime, Share, Start, Throughput,
 };
 use super::figures::Goal::{self, Always, AtLeast, AtMost, Better, Floor};
@@ -51,7 +51,7 @@ const GOALS: &[(&str, &[Goal])] = &[
     ),
     (
         "writes per second, fifty observers behind followers, 30 x 1",
-        &[AtLeast(Share, 0.9)],
+        &[AtLeast(Share, 0.9), AtMost(CatchUp, 200.0)],
     ),
     ("a thousand watchers of one node", &[Better(LastTold, 5.0)]),
     (

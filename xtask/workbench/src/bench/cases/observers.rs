@@ -55,7 +55,7 @@ pub(in crate::bench) fn behind_followers(bench: &Bench, kind: Kind) -> Result<Fi
 }
 
 /// Writes per second with observers behind the two followers, beside those without observers, and how long the last
-/// observer needs after the last write. Observers have machines of their own elsewhere, so here they have half of the
+/// observer needs after the end of the load. Observers have machines of their own elsewhere, so here they have half of the
 /// processors and no disk; the voters and the load have the other half, with observers and without.
 pub(in crate::bench) fn at_full_load(bench: &Bench, kind: Kind) -> Result<Figures> {
     let load = Load::of(30, 1, WRITES);
