@@ -30,7 +30,7 @@ pub(crate) enum MemberLists {
     /// They do not read the node.
     #[default]
     Ignored,
-    /// They watch the node, and prefer the servers that it names.
+    /// Clients watch the node, and prefer the members to other servers.
     Followed,
 }
 

@@ -1,4 +1,4 @@
-//! An observer finds the port that is open to it, whatever happens at the other one.
+//! An observer's choice between the quorum port and `observerMasterPort`, when dials are refused, dropped or closed.
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 use recording::Recorded;

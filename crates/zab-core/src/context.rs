@@ -153,6 +153,11 @@ impl Context {
         self.has_masters && is_member && !self.votes(server)
     }
 
+    /// Whether this server may feed another server. The leader has to hear every voter itself.
+    pub(crate) fn may_feed(&self, server: ServerId) -> bool {
+        self.votes(self.me) && server != self.me && self.has_masters_for(server)
+    }
+
     /// How long a leader is dialled.
     pub(crate) fn patience(&self) -> Duration {
         let patience = self.config.tick.max(PATIENCE_MIN);

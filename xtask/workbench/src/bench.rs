@@ -249,7 +249,7 @@ fn take_turns<T: Copy>(
                 left.push((kind, taker));
             }
         }
-        // The order changes, so that no kind always follows the same other kind and its leftovers.
+        // A server can be slowed by the disk work of the turn before, so the order of turns changes.
         left.reverse();
         takers = left;
     }

@@ -5,7 +5,6 @@
 
 use crate::context::Context;
 use crate::follower::Follower;
-use crate::follower::master::may_feed;
 use crate::interface::{CloseReason, LinkId};
 use crate::learners::learner::{Learner, LearnerStage};
 use crate::message::Message;
@@ -65,7 +64,7 @@ impl Follower {
         let learners = self.master.learners.by_link.values();
         let learners = learners.map(|learner| (learner.link, learner.server));
         for (link, server) in learners.collect::<Vec<_>>() {
-            if !may_feed(cx, server) {
+            if !cx.may_feed(server) {
                 // It has a vote now, or will have one: the leader has to hear it.
                 self.drop_observer(cx, link, CloseReason::Standing);
                 continue;
@@ -109,7 +108,7 @@ impl Follower {
         self.tend_observers(cx, now);
     }
 
-    /// Sends an observer its next records, and what waited for them.
+    /// Sends an observer its next records, the commit point, and the answers to its syncs.
     pub(super) fn feed_observer(&mut self, cx: &mut Context, now: Instant, link: LinkId) {
         let learners = &mut self.master.learners;
         if let Err(why) = learners.pump(cx, now, link, self.epoch) {
@@ -121,7 +120,7 @@ impl Follower {
         self.answer_observer_syncs(cx);
     }
 
-    /// Only the leader knows whether it still leads, so it is asked.
+    /// Passes the sync on to the leader: a follower cannot know whether its leader still has a quorum.
     pub(super) fn on_observer_sync(
         &mut self,
         cx: &mut Context,

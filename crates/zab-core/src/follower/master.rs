@@ -81,7 +81,7 @@ impl Follower {
         link: LinkId,
         peer: ServerId,
     ) {
-        if !may_feed(cx, peer) {
+        if !cx.may_feed(peer) {
             return cx.close(link, CloseReason::RoleEnded);
         }
         if let Some(older) = self.master.learners.link_of(peer) {
@@ -310,11 +310,6 @@ impl Follower {
             cx.send(learner.link, Message::App { bytes });
         }
     }
-}
-
-/// Whether this server may feed another one. The leader has to hear everybody with a vote itself.
-pub(super) fn may_feed(cx: &Context, server: ServerId) -> bool {
-    cx.votes(cx.me) && server != cx.me && cx.has_masters_for(server)
 }
 
 /// Whether an observer is of this server's part: observers and followers are dealt out in the order of their numbers.

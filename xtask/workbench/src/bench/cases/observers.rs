@@ -131,7 +131,7 @@ fn move_data_of_observers(ensemble: &Ensemble, to: &Path) -> Result<()> {
     Ok(())
 }
 
-/// How long it takes until all servers have applied what the first one has.
+/// How long it takes until all observers have applied the first voter's last transaction.
 fn catch_up(ensemble: &Ensemble) -> Result<Duration> {
     let began = Instant::now();
     let zxid = |index| ensemble.status(index).map(|status| status.zxid);
