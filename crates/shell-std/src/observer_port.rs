@@ -6,8 +6,8 @@ use std::time::Duration;
 use zab_core::LinkId;
 use zk_types::{Instant, ServerId};
 
-/// A dial that takes this long has failed: most firewalls drop packets without an answer, and the replica gives a dial up
-/// before the system does. A dial that is given up sooner was only slower than a dial to another server.
+/// A port counts as blocked if no connection comes about within this time. Most firewalls drop packets silently, and the
+/// replica abandons a dial before the system reports a timeout. It abandons dials sooner when another server answers first.
 const SILENCE: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]

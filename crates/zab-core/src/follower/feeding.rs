@@ -14,8 +14,8 @@ use alloc::vec::Vec;
 use core::time::Duration;
 use zk_types::{Instant, ServerId, Zxid, mutant};
 
-/// Sending a batch and reading its acknowledgement take some 10 µs, so rounds take a few percent of a master's time,
-/// however many observers it has.
+/// The system calls for a batch and its acknowledgement take some 10 µs, so they take a few percent of a master's time,
+/// however many observers it has. Copying each record for each observer comes on top.
 const PAUSE_PER_OBSERVER: Duration = Duration::from_micros(400);
 /// The pause stays far below the limits that are counted in ticks.
 const PAUSES_PER_TICK_MIN: u32 = 8;
