@@ -1,72 +1,39 @@
 #![forbid(unsafe_code)]
 #![doc = include_str!("../README.md")]
 
-mod catalogue;
-mod chain;
-mod client;
-mod decide;
-mod deployment;
-mod director;
-mod disk;
-pub mod elsewhere;
-mod exercised;
-mod host;
-mod hostile;
-mod hunt;
-mod incident;
-mod judges;
-mod log;
-mod migration;
-mod nemesis;
-mod net;
-mod noise;
-mod notes;
+mod faults;
 mod operator;
-mod options;
-mod oracle;
-mod panics;
-mod player;
-mod probe;
-mod queue;
-pub mod replay;
+mod oracles;
 mod report;
-mod rude;
-mod run;
 mod scenario;
-mod script;
-mod shrink;
-mod snapshot;
-mod stage;
-mod story;
-mod swarm;
-mod sweep;
-pub mod trace;
-mod troupe;
-pub mod view;
 mod workload;
 mod world;
 
-pub use catalogue::{FaultKind, RuleFamily, catalogue, rules};
-pub use deployment::Change;
-pub use disk::{LieKind, Survival, Trouble, Volume};
-pub use host::Death;
-pub use hunt::{Kill, activate, hunt, shrink_hunt};
-pub use incident::replay_recording;
-pub use nemesis::{Action, Fate, Harm, Limits, Mishap, MishapKind, Rift, Seat, StormKind, Strike};
-pub use net::{ConnName, Dials, Machine, NetKnobs, Port, Side};
-pub use noise::{Domain, Key, NoiseRules, Rule, Tape};
-pub use options::{Options, Profile, Trace};
-pub use oracle::liveness::{Distribution, Recoveries, Recovery};
-pub use queue::Micros;
+pub use faults::nemesis::{
+    Action, Fate, Harm, Limits, Mishap, MishapKind, Rift, Seat, StormKind, Strike,
+};
+pub use faults::sweep::{Boundary, Crash, Place, Sweep, SweepCounts, Unsynced};
+pub use oracles::liveness::{Distribution, Recoveries, Recovery};
+pub use report::catalogue::{FaultKind, RuleFamily, catalogue, rules};
 pub use report::{Report, Verdict};
-pub use run::{
+pub use report::{replay, trace, view};
+pub use scenario::hunt::{Kill, activate, hunt, shrink_hunt};
+pub use scenario::incident::replay_recording;
+pub use scenario::real;
+pub use scenario::script::{Ask, Op, Script};
+pub use scenario::shrink::{Shrunk, Size, shrink};
+pub use scenario::stage::{Sizes, Stage};
+pub use scenario::{Anchored, Expect, Fact, Outcome, ReadError, Scenario, What, run_scenario};
+pub use world::checkpoint::Snapshot;
+pub use world::deployment::Change;
+pub use world::disk::{LieKind, Survival, Trouble, Volume};
+pub use world::host::Death;
+pub use world::net::{ConnName, Dials, Machine, NetKnobs, Port, Side};
+pub use world::noise::{Domain, Key, NoiseRules, Rule, Tape};
+pub use world::options::{Options, Profile, Trace};
+pub use world::queue::Micros;
+pub use world::run::{
     drawn, record, record_servers, run, run_script, run_script_with_tape, run_twice,
     run_with_hash_salt,
 };
-pub use scenario::{Anchored, Expect, Fact, Outcome, ReadError, Scenario, What, run_scenario};
-pub use script::{Ask, Op, Script};
-pub use shrink::{Shrunk, Size, shrink};
-pub use snapshot::Snapshot;
-pub use stage::{Sizes, Stage};
-pub use swarm::{DiskFault, DiskKnobs, Fault, Locality, Minority, Swarm, WorkWeights};
-pub use sweep::{Boundary, Crash, Place, Sweep, SweepCounts, Unsynced};
+pub use world::swarm::{DiskFault, DiskKnobs, Fault, Locality, Minority, Swarm, WorkWeights};

@@ -4,6 +4,7 @@
 mod backup;
 mod backup_oracle;
 mod commands;
+pub(crate) mod migration;
 mod reconfig_oracle;
 mod refound;
 mod requests;
@@ -16,12 +17,12 @@ use self::commands::Commands;
 use self::reconfig_oracle::ReconfigOracle;
 use self::requests::RawRequest;
 pub(crate) use self::settings::servers;
-use crate::decide::{Dice, Stream};
-use crate::exercised::occurred;
-use crate::host::Host;
-use crate::net::{ConnNumber, Told};
-use crate::oracle::broken::Broken;
-use crate::queue::Micros;
+use crate::oracles::broken::Broken;
+use crate::report::exercised::occurred;
+use crate::world::draws::{Dice, Stream};
+use crate::world::host::Host;
+use crate::world::net::{ConnNumber, Told};
+use crate::world::queue::Micros;
 use crate::world::{Event, World};
 use std::collections::{BTreeMap, BTreeSet};
 use zk_types::{Membership, ServerId};
@@ -79,7 +80,7 @@ impl Operator {
 
     /// Takes the news if it concerns a connection of the operator, and hands it back otherwise.
     pub(crate) fn intercept(&mut self, told: Told) -> Option<Told> {
-        if told.side == crate::net::Side::Dialler && self.conns.contains(&told.conn) {
+        if told.side == crate::world::net::Side::Dialler && self.conns.contains(&told.conn) {
             self.inbox.push(told);
             return None;
         }

@@ -1,10 +1,18 @@
 //! The results of a run.
 
-use crate::options::{Options, Profile};
-pub use crate::oracle::evidence::Verdict;
-use crate::oracle::liveness::Recovery;
-use crate::story::command;
-use crate::trace::Chronicle;
+pub(crate) mod catalogue;
+pub(crate) mod exercised;
+pub(crate) mod notes;
+pub mod replay;
+pub(crate) mod story;
+pub mod trace;
+pub mod view;
+
+pub use crate::oracles::evidence::Verdict;
+use crate::oracles::liveness::Recovery;
+use crate::report::story::command;
+use crate::report::trace::Chronicle;
+use crate::world::options::{Options, Profile};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 

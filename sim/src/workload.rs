@@ -1,13 +1,17 @@
 //! What clients ask for. Keys are few, so that clients meet; a value names its writer.
 
+pub(crate) mod client;
 mod known;
+pub(crate) mod probe;
+pub(crate) mod recipe_client;
+pub(crate) mod recipe_workload;
 mod recipes;
 
 pub(crate) use self::known::Known;
 pub(crate) use self::recipes::Recipes;
-use crate::decide::Dice;
-use crate::script::Ask;
-use crate::swarm::WorkWeights;
+use crate::scenario::script::Ask;
+use crate::world::draws::Dice;
+use crate::world::swarm::WorkWeights;
 use client_core::{AddWatchMode, ClientRequest, Create, CreateMode, CreateReply, MultiOp, Watcher};
 use zk_types::{Acl, Perms};
 

@@ -1,31 +1,47 @@
 //! Everything there is: servers, clients, the network between them, and what is due when.
 
+pub(crate) mod checkpoint;
+pub(crate) mod checks;
+pub(crate) mod deployment;
+pub(crate) mod director;
+pub(crate) mod disk;
+pub(crate) mod draws;
 mod ending;
+pub(crate) mod host;
+pub(crate) mod net;
+pub(crate) mod noise;
+pub(crate) mod options;
+pub(crate) mod panics;
+pub(crate) mod queue;
+pub(crate) mod run;
+pub(crate) mod shared_list;
+pub(crate) mod swarm;
+pub(crate) mod trace_hash;
 
-use crate::chain::Chain;
-use crate::client::{ClientEvent, SimClient};
-use crate::deployment::Deployed;
-use crate::director::Director;
-use crate::host::{Death, Host, HostEvent, Step};
-use crate::hostile::Hostile;
-use crate::judges::Judges;
-use crate::log::Log;
-use crate::migration::{Migration, MigrationEvent};
-use crate::nemesis::{Fate, Nemesis, Strike};
-use crate::net::{ConnNumber, Machine, Net, NetEvent, Told, What};
-use crate::noise::{Domain, Noise, NoiseRules};
-use crate::notes::Notes;
+use crate::faults::hostile::Hostile;
+use crate::faults::nemesis::{Fate, Nemesis, Strike};
+use crate::faults::rude::Rude;
 use crate::operator::Operator;
-use crate::options::{Options, Profile, Trace};
-use crate::oracle::broken::{Broken, server_name};
-use crate::oracle::liveness::{Activity, Recovery};
-use crate::oracle::wire::Tap;
-use crate::probe::Probes;
-use crate::queue::{Micros, Named, Queue};
-use crate::rude::Rude;
-use crate::script::{Op, Script};
-use crate::swarm::Swarm;
-use crate::troupe::Troupe;
+use crate::operator::migration::{Migration, MigrationEvent};
+use crate::oracles::broken::{Broken, server_name};
+use crate::oracles::liveness::{Activity, Recovery};
+use crate::oracles::wire::Tap;
+use crate::report::notes::Notes;
+use crate::scenario::script::{Op, Script};
+use crate::workload::client::{ClientEvent, SimClient};
+use crate::workload::probe::Probes;
+use crate::workload::recipe_workload::RecipeWorkload;
+use crate::world::checks::Checks;
+use crate::world::deployment::Deployed;
+use crate::world::director::Director;
+use crate::world::host::{Death, Host, HostEvent, Step};
+use crate::world::net::{ConnNumber, Machine, Net, NetEvent, Told, What};
+use crate::world::noise::{Domain, Noise, NoiseRules};
+use crate::world::options::{Options, Profile, Trace};
+use crate::world::queue::{Micros, Named, Queue};
+use crate::world::shared_list::Log;
+use crate::world::swarm::Swarm;
+use crate::world::trace_hash::Chain;
 use std::sync::Arc;
 
 /// Events after which an endless world is given up.
@@ -148,12 +164,12 @@ pub(crate) struct World {
     pub(crate) taps: Vec<Tap>,
     pub(crate) chain: Chain,
     pub(crate) notes: Notes,
-    pub(crate) judges: Judges,
+    pub(crate) checks: Checks,
     pub(crate) nemesis: Nemesis,
     pub(crate) deployed: Deployed,
     pub(crate) phase: Phase,
     /// Results of the clients' recipes.
-    pub(crate) troupe: Troupe,
+    pub(crate) recipe_workload: RecipeWorkload,
     pub(crate) operator: Operator,
     /// When everything had healed, for the bounds.
     healed_at: Micros,
@@ -172,12 +188,12 @@ pub(crate) struct World {
 /// Lends a host or a client what it touches of the world.
 macro_rules! around {
     ($world:expr) => {
-        &mut $crate::host::Around {
+        &mut $crate::world::host::Around {
             queue: &mut $world.queue,
             net: &mut $world.net,
             chain: &mut $world.chain,
             notes: &mut $world.notes,
-            judges: &mut $world.judges,
+            checks: &mut $world.checks,
             swarm: &$world.swarm,
             noise: &$world.noise,
             deployed: &$world.deployed,
@@ -237,11 +253,11 @@ impl World {
             taps: Vec::new(),
             chain: Chain::default(),
             notes: Notes::new(trace, swarm.servers, swarm.clients),
-            judges: Judges::new(&swarm),
+            checks: Checks::new(&swarm),
             nemesis: Nemesis::new(seed),
             deployed: Deployed::new(seed),
             phase: Phase::Faults,
-            troupe: Troupe::default(),
+            recipe_workload: RecipeWorkload::default(),
             operator: Operator::new(seed),
             healed_at: 0,
             prolonged: 0,
@@ -256,7 +272,7 @@ impl World {
             world.net.up(node, 1);
         }
         for server in 0..world.swarm.marked {
-            world.judges.marked(server);
+            world.checks.marked(server);
         }
         for index in 0..world.swarm.clients {
             let client = SimClient::new(seed, &world.noise, index, &world.swarm);
@@ -290,7 +306,7 @@ impl World {
         let moves = &self.rude.moves;
         let is_well = self.recovery.is_some() || !self.swarm.beyond;
         let held = (0..self.hosts.len()).map(|server| self.net.held(server));
-        self.judges.verdict(
+        self.checks.verdict(
             (&self.taps, &held.collect::<Vec<usize>>()),
             &self.clients,
             moves,
@@ -364,7 +380,7 @@ impl World {
             Event::Migration(event) => self.migration_event(event)?,
             Event::Operator => {}
         }
-        self.judges.look_at_disks(&self.hosts)?;
+        self.checks.look_at_disks(&self.hosts)?;
         self.flush()?;
         if self.profile == Profile::Recipes {
             self.judge_recipes()?;
@@ -465,8 +481,8 @@ impl World {
         let host = &self.hosts[index];
         // A server that dies in the middle of a step had no chance to close anything.
         let is_open = |conn| step == Step::Alive && host.keeps(conn);
-        self.judges.check_unauthenticated(index, is_open)?;
-        self.judges
+        self.checks.check_unauthenticated(index, is_open)?;
+        self.checks
             .look_at(index, now, &mut self.hosts, &mut self.notes)?;
         self.judge_addresses(index)?;
         match step {
@@ -501,13 +517,13 @@ impl World {
         self.net.power_on(index);
         self.unveil(index)?;
         let now = self.queue.now();
-        self.judges.before_start(index, now, &self.hosts[index])?;
+        self.checks.before_start(index, now, &self.hosts[index])?;
         let step = self.hosts[index].start(around!(self))?;
         if let Some(replica) = self.hosts[index].replica() {
             for finding in replica.findings() {
                 self.notes.add(now, server_name(index), finding.to_string());
             }
-            self.judges.started(index, &self.hosts[index])?;
+            self.checks.started(index, &self.hosts[index])?;
         }
         if let Step::Dies(Fate {
             death: Death::Refusal,

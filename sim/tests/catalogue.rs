@@ -15,8 +15,8 @@ fn is_there(scenario: &str) -> bool {
         return scenarios.join(scenario).is_file();
     };
     let text = match file {
-        "disk" => sources(&["src/disk/tests.rs"]),
-        "net" => sources(&["src/net/tests.rs", "src/net/tests/faults.rs"]),
+        "disk" => sources(&["src/world/disk/tests.rs"]),
+        "net" => sources(&["src/world/net/tests.rs", "src/world/net/tests/faults.rs"]),
         file => sources(&[format!("tests/{file}.rs").as_str()]),
     };
     text.contains(&format!("#[test]\nfn {test}() {{"))

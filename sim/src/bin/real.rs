@@ -18,7 +18,7 @@ mod stage;
 use self::player::Player;
 use self::stage::Stage;
 use serde_json::json;
-use sim::elsewhere::{Evidence, Finding, Plan, Target, judge};
+use sim::real::{Evidence, Finding, Plan, Target, judge};
 use sim::{Options, Profile, Scenario, Trace, Verdict};
 use std::fs;
 use std::path::PathBuf;
@@ -132,7 +132,7 @@ fn plan(arguments: &Arguments) -> Result<Plan, String> {
     })
 }
 
-/// Says what the judges say.
+/// Says what the oracles say.
 fn tell(arguments: &Arguments, finding: &Finding, milder: &[String]) -> Verdict {
     let (rule, seen) = finding.broken.clone().unzip();
     if arguments.is_json {

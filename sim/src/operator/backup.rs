@@ -1,10 +1,10 @@
 //! `vivarium backup` and `vivarium restore`. A restore runs inside a server's process, and dies with it.
 
 use super::backup_oracle::{self, Restoring};
-use crate::host::Host;
-use crate::oracle::broken::{Broken, server_name};
-use crate::queue::Micros;
-use crate::script::{Ask, Op};
+use crate::oracles::broken::{Broken, server_name};
+use crate::scenario::script::{Ask, Op};
+use crate::world::host::Host;
+use crate::world::queue::Micros;
 use crate::world::{World, around};
 use client_core::ClientRequest;
 use ops_core::restore::{Input, Limits, Output, Restore};
@@ -124,7 +124,7 @@ impl World {
                 server,
                 backup,
                 top,
-                since: self.judges.ledger.entries().len(),
+                since: self.checks.ledger.entries().len(),
             },
             process: self.hosts[server].process,
             machine: Restore::new(now, restoration, limits),
@@ -158,7 +158,7 @@ impl World {
         let live = self.hosts[server].replica().expect("it is active").tree();
         let mut paths = backup_oracle::paths_below(&backup, "/");
         let is_orphan = |path: &String| {
-            let parent = crate::oracle::model::split(path);
+            let parent = crate::oracles::model::split(path);
             parent.is_some_and(|(parent, _)| live.stat(parent).is_none())
         };
         if paths.iter().any(is_orphan) && dice.percent(60) {
@@ -230,11 +230,11 @@ impl World {
                     self.nemesis.count("operator: restore completed");
                     self.note_operator(format!("has restored {}", run.what.top));
                     let tree = self.hosts[server].replica().expect("it runs").tree();
-                    return run.what.check_completed(tree, &self.judges.ledger);
+                    return run.what.check_completed(tree, &self.checks.ledger);
                 }
                 Some(Output::Finished(Err(failure))) => {
                     self.nemesis.count("operator: restore failed");
-                    run.what.check_failed(&failure, &self.judges.ledger)?;
+                    run.what.check_failed(&failure, &self.checks.ledger)?;
                     let is_rejected = failure.reason.contains("ephemeral");
                     self.abandon_restore(run.what, &failure.to_string());
                     // That znode stays as long as its session, so repeating does not help.

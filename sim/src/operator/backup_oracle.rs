@@ -1,9 +1,9 @@
 //! A restored tree equals its backup, except where clients have written meanwhile.
 
-use crate::oracle::broken::{Broken, server_name};
-use crate::oracle::ledger::Ledger;
-use crate::oracle::model::{CONFIG, split};
-use crate::oracle::txn::{self, Change, Created};
+use crate::oracles::broken::{Broken, server_name};
+use crate::oracles::ledger::Ledger;
+use crate::oracles::model::{CONFIG, split};
+use crate::oracles::txn::{self, Change, Created};
 use ops_core::restore::Failure;
 use std::collections::BTreeSet;
 use std::rc::Rc;

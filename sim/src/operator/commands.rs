@@ -5,10 +5,10 @@ mod intent;
 use self::intent::Intent;
 use super::reconfig_oracle::{RequestId, one_line};
 use super::terminal::{Login, Terminal, client_address};
-use crate::net::Told;
-use crate::oracle::broken::Broken;
-use crate::queue::Micros;
+use crate::oracles::broken::Broken;
 use crate::world::World;
+use crate::world::net::Told;
+use crate::world::queue::Micros;
 use client_core::ClientRequest;
 use ops_core::members::{CONFIG_PATH, Input, Members, Output};
 use std::time::Duration;
@@ -215,7 +215,7 @@ impl World {
         }
         // A list without voters is rejected, and needs no fault budget.
         if next.voters().next().is_some() && run.terminal.login() == Login::Super {
-            if !self.judges.may_decide(&next, &self.hosts)? {
+            if !self.checks.may_decide(&next, &self.hosts)? {
                 let now = Instant::from_micros(self.queue.now());
                 let reason = format!("the fault budget holds back {}", one_line(&next));
                 run.machine.handle(now, Input::Failed(reason));

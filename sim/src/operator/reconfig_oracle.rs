@@ -1,8 +1,8 @@
 //! The members change only as valid requests ask.
 
-use crate::host::{Host, listed};
-use crate::oracle::broken::{Broken, server_name, zxid_name};
+use crate::oracles::broken::{Broken, server_name, zxid_name};
 use crate::world::World;
+use crate::world::host::{Host, listed};
 use std::collections::BTreeSet;
 use zk_types::Membership;
 

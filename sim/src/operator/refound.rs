@@ -1,12 +1,12 @@
 //! `vivarium refound`: after the loss of a majority, one server's data starts a new ensemble.
 
 use super::id_of;
-use crate::decide::Dice;
-use crate::disk::{SimDisk, Survival};
-use crate::host::{Death, with_others};
-use crate::nemesis::Fate;
-use crate::oracle::broken::{Broken, server_name};
+use crate::faults::nemesis::Fate;
+use crate::oracles::broken::{Broken, server_name};
 use crate::world::World;
+use crate::world::disk::{SimDisk, Survival};
+use crate::world::draws::Dice;
+use crate::world::host::{Death, with_others};
 use wal::{RefoundError, Wal};
 
 const RULE: &str = "O8 refound: only a server's own, complete data starts a new ensemble";
@@ -22,7 +22,7 @@ impl World {
         let mut copy = after_power_loss(&host.disk, &mut self.operator.dice);
         let is_foreign = self.operator.dice.percent(20);
         let me = id_of(server + usize::from(is_foreign));
-        let is_incomplete = self.judges.knows_of_a_loss(server, &self.hosts)?;
+        let is_incomplete = self.checks.knows_of_a_loss(server, &self.hosts)?;
         match Wal::refound(&mut copy, me) {
             Ok(()) if is_foreign || is_incomplete => {
                 let seen = format!("server {me} accepts the disk of {}", server_name(server));
@@ -73,12 +73,12 @@ impl World {
         }
         self.hosts[survivor].disk = disk;
         // The config files of the new ensemble list every server.
-        if let Some(members) = self.judges.refounded(survivor) {
+        if let Some(members) = self.checks.refounded(survivor) {
             let file = with_others(members, self.hosts.len());
             self.hosts[survivor].replace_config_file(file.clone());
             self.operator.oracle.refounded(file);
         }
-        self.judges.look_at_disks(&self.hosts)
+        self.checks.look_at_disks(&self.hosts)
     }
 
     fn may_be_sole_survivor(&mut self, server: usize) -> Result<bool, Broken> {
@@ -86,7 +86,7 @@ impl World {
         Ok(!is_away
             && self.hosts.len() > 1
             && !self.operator.awaits_reconfig()
-            && self.judges.may_survive_alone(server, &self.hosts)?)
+            && self.checks.may_survive_alone(server, &self.hosts)?)
     }
 
     fn stop_for_a_while(&mut self, server: usize) {

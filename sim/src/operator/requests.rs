@@ -2,12 +2,12 @@
 
 use super::reconfig_oracle::{FIRST_VERSION, RequestId, one_line};
 use super::terminal::{Login, Terminal, client_address};
-use crate::host::{address, members_of};
-use crate::nemesis::Seat;
-use crate::net::Told;
-use crate::oracle::broken::Broken;
-use crate::queue::Micros;
+use crate::faults::nemesis::Seat;
+use crate::oracles::broken::Broken;
 use crate::world::World;
+use crate::world::host::{address, members_of};
+use crate::world::net::Told;
+use crate::world::queue::Micros;
 use client_core::ClientRequest;
 use ops_core::members::Input as Answer;
 use zk_types::ErrorCode::{
@@ -165,7 +165,7 @@ impl World {
     /// False if the fault budget does not allow the request.
     fn send_request(&mut self, raw: &mut RawRequest) -> Result<bool, Broken> {
         if let Expectation::Valid(base, next) = &raw.expectation {
-            if !self.is_breakable() || !self.judges.may_decide(next, &self.hosts)? {
+            if !self.is_breakable() || !self.checks.may_decide(next, &self.hosts)? {
                 return Ok(false);
             }
             self.note_operator(format!("asks for {}", one_line(next)));

@@ -1,8 +1,8 @@
 //! How a run of the profile `operator` differs from one of `lite`.
 
-use crate::decide::{Dice, Stream};
-use crate::nemesis::MishapKind;
-use crate::swarm::{Fault, Swarm};
+use crate::faults::nemesis::MishapKind;
+use crate::world::draws::{Dice, Stream};
+use crate::world::swarm::{Fault, Swarm};
 
 /// The number of servers: mostly enough to replace one.
 pub(crate) fn servers(seed: u64) -> usize {

@@ -1,10 +1,10 @@
 //! A new server whose config file comes from an old template: it lists earlier members, and perhaps not the leader.
 
 use super::id_of;
-use crate::host::address;
-use crate::nemesis::{Action, Fate, Strike};
-use crate::oracle::broken::{Broken, server_name};
+use crate::faults::nemesis::{Action, Fate, Strike};
+use crate::oracles::broken::{Broken, server_name};
 use crate::world::World;
+use crate::world::host::address;
 use zk_types::Membership;
 
 impl World {
@@ -41,7 +41,7 @@ impl World {
         self.nemesis.count("operator: old template");
         let (name, lines) = (server_name(server), super::reconfig_oracle::one_line(&file));
         self.note_operator(format!("reinstalls {name} with {lines}"));
-        self.judges.file_written(server, file.version());
+        self.checks.file_written(server, file.version());
         self.hosts[server].replace_config_file(file);
         Ok(())
     }

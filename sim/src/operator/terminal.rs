@@ -1,12 +1,12 @@
 //! The I/O of one of the operator's processes: a client session and four-letter words. The operator works on the first
 //! client's machine, so that machine's network faults hit the operator too.
 
-use crate::decide::Dice;
-use crate::host::address;
-use crate::net::{ConnNumber, Port, Side, Told, What};
-use crate::oracle::policy::SUPER_LOGIN;
-use crate::queue::Micros;
+use crate::oracles::policy::SUPER_LOGIN;
 use crate::world::World;
+use crate::world::draws::Dice;
+use crate::world::host::address;
+use crate::world::net::{ConnNumber, Port, Side, Told, What};
+use crate::world::queue::Micros;
 use client_core::{
     Auth, Client, ClientConfig, ClientError, ClientRequest, ConnectionState, Input, Output,
     Response, Ticket,

@@ -1,12 +1,12 @@
 //! Actions against a world, in words; rare actions are written as JSON.
 
 use super::words::{Clear, Time, Words, unclear};
-use crate::disk::Survival;
-use crate::host::Death;
-use crate::nemesis::{Action, Fate, Rift};
-use crate::net::Machine;
-use crate::oracle::broken::{client_name, server_name};
-use crate::queue::Micros;
+use crate::faults::nemesis::{Action, Fate, Rift};
+use crate::oracles::broken::{client_name, server_name};
+use crate::world::disk::Survival;
+use crate::world::host::Death;
+use crate::world::net::Machine;
+use crate::world::queue::Micros;
 
 /// Reads an action; `line` is the whole text, for JSON.
 pub(super) fn read(words: &mut Words, line: &str) -> Clear<Action> {

@@ -1,7 +1,7 @@
 //! What a line may wait for: facts of the protocol and of its clients, true or not at any moment.
 
 use super::words::{Clear, Words, numbered, unclear};
-use crate::oracle::broken::{Broken, client_name, server_name};
+use crate::oracles::broken::{Broken, client_name, server_name};
 use crate::world::World;
 use core::fmt;
 use zab_core::Role;
@@ -91,7 +91,7 @@ impl Fact {
                 let Some(host) = world.hosts.get(server) else {
                     return Ok(false);
                 };
-                world.judges.durable(server, &host.disk)? >= zxid.0
+                world.checks.durable(server, &host.disk)? >= zxid.0
             }
             Fact::Applied { server, zxid } => {
                 let replica = world.hosts.get(server).and_then(|host| host.replica());
@@ -101,7 +101,7 @@ impl Fact {
             Fact::Follows(server) => matches!(role(world, server), Some(Role::Following { .. })),
             Fact::Looks(server) => matches!(role(world, server), Some(Role::Looking)),
             Fact::IsDown(server) => {
-                let has_run = server < world.hosts.len() && world.judges.incarnation(server) > 0;
+                let has_run = server < world.hosts.len() && world.checks.incarnation(server) > 0;
                 has_run && role(world, server).is_none()
             }
             Fact::Connected(client) => {

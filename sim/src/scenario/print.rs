@@ -2,9 +2,9 @@
 
 use super::words::Time;
 use super::{Expect, Scenario, What, actions, requests};
-use crate::noise::{Domain, Rule};
-use crate::oracle::broken::client_name;
-use crate::swarm::Swarm;
+use crate::oracles::broken::client_name;
+use crate::world::noise::{Domain, Rule};
+use crate::world::swarm::Swarm;
 use serde_json::Value;
 
 impl Scenario {

@@ -2,13 +2,13 @@
 
 use super::words::{Clear, Unclear, Words, duration, numbered, unclear};
 use super::{Anchored, Expect, Fact, Scenario, What, actions, requests};
-use crate::nemesis::Strike;
-use crate::noise::{Domain, NoiseRules, Rule};
-use crate::options::Profile;
-use crate::oracle::broken::{client_name, server_name};
+use crate::faults::nemesis::Strike;
+use crate::oracles::broken::{client_name, server_name};
 use crate::report::Verdict;
-use crate::script::{Op, Script};
-use crate::swarm::Swarm;
+use crate::scenario::script::{Op, Script};
+use crate::world::noise::{Domain, NoiseRules, Rule};
+use crate::world::options::Profile;
+use crate::world::swarm::Swarm;
 use serde_json::Value;
 
 /// A line of a scenario that says nothing.

@@ -2,7 +2,7 @@
 
 use super::rare;
 use super::words::{Clear, Quoted, Unclear, Word, Words, unclear};
-use crate::script::Ask;
+use crate::scenario::script::Ask;
 use client_core::{AddWatchMode, ClientRequest, Create, CreateMode, CreateReply, MultiOp, Watcher};
 use zk_types::{Acl, Perms};
 

@@ -1,20 +1,20 @@
 //! Playing scenarios in the simulated world.
 
 use super::{Anchored, Expect, Scenario, What};
-use crate::nemesis::Strike;
-use crate::noise::Noise;
-use crate::options::{Options, Trace};
-use crate::oracle::broken::Broken;
+use crate::faults::nemesis::Strike;
+use crate::oracles::broken::Broken;
 use crate::report::{Report, Verdict};
-use crate::run;
-use crate::script::Op;
+use crate::scenario::script::Op;
+use crate::world::noise::Noise;
+use crate::world::options::{Options, Trace};
+use crate::world::run;
 use crate::world::{Phase, World};
 use std::sync::Arc;
 
 /// The results of a scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
-    /// What the judges say.
+    /// What the oracles say.
     pub report: Report,
     /// The events of the run, a line per event, to be reviewed and kept.
     pub transcript: Vec<String>,

@@ -1,6 +1,6 @@
 //! The words of a line, and the small values they stand for.
 
-use crate::queue::Micros;
+use crate::world::queue::Micros;
 use core::fmt;
 use core::str::FromStr;
 

@@ -1,6 +1,6 @@
 //! A client's knowledge of the tree, from answers.
 
-use crate::oracle::evidence::FEATURES;
+use crate::oracles::evidence::FEATURES;
 use client_core::{ClientRequest, PageEnd, Response};
 use std::collections::BTreeMap;
 

@@ -1,8 +1,8 @@
 //! Typical uses of a coordination service: a recipe is a sequence of requests for one purpose.
 
 use super::Draw;
-use crate::decide::Dice;
-use crate::oracle::evidence::FEATURES;
+use crate::oracles::evidence::FEATURES;
+use crate::world::draws::Dice;
 use client_core::{
     AddWatchMode, ClientRequest, Create, CreateMode, CreateReply, MultiOp, MultiReadOp, Watcher,
     WatcherType,
@@ -473,18 +473,18 @@ impl Draw<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::decide::Stream;
-    use crate::script::Ask;
+    use crate::scenario::script::Ask;
     use crate::workload::{Known, next};
+    use crate::world::draws::Stream;
     use std::collections::BTreeSet;
 
-    fn weights(known: Vec<Recipe>) -> crate::swarm::WorkWeights {
-        crate::swarm::WorkWeights {
+    fn weights(known: Vec<Recipe>) -> crate::world::swarm::WorkWeights {
+        crate::world::swarm::WorkWeights {
             recipes: Recipes {
                 percent: 100,
                 known,
             },
-            ..crate::swarm::Swarm::default().work
+            ..crate::world::swarm::Swarm::default().work
         }
     }
 

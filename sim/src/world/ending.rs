@@ -1,13 +1,13 @@
 //! The end of a world: everything is whole again, service comes back, and all is quiet.
 
 use super::{Event, Phase, World, around};
-use crate::client::Aim;
-use crate::host::Host;
-use crate::oracle::broken::{Broken, server_name};
-use crate::oracle::liveness::{
+use crate::oracles::broken::{Broken, server_name};
+use crate::oracles::liveness::{
     Activity, Seen, idle_servers_are_quiet, idle_servers_have_forgotten, one_leader_stays,
 };
-use crate::queue::Micros;
+use crate::workload::client::Aim;
+use crate::world::host::Host;
+use crate::world::queue::Micros;
 use replica::Replica;
 use zab_core::Role;
 
@@ -25,7 +25,7 @@ impl World {
                 self.heal();
                 self.heal_migration()?;
                 self.healed_at = now;
-                self.to_catch_up = self.judges.ledger.entries().len();
+                self.to_catch_up = self.checks.ledger.entries().len();
                 let until = now + self.bound();
                 self.phase = Phase::Healed { until };
                 for index in 0..self.clients.len() {
@@ -106,7 +106,7 @@ impl World {
         let seen = Seen {
             leader: roles().filter(leads).count() == 1,
             serving: roles().filter(serves).count() == self.hosts.len(),
-            caught_up: self.judges.ledger.all_reached(self.to_catch_up),
+            caught_up: self.checks.ledger.all_reached(self.to_catch_up),
             first_write: self.clients.iter().any(|client| client.proofs > 0),
             complete: missing.is_none(),
         };
@@ -126,11 +126,11 @@ impl World {
 
     fn activity(&self) -> Activity {
         Activity {
-            epochs: self.judges.epochs(),
-            txns: self.judges.ledger.entries().len(),
+            epochs: self.checks.epochs(),
+            txns: self.checks.ledger.entries().len(),
             logged: self.last_logged(),
             writes: self.hosts.iter().map(|host| host.disk.last_write()).sum(),
-            messages: self.judges.messages(),
+            messages: self.checks.messages(),
         }
     }
 
@@ -158,7 +158,7 @@ impl World {
 
     /// The last change, if it is so new that a client may not have been told yet.
     fn what_goes_on(&self, span: Micros) -> Option<String> {
-        let last = self.judges.ledger.entries().last()?;
+        let last = self.checks.ledger.entries().last()?;
         let is_new = self.queue.now() <= last.time + span;
         is_new.then(|| format!("{:?} was just committed", last.record.zxid))
     }
@@ -199,7 +199,7 @@ impl World {
         if let Some(unfinished) = self.operator.unfinished() {
             return Some(unfinished);
         }
-        let disagreement = self.judges.disagreement(&self.hosts);
+        let disagreement = self.checks.disagreement(&self.hosts);
         disagreement.or_else(|| self.recipes_missing())
     }
 }

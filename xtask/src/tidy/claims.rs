@@ -159,7 +159,7 @@ mod tests {
     #[test]
     fn a_package_is_named_by_its_folder() {
         assert_eq!(package_of("crates/wal/tests/rot.rs"), "wal");
-        assert_eq!(package_of("sim/src/net.rs"), "sim");
+        assert_eq!(package_of("sim/src/world/net.rs"), "sim");
     }
 
     #[test]

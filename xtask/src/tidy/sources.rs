@@ -60,7 +60,7 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
                 findings.error(format!("{name}:{finding}"));
             }
         }
-        if !is_test && name.starts_with("sim/src/oracle") {
+        if !is_test && name.starts_with("sim/src/oracles") {
             for finding in worldly(text) {
                 findings.error(format!("{name}:{finding}"));
             }

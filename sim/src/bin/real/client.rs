@@ -3,7 +3,7 @@
 use client_core::{Client, ClientConfig, ClientRequest, ConnectionState, Input, Output, Ticket};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
-use sim::elsewhere::{Blob, Conversation, Piece, Speaker};
+use sim::real::{Blob, Conversation, Piece, Speaker};
 use sim::{Ask, Micros};
 use std::collections::VecDeque;
 use std::io::{ErrorKind, Read, Write};

@@ -5,7 +5,7 @@ use super::client::Player as Client;
 use super::observer::Mode;
 use super::player::Player;
 use client_core::{ClientRequest, Create, CreateMode, CreateReply, MultiOp, Watcher};
-use sim::elsewhere::{Blob, Deed, LogFile};
+use sim::real::{Blob, Deed, LogFile};
 use sim::{Ask, Fact, Micros, Verdict};
 use std::collections::BTreeSet;
 use std::fs;

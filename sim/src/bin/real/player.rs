@@ -5,7 +5,7 @@ use super::clock::Clock;
 use super::ending::{Missing, logs_of, paths};
 use super::observer::{Mode, Observer};
 use super::stage::{Places, Stage};
-use sim::elsewhere::{Deed, Evidence, Plan, Reigned, Target, Way, durable};
+use sim::real::{Deed, Direction, Evidence, Plan, Reigned, Target, durable};
 use sim::{Fact, Micros};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -43,7 +43,7 @@ pub(crate) struct Player {
     stands_still: Vec<bool>,
     /// Servers that lost their data and have not served since, with the time of the loss.
     lost: BTreeMap<usize, Micros>,
-    blocks: Vec<Vec<Way>>,
+    blocks: Vec<Vec<Direction>>,
     due: Vec<(Micros, Due)>,
     reigns: BTreeMap<u32, Reigned>,
     modes: Vec<Option<Mode>>,

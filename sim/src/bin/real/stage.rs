@@ -2,7 +2,7 @@
 //! result.
 
 use serde_json::{Value, json};
-use sim::elsewhere::{Plan, Way};
+use sim::real::{Direction, Plan};
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::PathBuf;
@@ -49,7 +49,7 @@ impl Stage {
     }
 
     /// Nothing passes there, and everything everywhere else.
-    pub(crate) fn block(&mut self, ways: &[Way]) -> Result<(), String> {
+    pub(crate) fn block(&mut self, ways: &[Direction]) -> Result<(), String> {
         self.ask(&json!({ "block": ways })).map(drop)
     }
 

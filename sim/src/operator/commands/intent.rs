@@ -1,11 +1,11 @@
 //! What the operator means by a `members` command, according to the manual.
 
 use super::role_of;
-use crate::decide::Dice;
-use crate::host::address;
 use crate::operator::id_of;
 use crate::operator::reconfig_oracle::one_line;
-use crate::oracle::broken::Broken;
+use crate::oracles::broken::Broken;
+use crate::world::draws::Dice;
+use crate::world::host::address;
 use ops_core::members::Command;
 use std::fmt;
 use zk_types::PeerRole::{Observer, Participant};

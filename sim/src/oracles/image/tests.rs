@@ -1,0 +1,94 @@
+use super::*;
+use crate::world::disk::SimDisk;
+use wal::{Disk, DiskOp, Ticket, Unread, Wal, WalConfig};
+use zk_types::{Chain, Epoch, EpochSegments, Record, RecordBody, ServerId, SnapshotMeta, Zxid};
+
+/// Lets the disk do all that the log asks for.
+fn run(wal: &mut Wal, disk: &mut SimDisk) {
+    wal.flush();
+    while let Some(task) = wal.poll_task() {
+        let answer = disk.run(&task.op).unwrap();
+        if let Some(id) = task.id {
+            wal.on_done(id, answer);
+        }
+    }
+    while wal.poll_settled().is_some() {}
+}
+
+fn config() -> WalConfig {
+    WalConfig {
+        segment_bytes: 16 << 10,
+        ..WalConfig::new(ServerId(1))
+    }
+}
+
+/// Appends a record of a thousand bytes.
+fn append(wal: &mut Wal, last: &mut Record) {
+    let zxid = last.zxid.successor().unwrap();
+    let body = RecordBody::Txn(vec![7; 1_000].into());
+    *last = Record::new(last.chain, zxid, Zxid::ZERO, body);
+    wal.append(Ticket(zxid.0), last.clone());
+}
+
+/// A disk with two snapshots and the log behind the older one, and the zxid of that snapshot.
+fn two_snapshots() -> (SimDisk, u64) {
+    let mut disk = SimDisk::default();
+    let (mut wal, _) = Wal::recover(config(), &mut disk, 7, &mut Unread).unwrap();
+    let marker = Zxid::marker(Epoch(1));
+    let mut last = Record::new(Chain::default(), marker, Zxid::ZERO, RecordBody::Marker);
+    wal.append(Ticket(0), last.clone());
+    let mut oldest = None;
+    for number in 1..=200 {
+        append(&mut wal, &mut last);
+        run(&mut wal, &mut disk);
+        if [100, 150].contains(&number) {
+            let (zxid, chain) = (last.zxid, last.chain);
+            let segments = EpochSegments::from_lasts(vec![zxid]).unwrap();
+            wal.begin_snapshot(SnapshotMeta {
+                zxid,
+                chain,
+                segments,
+            });
+            wal.snapshot_chunk(b"state");
+            wal.finish_snapshot();
+            run(&mut wal, &mut disk);
+            oldest = oldest.or(Some(zxid.0));
+        }
+    }
+    (disk, oldest.unwrap())
+}
+
+#[test]
+fn a_log_that_does_not_reach_the_oldest_snapshot_any_more_is_noticed() {
+    let (mut disk, oldest) = two_snapshots();
+    let mut image = Image::default();
+    assert_eq!(image.refresh(&disk).unwrap().left, None);
+    let manifest = image.manifest.as_ref().unwrap();
+    let (first, _) = segments(&disk, manifest, image.storage_id, 0)
+        .next()
+        .unwrap();
+    let file = segment(first);
+    disk.run(&DiskOp::Remove { file }).unwrap();
+    let directory = Directory::Log;
+    disk.run(&DiskOp::SyncDirectory { directory }).unwrap();
+    assert_eq!(image.refresh(&disk).unwrap().left, Some(oldest));
+}
+
+/// The loss is that of the disk, and is judged with it, not when the server goes on.
+#[test]
+fn a_log_that_was_lost_leaves_the_oldest_snapshot_once() {
+    let (mut disk, oldest) = two_snapshots();
+    disk.lose_copies("manifest");
+    let (mut wal, recovered) = Wal::recover(config(), &mut disk, 7, &mut Unread).unwrap();
+    assert!(recovered.records.is_empty());
+    let mut image = Image::default();
+    assert_eq!(image.refresh(&disk).unwrap().left, Some(oldest));
+    let (_, meta) = recovered.base.unwrap();
+    let marker = Zxid::marker(Epoch(2));
+    let mut last = Record::new(meta.chain, marker, Zxid::ZERO, RecordBody::Marker);
+    wal.append(Ticket(0), last.clone());
+    append(&mut wal, &mut last);
+    run(&mut wal, &mut disk);
+    let change = image.refresh(&disk).unwrap();
+    assert_eq!((change.added.len(), change.left), (2, None));
+}

@@ -1,0 +1,57 @@
+//! A leader that no longer hears from a quorum steps down.
+
+use crate::oracles::broken::{Broken, server_name};
+use crate::oracles::council::{Rule, Servers, bit};
+use crate::oracles::evidence::Micros;
+use std::collections::BTreeMap;
+
+/// When servers last read from their learners.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Support {
+    /// By leader and learner.
+    heard_at: BTreeMap<(usize, usize), Micros>,
+    /// By leader: how many of its steps without a quorum lay a tick apart, and the time of the last one.
+    late: BTreeMap<usize, (u32, Micros)>,
+    /// Whether a leader has ever stopped leading while its process lived.
+    pub(crate) has_stepped_down: bool,
+}
+
+impl Support {
+    pub(super) fn heard(&mut self, leader: usize, learner: usize, time: Micros) {
+        self.heard_at.insert((leader, learner), time);
+    }
+
+    /// A server does not lead, or cannot act.
+    pub(crate) fn follows(&mut self, server: usize) {
+        self.late.remove(&server);
+    }
+
+    /// A leader has taken a step. A leader that was paused may take a few steps before it checks its timers.
+    pub(crate) fn check_quorum(
+        &mut self,
+        leader: usize,
+        rules: &[&Rule],
+        (now, tick, timeout): (Micros, Micros, Micros),
+    ) -> Result<(), Broken> {
+        // Clocks may be off by a few percent.
+        let is_recent = |time: Micros| now - time <= timeout + timeout / 20;
+        let own = self.heard_at.range((leader, 0)..(leader + 1, 0));
+        let heard = own.filter(|(_, time)| is_recent(**time));
+        let heard: Servers = heard.fold(bit(leader), |set, ((_, learner), _)| set | bit(*learner));
+        if rules.iter().any(|rule| rule.is_quorum(heard)) {
+            self.late.remove(&leader);
+            return Ok(());
+        }
+        let (count, since) = self.late.entry(leader).or_insert((0, now));
+        if now >= *since + tick {
+            (*count, *since) = (*count + 1, now);
+        }
+        if *count < 2 {
+            return Ok(());
+        }
+        let (name, ms) = (server_name(leader), timeout / 1_000);
+        let seen = format!("{name} still leads, and has not heard from a quorum for over {ms} ms");
+        let rule = "L14 quorum: a leader that does not hear from a quorum steps down";
+        Err(Broken::liveness(rule, seen).server(leader))
+    }
+}

@@ -1,0 +1,40 @@
+//! Containers go when nothing is left in them.
+
+use crate::oracles::broken::{Broken, server_name};
+use crate::oracles::evidence::Micros;
+use crate::oracles::sessions::Reign;
+use crate::oracles::timeline::Timeline;
+use std::collections::BTreeMap;
+
+/// How long a leader may take, in ticks: it looks every other one.
+const PATIENCE_TICKS: u64 = 12;
+
+/// No container that was used and is empty stands at the end, if there was time to remove it. `resumed`
+/// has when each server last went on after standing still.
+pub(crate) fn judge_containers(
+    timeline: &Timeline,
+    (reigns, resumed): (&BTreeMap<u32, Reign>, &[Micros]),
+    (now, tick): (Micros, Micros),
+    applied_at: impl Fn(u64) -> Option<Micros>,
+) -> Result<(), Broken> {
+    let Some((_, reign)) = reigns.last_key_value() else {
+        return Ok(());
+    };
+    for (path, node) in timeline.last.nodes() {
+        let Some(emptied) = applied_at(node.pzxid).filter(|_| node.is_abandoned()) else {
+            continue;
+        };
+        let since = emptied.max(reign.since).max(resumed[reign.server]);
+        if now.saturating_sub(since) > tick * PATIENCE_TICKS {
+            let seen = format!(
+                "the container {path} has been empty for {} ms",
+                (now - since) / 1_000
+            );
+            let rule = "G21 containers: what was used and is empty goes";
+            let name = server_name(reign.server);
+            let broken = Broken::history(rule, format!("{seen} while {name} led"));
+            return Err(broken.server(reign.server).at(node.pzxid));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,160 @@
+//! The answers of servers to clients that open or resume a session.
+
+use crate::oracles::broken::{Broken, server_name};
+use crate::oracles::evidence::Micros;
+use crate::oracles::sessions::{Reign, is_over};
+use crate::oracles::timeline::Timeline;
+use crate::oracles::txn::Change;
+use crate::oracles::wire::{FrameKind, Tap};
+use std::collections::BTreeMap;
+
+/// How long after a leader was established another one may still be followed somewhere, in ticks: as
+/// long as any world lets followers bear silence.
+const SETTLED_TICKS: u64 = 12;
+
+/// The session settings of a world.
+#[derive(Clone, Copy)]
+pub(crate) struct Terms {
+    /// The shortest and the longest timeout, in milliseconds.
+    pub(crate) timeout_ms: (i32, i32),
+    pub(crate) tick: Micros,
+}
+
+/// The first words of a client and the answer of its server.
+struct Greeting<'t> {
+    tap: &'t Tap,
+    asked_at: Micros,
+    session: i64,
+    password: u64,
+    wanted_ms: i32,
+    answered_at: Micros,
+    granted: (i64, i32),
+}
+
+fn greetings(taps: &[Tap]) -> impl Iterator<Item = Greeting<'_>> {
+    taps.iter().filter_map(|tap| {
+        let [asked, answered, ..] = tap.frames.as_slice() else {
+            return None;
+        };
+        let FrameKind::Connect {
+            session,
+            password,
+            timeout_ms: wanted_ms,
+            ..
+        } = asked.what
+        else {
+            return None;
+        };
+        let FrameKind::Connected {
+            session: granted,
+            timeout_ms,
+            ..
+        } = answered.what
+        else {
+            return None;
+        };
+        Some(Greeting {
+            tap,
+            asked_at: asked.time,
+            session,
+            password,
+            wanted_ms,
+            answered_at: answered.time,
+            granted: (granted, timeout_ms),
+        })
+    })
+}
+
+/// A session has the timeout that was asked for, as near as is allowed, and is given to nobody who does
+/// not know its password.
+pub(crate) fn judge_grants(taps: &[Tap], terms: Terms) -> Result<(), Broken> {
+    let passwords = passwords(taps);
+    for greeting in greetings(taps) {
+        let (session, timeout_ms) = greeting.granted;
+        if session == 0 {
+            continue;
+        }
+        let name = server_name(greeting.tap.server);
+        let right_ms = greeting
+            .wanted_ms
+            .clamp(terms.timeout_ms.0, terms.timeout_ms.1);
+        if timeout_ms != right_ms {
+            let seen = format!(
+                "{name} granted {timeout_ms} ms to who asked for {}",
+                greeting.wanted_ms
+            );
+            let rule =
+                "E9 timeout: a session has the timeout that was asked for, within its bounds";
+            return greeting.broken(rule, seen);
+        }
+        if greeting.session == session && passwords.get(&session) != Some(&greeting.password) {
+            let seen = format!("{name} gave session {session:#x} to who has not its password");
+            let rule = "E10 password: a session is given to whoever knows its password";
+            return greeting.broken(rule, seen);
+        }
+    }
+    Ok(())
+}
+
+/// A client that resumes an open session is given the session. Only answers under the last leader are judged, because
+/// proposals of earlier leaders may have been lost.
+pub(crate) fn judge_refusals(
+    timeline: &Timeline,
+    taps: &[Tap],
+    reigns: &BTreeMap<u32, Reign>,
+    terms: Terms,
+    proposed_at: impl Fn(u64) -> Option<Micros>,
+) -> Result<(), Broken> {
+    let Some((_, reign)) = reigns.last_key_value() else {
+        return Ok(());
+    };
+    let passwords = passwords(taps);
+    let settled = reign.since + terms.tick * SETTLED_TICKS;
+    for greeting in greetings(taps) {
+        let session = greeting.session;
+        let is_refused = session != 0
+            && greeting.granted.0 == 0
+            && passwords.get(&session) == Some(&greeting.password);
+        if !is_refused || greeting.asked_at < settled || !was_opened(timeline, session) {
+            continue;
+        }
+        if !is_over(timeline, session, greeting.answered_at, &proposed_at) {
+            let name = server_name(greeting.tap.server);
+            let seen = format!("{name} refused session {session:#x}, which is open");
+            let rule = "E11 resumed: whoever comes back to an open session is given it";
+            return greeting.broken(rule, seen);
+        }
+    }
+    Ok(())
+}
+
+impl Greeting<'_> {
+    fn broken(&self, rule: &'static str, seen: String) -> Result<(), Broken> {
+        Err(Broken::history(rule, seen)
+            .client(self.tap.client)
+            .server(self.tap.server))
+    }
+}
+
+/// The passwords of sessions, as told to the clients that opened them.
+fn passwords(taps: &[Tap]) -> BTreeMap<i64, u64> {
+    let mut passwords = BTreeMap::new();
+    for tap in taps {
+        for frame in tap.frames.iter().take(2) {
+            if let FrameKind::Connected {
+                session, password, ..
+            } = frame.what
+            {
+                passwords.entry(session).or_insert(password);
+            }
+        }
+    }
+    passwords
+}
+
+fn was_opened(timeline: &Timeline, session: i64) -> bool {
+    let mut entries = timeline.moments.iter().filter_map(|at| at.entry.as_ref());
+    entries.any(|entry| {
+        entry.session == session && matches!(entry.change, Change::CreateSession { .. })
+    })
+}

@@ -1,0 +1,108 @@
+//! The evidence that is left of a run when its processes are gone.
+
+use super::Target;
+use crate::world::queue::Micros;
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+
+/// The evidence of a run: the bytes between clients and servers, and the servers' logs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Evidence {
+    /// The kind of the servers.
+    pub target: Target,
+    /// The servers' tick.
+    pub tick: Micros,
+    /// The wall clock at time 0, in milliseconds since 1970.
+    pub began_ms: i64,
+    /// When the run ended.
+    pub ended: Micros,
+    /// The established connections of clients.
+    pub conversations: Vec<Conversation>,
+    /// The log files of each server.
+    pub logs: Vec<Vec<LogFile>>,
+    /// The leaders of epochs.
+    pub reigns: Vec<Reigned>,
+}
+
+/// The bytes of one connection of a client.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Conversation {
+    /// Which client, from 0.
+    pub client: usize,
+    /// Which server, from 0.
+    pub server: usize,
+    /// Whether the connection lasted to the end, and the client had received all bytes.
+    pub is_open: bool,
+    /// In the order in which the client sent and received them.
+    pub pieces: Vec<Piece>,
+}
+
+/// Bytes as the client sent or received them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Piece {
+    /// The place in the order of all pieces of a run, taken before sending or after receiving.
+    pub order: u64,
+    /// When.
+    pub time: Micros,
+    /// The sender.
+    pub from: Speaker,
+    /// The bytes.
+    pub bytes: Blob,
+}
+
+/// An end of a conversation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Speaker {
+    /// The one who dialled.
+    Client,
+    /// The one who was dialled.
+    Server,
+}
+
+/// A file of a server's log directory.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogFile {
+    /// The name of the file, without folders.
+    pub name: String,
+    /// The contents of the file; zeros at the end may be left out.
+    pub bytes: Blob,
+}
+
+/// The leader of an epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reigned {
+    /// The epoch.
+    pub epoch: u32,
+    /// The server, from 0.
+    pub server: usize,
+    /// The first time that the server was seen to lead; it may have led for a while.
+    pub since: Micros,
+}
+
+/// Bytes, written down as hexadecimal digits.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Blob(pub Vec<u8>);
+
+impl Serialize for Blob {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let digits = self.0.iter().map(|byte| format!("{byte:02x}"));
+        serializer.serialize_str(&digits.collect::<String>())
+    }
+}
+
+impl<'de> Deserialize<'de> for Blob {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let digits = String::deserialize(deserializer)?;
+        let pairs = digits.as_bytes().chunks(2);
+        let byte = |pair: &[u8]| {
+            let pair = core::str::from_utf8(pair).ok()?;
+            u8::from_str_radix(pair, 16)
+                .ok()
+                .filter(|_| pair.len() == 2)
+        };
+        pairs
+            .map(|pair| byte(pair).ok_or_else(|| de::Error::custom("digits come in pairs")))
+            .collect::<Result<_, _>>()
+            .map(Blob)
+    }
+}

@@ -1,0 +1,40 @@
+//! What the oracles know about the disks, for the operator.
+
+use super::Checks;
+use crate::oracles::broken::Broken;
+use crate::world::host::Host;
+use zk_types::Membership;
+
+impl Checks {
+    /// Whether a server's disk has lost its promise, or states that it has lost data.
+    pub(crate) fn knows_of_a_loss(
+        &mut self,
+        server: usize,
+        hosts: &[Host],
+    ) -> Result<bool, Broken> {
+        self.look_at_disks(hosts)?;
+        let disks = &self.durability;
+        Ok(disks.has_forgotten(server) || disks.remembers(server) && !disks.is_member(server))
+    }
+
+    /// Whether a running voter has every committed record on a sound disk, and no reconfiguration is under way.
+    pub(crate) fn may_survive_alone(
+        &mut self,
+        server: usize,
+        hosts: &[Host],
+    ) -> Result<bool, Broken> {
+        self.look_at_disks(hosts)?;
+        let Some(replica) = hosts[server].replica() else {
+            return Ok(false);
+        };
+        let votes = matches!(self.durability.rules_in_play()[..], [rule] if rule.votes(server));
+        let has_everything = replica.applied().0 >= self.durability.last_committed();
+        Ok(votes && has_everything && self.is_sound(server, &hosts[server])?)
+    }
+
+    /// This server's data starts a new ensemble. Returns what its config file lists, if the members ever changed.
+    pub(crate) fn refounded(&mut self, server: usize) -> Option<&Membership> {
+        self.durability.council.is_refounded = true;
+        self.write_file(server)
+    }
+}

@@ -1,0 +1,593 @@
+//! One server with its process, its disk and its clocks, driven as by a real shell.
+
+mod admin;
+mod clock;
+mod config;
+mod disk_lanes;
+mod files;
+mod inputs;
+mod outputs;
+mod peer_proofs;
+mod plans;
+mod records;
+mod security;
+mod tuning;
+mod words;
+
+pub(crate) use self::clock::WORLD_BEGINS_MS;
+use self::clock::{Clock, SECOND};
+pub(crate) use self::config::{address, listed, members_of, with_others};
+use self::config::{config, lines_of, members};
+use self::disk_lanes::LaneState;
+pub(crate) use self::disk_lanes::{CUT, LANES};
+use self::files::Files;
+pub(crate) use self::peer_proofs::PeerProofs;
+use self::records::Records;
+pub(crate) use self::security::origin;
+use self::words::words;
+use crate::faults::nemesis::{Fate, Seat};
+use crate::operator::migration::Setup;
+use crate::oracles::broken::{Broken, server_name};
+use crate::report::notes::Notes;
+use crate::report::trace::{Kind, Recorder};
+use crate::world::Event;
+use crate::world::checks::Checks;
+use crate::world::deployment::Deployed;
+use crate::world::disk::{Failure, SimDisk, Survival};
+use crate::world::draws::{Dice, Stream};
+use crate::world::net::{ConnNumber, Net, Side, Told};
+use crate::world::noise::{Domain, Noise};
+use crate::world::panics;
+use crate::world::queue::{Micros, Queue};
+use crate::world::swarm::Swarm;
+use crate::world::trace_hash::Chain;
+use replica::io::Input;
+use replica::{
+    Config, ConnId, PeerKerberosAnswer, PeerKerberosToken, Replica, Settings, StartError,
+};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, VecDeque};
+use std::path::PathBuf;
+use wal::{Directory, DiskOp, FreeSpace, RecoveryError, TaskId};
+use zab_core::LinkId;
+use zk_types::{Membership, ServerId};
+
+/// The parts of the world that a host uses.
+pub(crate) struct Around<'w> {
+    pub(crate) queue: &'w mut Queue<Event>,
+    pub(crate) net: &'w mut Net,
+    pub(crate) chain: &'w mut Chain,
+    pub(crate) notes: &'w mut Notes,
+    pub(crate) checks: &'w mut Checks,
+    pub(crate) swarm: &'w Swarm,
+    pub(crate) noise: &'w Noise,
+    pub(crate) deployed: &'w Deployed,
+}
+
+/// What a host waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum HostEvent {
+    /// Inputs are waiting.
+    Run,
+    /// The replica's deadline may have come.
+    Timer,
+    /// The operation under way in a lane is done.
+    Disk(usize),
+    /// The process starts.
+    Start,
+    /// The process goes on after a pause.
+    Resume,
+}
+
+/// How a process ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Death {
+    /// The process alone: the page cache stays.
+    Process,
+    /// The whole machine.
+    Power(Survival),
+    /// An operation of its disk failed, and the process stops.
+    Disk,
+    /// The server refuses to start from its disk.
+    Refusal,
+}
+
+/// Why a server cannot start from its disk, and is to say so.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Refusal {
+    /// It is another server's.
+    Foreign,
+    /// The disk no longer says to which server it belongs.
+    Lost,
+}
+
+/// What a step of a host came to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Step {
+    /// It goes on.
+    Alive,
+    /// The server reached the effect before which it was planned to die.
+    Dies(Fate),
+}
+
+#[derive(Clone)]
+enum Waiting {
+    Told(Told),
+    Disk { id: TaskId, bytes: Vec<u8> },
+    DiskFull(FreeSpace),
+    File(replica::FileTicket, replica::FileUpdate),
+    Kerberos(LinkId, PeerKerberosAnswer),
+    ClientKerberos(ConnId, replica::KerberosAnswer),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Purpose {
+    Client(ConnId),
+    Link(LinkId),
+}
+
+/// One server.
+#[derive(Clone)]
+pub(crate) struct Host {
+    index: usize,
+    config: Config,
+    /// The members in its configuration file; none for a server that stands alone.
+    members: Membership,
+    files: Files,
+    /// The members that the server reported last. A read-only config file keeps an older list until the operator replaces
+    /// it.
+    reported: Membership,
+    /// Whether followers may feed observers.
+    has_masters: bool,
+    /// Whether its operator marked its disk as new, and it has not served since.
+    pub(crate) is_marked: bool,
+    /// Ticks that the server's process tolerates a silent peer.
+    sync_limit: u32,
+    replica: Option<Replica>,
+    /// Counts starts.
+    pub(crate) process: u64,
+    pub(crate) disk: SimDisk,
+    lanes: [LaneState; LANES],
+    inbox: VecDeque<Waiting>,
+    /// Tokens that the Kerberos library answers after this batch.
+    tokens: Vec<PeerKerberosToken>,
+    /// The directory for lack of which the server asked to be stopped.
+    out_of_space: Option<Directory>,
+    run_due: bool,
+    busy_until: Micros,
+    timer_due: Option<Micros>,
+    clock: Clock,
+    paused: bool,
+    /// The factor by which the server computes too slowly.
+    cpu_slow: u64,
+    /// When it last went on after a pause.
+    pub(crate) resumed_at: Micros,
+    purposes: BTreeMap<ConnNumber, Purpose>,
+    conns: BTreeMap<ConnId, ConnNumber>,
+    links: BTreeMap<LinkId, (ConnNumber, Side)>,
+    accepted: u64,
+    clients: u64,
+    dies_after: Option<(u64, Fate)>,
+    /// The remaining operations on files with this prefix, before the server dies.
+    dies_at_file: Option<(String, u64, Fate)>,
+    /// The planned deaths after the next starts.
+    dies_again: VecDeque<(u64, Fate)>,
+    dies_in_recovery: Option<Fate>,
+    /// The server's fate when an operation of its disk fails.
+    disk_fate: Option<Fate>,
+    /// The reason why the server refuses its disk, if it does.
+    pub(crate) refusal: Option<Refusal>,
+    disk_slow: u64,
+    /// By lane.
+    disk_stalled_until: [Micros; LANES],
+    /// The number of runs since the start.
+    runs: u64,
+    /// The number of effects so far, through all starts.
+    pub(crate) effects: u64,
+    records: Records,
+    restores: admin::Restores,
+}
+
+impl Host {
+    pub(crate) fn new(noise: &Noise, index: usize, swarm: &Swarm) -> Self {
+        let key = (u64::try_from(index).expect("few servers"), 0);
+        let drift = swarm.drift_ppm;
+        let off = noise.range_or(Domain::Drift, key, 0, drift * 2, drift);
+        let rate = SECOND + off - drift;
+        let wall = noise.range_or(Domain::Wall, key, 0, 4_000, 2_000);
+        let wall_offset_ms = i64::try_from(wall).expect("small") - 2_000;
+        let files = Files::new(swarm.deployment, swarm.servers);
+        Host {
+            index,
+            config: config(index, swarm),
+            members: files.spelled_for(index, &members(swarm)),
+            files,
+            reported: Membership::default(),
+            has_masters: swarm.masters,
+            is_marked: index < swarm.marked,
+            sync_limit: swarm.sync_limit,
+            replica: None,
+            process: 0,
+            disk: SimDisk::with(swarm.disk.volume),
+            lanes: Default::default(),
+            inbox: VecDeque::new(),
+            tokens: Vec::new(),
+            out_of_space: None,
+            run_due: false,
+            busy_until: 0,
+            timer_due: None,
+            clock: Clock {
+                boot: 0,
+                rate,
+                wall_offset_ms,
+                frozen: None,
+            },
+            paused: false,
+            cpu_slow: 1,
+            resumed_at: 0,
+            purposes: BTreeMap::new(),
+            conns: BTreeMap::new(),
+            links: BTreeMap::new(),
+            accepted: 0,
+            clients: 0,
+            dies_after: None,
+            dies_at_file: None,
+            dies_again: VecDeque::new(),
+            dies_in_recovery: None,
+            disk_fate: None,
+            refusal: None,
+            disk_slow: 1,
+            disk_stalled_until: [0; LANES],
+            runs: 0,
+            effects: 0,
+            records: Records::default(),
+            restores: admin::Restores::default(),
+        }
+    }
+
+    /// Records the processes of this host below `directory`.
+    pub(crate) fn record(&mut self, directory: PathBuf) {
+        self.records = Records::new(directory);
+    }
+
+    /// Changes the keys of the server's hash tables from the next start on.
+    pub(crate) fn salt_hashes(&mut self, salt: u64) {
+        self.config.hash_salt = salt;
+    }
+
+    /// The running server.
+    pub(crate) fn replica(&self) -> Option<&Replica> {
+        self.replica.as_ref()
+    }
+
+    /// The running server and its disk.
+    pub(crate) fn replica_and_disk(&mut self) -> (Option<&mut Replica>, &SimDisk) {
+        (self.replica.as_mut(), &self.disk)
+    }
+
+    /// How many inputs wait, and how many operations its disk has to do.
+    pub(crate) fn queues(&self) -> (usize, usize) {
+        let operations = self
+            .lanes
+            .iter()
+            .map(|lane| lane.waiting.len() + usize::from(lane.running.is_some()));
+        (self.inbox.len(), operations.sum())
+    }
+
+    /// How many microseconds its clock shows in a second.
+    pub(crate) fn clock_rate(&self) -> u64 {
+        self.clock.rate
+    }
+
+    /// Whether a process runs and is not paused.
+    pub(crate) fn is_active(&self) -> bool {
+        self.replica.is_some() && !self.paused
+    }
+
+    // Life and death.
+
+    /// Recovers from the disk and runs.
+    pub(crate) fn start(&mut self, around: &mut Around<'_>) -> Result<Step, Broken> {
+        assert!(self.replica.is_none(), "a host runs one process");
+        let now = around.queue.now();
+        self.process += 1;
+        self.clock.boot = now;
+        self.runs = 0;
+        self.sync_limit = self.config.sync_limit;
+        let key = (self.name(), self.process);
+        let benign = self.process << 8 | self.name();
+        self.config.seed = around.noise.key(Domain::Server, key, benign);
+        let (local, wall) = (self.clock.local(now), self.clock.wall(now));
+        let mut settings = Settings::from(self.config.clone());
+        settings.members = self.members.clone();
+        settings.is_new = self.is_marked;
+        settings.migrate_from = around
+            .swarm
+            .migration
+            .map(Setup::migrate_from)
+            .unwrap_or_default();
+        settings.observer_masters = self.has_masters;
+        // Worlds have few observers, which reach no higher limit.
+        settings.observer_snapshots_max = core::num::NonZeroUsize::MIN;
+        settings.root_age = around.swarm.work.root_age;
+        settings.peer_auth = around.swarm.peer_proofs.rules();
+        security::configure(&mut settings, around.swarm);
+        self.read_files(&mut settings, around);
+        let disk = &mut self.disk;
+        self.accepted = 0;
+        self.clients = 0;
+        let started = panics::catch(|| self.records.start(settings, disk, local, wall));
+        self.disk.crash_after(None);
+        let name = server_name(self.index);
+        let started = started.map_err(|panic| {
+            let seen = format!("{name} panicked while it recovered: {panic}");
+            Broken::safety("a server never panics", seen).server(self.index)
+        })?;
+        let mut replica = match started {
+            Ok(_) if self.refusal.is_some() => {
+                let seen = format!("{name} starts, and {:?}", self.refusal);
+                let rule = "a server starts from no disk but its own";
+                return Err(Broken::safety(rule, seen).server(self.index));
+            }
+            Ok(replica) => replica,
+            Err(_) if self.disk.failed() == Some(Failure::Died) => {
+                around
+                    .notes
+                    .add(now, name, "dies within its recovery".to_owned());
+                let fate = self.dies_in_recovery.take().unwrap_or(Fate::lost());
+                return Ok(Step::Dies(fate));
+            }
+            Err(error)
+                if self.disk.failed().is_some()
+                    || self.refusal.is_some()
+                    || (around.swarm.beyond && self.disk.upheavals() > 0) =>
+            {
+                let words = format!("refuses to start: {error}");
+                around.notes.add(now, name, words);
+                let fate = self.fate_of_disk(Death::Refusal, around.swarm);
+                return Ok(Step::Dies(fate));
+            }
+            Err(StartError::Recovery(error @ RecoveryError::Damaged { .. }))
+                if self.is_alone_by_its_file()
+                    && !around.checks.names_another_voter(self.index, &self.disk)? =>
+            {
+                let words = format!("refuses to start, and is told who votes: {error}");
+                around.notes.add(now, name, words);
+                if let Some(members) = around.checks.write_file(self.index) {
+                    let members = with_others(members, around.swarm.servers);
+                    self.members = self.files.spelled_for(self.index, &members);
+                }
+                let fate = self.fate_of_disk(Death::Refusal, around.swarm);
+                return Ok(Step::Dies(fate));
+            }
+            Err(error) => {
+                let seen = format!("{name} cannot start: {error}");
+                let rule = "a server starts from whatever a crash leaves";
+                return Err(Broken::safety(rule, seen).server(self.index));
+            }
+        };
+        replica.hooks().record_applied();
+        self.replica = Some(replica);
+        around.net.up(self.index, self.process);
+        around
+            .chain
+            .push(now, 20, self.name(), &self.process.to_be_bytes());
+        around.notes.tell(
+            Kind::Start,
+            now,
+            name,
+            format!("starts, number {}", self.process),
+        );
+        self.busy_until = now;
+        self.dies_in_recovery = None;
+        if let Some(plan) = self.dies_again.pop_front() {
+            self.dies_after = Some(plan);
+        }
+        around.notes.record(Recorder::handles_all);
+        let mut step = self.effects(around)?;
+        if step == Step::Alive {
+            step = self.handle(Input::BatchEnd, around)?;
+        }
+        self.finish_step(step, around)
+    }
+
+    /// Whether others vote, and the configuration file names none of them. If the disk has lost their names as well, the
+    /// server cannot know that others have a copy of its data: a person has to say so.
+    fn is_alone_by_its_file(&self) -> bool {
+        let me = self.config.me;
+        let has_others = |members: &Membership| members.voters().any(|(id, _)| id != me);
+        !has_others(&self.members) && has_others(&self.reported)
+    }
+
+    /// The server gets an empty disk. If the members ever changed, its configuration file lists the present ones from now
+    /// on, as the program writes them: by the first file it might be alone, and found another ensemble.
+    pub(crate) fn replace_disk(&mut self, present: Option<&Membership>, servers: usize) {
+        self.disk.wipe();
+        self.files.wipe();
+        if let Some(members) = present {
+            self.members = self
+                .files
+                .spelled_for(self.index, &with_others(members, servers));
+        }
+    }
+
+    pub(crate) fn edit_members(&mut self, seats: &[Seat]) {
+        self.members = config::members_of(seats);
+    }
+
+    /// Tells a server that looks for a leader whom to follow.
+    pub(crate) fn suggest(
+        &mut self,
+        leader: usize,
+        around: &mut Around<'_>,
+    ) -> Result<Step, Broken> {
+        let local = self.clock.local(around.queue.now());
+        let Some(replica) = self.replica.as_mut().filter(|_| !self.paused) else {
+            return Ok(Step::Alive);
+        };
+        self.records.end();
+        around.checks.suggested(self.index);
+        let leader = ServerId(u64::try_from(leader + 1).expect("few servers"));
+        if let Err(panic) = panics::catch(|| replica.hooks().suggest_leader(local, leader)) {
+            let seen = format!("{} panicked: {panic}", server_name(self.index));
+            return Err(Broken::safety("a server never panics", seen).server(self.index));
+        }
+        let step = self.drain(around)?;
+        self.finish_step(step, around)
+    }
+
+    /// Asks a leader for other members, as an operator does.
+    pub(crate) fn change_members(
+        &mut self,
+        seats: &[Seat],
+        around: &mut Around<'_>,
+    ) -> Result<Step, Broken> {
+        self.propose_members(&lines_of(seats), around)
+    }
+
+    /// The same, for the lines of a member list.
+    pub(crate) fn propose_members(
+        &mut self,
+        lines: &str,
+        around: &mut Around<'_>,
+    ) -> Result<Step, Broken> {
+        let now = around.queue.now();
+        let (local, wall) = (self.clock.local(now), self.clock.wall(now));
+        let Some(replica) = self.replica.as_mut().filter(|_| !self.paused) else {
+            return Ok(Step::Alive);
+        };
+        self.records.end();
+        let asked = panics::catch(|| replica.hooks().suggest_members(local, wall, lines));
+        match asked {
+            Ok(Ok(())) => {}
+            Ok(Err(code)) => {
+                let words = format!("refuses other members: {code}");
+                around.notes.add(now, server_name(self.index), words);
+            }
+            Err(panic) => {
+                let seen = format!("{} panicked: {panic}", server_name(self.index));
+                return Err(Broken::safety("a server never panics", seen).server(self.index));
+            }
+        }
+        let step = self.drain(around)?;
+        self.finish_step(step, around)
+    }
+
+    /// Ends the process, and perhaps the machine.
+    pub(crate) fn die(&mut self, fate: Fate, around: &mut Around<'_>) {
+        let now = around.queue.now();
+        self.replica = None;
+        self.records.end();
+        self.inbox.clear();
+        self.restores = admin::Restores::default();
+        self.tokens.clear();
+        self.out_of_space = None;
+        self.run_due = false;
+        self.timer_due = None;
+        self.paused = false;
+        self.purposes.clear();
+        self.conns.clear();
+        self.links.clear();
+        self.dies_after = None;
+        self.dies_at_file = None;
+        let running: Vec<DiskOp> = self
+            .lanes
+            .iter_mut()
+            .filter_map(|lane| std::mem::take(lane).running?.what_may_be_left())
+            .collect();
+        let dice = &mut Dice::new(fate.key, Stream::Crash, 0);
+        match fate.death {
+            Death::Process | Death::Disk | Death::Refusal => {
+                self.disk.process_died(&running, dice);
+                around.net.process_down(self.index);
+            }
+            Death::Power(survival) => {
+                self.disk.power_lost(&running, survival, dice);
+                around.net.power_off(self.index);
+            }
+        }
+        around
+            .chain
+            .push(now, 21, self.name(), format!("{:?}", fate.death).as_bytes());
+        around.notes.tell(
+            Kind::Crash,
+            now,
+            server_name(self.index),
+            format!("dies: {}", words(fate.death)),
+        );
+    }
+
+    /// Moves the wall clock.
+    pub(crate) fn jump_wall(&mut self, by_ms: i64) {
+        self.clock.wall_offset_ms += by_ms;
+    }
+
+    /// Stops the process from running, without ending it.
+    pub(crate) fn pause(&mut self) {
+        self.paused = self.replica.is_some();
+    }
+
+    /// Lets a paused process run. The process sees the inputs of the pause in order within a connection, but not across
+    /// connections.
+    pub(crate) fn resume(&mut self, around: &mut Around<'_>) {
+        if self.paused {
+            self.paused = false;
+            let start = self.start_name();
+            let place = |waiting: &Waiting| match waiting {
+                Waiting::Told(told) => {
+                    let conn = u64::try_from(told.conn).expect("a count fits");
+                    let key = (start, conn);
+                    around.noise.range(Domain::Wakeup, key, 0, 1_000)
+                }
+                Waiting::Disk { .. }
+                | Waiting::DiskFull(_)
+                | Waiting::File(..)
+                | Waiting::Kerberos(..)
+                | Waiting::ClientKerberos(..) => 0,
+            };
+            self.inbox.make_contiguous().sort_by_key(place);
+            self.resumed_at = around.queue.now();
+            self.wake(around);
+        }
+    }
+
+    // Time.
+
+    fn wake(&mut self, around: &mut Around<'_>) {
+        if !self.run_due && self.is_active() {
+            self.run_due = true;
+            let due = self.busy_until.max(around.queue.now());
+            around
+                .queue
+                .at(due, Event::Host(self.index, self.process, HostEvent::Run));
+        }
+    }
+
+    fn set_timer(&mut self, around: &mut Around<'_>) {
+        let Some(deadline) = self.replica.as_ref().and_then(Replica::next_deadline) else {
+            return;
+        };
+        let due = self.clock.when(deadline).max(around.queue.now() + 1);
+        if self.timer_due.is_none_or(|known| due < known) {
+            self.timer_due = Some(due);
+            around
+                .queue
+                .at(due, Event::Host(self.index, self.process, HostEvent::Timer));
+        }
+    }
+
+    /// Whether a timer event is the one that was asked for last.
+    pub(crate) fn is_timer_current(&self, now: Micros) -> bool {
+        self.timer_due == Some(now)
+    }
+
+    fn name(&self) -> u64 {
+        u64::try_from(self.index).expect("few servers")
+    }
+
+    /// This start of this server, where something is left to chance.
+    fn start_name(&self) -> u64 {
+        self.name() << 32 | self.process
+    }
+}

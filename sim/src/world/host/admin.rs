@@ -1,0 +1,55 @@
+//! What an operator does to a server, through its admin port and its config file.
+
+use super::{Around, Host, Step};
+use crate::oracles::broken::Broken;
+use replica::io::{Input, RestoreError};
+use replica::{Command, RestoreStep};
+use zk_types::{Membership, Zxid};
+
+/// The batches of restore operations that a process has submitted. They are answered in order.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Restores {
+    unanswered: u32,
+    last_outcome: Option<Result<Zxid, RestoreError>>,
+}
+
+impl Restores {
+    pub(super) fn answered(&mut self, outcome: Result<Zxid, RestoreError>) {
+        self.unanswered -= 1;
+        self.last_outcome = (self.unanswered == 0).then_some(outcome);
+    }
+}
+
+impl Host {
+    pub(crate) fn take_snapshot(&mut self, around: &mut Around<'_>) -> Result<Step, Broken> {
+        self.administer(Input::Command(Command::TakeSnapshot), around)
+    }
+
+    pub(crate) fn submit_restore(
+        &mut self,
+        steps: Vec<RestoreStep>,
+        around: &mut Around<'_>,
+    ) -> Result<Step, Broken> {
+        self.restores.unanswered += 1;
+        self.restores.last_outcome = None;
+        self.administer(Input::Restore(steps), around)
+    }
+
+    /// The outcome of the last batch, once it is known.
+    pub(crate) fn take_restored(&mut self) -> Option<Result<Zxid, RestoreError>> {
+        self.restores.last_outcome.take()
+    }
+
+    /// Takes effect at the next start.
+    pub(crate) fn replace_config_file(&mut self, members: Membership) {
+        self.members = members;
+    }
+
+    fn administer(&mut self, input: Input<'_>, around: &mut Around<'_>) -> Result<Step, Broken> {
+        let mut step = self.handle(input, around)?;
+        if step == Step::Alive {
+            step = self.drain(around)?;
+        }
+        self.finish_step(step, around)
+    }
+}

@@ -1,0 +1,242 @@
+//! What a host tells its replica: bytes, connections, finished disk operations and due timers.
+
+use super::{Around, Host, Purpose, Step, Waiting, origin};
+use crate::oracles::broken::{Broken, server_name};
+use crate::report::trace::Recorder;
+use crate::world::net::{ConnNumber, Port, Side, Told, What};
+use crate::world::noise::Domain;
+use crate::world::panics;
+use replica::io::Input;
+use replica::{ConnId, PeerPort, Replica, accepted_link};
+use wal::FreeSpace;
+
+impl Host {
+    /// Something came from the network.
+    pub(crate) fn told(&mut self, told: Told, around: &mut Around<'_>) {
+        if told.process == self.process && self.replica.is_some() {
+            self.inbox.push_back(Waiting::Told(told));
+            self.wake(around);
+        }
+    }
+
+    /// The replica's deadline may have come.
+    pub(crate) fn timer(&mut self, around: &mut Around<'_>) -> Result<Step, Broken> {
+        self.timer_due = None;
+        self.run(around)
+    }
+
+    /// Takes the waiting inputs and the due timers.
+    pub(crate) fn run(&mut self, around: &mut Around<'_>) -> Result<Step, Broken> {
+        self.run_due = false;
+        if !self.is_active() {
+            return Ok(Step::Alive);
+        }
+        let now = around.queue.now();
+        let batch = around.swarm.batch_max.max(1);
+        let mut taken = 0;
+        while taken < batch {
+            let Some(waiting) = self.inbox.pop_front() else {
+                break;
+            };
+            taken += 1;
+            if let Step::Dies(fate) = self.take(waiting, around)? {
+                return Ok(Step::Dies(fate));
+            }
+        }
+        let key = (self.start_name(), self.runs);
+        self.runs += 1;
+        let (low, high) = around.swarm.input_cost;
+        let cost = around.noise.range(Domain::Cost, key, low, high);
+        self.busy_until = now + cost * (taken + 1) * self.cpu_slow;
+        let step = self.drain(around)?;
+        self.finish_step(step, around)
+    }
+
+    pub(super) fn take_now(
+        &mut self,
+        waiting: Waiting,
+        around: &mut Around<'_>,
+    ) -> Result<Step, Broken> {
+        match waiting {
+            Waiting::Kerberos(link, answer) => {
+                self.handle(Input::PeerKerberos { link, answer }, around)
+            }
+            Waiting::ClientKerberos(conn, answer) => {
+                self.handle(Input::ClientKerberos { conn, answer }, around)
+            }
+            Waiting::File(ticket, update) => {
+                around.notes.record(Recorder::handles_nothing);
+                self.update_file(ticket, update, around)
+            }
+            Waiting::DiskFull(free) => {
+                self.out_of_space
+                    .take_if(|directory| *directory == free.directory);
+                around
+                    .notes
+                    .record(|recorder| recorder.disk_heard(self.index, FreeSpace::TASK));
+                self.handle(Input::DiskFull(free), around)
+            }
+            Waiting::Disk { id, bytes } => {
+                around
+                    .notes
+                    .record(|recorder| recorder.disk_heard(self.index, id));
+                self.handle(Input::DiskDone { id, bytes }, around)
+            }
+            Waiting::Told(Told {
+                conn, side, what, ..
+            }) => {
+                let purpose = self.purposes.get(&conn).copied();
+                around.notes.record(|recorder| match &what {
+                    What::Bytes(bytes) => {
+                        recorder.received(self.index, conn, side.other(), bytes.len());
+                    }
+                    What::Closed if purpose.is_some() => recorder.lost(self.index, conn),
+                    What::Closed | What::Accepted(_) | What::Connected | What::Sent(_) => {
+                        recorder.handles_nothing();
+                    }
+                });
+                match (what, purpose) {
+                    (What::Accepted(port), None) => self.accept(conn, side, port, around),
+                    (What::Connected, Some(Purpose::Link(link))) => {
+                        self.records.connected(link);
+                        self.handle(Input::PeerConnected { link }, around)
+                    }
+                    (What::Bytes(bytes), Some(Purpose::Link(link))) => {
+                        let (wire, bytes) = ((conn, side.other()), &bytes);
+                        let now = around.queue.now();
+                        around.checks.heard(self.index, wire, now, bytes);
+                        self.handle(Input::PeerBytes { link, bytes }, around)
+                    }
+                    (What::Bytes(bytes), Some(Purpose::Client(conn))) => self.handle(
+                        Input::ClientBytes {
+                            conn,
+                            bytes: &bytes,
+                        },
+                        around,
+                    ),
+                    (What::Sent(bytes), Some(Purpose::Client(conn))) => {
+                        self.handle(Input::ClientSent { conn, bytes }, around)
+                    }
+                    (What::Closed, Some(Purpose::Link(link))) => {
+                        self.purposes.remove(&conn);
+                        self.links.remove(&link);
+                        self.handle(Input::PeerClosed { link }, around)
+                    }
+                    (What::Closed, Some(Purpose::Client(id))) => {
+                        self.purposes.remove(&conn);
+                        self.conns.remove(&id);
+                        self.handle(Input::ClientClosed { conn: id }, around)
+                    }
+                    // What is left of a connection that the server closed, and what a peer's
+                    // socket has taken, which nobody asks for.
+                    (
+                        What::Accepted(_)
+                        | What::Connected
+                        | What::Bytes(_)
+                        | What::Sent(_)
+                        | What::Closed,
+                        _,
+                    ) => Ok(Step::Alive),
+                }
+            }
+        }
+    }
+
+    fn accept(
+        &mut self,
+        conn: ConnNumber,
+        side: Side,
+        port: Port,
+        around: &mut Around<'_>,
+    ) -> Result<Step, Broken> {
+        around.net.taken(self.index, port);
+        let peer_port = match port {
+            Port::Election => PeerPort::Election,
+            Port::Quorum => PeerPort::Quorum,
+            Port::Client => {
+                self.clients += 1;
+                let id = ConnId(self.clients);
+                self.purposes.insert(conn, Purpose::Client(id));
+                self.conns.insert(id, conn);
+                let origin = origin(around.net, conn);
+                let port = 1024 + u16::try_from(conn % 60_000).expect("below 60 000");
+                let (conn, ip) = (id, origin.ip);
+                let step = self.handle(Input::ClientConnected { conn, ip, port }, around)?;
+                let is_told = step == Step::Alive && around.swarm.probes.is_some();
+                return match origin.subject.filter(|_| is_told) {
+                    Some(subject) => {
+                        self.handle(Input::ClientCertificate { conn, subject }, around)
+                    }
+                    None => Ok(step),
+                };
+            }
+        };
+        let link = accepted_link(self.accepted);
+        self.accepted += 1;
+        self.records.connected(link);
+        self.purposes.insert(conn, Purpose::Link(link));
+        self.links.insert(link, (conn, side));
+        self.handle(
+            Input::PeerAccepted {
+                link,
+                port: peer_port,
+                ip: around
+                    .net
+                    .ends(conn)
+                    .map(|(from, _, _)| around.net.location(from).ip()),
+            },
+            around,
+        )
+    }
+
+    pub(super) fn drain(&mut self, around: &mut Around<'_>) -> Result<Step, Broken> {
+        let now = around.queue.now();
+        around.notes.record(Recorder::handles_all);
+        let step = self.effects(around)?;
+        if step != Step::Alive {
+            return Ok(step);
+        }
+        let due = self.replica.as_ref().and_then(Replica::next_deadline);
+        if due.is_some_and(|due| due <= self.clock.local(now)) {
+            let step = self.handle(Input::Timeout, around)?;
+            if step != Step::Alive {
+                return Ok(step);
+            }
+        }
+        let step = self.handle(Input::BatchEnd, around)?;
+        self.after_batch(step, around)
+    }
+
+    pub(super) fn finish_step(
+        &mut self,
+        step: Step,
+        around: &mut Around<'_>,
+    ) -> Result<Step, Broken> {
+        if step == Step::Alive {
+            self.ask_kerberos();
+            self.set_timer(around);
+            if !self.inbox.is_empty() {
+                self.wake(around);
+            }
+        }
+        Ok(step)
+    }
+
+    pub(super) fn handle(
+        &mut self,
+        input: Input<'_>,
+        around: &mut Around<'_>,
+    ) -> Result<Step, Broken> {
+        let now = around.queue.now();
+        let (local, wall) = (self.clock.local(now), self.clock.wall(now));
+        let Some(replica) = self.replica.as_mut() else {
+            return Ok(Step::Alive);
+        };
+        self.records.input(local, wall, &input);
+        if let Err(panic) = panics::catch(|| replica.step(local, wall, input)) {
+            let seen = format!("{} panicked: {panic}", server_name(self.index));
+            return Err(Broken::safety("a server never panics", seen).server(self.index));
+        }
+        self.effects(around)
+    }
+}

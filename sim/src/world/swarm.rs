@@ -1,0 +1,462 @@
+//! The settings of a seed's world: sizes, limits, and kinds of faults.
+
+mod apart;
+mod calm;
+mod disk_faults;
+mod fault;
+mod mishaps;
+mod security;
+mod words;
+
+use self::apart::{
+    Apart, groups, late_and_marked, locality, masters, member_lists, minority, net_knobs,
+    observers, peer_proofs, roaming, root_age, volume, weights,
+};
+pub use self::disk_faults::DiskFault;
+pub use self::fault::Fault;
+pub(crate) use self::security::Throttles;
+use crate::faults::nemesis::MishapKind;
+use crate::operator::migration::{self, Setup};
+pub use crate::oracles::evidence::Locality;
+use crate::oracles::policy::Policy;
+use crate::workload::Recipes;
+use crate::world::deployment::Deployment;
+use crate::world::disk::Volume;
+use crate::world::draws::{Dice, Stream};
+use crate::world::host::PeerProofs;
+use crate::world::net::NetKnobs;
+use crate::world::options::Profile;
+use crate::world::queue::Micros;
+use serde::{Deserialize, Serialize};
+
+/// What clients do with the members in `/zookeeper/config`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum MemberLists {
+    /// They do not read the node.
+    #[default]
+    Ignored,
+    /// Clients watch the node, and prefer the members to other servers.
+    Followed,
+}
+
+/// What servers without a quorum do.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
+)]
+#[serde(rename_all = "kebab-case")]
+pub enum Minority {
+    /// They serve nobody.
+    #[default]
+    Silent,
+    /// The servers serve clients that only read, and clients accept such servers.
+    Readable,
+}
+
+/// The draws of a seed before its world begins.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Swarm {
+    pub(crate) servers: usize,
+    /// The number of observers; the last servers are the observers.
+    pub(crate) observers: usize,
+    /// Whether followers may feed observers.
+    pub(crate) masters: bool,
+    #[serde(default)]
+    pub(crate) peer_proofs: PeerProofs,
+    /// The weights of the voters' votes; empty where a majority decides.
+    pub(crate) weights: Vec<u32>,
+    /// The number of groups of voters in the first config files.
+    pub(crate) groups: usize,
+    /// Whether members may change while the servers run.
+    pub(crate) reconfigures: bool,
+    pub(crate) deployment: Deployment,
+    /// How many servers, the first ones, have disks that are marked as new.
+    pub(crate) marked: usize,
+    /// How many servers, the last ones, start when the others may have an ensemble.
+    pub(crate) late: usize,
+    pub(crate) clients: usize,
+    /// After how many of a million requests a program gives its client other servers.
+    pub(crate) roaming: u32,
+    pub(crate) member_lists: MemberLists,
+    pub(crate) tick: Micros,
+    pub(crate) init_limit: u32,
+    pub(crate) sync_limit: u32,
+    pub(crate) segment_bytes: u64,
+    pub(crate) snapshot_txns: u32,
+    pub(crate) snapshot_nodes_per_txn: u32,
+    pub(crate) snapshot_log_bytes: u64,
+    pub(crate) snapshots_kept: u32,
+    pub(crate) window_bytes_max: usize,
+    pub(crate) backlog_bytes_max: usize,
+    pub(crate) chunk_bytes: u32,
+    pub(crate) counter_max: u32,
+    pub(crate) outstanding_max: u32,
+    pub(crate) frame_bytes_max: usize,
+    pub(crate) session_timeout: (Micros, Micros),
+    pub(crate) locality: Locality,
+    pub(crate) minority: Minority,
+    pub(crate) net: NetKnobs,
+    pub(crate) disk: DiskKnobs,
+    /// Most by which a monotonic clock is off, in parts per million.
+    pub(crate) drift_ppm: u64,
+    /// Most inputs that a server takes before it ends a batch.
+    pub(crate) batch_max: u64,
+    /// Microseconds of computing per input.
+    pub(crate) input_cost: (Micros, Micros),
+    /// How long faults go on.
+    pub(crate) safety: Micros,
+    /// The kinds of faults, with their weights.
+    pub(crate) faults: Vec<(Fault, u32)>,
+    /// Mean time between two of them, or between two showers of them.
+    pub(crate) fault_interval: Micros,
+    /// How many strike at least, where any do.
+    pub(crate) faults_least: u64,
+    /// How many operations clients have answered at least.
+    pub(crate) ops_least: u64,
+    /// Mean time between two operations of a client.
+    pub(crate) think: Micros,
+    /// Operations a client has under way at most.
+    pub(crate) depth: usize,
+    pub(crate) work: WorkWeights,
+    /// Whether servers answer only clients with a proven identity.
+    pub(crate) demands_proof: bool,
+    /// The security settings; see [`Swarm::policy`].
+    pub(crate) policy: Policy,
+    /// Whether clients authenticate even if that is not required.
+    pub(crate) has_logins: bool,
+    /// Whether some clients have a chroot.
+    pub(crate) has_chroots: bool,
+    /// The mean time between two launches of probes; `None` without probes.
+    pub(crate) probes: Option<Micros>,
+    pub(crate) throttles: Throttles,
+    /// Requests under way above which further ones wait, 0 for no limit.
+    pub(crate) requests_max: usize,
+    /// Sessions that may be opened at once, and again with each tick; 0 for no limit.
+    pub(crate) connects_max: u64,
+    /// Of a hundred faults, how many come right behind another one.
+    pub(crate) together: u32,
+    /// The mean time between two suggestions of the adversary that tells servers whom to follow; `None` without an
+    /// adversary.
+    pub(crate) adversary: Option<Micros>,
+    /// Whether a test or a scenario chooses the faults.
+    pub(crate) by_hand: bool,
+    /// Whether faults have no budget.
+    #[serde(default)]
+    pub(crate) beyond: bool,
+    /// The Apache ensemble that the servers migrate from.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) migration: Option<Setup>,
+}
+
+/// How fast a disk is, in microseconds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DiskKnobs {
+    pub(crate) sync: (Micros, Micros),
+    pub(crate) other: (Micros, Micros),
+    /// Whether power loss may leave part of a sector.
+    pub(crate) torn: bool,
+    #[serde(default)]
+    pub(crate) volume: Volume,
+}
+
+/// How often clients do what.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WorkWeights {
+    pub(crate) create: u32,
+    pub(crate) delete: u32,
+    pub(crate) set: u32,
+    pub(crate) sequential: u32,
+    pub(crate) ephemeral: u32,
+    pub(crate) multi: u32,
+    pub(crate) read: u32,
+    pub(crate) watch: u32,
+    pub(crate) sync: u32,
+    /// Give the session up and open another.
+    pub(crate) close: u32,
+    /// The number of hot paths, which all clients write to.
+    pub(crate) paths: usize,
+    /// Of twenty values, how many are long.
+    pub(crate) long: u64,
+    pub(crate) recipes: Recipes,
+    /// Where the counters of the root begin. If not at zero, they overflow soon, and clients write the root.
+    #[serde(default)]
+    pub(crate) root_age: i32,
+}
+
+impl Swarm {
+    /// Draws the world of a seed.
+    pub(crate) fn draw(seed: u64, profile: Profile) -> Self {
+        if profile == Profile::Migration {
+            return migration::swarm(seed);
+        }
+        let dice = &mut Dice::new(seed, Stream::Swarm, 0);
+        let lite = matches!(
+            profile,
+            Profile::Lite | Profile::Operator | Profile::Recipes
+        );
+        let servers = match (lite, dice.below(100)) {
+            _ if profile == Profile::Operator => crate::operator::servers(seed),
+            (true, 0..12) => 1,
+            (true, 12..24) => 2,
+            (true, _) | (false, 0..45) => 3,
+            (false, 45..55) => 4,
+            (false, 55..80) => 5,
+            (false, 80..88) => 6,
+            (false, _) => 7,
+        };
+        let tick_ms = dice.octaves(50, if lite { 2_000 } else { 10_000 });
+        let tick = mishaps::longest_tick(seed).unwrap_or(tick_ms * 1_000);
+        let small = dice.percent(60);
+        let timeout_min = tick * dice.range(2, 4);
+        let timeout_max = timeout_min.max(tick * dice.range(8, 20));
+        let safety = tick * dice.range(30, 100);
+        let safety = if lite {
+            safety.clamp(25_000_000, 120_000_000) / 3
+        } else {
+            safety.clamp(240_000_000, 300_000_000)
+        };
+        let clients = if lite { 2 } else { dice.range(2, 6) };
+        // Of all clients together.
+        let ops = if lite {
+            dice.range(100, 500)
+        } else {
+            dice.range(1_250, 2_000)
+        };
+        let think = safety * clients / ops;
+        let faults_wanted = dice.octaves(if lite { 6 } else { 30 }, if lite { 40 } else { 90 });
+        let fault_interval = (safety / faults_wanted).max(200_000);
+        // An ensemble needs a few ticks to become one; faults come in showers where they would
+        // otherwise never leave it so much.
+        let shower = (tick * 4).min(safety / 8).div_ceil(fault_interval).min(10);
+        let mut swarm = Swarm {
+            servers,
+            observers: observers(seed, servers),
+            masters: false,
+            peer_proofs: peer_proofs(seed),
+            weights: Vec::new(),
+            groups: 1,
+            reconfigures: false,
+            deployment: Deployment::default(),
+            marked: 0,
+            late: 0,
+            clients: usize::try_from(clients).expect("few"),
+            roaming: roaming(seed, servers),
+            member_lists: MemberLists::Ignored,
+            tick,
+            init_limit: u32::try_from(dice.range(5, 10)).expect("small"),
+            sync_limit: u32::try_from(dice.range(2, 6)).expect("small"),
+            segment_bytes: if small {
+                4_096
+            } else {
+                dice.octaves(4_096, 262_144)
+            },
+            snapshot_txns: u32::try_from(dice.octaves(if small { 4 } else { 40 }, 2_000))
+                .expect("small"),
+            snapshot_nodes_per_txn: mishaps::snapshot_nodes_per_txn(seed),
+            snapshot_log_bytes: if dice.percent(30) {
+                dice.octaves(2_048, 65_536)
+            } else {
+                0
+            },
+            snapshots_kept: u32::try_from(dice.range(1, 3)).expect("small"),
+            window_bytes_max: usize::try_from(dice.octaves(256, 1 << 20)).expect("small"),
+            backlog_bytes_max: mishaps::backlog(seed),
+            chunk_bytes: u32::try_from(dice.octaves(64, 65_536)).expect("small"),
+            counter_max: if dice.percent(25) {
+                u32::try_from(dice.octaves(10, 400)).expect("small")
+            } else {
+                u32::MAX - 65_536
+            },
+            outstanding_max: u32::try_from(dice.octaves(2, 1_000)).expect("small"),
+            frame_bytes_max: 1_048_575,
+            session_timeout: (timeout_min, timeout_max),
+            locality: locality(seed, servers),
+            minority: minority(seed, servers),
+            net: net_knobs(dice, seed, profile, tick),
+            disk: DiskKnobs {
+                sync: spread(dice, 100, 8_000),
+                other: spread(dice, 5, 200),
+                torn: dice.percent(40),
+                volume: volume(seed),
+            },
+            drift_ppm: if dice.percent(50) {
+                dice.octaves(10, 20_000)
+            } else {
+                0
+            },
+            batch_max: dice.octaves(1, 64),
+            input_cost: spread(dice, 2, 100),
+            safety,
+            faults: fault::draw(dice, profile, servers),
+            fault_interval: fault_interval * shower,
+            faults_least: if lite { 0 } else { 24 },
+            ops_least: if lite { 0 } else { 1_000 },
+            think: think.max(4_000),
+            depth: usize::try_from(dice.range(1, 6)).expect("small"),
+            work: work(dice, seed),
+            demands_proof: dice.percent(10),
+            policy: Policy::default(),
+            has_logins: false,
+            has_chroots: false,
+            probes: None,
+            throttles: Throttles::default(),
+            requests_max: if dice.percent(20) {
+                usize::try_from(dice.octaves(1, 50)).expect("small")
+            } else {
+                0
+            },
+            connects_max: if dice.percent(15) {
+                dice.octaves(1, 16)
+            } else {
+                0
+            },
+            together: u32::try_from(dice.range(0, 40).max(100 - 100 / shower)).expect("small"),
+            adversary: (profile != Profile::Quiet && dice.percent(50))
+                .then(|| dice.octaves((tick / 4).max(20_000), tick * 8)),
+            by_hand: false,
+            beyond: profile == Profile::Beyond,
+            migration: None,
+        };
+        swarm.add_mishaps(seed);
+        swarm.go_to_extremes(seed, profile);
+        disk_faults::add(seed, servers, &mut swarm.faults);
+        if swarm.beyond {
+            disk_faults::add_beyond(seed, &mut swarm.faults);
+        }
+        if profile == Profile::Recipes {
+            swarm.follow_recipes(dice);
+        }
+        if !swarm.beyond {
+            swarm.weights = weights(seed, swarm.voters());
+            (swarm.late, swarm.marked) = late_and_marked(seed, servers);
+        }
+        let changes = Fault::Mishap(MishapKind::Members);
+        if swarm.beyond {
+            swarm.faults.retain(|(fault, _)| *fault != changes);
+        }
+        swarm.reconfigures = swarm.faults.iter().any(|(fault, _)| *fault == changes);
+        if profile == Profile::Operator {
+            swarm.hand_to_operator(seed);
+        }
+        swarm.masters = masters(seed) && (swarm.observers > 0 || swarm.reconfigures);
+        swarm.member_lists = member_lists(seed, swarm.reconfigures);
+        if swarm.reconfigures && swarm.peer_proofs == PeerProofs::Ticket {
+            // A ticket has the host of a member, and here servers that have left must still follow.
+            swarm.peer_proofs = PeerProofs::Password;
+        }
+        let is_general = [Profile::Swarm, Profile::Lite, Profile::Hostile].contains(&profile);
+        if is_general {
+            swarm.groups = groups(seed, swarm.voters());
+            swarm.add_throttles(seed);
+            swarm.add_deployment(seed);
+        }
+        if is_general || [Profile::Quiet, Profile::Beyond].contains(&profile) {
+            swarm.add_security(seed, profile);
+        }
+        if swarm.demands_proof {
+            // They prove nothing, and nothing would come of their bad manners.
+            swarm.faults.retain(|(fault, _)| *fault != Fault::Rudeness);
+        }
+        swarm
+    }
+
+    /// Some clients that ask often and need sessions of the whole ensemble.
+    fn follow_recipes(&mut self, dice: &mut Dice) {
+        let clients = dice.range(2, 5);
+        self.clients = usize::try_from(clients).expect("few");
+        self.think = (self.safety * clients / dice.range(300, 1_500)).max(4_000);
+        self.locality = Locality::Global;
+        self.minority = Minority::Silent;
+        self.work.close = 0;
+        self.work.root_age = 0;
+        // Rude clients take over the sessions of other clients.
+        let is_wanted = |fault: Fault| fault != Fault::Rudeness && fault != Fault::ClientPause;
+        self.faults.retain(|(fault, _)| is_wanted(*fault));
+        // The mistakes of recipes show when a session ends without its client. So sessions are short, and clients stand
+        // still for longer.
+        self.session_timeout.1 = self.session_timeout.0;
+        let weights = self.faults.iter().map(|(_, weight)| *weight);
+        self.faults
+            .push((Fault::ClientPause, weights.max().unwrap_or(1) * 2));
+    }
+
+    /// How many servers there are.
+    pub fn servers(&self) -> usize {
+        self.servers
+    }
+
+    /// How many servers vote; the observers come behind them.
+    pub(crate) fn voters(&self) -> usize {
+        self.servers - self.observers.min(self.servers - 1)
+    }
+
+    /// Whether nothing is broken on purpose, and no limit makes a client wait.
+    pub(crate) fn is_calm(&self) -> bool {
+        let is_unbroken = self.faults.is_empty() && self.adversary.is_none() && !self.by_hand;
+        let is_unthrottled = self.requests_max == 0
+            && self.connects_max == 0
+            && self.throttles == Throttles::default();
+        // A full epoch ends, and the next one may come later than a short session.
+        is_unbroken && is_unthrottled && self.counter_max > 1_000_000
+    }
+}
+
+fn rate(dice: &mut Dice, low: u64, high: u64) -> u32 {
+    u32::try_from(dice.octaves(low, high)).expect("rates are below a million")
+}
+
+/// A range around a typical value.
+fn spread(dice: &mut Dice, low: u64, high: u64) -> (Micros, Micros) {
+    let typical = dice.octaves(low, high);
+    (typical / 2 + 1, typical * 2)
+}
+
+fn work(dice: &mut Dice, seed: u64) -> WorkWeights {
+    let mut weight = |most: u64| u32::try_from(dice.range(0, most)).expect("small");
+    WorkWeights {
+        create: 1 + weight(20),
+        delete: weight(15),
+        set: 1 + weight(20),
+        sequential: weight(10),
+        ephemeral: weight(12),
+        multi: weight(10),
+        read: 1 + weight(20),
+        watch: weight(20),
+        sync: weight(6),
+        close: weight(2),
+        paths: 2 + usize::try_from(weight(10)).expect("small"),
+        long: 1 + u64::from(weight(12).saturating_sub(6)),
+        recipes: Recipes::draw(&mut Apart::Recipes.dice(seed)),
+        root_age: root_age(seed),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn some_seeds_know_no_faults_and_all_sizes_occur() {
+        let drawn: Vec<Swarm> = (0..400)
+            .map(|seed| Swarm::draw(seed, Profile::Swarm))
+            .collect();
+        let calm = drawn.iter().filter(|swarm| swarm.faults.is_empty()).count();
+        assert!((20..100).contains(&calm), "{calm}");
+        for servers in 3..=7 {
+            assert!(drawn.iter().any(|swarm| swarm.servers == servers));
+        }
+        let lite = |seed| Swarm::draw(seed, Profile::Lite).servers;
+        for servers in 1..=3 {
+            assert!((0..400).any(|seed| lite(seed) == servers));
+        }
+        assert!(drawn.iter().any(|swarm| swarm.observers == 2));
+        assert!(drawn.iter().any(|swarm| swarm.masters));
+        for proofs in [PeerProofs::Password, PeerProofs::Ticket] {
+            assert!(drawn.iter().any(|swarm| swarm.peer_proofs == proofs));
+        }
+        for locality in [Locality::Local, Locality::UntilEphemeral] {
+            assert!(drawn.iter().any(|swarm| swarm.locality == locality));
+        }
+    }
+}
