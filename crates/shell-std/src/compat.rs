@@ -2,10 +2,8 @@
 #![expect(deprecated, reason = "this module defines the deprecated API")]
 
 use crate::around::{Around, Listener, PeerKerberosDesk};
-use crate::data_directory::DataDirectories;
 use crate::event::{self, EventSink, ServerEvent};
 use crate::failure::SpawnError;
-use crate::file_disk::DiskError;
 use crate::inspector::Inspector;
 use crate::listening::{BindError, BoundPort};
 use crate::server_loop::{Reporter, ServerLoop};
@@ -18,6 +16,8 @@ use std::fmt;
 use std::io;
 use std::mem;
 use std::net::SocketAddr;
+use wal_fs::DataDirectories;
+use wal_fs::DiskError;
 use zab_core::{LinkId, Role};
 use zk_types::ServerId;
 

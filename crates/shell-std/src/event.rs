@@ -1,12 +1,12 @@
 //! What a server reports to its operator.
 
 use crate::around::Listener;
-use crate::file_disk::DiskError;
 use crate::listening::BindError;
 use replica::PeerPort;
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
+use wal_fs::DiskError;
 use zab_core::LinkId;
 use zk_types::ServerId;
 

@@ -1,8 +1,8 @@
 //! Why a server does not start, or stops by itself.
 
-use crate::file_disk::DiskError;
 use crate::listening::BindError;
 use std::io;
+use wal_fs::DiskError;
 
 /// Why a server did not start.
 #[derive(Debug, thiserror::Error)]

@@ -3,7 +3,6 @@
 use crate::around::Listener;
 use crate::batch::Batch;
 use crate::file_updates::FileOutcome;
-use crate::lanes::LaneReport;
 use crate::look::{Look, RestoreCallback};
 use crate::queue::Queue;
 use crate::stream::Stream;
@@ -13,6 +12,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::mpsc::Receiver;
 use tls::TlsError;
+use wal_fs::LaneReport;
 use zab_core::LinkId;
 
 /// One thing that happened.

@@ -13,18 +13,15 @@ mod clock;
 mod closing;
 mod compat;
 mod connection;
-mod data_directory;
 mod descriptors;
 mod encryption;
 mod event;
 mod failure;
-mod file_disk;
 mod file_updates;
 mod handshakes;
 mod inbox;
 mod inspector;
 mod io_threads;
-mod lanes;
 mod listening;
 mod look;
 mod pair;
@@ -46,15 +43,12 @@ pub use clock::Clock;
 pub use compat::{
     Notice, NoticeSink, PeerAddress, Report, ReportSink, ServerOptions, bind, recover,
 };
-pub use data_directory::{DataDirectories, DirectoryError, WhenMissing};
 pub use descriptors::count_descriptors;
 pub use encryption::{Accepts, ClientEncryption, Encryption, PeerEncryption};
 pub use event::{EventSink, ServerEvent};
 pub use failure::{ServerFailure, SpawnError};
-pub use file_disk::{DiskError, FileDisk};
 pub use file_updates::{FileJob, FileOutcome, FileWriter};
 pub use inspector::Inspector;
-pub use lanes::{LaneReport, Lanes};
 pub use listening::{BindError, BoundPort, PORT_AGAIN, Port};
 pub use recording::RecordTo;
 pub use server::{Pause, Server, serves};
@@ -63,3 +57,6 @@ pub use settings::{KerberosDesk, PeerListen, ServerSettings};
 pub use starting::{Ports, Recovered};
 pub use tls;
 pub use unsent::Unsent;
+pub use wal_fs::{
+    DataDirectories, DirectoryError, DiskError, FileDisk, LaneReport, Lanes, WhenMissing,
+};

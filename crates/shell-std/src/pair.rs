@@ -9,9 +9,7 @@
 
 use crate::Clock;
 use crate::failure::ServerFailure;
-use crate::file_disk::DiskError;
 use crate::inbox::{Event, Inbox};
-use crate::lanes::{LaneReport, SPACE_AGAIN, may_wait, report_of, reports_of_waiting};
 use crate::reactor::Reactor;
 use std::mem;
 use std::net::SocketAddr;
@@ -20,6 +18,8 @@ use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 use wal::{Disk, DiskOp, DiskTask};
+use wal_fs::DiskError;
+use wal_fs::{LaneReport, SPACE_AGAIN, may_wait, report_of, reports_of_waiting};
 
 /// A server that two threads work for.
 pub(crate) struct Pair<D> {

@@ -4,12 +4,10 @@ use crate::addresses::Addresses;
 use crate::closing::Closing;
 use crate::encryption::PeerEncryption;
 use crate::failure::{ServerFailure, SpawnError};
-use crate::file_disk::{DiskError, FileDisk};
 use crate::handshakes::TlsAcceptors;
 use crate::inbox::{Event, Inbox};
 use crate::inspector::Inspector;
 use crate::io_threads::IoThreads;
-use crate::lanes::BackgroundLanes;
 use crate::pair::Pair;
 use crate::reactor::{self, Reactor};
 use crate::server_loop::ServerLoop;
@@ -27,6 +25,8 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use wal::Disk;
+use wal_fs::BackgroundLanes;
+use wal_fs::{DiskError, FileDisk};
 use zab_core::Role;
 
 /// A running server. Dropping the handle leaves the server running; [`Server::stop`] ends it.

@@ -7,7 +7,6 @@ use crate::compat::PeerOverrides;
 use crate::event::ServerEvent;
 use crate::failure::ServerFailure;
 use crate::file_updates::{FileJob, FileOutcome, FileWriter};
-use crate::lanes::LaneReport;
 use crate::listening::BindError;
 use crate::look::RestoreCallback;
 use crate::settings::{KerberosDesk, ServerSettings};
@@ -23,6 +22,7 @@ use std::mem;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use wal::FreeSpace;
+use wal_fs::LaneReport;
 use zab_core::LinkId;
 use zk_types::{Instant, ServerId, WallTime};
 

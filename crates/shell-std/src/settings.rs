@@ -1,7 +1,6 @@
 //! The settings of a server and its shell.
 
 use crate::around::PeerKerberosDesk;
-use crate::data_directory::DataDirectories;
 use crate::encryption::Encryption;
 use crate::event::{EventSink, ServerEvent};
 use crate::file_updates::FileWriter;
@@ -13,6 +12,7 @@ use std::mem;
 use std::net::SocketAddr;
 use std::num::NonZero;
 use std::thread;
+use wal_fs::DataDirectories;
 use zab_core::Role;
 use zk_types::ServerId;
 

@@ -9,7 +9,6 @@ use crate::encryption::PeerConnector;
 use crate::file_updates::{FileJob, FileOutcome};
 use crate::inbox::{Event, Inbox};
 use crate::io_threads::{IoThreads, RemoteSocket};
-use crate::lanes::BackgroundLanes;
 use crate::stream::Stream;
 use crate::tokens::register;
 use mio::Registry;
@@ -22,6 +21,7 @@ use std::sync::mpsc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use wal::{DiskTask, Lane};
+use wal_fs::BackgroundLanes;
 use zab_core::LinkId;
 use zk_types::{Instant, WallTime};
 

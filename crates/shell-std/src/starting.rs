@@ -3,16 +3,16 @@
 use crate::Clock;
 use crate::around::Listener;
 use crate::clock::pause;
-use crate::data_directory::DataDirectories;
 use crate::encryption::{Accepts, Encryption};
 use crate::event::ServerEvent;
 use crate::failure::SpawnError;
-use crate::file_disk::FileDisk;
 use crate::listening::{BindError, BoundPort, PORT_AGAIN, Port};
 use crate::settings::{PeerListen, ServerSettings};
 use recording::{RecordTo, Recorded, Recorder};
 use replica::{Config, PeerPort, Replica, Settings, StartError};
 use std::net::SocketAddr;
+use wal_fs::DataDirectories;
+use wal_fs::FileDisk;
 use zk_types::Standing;
 
 impl ServerSettings {

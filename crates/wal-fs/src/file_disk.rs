@@ -1,7 +1,7 @@
 //! A disk made of files in two directories.
 
-use crate::clock::pause;
 use crate::data_directory::{DataDirectories, FILE_MODE};
+use crate::retry::pause;
 use rustix::fs::statvfs;
 use rustix::io::Errno;
 use std::collections::BTreeMap;

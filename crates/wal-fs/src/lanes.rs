@@ -65,13 +65,14 @@ impl Lanes {
 
 /// The threads of the background lanes, by directory.
 #[derive(Debug)]
-pub(crate) struct BackgroundLanes {
+pub struct BackgroundLanes {
     segments: LaneThread,
     snapshots: LaneThread,
 }
 
 impl BackgroundLanes {
-    pub(crate) fn start<R>(disk: &FileDisk, report: R) -> io::Result<BackgroundLanes>
+    /// Starts the threads.
+    pub fn start<R>(disk: &FileDisk, report: R) -> io::Result<BackgroundLanes>
     where
         R: Fn(LaneReport) + Clone + Send + 'static,
     {
@@ -81,14 +82,16 @@ impl BackgroundLanes {
         })
     }
 
-    pub(crate) fn push(&self, directory: Directory, task: DiskTask) {
+    /// Queues a task.
+    pub fn push(&self, directory: Directory, task: DiskTask) {
         match directory {
             Directory::Log => self.segments.push(task),
             Directory::Data => self.snapshots.push(task),
         }
     }
 
-    pub(crate) fn finish(self) {
+    /// Waits for the threads.
+    pub fn finish(self) {
         self.snapshots.finish();
         self.segments.finish();
     }
@@ -138,11 +141,7 @@ impl LaneThread {
 
 /// What is to be reported of a task that is done. `buffer` is what was written last, and goes back to
 /// whoever writes next.
-pub(crate) fn report_of(
-    task: DiskTask,
-    answer: Vec<u8>,
-    buffer: &mut Vec<u8>,
-) -> Option<LaneReport> {
+pub fn report_of(task: DiskTask, answer: Vec<u8>, buffer: &mut Vec<u8>) -> Option<LaneReport> {
     if let DiskOp::Write { bytes, .. } = task.op {
         *buffer = bytes;
         buffer.clear();
@@ -158,14 +157,14 @@ pub(crate) fn report_of(
 
 /// Whether a failed task is tried again until the directory has space. Syncs are not: a failed sync may
 /// have dropped pages, and a second one would not write them.
-pub(crate) fn may_wait(op: &DiskOp, error: &DiskError) -> bool {
+pub fn may_wait(op: &DiskOp, error: &DiskError) -> bool {
     let writes = matches!(op, DiskOp::Write { .. } | DiskOp::Allocate { .. });
     writes && error.is_lack_of_space()
 }
 
 /// The reports about a task that waits for space: the free space comes first, so that the server can
 /// remove files.
-pub(crate) fn reports_of_waiting<D: Disk<Error = DiskError>>(
+pub fn reports_of_waiting<D: Disk<Error = DiskError>>(
     disk: &mut D,
     task: &DiskTask,
     error: DiskError,
@@ -284,7 +283,7 @@ impl<R: Fn(LaneReport)> Runner<R> {
 }
 
 /// Time between two tries of an operation that waits for space.
-pub(crate) const SPACE_AGAIN: Duration = Duration::from_millis(250);
+pub const SPACE_AGAIN: Duration = Duration::from_millis(250);
 
 #[cfg(test)]
 mod tests {

@@ -1,6 +1,6 @@
 //! The directories of one server: made when missing, and locked against a second process.
 
-use crate::clock::{Clock, pause};
+use crate::retry::pause;
 use std::fs::{self, DirBuilder, File, Permissions, TryLockError};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
@@ -190,19 +190,19 @@ fn lock(
         .write(true)
         .open(path)
         .map_err(unusable)?;
-    let clock = Clock::start();
-    let mut until = None;
+    let mut time_left = None;
     loop {
         match file.try_lock() {
             Ok(()) => return Ok(file),
             Err(TryLockError::Error(source)) => return Err(unusable(source)),
             Err(TryLockError::WouldBlock) => {}
         }
-        let until = *until.get_or_insert_with(|| clock.now() + patience(directory));
-        if clock.now() >= until {
+        let time_left = time_left.get_or_insert_with(|| patience(directory));
+        if time_left.is_zero() {
             return Err(DirectoryError::InUse(directory.to_path_buf()));
         }
         pause(LOCK_AGAIN);
+        *time_left = time_left.saturating_sub(LOCK_AGAIN);
     }
 }
 
