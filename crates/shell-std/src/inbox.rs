@@ -12,7 +12,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::mpsc::Receiver;
 use tls::TlsError;
-use wal_fs::LaneReport;
+use wal_fs::DiskReport;
 use zab_core::LinkId;
 
 /// One thing that happened.
@@ -31,7 +31,7 @@ pub(crate) enum Event {
     Certificates(Result<(), TlsError>),
     /// What Kerberos says to the last token of a link.
     Kerberos(LinkId, PeerKerberosAnswer),
-    Lane(LaneReport),
+    Lane(DiskReport),
     FileUpdated(FileOutcome),
     Descriptors(u64, u64),
     /// The other servers are out of reach from now on.

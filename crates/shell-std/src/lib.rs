@@ -58,5 +58,6 @@ pub use starting::{Ports, Recovered};
 pub use tls;
 pub use unsent::Unsent;
 pub use wal_fs::{
-    DataDirectories, DirectoryError, DiskError, FileDisk, LaneReport, Lanes, WhenMissing,
+    DataDirectories, DirectoryError, DiskError, DiskReport as LaneReport, DiskThreads as Lanes,
+    FileDisk, WhenMissing,
 };

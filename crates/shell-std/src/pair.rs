@@ -11,6 +11,7 @@ use crate::Clock;
 use crate::failure::ServerFailure;
 use crate::inbox::{Event, Inbox};
 use crate::reactor::Reactor;
+use std::collections::VecDeque;
 use std::mem;
 use std::net::SocketAddr;
 use std::ops::ControlFlow;
@@ -19,7 +20,7 @@ use std::thread;
 use std::time::Duration;
 use wal::{Disk, DiskOp, DiskTask};
 use wal_fs::DiskError;
-use wal_fs::{LaneReport, SPACE_AGAIN, may_wait, report_of, reports_of_waiting};
+use wal_fs::{Attempt, SPACE_RETRY_INTERVAL, TaskRunner};
 
 /// A server that two threads work for.
 pub(crate) struct Pair<D> {
@@ -212,47 +213,29 @@ impl<D: Disk<Error = DiskError> + Clone> Pair<D> {
 
     /// Runs tasks of the log, in order, and reports them to the loop.
     fn run(&self, tasks: Vec<DiskTask>) {
-        let mut disk = self.disk.clone();
-        let mut buffer = Vec::new();
+        let report = |report| self.inbox.send(Event::Lane(report));
+        let mut runner = TaskRunner::new(self.disk.clone(), report);
         let started = self.clock.now();
-        for task in tasks {
-            if self.log().failed {
-                return;
-            }
-            let report = match self.run_when_there_is_space(&mut disk, &task) {
-                Ok(answer) => report_of(task, answer, &mut buffer),
-                Err(error) => {
-                    self.log().failed = true;
-                    Some(LaneReport::Failed(error))
-                }
+        let mut tasks = VecDeque::from(tasks);
+        while let Some(task) = tasks.pop_front() {
+            let may_retry = match &*self.log() {
+                Log { failed: true, .. } => return,
+                log => !log.over,
             };
-            if let Some(report) = report {
-                self.inbox.send(Event::Lane(report));
+            match runner.run(task, may_retry) {
+                Attempt::Done => {}
+                Attempt::Retry(task) => {
+                    tasks.push_front(task);
+                    let (called, log) = (&self.called, self.log());
+                    drop(called.wait_timeout_while(log, SPACE_RETRY_INTERVAL, |log| !log.over));
+                }
+                Attempt::Failed | _ => self.log().failed = true,
             }
         }
         let took = self.clock.now().since(started).as_micros();
         let took = u64::try_from(took).unwrap_or(u64::MAX / 8);
         let mut log = self.log();
         log.usual_micros = (log.usual_micros * 7 + took) / 8;
-    }
-
-    /// Runs a task. If the disk is full, the task is tried again until the disk has space or the server
-    /// stops.
-    fn run_when_there_is_space(&self, disk: &mut D, task: &DiskTask) -> Result<Vec<u8>, DiskError> {
-        loop {
-            match disk.run(&task.op) {
-                Err(error) if may_wait(&task.op, &error) && !self.log().over => {
-                    for report in reports_of_waiting(disk, task, error) {
-                        self.inbox.send(Event::Lane(report));
-                    }
-                    let waited = self
-                        .called
-                        .wait_timeout_while(self.log(), SPACE_AGAIN, |log| !log.over);
-                    drop(waited.unwrap_or_else(PoisonError::into_inner));
-                }
-                outcome => return outcome,
-            }
-        }
     }
 
     fn end(&self) {

@@ -25,7 +25,7 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use wal::Disk;
-use wal_fs::BackgroundLanes;
+use wal_fs::DiskThreads;
 use wal_fs::{DiskError, FileDisk};
 use zab_core::Role;
 
@@ -202,7 +202,7 @@ pub(crate) fn prepare<D: Disk<Error = DiskError> + Clone>(
         clock,
         registry: poll.registry().try_clone()?,
         inbox: inbox.clone(),
-        background: BackgroundLanes::start(&disk, report)?,
+        background: DiskThreads::start_background(&disk, report)?,
         log_tasks: Vec::new(),
         names: Addresses::default(),
         io_threads: IoThreads::start(settings.io_threads, clock, &inbox)?,

@@ -22,7 +22,7 @@ use std::mem;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use wal::FreeSpace;
-use wal_fs::LaneReport;
+use wal_fs::DiskReport;
 use zab_core::LinkId;
 use zk_types::{Instant, ServerId, WallTime};
 
@@ -251,22 +251,22 @@ impl<A: Around> ServerLoop<A> {
     ///
     /// # Errors
     /// When the server cannot go on.
-    pub fn disk(&mut self, report: LaneReport) -> Result<(), ServerFailure> {
+    pub fn disk(&mut self, report: DiskReport) -> Result<(), ServerFailure> {
         match report {
             // Precedes every `Full`.
-            LaneReport::Done { id, bytes } if id == FreeSpace::TASK => {
+            DiskReport::Done { id, bytes } if id == FreeSpace::TASK => {
                 if let Some(free) = FreeSpace::read(&bytes) {
                     self.tell(Input::DiskFull(free));
                 }
             }
-            LaneReport::Done { id, bytes } => self.tell(Input::DiskDone { id, bytes }),
-            LaneReport::Full(_, error) => {
+            DiskReport::Done { id, bytes } => self.tell(Input::DiskDone { id, bytes }),
+            DiskReport::Full(_, error) => {
                 if self.is_out_of_space {
                     return Err(error.into());
                 }
                 self.report(ServerEvent::DiskFull(error));
             }
-            LaneReport::Failed(error) => return Err(error.into()),
+            DiskReport::Failed(error) => return Err(error.into()),
         }
         Ok(())
     }

@@ -21,7 +21,7 @@ use std::sync::mpsc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use wal::{DiskTask, Lane};
-use wal_fs::BackgroundLanes;
+use wal_fs::DiskThreads;
 use zab_core::LinkId;
 use zk_types::{Instant, WallTime};
 
@@ -29,7 +29,7 @@ pub(crate) struct Sockets {
     pub(crate) clock: Clock,
     pub(crate) registry: Registry,
     pub(crate) inbox: Inbox,
-    pub(crate) background: BackgroundLanes,
+    pub(crate) background: DiskThreads,
     /// Log operations of the current batch.
     pub(crate) log_tasks: Vec<DiskTask>,
     pub(crate) names: Addresses,
@@ -173,7 +173,7 @@ impl Around for Sockets {
     fn push(&mut self, task: DiskTask) {
         match task.lane {
             Lane::Log => self.log_tasks.push(task),
-            Lane::Background(directory) => self.background.push(directory, task),
+            Lane::Background(_) => self.background.push(task),
         }
     }
 }

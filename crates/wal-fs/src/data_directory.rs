@@ -1,4 +1,4 @@
-//! The directories of one server: made when missing, and locked against a second process.
+//! The directories of one server: created if missing, and locked against a second process.
 
 use crate::retry::pause;
 use std::fs::{self, DirBuilder, File, Permissions, TryLockError};
@@ -23,10 +23,10 @@ pub struct DataDirectories {
     _locks: Arc<Vec<File>>,
 }
 
-/// Why the directories of a server cannot be used.
+/// Why a server's directories cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum DirectoryError {
-    /// It does not exist and may not be made.
+    /// It does not exist and may not be created.
     #[error(
         "the directory {0} does not exist and is not created automatically; check that its disk is mounted, \
          or create it"
@@ -39,36 +39,36 @@ pub enum DirectoryError {
     Unusable {
         /// The directory.
         path: PathBuf,
-        /// What the system said.
+        /// The system's error.
         source: io::Error,
     },
-    /// Another process runs on it.
+    /// Another process has locked it.
     #[error(
         "the data directory {0} is in use by another server; stop that server first, or give this \
          server its own dataDir"
     )]
     InUse(PathBuf),
-    /// It holds data of Apache ZooKeeper and nothing of ours.
+    /// It holds Apache ZooKeeper's data, and none of Vivarium's.
     #[error(
         "{0} contains Apache ZooKeeper data; convert it with `vivarium import`, and set dataDir to the new directory"
     )]
     HoldsApacheData(PathBuf),
 }
 
-/// Whether missing directories are made (`datadir.autocreate`).
+/// Whether missing directories are created (`datadir.autocreate`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WhenMissing {
-    /// Make them.
+    /// Create them.
     Create,
     /// Refuse to start.
     Refuse,
 }
 
 impl DataDirectories {
-    /// The name of our directory in each of the configured ones.
+    /// The subdirectory of each configured directory that holds the files.
     pub const SUBDIRECTORY: &'static str = "vivarium-1";
 
-    /// Makes and locks the directories for logs (`dataLogDir`) and snapshots (`dataDir`), which
+    /// Creates and locks the directories for logs (`dataLogDir`) and snapshots (`dataDir`), which
     /// may be the same.
     ///
     /// # Errors
@@ -82,22 +82,22 @@ impl DataDirectories {
         DataDirectories::open_patiently(data_dir, data_log_dir, when_missing, at_once)
     }
 
-    /// As [`DataDirectories::open`], for a server whose predecessor may still be ending. `patience`
+    /// As [`DataDirectories::open`], for a server whose predecessor may still be exiting. `timeout`
     /// returns how long to wait for a directory that another server uses.
     ///
     /// # Errors
-    /// When a directory cannot be used, or another server goes on using it.
+    /// When a directory cannot be used, or another server still uses it after the timeout.
     pub fn open_patiently(
         data_dir: &Path,
         data_log_dir: &Path,
         when_missing: WhenMissing,
-        mut patience: impl FnMut(&Path) -> Duration,
+        mut timeout: impl FnMut(&Path) -> Duration,
     ) -> Result<DataDirectories, DirectoryError> {
         let data = prepare(data_dir, when_missing)?;
         let log = prepare(data_log_dir, when_missing)?;
-        let mut locks = vec![lock(&data, &mut patience)?];
+        let mut locks = vec![lock(&data, &mut timeout)?];
         if log != data {
-            locks.push(lock(&log, &mut patience)?);
+            locks.push(lock(&log, &mut timeout)?);
         }
         Ok(DataDirectories {
             log,
@@ -106,12 +106,12 @@ impl DataDirectories {
         })
     }
 
-    /// Where logs and the promise are.
+    /// The directory of the log and the promise.
     pub fn log(&self) -> &Path {
         &self.log
     }
 
-    /// Where snapshots are.
+    /// The snapshot directory.
     pub fn data(&self) -> &Path {
         &self.data
     }
@@ -126,7 +126,7 @@ fn prepare(configured: &Path, when_missing: WhenMissing) -> Result<PathBuf, Dire
     };
     if !ours.exists() {
         refuse_apache_data(&configured.join("version-2"))?;
-        // Where a disk is not mounted there is an empty directory in its place.
+        // The mount point of an unmounted disk is an empty directory.
         if when_missing == WhenMissing::Refuse {
             return Err(DirectoryError::Missing(ours));
         }
@@ -176,7 +176,7 @@ fn refuse_apache_data(version_2: &Path) -> Result<(), DirectoryError> {
 
 fn lock(
     directory: &Path,
-    patience: &mut impl FnMut(&Path) -> Duration,
+    timeout: &mut impl FnMut(&Path) -> Duration,
 ) -> Result<File, DirectoryError> {
     let unusable = |source| DirectoryError::Unusable {
         path: directory.to_path_buf(),
@@ -197,17 +197,17 @@ fn lock(
             Err(TryLockError::Error(source)) => return Err(unusable(source)),
             Err(TryLockError::WouldBlock) => {}
         }
-        let time_left = time_left.get_or_insert_with(|| patience(directory));
+        let time_left = time_left.get_or_insert_with(|| timeout(directory));
         if time_left.is_zero() {
             return Err(DirectoryError::InUse(directory.to_path_buf()));
         }
-        pause(LOCK_AGAIN);
-        *time_left = time_left.saturating_sub(LOCK_AGAIN);
+        pause(LOCK_RETRY_INTERVAL);
+        *time_left = time_left.saturating_sub(LOCK_RETRY_INTERVAL);
     }
 }
 
-/// How often a lock is tried that another server has.
-const LOCK_AGAIN: Duration = Duration::from_millis(50);
+/// The time between two attempts to take a lock.
+const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 #[cfg(test)]
 mod tests {
@@ -230,13 +230,13 @@ mod tests {
         let open = || DataDirectories::open(root.path(), root.path(), WhenMissing::Create);
         let mut first = Some(open().unwrap());
         let mut asked = 0;
-        let patience = |_: &Path| {
+        let timeout = |_: &Path| {
             asked += 1;
             first = None;
             Duration::from_secs(60)
         };
         let when_missing = WhenMissing::Create;
-        DataDirectories::open_patiently(root.path(), root.path(), when_missing, patience).unwrap();
+        DataDirectories::open_patiently(root.path(), root.path(), when_missing, timeout).unwrap();
         assert_eq!(asked, 1);
     }
 
@@ -292,7 +292,7 @@ mod tests {
         let refused = DataDirectories::open(&missing, &missing, WhenMissing::Refuse);
         assert!(matches!(refused, Err(DirectoryError::Missing(_))));
         assert!(!missing.exists());
-        // The place of a disk that is not mounted.
+        // The mount point of an unmounted disk.
         fs::create_dir(&missing).unwrap();
         let refused = DataDirectories::open(&missing, &missing, WhenMissing::Refuse);
         assert!(matches!(refused, Err(DirectoryError::Missing(_))));

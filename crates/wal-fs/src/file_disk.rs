@@ -20,8 +20,8 @@ use wal::{Directory, Disk, DiskOp, File, FreeSpace};
 #[derive(Clone, Debug)]
 pub struct FileDisk {
     shared: Arc<Shared>,
-    /// Memory for the next read.
-    room: Vec<u8>,
+    /// The buffer for the next read.
+    buffer: Vec<u8>,
 }
 
 #[derive(Debug)]
@@ -31,7 +31,7 @@ struct Shared {
     stopping: AtomicBool,
 }
 
-/// A failed file operation: the action, the file, and the error of the system.
+/// A failed file operation: the action, the file, and the system's error.
 #[derive(Debug, thiserror::Error)]
 #[error("could not {action} {}: {source}; {}", path.display(), advice(source))]
 pub struct DiskError {
@@ -39,7 +39,7 @@ pub struct DiskError {
     pub action: &'static str,
     /// The file or directory.
     pub path: PathBuf,
-    /// What the system said.
+    /// The system's error.
     pub source: io::Error,
 }
 
@@ -63,7 +63,7 @@ impl FileDisk {
         };
         FileDisk {
             shared: Arc::new(shared),
-            room: Vec::new(),
+            buffer: Vec::new(),
         }
     }
 
@@ -77,12 +77,12 @@ impl FileDisk {
         self.shared.stopping.load(Ordering::Relaxed)
     }
 
-    /// Where a file is.
+    /// The path of a file.
     pub fn path(&self, file: &File) -> PathBuf {
         self.directory(file.directory).join(&file.name)
     }
 
-    /// The same in words.
+    /// The path of a file, for messages.
     pub fn display(&self, file: &File) -> String {
         self.path(file).display().to_string()
     }
@@ -120,13 +120,13 @@ impl FileDisk {
         }
     }
 
-    /// Opens a file. Sockets may take every descriptor of the process: those of clients that come all at once, or never
-    /// finish a handshake. They are closed after some seconds, and the log must not end for want of a file until then.
+    /// Opens a file. A burst of connections may use up the process's file descriptors for a few seconds, and that must
+    /// not fail the log.
     fn open(&self, mut try_once: impl FnMut() -> io::Result<fs::File>) -> io::Result<fs::File> {
-        for _ in 0..DESCRIPTOR_TRIES {
+        for _ in 0..DESCRIPTOR_ATTEMPTS {
             match try_once() {
                 Err(error) if lacks_descriptors(&error) && !self.is_stopping() => {
-                    pause(DESCRIPTOR_AGAIN);
+                    pause(DESCRIPTOR_RETRY_INTERVAL);
                 }
                 opened => return opened,
             }
@@ -149,7 +149,7 @@ impl FileDisk {
     }
 
     fn open_files(&self) -> std::sync::MutexGuard<'_, BTreeMap<File, Arc<fs::File>>> {
-        // The map is whole between any two statements that touch it.
+        // A panic cannot leave the map inconsistent.
         self.shared
             .open
             .lock()
@@ -170,7 +170,7 @@ impl FileDisk {
         let handle = self.open(|| options.open(self.path(file)))?;
         let filled = self.fill(&handle, bytes);
         if filled.is_err() {
-            // Whoever tries again starts anew.
+            // A retry starts from an empty file.
             let _ = handle.set_len(0);
         }
         filled?;
@@ -207,7 +207,7 @@ impl FileDisk {
     fn write(&self, file: &File, offset: u64, bytes: &[u8]) -> io::Result<()> {
         let handle = self
             .handle(file, Create::Yes)?
-            .expect("a file that may be made is there");
+            .expect("the file was created");
         handle.write_all_at(bytes, offset)
     }
 
@@ -224,7 +224,7 @@ impl FileDisk {
             .ok_or(io::ErrorKind::NotFound)?;
         let mut length = handle.metadata()?.len();
         while length > bytes {
-            // In steps, because a sync of the log waits until a file system has freed what goes.
+            // In steps, because a sync of the log waits until a file system has freed the blocks.
             length = length.saturating_sub(FREED_BYTES).max(bytes);
             handle.set_len(length)?;
         }
@@ -247,7 +247,7 @@ impl FileDisk {
         }
     }
 
-    /// What is free in a directory, as an answer; none where there is no limit.
+    /// The free space in a directory, encoded as an answer; empty if there is no limit.
     fn free_space(&self, directory: Directory) -> Vec<u8> {
         let volume = fs::metadata(self.directory(directory)).map(|metadata| metadata.dev());
         match (volume, self.free_bytes(directory)) {
@@ -261,7 +261,7 @@ impl FileDisk {
     fn free_bytes(&self, directory: Directory) -> io::Result<u64> {
         let system = statvfs(self.directory(directory))?;
         if system.f_blocks == 0 {
-            // A file system without a limit says nothing of its size.
+            // A file system without a limit reports no size.
             return Ok(u64::MAX);
         }
         Ok(system.f_bavail.saturating_mul(system.f_frsize))
@@ -281,7 +281,7 @@ impl FileDisk {
         };
         let rest = handle.metadata()?.len().saturating_sub(offset);
         let length = u64::from(bytes_max).min(rest);
-        let mut bytes = mem::take(&mut self.room);
+        let mut bytes = mem::take(&mut self.buffer);
         bytes.resize(usize::try_from(length).expect("it fits as a u32 does"), 0);
         let mut filled = 0;
         while filled < bytes.len() {
@@ -383,7 +383,7 @@ impl Disk for FileDisk {
     }
 
     fn take_back(&mut self, bytes: Vec<u8>) {
-        self.room = bytes;
+        self.buffer = bytes;
     }
 
     fn both<A, B: Send>(
@@ -406,7 +406,7 @@ impl Disk for FileDisk {
                 Ok(thread) => thread
                     .join()
                     .unwrap_or_else(|panic| panic::resume_unwind(panic)),
-                // The system has no thread to give.
+                // No thread could be started.
                 Err(_) => run_other(self),
             };
             (one, other)
@@ -469,13 +469,13 @@ const ADVICE: [(io::ErrorKind, &str); 6] = [
 const ADVICE_OTHERWISE: &str =
     "check the disk and the system log, then start the server again; acknowledged writes are safe";
 
-/// How often a file is opened while there is no descriptor, and the pause between two tries. A port that had none tries
-/// less often, so that the file gets the next one.
-const DESCRIPTOR_TRIES: u32 = 3_000;
-const DESCRIPTOR_AGAIN: Duration = Duration::from_millis(10);
-/// Open files that are kept; more than a server ever uses at once.
+/// The attempts to open a file while there is no descriptor, and the time between them. Listeners retry less often, so
+/// that the file gets the next free descriptor.
+const DESCRIPTOR_ATTEMPTS: u32 = 3_000;
+const DESCRIPTOR_RETRY_INTERVAL: Duration = Duration::from_millis(10);
+/// The size of the open file cache; more than a server ever uses at once.
 const OPEN_FILES_MAX: usize = 64;
-/// Zeros of one write. The system caches them as one piece, and a later sync examines every block
+/// The size of one write of zeros. The system caches them as one piece, and a later sync examines every block
 /// of a changed piece.
 const ZEROS_BYTES: usize = 16 << 10;
 const SYNCED_BYTES: u64 = 1 << 20;

@@ -3,12 +3,11 @@
 
 mod data_directory;
 mod file_disk;
-mod lanes;
 mod retry;
+mod runner;
+mod threads;
 
 pub use data_directory::{DataDirectories, DirectoryError, WhenMissing};
 pub use file_disk::{DiskError, FileDisk};
-pub use lanes::{
-    BackgroundLanes, LaneReport, LaneReport as DiskReport, Lanes, Lanes as DiskThreads,
-    SPACE_AGAIN, may_wait, report_of, reports_of_waiting,
-};
+pub use runner::{Attempt, DiskReport, SPACE_RETRY_INTERVAL, TaskRunner};
+pub use threads::DiskThreads;

@@ -1,4 +1,4 @@
-//! Results of file operations, and the words of their errors.
+//! Results of file operations, and their error messages.
 
 use super::*;
 use crate::data_directory::WhenMissing;

@@ -1,0 +1,250 @@
+//! One thread per lane of a disk, each running its tasks in order.
+
+use crate::file_disk::FileDisk;
+use crate::runner::{Attempt, DiskReport, SPACE_RETRY_INTERVAL, TaskRunner};
+use std::collections::VecDeque;
+use std::io;
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
+use std::thread::{self, JoinHandle};
+use wal::{Directory, Disk, DiskTask, Lane};
+
+/// The threads that run a server's disk tasks. Their queues are unbounded, because the log bounds its tasks.
+#[derive(Debug)]
+pub struct DiskThreads {
+    disk: FileDisk,
+    threads: Vec<(Lane, Sender<DiskTask>, JoinHandle<()>)>,
+}
+
+impl DiskThreads {
+    /// Starts a thread for each lane. `report` is called on these threads. It may block, except during
+    /// [`DiskThreads::finish`].
+    ///
+    /// # Errors
+    /// If a thread cannot be started.
+    pub fn start<R>(disk: &FileDisk, report: R) -> io::Result<DiskThreads>
+    where
+        R: Fn(DiskReport) + Clone + Send + 'static,
+    {
+        let mut threads = DiskThreads::start_background(disk, report.clone())?;
+        threads.add(Lane::Log, "disk-log", Box::new(report))?;
+        Ok(threads)
+    }
+
+    /// As [`DiskThreads::start`], for a caller that runs [`Lane::Log`] itself with a [`TaskRunner`].
+    ///
+    /// # Errors
+    /// If a thread cannot be started.
+    pub fn start_background<R>(disk: &FileDisk, report: R) -> io::Result<DiskThreads>
+    where
+        R: Fn(DiskReport) + Clone + Send + 'static,
+    {
+        let mut threads = DiskThreads {
+            disk: disk.clone(),
+            threads: Vec::new(),
+        };
+        let [segments, snapshots] = [Directory::Log, Directory::Data].map(Lane::Background);
+        threads.add(segments, "disk-segments", Box::new(report.clone()))?;
+        threads.add(snapshots, "disk-snapshots", Box::new(report))?;
+        Ok(threads)
+    }
+
+    fn add(&mut self, lane: Lane, name: &str, report: Report) -> io::Result<()> {
+        let (sender, tasks) = mpsc::channel();
+        let worker = Worker {
+            runner: TaskRunner::new(self.disk.clone(), report),
+            tasks,
+            waiting: VecDeque::new(),
+        };
+        let thread = thread::Builder::new().name(name.to_owned());
+        let thread = thread.spawn(move || worker.run())?;
+        self.threads.push((lane, sender, thread));
+        Ok(())
+    }
+
+    /// Appends a task to its lane. Once a lane has reported a failure, its tasks are dropped.
+    ///
+    /// # Panics
+    /// If the task's lane has no thread; see [`DiskThreads::start_background`].
+    pub fn push(&self, task: DiskTask) {
+        let thread = self.threads.iter().find(|(lane, ..)| *lane == task.lane);
+        let (_, tasks, _) = thread.expect("the lane has a thread");
+        let _ = tasks.send(task);
+    }
+
+    /// Runs the log's remaining tasks, abandons background work, and waits for the threads.
+    pub fn finish(self) {
+        self.disk.stop();
+        for (_, tasks, thread) in self.threads {
+            drop(tasks);
+            // A thread that panicked has nothing left to finish.
+            let _ = thread.join();
+        }
+    }
+}
+
+type Report = Box<dyn Fn(DiskReport) + Send>;
+
+struct Worker {
+    runner: TaskRunner<FileDisk, Report>,
+    tasks: Receiver<DiskTask>,
+    /// A task that waits for space, and those that have arrived since.
+    waiting: VecDeque<DiskTask>,
+}
+
+impl Worker {
+    fn run(mut self) {
+        while let Some(task) = self.waiting.pop_front().or_else(|| self.tasks.recv().ok()) {
+            let is_stopping = self.runner.disk.is_stopping();
+            if is_stopping && task.lane != Lane::Log {
+                return;
+            }
+            let may_continue = match self.runner.run(task, !is_stopping) {
+                Attempt::Done => true,
+                Attempt::Failed => false,
+                Attempt::Retry(task) => self.wait_for_space(task),
+            };
+            if !may_continue {
+                return;
+            }
+        }
+    }
+
+    /// Waits until the next attempt, and runs the removals that may overtake the task. Returns false if one fails.
+    fn wait_for_space(&mut self, stalled: DiskTask) -> bool {
+        match self.tasks.recv_timeout(SPACE_RETRY_INTERVAL) {
+            Ok(task) => self.waiting.push_back(task),
+            Err(RecvTimeoutError::Timeout) => {}
+            Err(RecvTimeoutError::Disconnected) => self.runner.disk.stop(),
+        }
+        while let Some(task) = DiskTask::take_one_that_may_pass(&stalled.op, &mut self.waiting) {
+            let result = self.runner.disk.run(&task.op);
+            // Some file systems need space for a removal.
+            if result.as_ref().is_err_and(|error| error.is_lack_of_space()) {
+                self.waiting.push_front(task);
+                break;
+            }
+            if let Attempt::Failed = self.runner.complete(task, result) {
+                return false;
+            }
+        }
+        self.waiting.push_front(stalled);
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::data_directory::{DataDirectories, WhenMissing};
+    use wal::{DiskOp, File, FreeSpace, TaskId};
+
+    #[test]
+    fn a_lane_keeps_its_order_and_stops_at_the_first_failure() {
+        let home = tempfile::tempdir().unwrap();
+        let directories =
+            DataDirectories::open(home.path(), home.path(), WhenMissing::Create).unwrap();
+        let (reports, reported) = mpsc::channel();
+        let report = move |report| reports.send(report).unwrap();
+        let threads = DiskThreads::start(&FileDisk::new(directories), report).unwrap();
+        let file = File {
+            directory: Directory::Log,
+            name: "segment".to_owned(),
+        };
+        let missing = File {
+            directory: Directory::Log,
+            name: "missing".to_owned(),
+        };
+        let bytes = b"abc".to_vec();
+        let push = |id, op| {
+            let lane = Lane::Log;
+            threads.push(DiskTask { lane, op, id });
+        };
+        push(
+            None,
+            DiskOp::Write {
+                file: file.clone(),
+                offset: 0,
+                bytes,
+            },
+        );
+        push(
+            Some(TaskId(1)),
+            DiskOp::Read {
+                file: file.clone(),
+                offset: 1,
+                bytes_max: 9,
+            },
+        );
+        push(Some(TaskId(2)), DiskOp::Sync { file: file.clone() });
+        push(Some(TaskId(3)), DiskOp::Sync { file: missing });
+        push(Some(TaskId(4)), DiskOp::Sync { file });
+        threads.finish();
+        let reports: Vec<DiskReport> = reported.iter().collect();
+        match reports.as_slice() {
+            [
+                DiskReport::Done {
+                    id: TaskId(1),
+                    bytes,
+                },
+                DiskReport::Done { id: TaskId(2), .. },
+                DiskReport::Failed(error),
+            ] => {
+                assert_eq!(bytes, b"bc");
+                assert!(error.path.ends_with("missing"));
+            }
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn every_lane_waits_for_space_and_removals_overtake_in_the_background() {
+        let home = tempfile::tempdir().unwrap();
+        let directories =
+            DataDirectories::open(home.path(), home.path(), WhenMissing::Create).unwrap();
+        let directory = directories.log().to_path_buf();
+        let (reports, reported) = mpsc::channel();
+        let report = move |report| drop(reports.send(report));
+        let threads = DiskThreads::start(&FileDisk::new(directories), report).unwrap();
+        let file = |name: &str| File {
+            directory: Directory::Log,
+            name: name.to_owned(),
+        };
+        for (lane, name) in [
+            (Lane::Background(Directory::Log), "segment"),
+            (Lane::Log, "other"),
+        ] {
+            let path = directory.join(name);
+            std::os::unix::fs::symlink("/dev/full", &path).unwrap();
+            let op = DiskOp::Allocate {
+                file: file(name),
+                bytes: 10,
+            };
+            let id = Some(TaskId(1));
+            threads.push(DiskTask { lane, op, id });
+            for _ in 0..2 {
+                let free = reported.recv().unwrap();
+                let is_told = |id, bytes: &[u8]| {
+                    let free = FreeSpace::read(bytes).unwrap();
+                    let is_none = free.bytes == 0;
+                    id == FreeSpace::TASK && is_none && free.log_waits == (lane == Lane::Log)
+                };
+                assert!(matches!(&free, DiskReport::Done { id, bytes } if is_told(*id, bytes)));
+                let full = reported.recv().unwrap();
+                assert!(
+                    matches!(&full, DiskReport::Full(Directory::Log, error) if error.is_lack_of_space())
+                );
+            }
+            let old = directory.join("old");
+            std::fs::write(&old, b"old").unwrap();
+            let op = DiskOp::Remove { file: file("old") };
+            threads.push(DiskTask { lane, op, id: None });
+            let removed = reported.iter().take(8).any(|_| !old.exists());
+            assert_eq!(removed, lane != Lane::Log, "the log keeps its order");
+            std::fs::remove_file(&path).unwrap();
+            let done = |report: &DiskReport| matches!(report, DiskReport::Done { id, .. } if *id == TaskId(1));
+            assert!(reported.iter().any(|report| done(&report)));
+            assert_eq!(std::fs::metadata(&path).unwrap().len(), 10);
+        }
+        threads.finish();
+    }
+}
