@@ -24,14 +24,15 @@ pub use scenario::script::{Ask, Op, Script};
 pub use scenario::shrink::{Shrunk, Size, shrink};
 pub use scenario::stage::{Sizes, Stage};
 pub use scenario::{Anchored, Expect, Fact, Outcome, ReadError, Scenario, What, run_scenario};
+pub use sim_core::internal::{
+    Dials, Domain, Key, LieKind, Micros, NetKnobs, NoiseRules, Port, Rule, Side, Survival, Tape,
+    Trouble, Volume,
+};
 pub use world::checkpoint::Snapshot;
 pub use world::deployment::Change;
-pub use world::disk::{LieKind, Survival, Trouble, Volume};
 pub use world::host::Death;
-pub use world::net::{ConnName, Dials, Machine, NetKnobs, Port, Side};
-pub use world::noise::{Domain, Key, NoiseRules, Rule, Tape};
+pub use world::net::{ConnName, Machine};
 pub use world::options::{Options, Profile, Trace};
-pub use world::queue::Micros;
 pub use world::run::{
     drawn, record, record_servers, run, run_script, run_script_with_tape, run_twice,
     run_with_hash_salt,

@@ -19,11 +19,10 @@ use self::requests::RawRequest;
 pub(crate) use self::settings::servers;
 use crate::oracles::broken::Broken;
 use crate::report::exercised::occurred;
-use crate::world::draws::{Dice, Stream};
+use crate::world::draws::Stream;
 use crate::world::host::Host;
-use crate::world::net::{ConnNumber, Told};
-use crate::world::queue::Micros;
 use crate::world::{Event, World};
+use sim_core::internal::{ConnNumber, Dice, Micros, Told};
 use std::collections::{BTreeMap, BTreeSet};
 use zk_types::{Membership, ServerId};
 
@@ -80,7 +79,7 @@ impl Operator {
 
     /// Takes the news if it concerns a connection of the operator, and hands it back otherwise.
     pub(crate) fn intercept(&mut self, told: Told) -> Option<Told> {
-        if told.side == crate::world::net::Side::Dialler && self.conns.contains(&told.conn) {
+        if told.side == sim_core::internal::Side::Dialler && self.conns.contains(&told.conn) {
             self.inbox.push(told);
             return None;
         }

@@ -10,9 +10,9 @@ mod recipes;
 pub(crate) use self::known::Known;
 pub(crate) use self::recipes::Recipes;
 use crate::scenario::script::Ask;
-use crate::world::draws::Dice;
 use crate::world::swarm::WorkWeights;
 use client_core::{AddWatchMode, ClientRequest, Create, CreateMode, CreateReply, MultiOp, Watcher};
+use sim_core::internal::Dice;
 use zk_types::{Acl, Perms};
 
 /// Draws the next requests of the client with this number, in order. `count` is the number of the operation.

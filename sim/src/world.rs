@@ -4,15 +4,12 @@ pub(crate) mod checkpoint;
 pub(crate) mod checks;
 pub(crate) mod deployment;
 pub(crate) mod director;
-pub(crate) mod disk;
 pub(crate) mod draws;
 mod ending;
 pub(crate) mod host;
 pub(crate) mod net;
-pub(crate) mod noise;
 pub(crate) mod options;
 pub(crate) mod panics;
-pub(crate) mod queue;
 pub(crate) mod run;
 pub(crate) mod shared_list;
 pub(crate) mod swarm;
@@ -35,13 +32,14 @@ use crate::world::checks::Checks;
 use crate::world::deployment::Deployed;
 use crate::world::director::Director;
 use crate::world::host::{Death, Host, HostEvent, Step};
-use crate::world::net::{ConnNumber, Machine, Net, NetEvent, Told, What};
-use crate::world::noise::{Domain, Noise, NoiseRules};
+use crate::world::net::{Machine, Net};
 use crate::world::options::{Options, Profile, Trace};
-use crate::world::queue::{Micros, Named, Queue};
 use crate::world::shared_list::Log;
 use crate::world::swarm::Swarm;
 use crate::world::trace_hash::Chain;
+use sim_core::internal::{
+    ConnNumber, Domain, Micros, Named, NetEvent, Noise, NoiseRules, Queue, Told, What,
+};
 use std::sync::Arc;
 
 /// Events after which an endless world is given up.

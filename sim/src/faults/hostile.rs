@@ -6,10 +6,11 @@ mod pretender;
 use self::intruder::Attempt;
 use crate::oracles::broken::Broken;
 use crate::oracles::peer_auth::check_intrusion;
-use crate::world::draws::{Dice, Stream};
+use crate::world::draws::Stream;
 use crate::world::host::PeerProofs;
-use crate::world::net::{ConnNumber, Net, Node, Port, Side, Told, What};
+use crate::world::net::Net;
 use crate::world::swarm::Swarm;
+use sim_core::internal::{ConnNumber, Dice, Node, Port, Side, Told, What};
 use std::collections::BTreeMap;
 
 /// A machine that sends nonsense.

@@ -16,13 +16,11 @@ pub use self::action::{Action, Fate, Rift, Seat, Strike};
 pub use self::harm::Harm;
 pub use self::mishap::{Limits, Mishap, MishapKind, StormKind};
 use crate::oracles::broken::Broken;
-use crate::world::disk::Survival;
-use crate::world::draws::{Dice, Stream};
+use crate::world::draws::Stream;
 use crate::world::host::Death;
-use crate::world::net::{ConnNumber, Node, Port, Side};
-use crate::world::queue::Micros;
 use crate::world::swarm::Swarm;
 use crate::world::{Event, World};
+use sim_core::internal::{ConnNumber, Dice, Micros, Node, Port, Side, Survival};
 use std::collections::BTreeMap;
 
 /// The longest time that something stays broken, in microseconds.

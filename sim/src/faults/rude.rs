@@ -7,11 +7,11 @@ use crate::oracles::login::Logins;
 use crate::oracles::policy::Policy;
 use crate::oracles::sessions::Move;
 use crate::oracles::wire::Tap;
-use crate::world::draws::{Dice, Stream};
+use crate::world::draws::Stream;
 use crate::world::host::origin;
-use crate::world::net::{ConnNumber, Net, Node, Port, Side, Told, What};
-use crate::world::queue::Micros;
+use crate::world::net::Net;
 use crate::world::swarm::Swarm;
+use sim_core::internal::{ConnNumber, Dice, Micros, Node, Port, Side, Told, What};
 use std::collections::BTreeMap;
 
 /// Request number of the write that shows a session on its new server.

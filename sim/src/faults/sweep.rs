@@ -6,16 +6,14 @@ use crate::oracles::broken::{Broken, server_name};
 use crate::report::Report;
 use crate::scenario::Scenario;
 use crate::scenario::script::Script;
-use crate::world::disk::Survival;
 use crate::world::host::{Death, Host, HostEvent};
-use crate::world::noise::Noise;
 use crate::world::options::{Options, Trace};
-use crate::world::queue::Micros;
 use crate::world::run;
 use crate::world::{Event, Phase, World};
 use core::fmt;
 use core::str::FromStr;
 use serde::Serialize;
+use sim_core::internal::{Micros, Noise, Survival};
 use std::sync::Arc;
 
 /// The base run.

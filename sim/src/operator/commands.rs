@@ -7,10 +7,9 @@ use super::reconfig_oracle::{RequestId, one_line};
 use super::terminal::{Login, Terminal, client_address};
 use crate::oracles::broken::Broken;
 use crate::world::World;
-use crate::world::net::Told;
-use crate::world::queue::Micros;
 use client_core::ClientRequest;
 use ops_core::members::{CONFIG_PATH, Input, Members, Output};
+use sim_core::internal::{Micros, Told};
 use std::time::Duration;
 use zk_types::{Instant, Member, Membership, PeerRole, ServerId};
 

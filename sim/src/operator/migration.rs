@@ -10,10 +10,11 @@ use self::operator::{Operator, OperatorEvent};
 pub(crate) use self::setup::{Setup, swarm};
 use crate::oracles::broken::Broken;
 use crate::scenario::script::{Ask, Op};
-use crate::world::net::{Machine, Node, Side, Told, What};
+use crate::world::net::Machine;
 use crate::world::swarm::Swarm;
 use crate::world::{Event, World, around};
 use client_core::{ClientRequest, CreateMode};
+use sim_core::internal::{Node, Side, Told, What};
 
 /// What a migration waits for.
 #[derive(Clone, Copy, Debug)]

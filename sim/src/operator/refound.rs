@@ -4,9 +4,8 @@ use super::id_of;
 use crate::faults::nemesis::Fate;
 use crate::oracles::broken::{Broken, server_name};
 use crate::world::World;
-use crate::world::disk::{SimDisk, Survival};
-use crate::world::draws::Dice;
 use crate::world::host::{Death, with_others};
+use sim_core::internal::{Dice, SimDisk, Survival};
 use wal::{RefoundError, Wal};
 
 const RULE: &str = "O8 refound: only a server's own, complete data starts a new ensemble";

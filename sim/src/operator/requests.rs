@@ -6,10 +6,9 @@ use crate::faults::nemesis::Seat;
 use crate::oracles::broken::Broken;
 use crate::world::World;
 use crate::world::host::{address, members_of};
-use crate::world::net::Told;
-use crate::world::queue::Micros;
 use client_core::ClientRequest;
 use ops_core::members::Input as Answer;
+use sim_core::internal::{Micros, Told};
 use zk_types::ErrorCode::{
     BadArguments, BadVersion, MarshallingError, NewConfigNoQuorum, NoAuth, ReconfigDisabled,
     Unimplemented,

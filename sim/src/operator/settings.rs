@@ -1,8 +1,9 @@
 //! How a run of the profile `operator` differs from one of `lite`.
 
 use crate::faults::nemesis::MishapKind;
-use crate::world::draws::{Dice, Stream};
+use crate::world::draws::Stream;
 use crate::world::swarm::{Fault, Swarm};
+use sim_core::internal::Dice;
 
 /// The number of servers: mostly enough to replace one.
 pub(crate) fn servers(seed: u64) -> usize {

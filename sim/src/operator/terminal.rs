@@ -3,10 +3,7 @@
 
 use crate::oracles::policy::SUPER_LOGIN;
 use crate::world::World;
-use crate::world::draws::Dice;
 use crate::world::host::address;
-use crate::world::net::{ConnNumber, Port, Side, Told, What};
-use crate::world::queue::Micros;
 use client_core::{
     Auth, Client, ClientConfig, ClientError, ClientRequest, ConnectionState, Input, Output,
     Response, Ticket,
@@ -14,6 +11,7 @@ use client_core::{
 use ops_core::members::Input as Answer;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
+use sim_core::internal::{ConnNumber, Dice, Micros, Port, Side, Told, What};
 use std::time::Duration;
 use zk_types::Instant;
 

@@ -1,56 +1,8 @@
 //! Input of the oracles, from simulated and real runs alike.
 
 use serde::{Deserialize, Serialize};
+pub(crate) use sim_core::internal::{ConnNumber, Micros, Port, Side};
 use wal::File;
-
-/// True time, in microseconds since the world began.
-pub type Micros = u64;
-
-/// One connection, ever.
-pub(crate) type ConnNumber = usize;
-
-/// The purpose of a connection, which is also the dialled port.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Port {
-    /// Election port of a server.
-    Election,
-    /// Quorum port of a server.
-    Quorum,
-    /// Client port of a server.
-    Client,
-}
-
-impl Port {
-    /// Every port.
-    pub(crate) const ALL: [Port; 3] = [Port::Election, Port::Quorum, Port::Client];
-}
-
-/// Which end of a connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Side {
-    /// The one that dialled.
-    Dialler,
-    /// The one that was dialled.
-    Accepter,
-}
-
-impl Side {
-    pub(crate) fn other(self) -> Side {
-        match self {
-            Side::Dialler => Side::Accepter,
-            Side::Accepter => Side::Dialler,
-        }
-    }
-
-    pub(crate) fn index(self) -> usize {
-        match self {
-            Side::Dialler => 0,
-            Side::Accepter => 1,
-        }
-    }
-}
 
 /// Who knows a session.
 #[derive(

@@ -2,7 +2,7 @@
 
 use crate::report::trace::{Kind, Recorder};
 use crate::world::options::Trace;
-use crate::world::queue::Micros;
+use sim_core::internal::Micros;
 
 /// Notes kept for a story; older ones are forgotten.
 const NOTES_MAX: usize = 20_000;

@@ -3,10 +3,9 @@
 use super::words::{Clear, Time, Words, unclear};
 use crate::faults::nemesis::{Action, Fate, Rift};
 use crate::oracles::broken::{client_name, server_name};
-use crate::world::disk::Survival;
 use crate::world::host::Death;
 use crate::world::net::Machine;
-use crate::world::queue::Micros;
+use sim_core::internal::{Micros, Survival};
 
 /// Reads an action; `line` is the whole text, for JSON.
 pub(super) fn read(words: &mut Words, line: &str) -> Clear<Action> {

@@ -3,9 +3,9 @@
 use super::words::Time;
 use super::{Expect, Scenario, What, actions, requests};
 use crate::oracles::broken::client_name;
-use crate::world::noise::{Domain, Rule};
 use crate::world::swarm::Swarm;
 use serde_json::Value;
+use sim_core::internal::{Domain, Rule};
 
 impl Scenario {
     /// The text of the scenario, in the form that [`Scenario::read`] reads.

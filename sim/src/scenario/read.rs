@@ -6,10 +6,10 @@ use crate::faults::nemesis::Strike;
 use crate::oracles::broken::{client_name, server_name};
 use crate::report::Verdict;
 use crate::scenario::script::{Op, Script};
-use crate::world::noise::{Domain, NoiseRules, Rule};
 use crate::world::options::Profile;
 use crate::world::swarm::Swarm;
 use serde_json::Value;
+use sim_core::internal::{Domain, NoiseRules, Rule};
 
 /// A line of a scenario that says nothing.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

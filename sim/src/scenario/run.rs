@@ -5,10 +5,10 @@ use crate::faults::nemesis::Strike;
 use crate::oracles::broken::Broken;
 use crate::report::{Report, Verdict};
 use crate::scenario::script::Op;
-use crate::world::noise::Noise;
 use crate::world::options::{Options, Trace};
 use crate::world::run;
 use crate::world::{Phase, World};
+use sim_core::internal::Noise;
 use std::sync::Arc;
 
 /// The results of a scenario.

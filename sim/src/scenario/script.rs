@@ -2,11 +2,10 @@
 //! which of the remaining chances are left to the seed.
 
 use crate::faults::nemesis::Strike;
-use crate::world::noise::NoiseRules;
 use crate::world::options::Profile;
-use crate::world::queue::Micros;
 use crate::world::swarm::Swarm;
 use client_core::ClientRequest;
+use sim_core::internal::{Micros, NoiseRules};
 
 /// A run as data. A run from a seed records one; run again, it is the same run, event by event.
 ///

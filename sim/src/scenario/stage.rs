@@ -7,13 +7,12 @@ use crate::report::story;
 use crate::scenario::script::{Ask, Op};
 use crate::workload::client::Aim;
 use crate::world::World;
-use crate::world::disk::Volume;
 use crate::world::host::{Death, PeerProofs};
 use crate::world::options::{Options, Profile, Trace};
-use crate::world::queue::Micros;
 use crate::world::run;
 use crate::world::swarm::{Locality, Minority, Swarm};
 use client_core::{ClientError, ClientRequest, Response};
+use sim_core::internal::{Micros, Volume};
 
 /// How long a step may wait for what it asks for, in simulated milliseconds.
 const PATIENCE_MS: u64 = 120_000;

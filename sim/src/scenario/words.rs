@@ -1,8 +1,8 @@
 //! The words of a line, and the small values they stand for.
 
-use crate::world::queue::Micros;
 use core::fmt;
 use core::str::FromStr;
+use sim_core::internal::Micros;
 
 /// Why a line says nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]

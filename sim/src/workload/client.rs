@@ -14,12 +14,9 @@ use crate::scenario::script::Ask;
 use crate::workload::recipe_client::Player;
 use crate::workload::{self, Known};
 use crate::world::Event;
-use crate::world::draws::{Dice, Stream};
+use crate::world::draws::Stream;
 use crate::world::host::Around;
-use crate::world::net::{ConnNumber, Side, Told, What};
-use crate::world::noise::{Domain, Key, Noise};
 use crate::world::panics;
-use crate::world::queue::Micros;
 use crate::world::swarm::{MemberLists, Minority, Swarm};
 use client_core::{
     Auth, Client, ClientConfig, ClientError, ClientRequest, Input, ReadOnlyServers, Response,
@@ -27,6 +24,7 @@ use client_core::{
 };
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
+use sim_core::internal::{ConnNumber, Dice, Domain, Key, Micros, Noise, Side, Told, What};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use zk_types::{Instant, SessionId};

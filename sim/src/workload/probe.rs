@@ -12,12 +12,12 @@ use self::requests::Requests;
 use crate::faults::nemesis::{Action, Strike};
 use crate::oracles::broken::Broken;
 use crate::oracles::wire::{FrameKind, Tap};
-use crate::world::draws::{Dice, Stream};
+use crate::world::draws::Stream;
 use crate::world::host::Around;
-use crate::world::net::{ConnNumber, Net, Node, Port, Side, Told, What};
-use crate::world::queue::Micros;
+use crate::world::net::Net;
 use crate::world::swarm::{Minority, Swarm};
 use crate::world::{Event, World};
+use sim_core::internal::{ConnNumber, Dice, Micros, Node, Port, Side, Told, What};
 use std::collections::{BTreeMap, VecDeque};
 
 /// The bytes of a handshake reply that hold the session's password.

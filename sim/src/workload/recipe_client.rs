@@ -8,12 +8,12 @@ mod revocation;
 
 use self::errand::Errand;
 use self::last_item::LastItem;
-use crate::world::draws::Dice;
 use client_core::{ClientError, ClientRequest, EventKind, Response, Ticket, WatchedEvent};
 use recipes::{
     Addition, Ask, Attendance, Cache, Claim, Consumer, Contender, Delivery, Gate, Input, Lease,
     Output, Participant, Presence, Producer, Recipe, Seat, Standing, Sum,
 };
+use sim_core::internal::Dice;
 use std::collections::{BTreeMap, VecDeque};
 use zk_types::{Instant, Zxid};
 

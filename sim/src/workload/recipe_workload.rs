@@ -6,9 +6,10 @@ use crate::oracles::broken::{Broken, client_name};
 use crate::oracles::txn::{self, Change, Entry};
 use crate::scenario::script::{Ask, Op};
 use crate::workload::recipe_client::{Belief, Condition, Deed, GROUP, Mood, Play, Player};
-use crate::world::draws::{Dice, Stream};
+use crate::world::draws::Stream;
 use crate::world::{Phase, World};
 use recipes::Claim;
+use sim_core::internal::Dice;
 use std::collections::{BTreeMap, BTreeSet};
 use zk_types::{Instant, RecordBody, Zxid};
 

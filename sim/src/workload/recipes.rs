@@ -2,12 +2,12 @@
 
 use super::Draw;
 use crate::oracles::evidence::FEATURES;
-use crate::world::draws::Dice;
 use client_core::{
     AddWatchMode, ClientRequest, Create, CreateMode, CreateReply, MultiOp, MultiReadOp, Watcher,
     WatcherType,
 };
 use serde::{Deserialize, Serialize};
+use sim_core::internal::Dice;
 use zk_types::{Acl, Perms};
 
 /// A purpose.

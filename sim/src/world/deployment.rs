@@ -5,13 +5,14 @@
 
 use crate::faults::nemesis::{Action, Fate, MishapKind, Strike};
 use crate::oracles::broken::{Broken, server_name};
-use crate::world::draws::{Dice, Stream};
+use crate::world::draws::Stream;
 use crate::world::host::{Death, PeerProofs};
-use crate::world::net::{Location, Port};
+use crate::world::net::Location;
 use crate::world::swarm::{Fault, MemberLists, Swarm};
 use crate::world::{Event, World, around};
 use core::fmt;
 use serde::{Deserialize, Serialize};
+use sim_core::internal::{Dice, Port};
 use zab_core::Role;
 use zk_types::ServerId;
 

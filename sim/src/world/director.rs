@@ -2,8 +2,8 @@
 
 use crate::oracles::broken::Broken;
 use crate::scenario::script::{Op, Script};
-use crate::world::queue::Micros;
 use crate::world::{Event, Phase, World, around};
+use sim_core::internal::Micros;
 use std::sync::Arc;
 
 /// The source of clients' requests and of strikes.

@@ -7,8 +7,8 @@ use crate::oracles::liveness::{
 };
 use crate::workload::client::Aim;
 use crate::world::host::Host;
-use crate::world::queue::Micros;
 use replica::Replica;
+use sim_core::internal::Micros;
 use zab_core::Role;
 
 impl World {

@@ -1,7 +1,6 @@
 //! One server with its process, its disk and its clocks, driven as by a real shell.
 
 mod admin;
-mod clock;
 mod config;
 mod disk_lanes;
 mod files;
@@ -14,8 +13,6 @@ mod security;
 mod tuning;
 mod words;
 
-pub(crate) use self::clock::WORLD_BEGINS_MS;
-use self::clock::{Clock, SECOND};
 pub(crate) use self::config::{address, listed, members_of, with_others};
 use self::config::{config, lines_of, members};
 use self::disk_lanes::LaneState;
@@ -33,12 +30,9 @@ use crate::report::trace::{Kind, Recorder};
 use crate::world::Event;
 use crate::world::checks::Checks;
 use crate::world::deployment::Deployed;
-use crate::world::disk::{Failure, SimDisk, Survival};
-use crate::world::draws::{Dice, Stream};
-use crate::world::net::{ConnNumber, Net, Side, Told};
-use crate::world::noise::{Domain, Noise};
+use crate::world::draws::Stream;
+use crate::world::net::Net;
 use crate::world::panics;
-use crate::world::queue::{Micros, Queue};
 use crate::world::swarm::Swarm;
 use crate::world::trace_hash::Chain;
 use replica::io::Input;
@@ -46,6 +40,10 @@ use replica::{
     Config, ConnId, PeerKerberosAnswer, PeerKerberosToken, Replica, Settings, StartError,
 };
 use serde::{Deserialize, Serialize};
+use sim_core::internal::{
+    Clock, ConnNumber, Dice, Domain, Failure, Micros, Noise, Queue, SECOND, Side, SimDisk,
+    Survival, Told,
+};
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
 use wal::{Directory, DiskOp, FreeSpace, RecoveryError, TaskId};

@@ -21,13 +21,11 @@ pub use crate::oracles::evidence::Locality;
 use crate::oracles::policy::Policy;
 use crate::workload::Recipes;
 use crate::world::deployment::Deployment;
-use crate::world::disk::Volume;
-use crate::world::draws::{Dice, Stream};
+use crate::world::draws::Stream;
 use crate::world::host::PeerProofs;
-use crate::world::net::NetKnobs;
 use crate::world::options::Profile;
-use crate::world::queue::Micros;
 use serde::{Deserialize, Serialize};
+use sim_core::internal::{Dice, Micros, NetKnobs, Volume};
 
 /// What clients do with the members in `/zookeeper/config`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]

@@ -3,8 +3,8 @@
 use crate::oracles::login::digest_md5::{FOR_CLIENTS, FOR_PEERS, Response, directive};
 use crate::oracles::peer_auth::{GOES_ON, SUCCESS, packet};
 use crate::oracles::policy::REALM;
-use crate::world::draws::Dice;
 use crate::world::host::address;
+use sim_core::internal::Dice;
 
 /// An attempt of two packets: the first begins an exchange, the second answers the server's token.
 #[derive(Clone, Debug)]

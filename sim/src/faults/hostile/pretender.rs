@@ -4,8 +4,7 @@
 //! records without storing them would be a Byzantine member, and the protocol does not tolerate Byzantine members. Nor
 //! does the impostor claim to be a member before the founding, because founding servers wait for members.
 
-use crate::world::draws::Dice;
-use crate::world::net::Port;
+use sim_core::internal::{Dice, Port};
 
 /// Above any epoch.
 const EPOCH_NONE: u64 = 0x7fff_ffff;

@@ -2,12 +2,11 @@
 
 use super::Harm;
 use super::Mishap;
-use crate::world::disk::{Survival, Trouble};
 use crate::world::host::Death;
-use crate::world::net::{ConnName, Machine, Port, Side};
-use crate::world::queue::Micros;
+use crate::world::net::{ConnName, Machine};
 use crate::world::swarm::Fault;
 use serde::{Deserialize, Serialize};
+use sim_core::internal::{Micros, Port, Side, Survival, Trouble};
 
 /// The end of a process: the kind of death, the fate of its disk, and the time of the restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,9 +6,9 @@ use crate::report::trace::Kind;
 use crate::workload::client::ClientEvent;
 use crate::world::host::LANES;
 use crate::world::host::{Host, HostEvent, members_of};
-use crate::world::net::{ConnName, Machine, Node, Port};
-use crate::world::queue::Micros;
+use crate::world::net::{ConnName, Machine};
 use crate::world::{Event, World, around};
+use sim_core::internal::{Micros, Node, Port};
 use zab_core::Role;
 
 impl World {

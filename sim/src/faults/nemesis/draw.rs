@@ -5,8 +5,9 @@ use crate::faults::nemesis::Nemesis;
 use crate::oracles::broken::Broken;
 use crate::world::World;
 use crate::world::host::CUT;
-use crate::world::net::{Machine, Port, Side};
+use crate::world::net::Machine;
 use crate::world::swarm::{Fault, Swarm};
+use sim_core::internal::{Port, Side};
 
 impl World {
     /// Draws what a fault does; nothing when it is not possible.

@@ -3,13 +3,12 @@
 use super::{Action, Breakage, Fate, Nemesis};
 use crate::oracles::broken::{Broken, server_name};
 use crate::world::World;
-use crate::world::disk::{LieKind, Trouble, small};
 use crate::world::host::LANES;
 use crate::world::host::Refusal;
-use crate::world::queue::Micros;
 use crate::world::swarm::{DiskFault, Swarm};
 use core::fmt;
 use serde::{Deserialize, Serialize};
+use sim_core::internal::{LieKind, Micros, Trouble, small};
 
 /// One kind of harm to a disk. Files are named without their directory, times are microseconds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

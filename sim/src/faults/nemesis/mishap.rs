@@ -5,9 +5,9 @@ mod draw;
 mod parts;
 mod words;
 
-use crate::world::net::{ConnName, Dials, Machine, Port, Side};
-use crate::world::queue::Micros;
+use crate::world::net::{ConnName, Machine};
 use serde::{Deserialize, Serialize};
+use sim_core::internal::{Dials, Micros, Port, Side};
 
 /// A kind of mishap, as a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -2,7 +2,7 @@
 
 use super::{Action, Harm, Rift};
 use crate::world::net::Machine;
-use crate::world::queue::Micros;
+use sim_core::internal::Micros;
 
 impl Action {
     /// Every server that it names.

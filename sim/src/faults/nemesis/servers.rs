@@ -1,9 +1,9 @@
 //! Turns a fault of one server into an action.
 
 use super::{Action, Nemesis};
-use crate::world::disk::Trouble;
 use crate::world::host::{CUT, Death};
 use crate::world::swarm::Swarm;
+use sim_core::internal::Trouble;
 
 impl Nemesis {
     pub(super) fn draw_process_crash(&mut self, swarm: &Swarm, server: usize) -> Action {

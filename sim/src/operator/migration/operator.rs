@@ -11,14 +11,12 @@ use super::apache::Apache;
 use super::setup::Setup;
 use crate::faults::nemesis::Fate;
 use crate::oracles::broken::Broken;
-use crate::world::disk::Survival;
-use crate::world::draws::{Dice, Stream};
+use crate::world::draws::Stream;
 use crate::world::host::Death;
-use crate::world::net::{Name, Node, Told};
-use crate::world::queue::Micros;
 use crate::world::swarm::Swarm;
 use crate::world::{World, around};
 use ops_core::finish::{Error, Obstacle};
+use sim_core::internal::{Dice, Micros, Name, Node, Survival, Told};
 use std::collections::BTreeMap;
 
 /// What the operator waits for.

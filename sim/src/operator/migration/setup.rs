@@ -1,11 +1,12 @@
 //! The settings of a run with a migration.
 
 use crate::faults::nemesis::MishapKind;
-use crate::world::draws::{Dice, Stream};
+use crate::world::draws::Stream;
 use crate::world::net::Machine;
 use crate::world::options::Profile;
 use crate::world::swarm::{Fault, Swarm};
 use serde::{Deserialize, Serialize};
+use sim_core::internal::Dice;
 
 /// The voters of the old ensemble.
 pub(super) const VOTERS: usize = 3;

@@ -1,5 +1,5 @@
 use super::*;
-use crate::world::disk::SimDisk;
+use sim_core::internal::SimDisk;
 use wal::{Disk, DiskOp, Ticket, Unread, Wal, WalConfig};
 use zk_types::{Chain, Epoch, EpochSegments, Record, RecordBody, ServerId, SnapshotMeta, Zxid};
 

@@ -5,9 +5,7 @@ use super::wires::Wires;
 use super::{Chronicle, EventId, Happening, Header, Kind, Lane, LaneId, LaneKind};
 use crate::oracles::broken::{client_name, server_name, zxid_name};
 use crate::oracles::image::Image;
-use crate::world::disk::SimDisk;
-use crate::world::net::{ConnNumber, Node, Port, Side};
-use crate::world::queue::Micros;
+use sim_core::internal::{ConnNumber, Micros, Node, Port, Side, SimDisk};
 use std::collections::{BTreeMap, VecDeque};
 use wal::TaskId;
 

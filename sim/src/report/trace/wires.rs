@@ -3,7 +3,7 @@
 use super::EventId;
 use super::frames::{Saying, between_servers, with_client};
 use crate::oracles::wire::Tap;
-use crate::world::net::{ConnNumber, Node, Port, Side};
+use sim_core::internal::{ConnNumber, Node, Port, Side};
 use std::collections::{BTreeMap, VecDeque};
 
 /// Bytes of a frame's length, and of the sum behind a frame between servers.

@@ -1,8 +1,8 @@
 //! The evidence that is left of a run when its processes are gone.
 
 use super::Target;
-use crate::world::queue::Micros;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use sim_core::internal::Micros;
 
 /// The evidence of a run: the bytes between clients and servers, and the servers' logs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

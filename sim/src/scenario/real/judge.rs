@@ -10,8 +10,8 @@ use crate::oracles::sessions::{self, Reign};
 use crate::oracles::watches::{self, AtEnd};
 use crate::oracles::wire::{FrameKind, Tap};
 use crate::report::Verdict;
-use crate::world::queue::Micros;
 use crate::world::swarm::Locality;
+use sim_core::internal::Micros;
 use std::collections::BTreeMap;
 
 /// A clock that shows a second in a second.

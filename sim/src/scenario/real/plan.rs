@@ -4,15 +4,14 @@ use crate::faults::nemesis::{Action, Fate, Rift};
 use crate::oracles::broken::server_name;
 use crate::scenario::script::{Ask, Script};
 use crate::scenario::{Expect, Fact, Scenario, What, action_words};
-use crate::world::disk::Survival;
 use crate::world::host::Death;
-use crate::world::net::{Machine, Port};
-use crate::world::queue::Micros;
+use crate::world::net::Machine;
 use crate::world::swarm::Swarm;
 use client_core::ClientRequest;
 use core::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use sim_core::internal::{Micros, Port, Survival};
 use std::fmt::Write as _;
 
 /// The kind of servers that a scenario is played against.

@@ -2,8 +2,8 @@
 
 use super::Shrinker;
 use super::ddmin::ddmin;
-use crate::world::noise::{Domain, Key, Rule};
 use crate::world::run::run_script_with_tape;
+use sim_core::internal::{Domain, Key, Rule};
 use std::collections::BTreeSet;
 
 /// A domain with more draws is not shrunk draw by draw.

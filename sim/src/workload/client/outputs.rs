@@ -6,9 +6,8 @@ use crate::oracles::clients::{Record, Watched};
 use crate::oracles::wire::Tap;
 use crate::report::trace::Kind;
 use crate::world::host::Around;
-use crate::world::net::{Port, Side};
-use crate::world::noise::Domain;
 use client_core::{ClientError, ClientRequest, ConnectionState, End, Output, Response, Ticket};
+use sim_core::internal::{Domain, Port, Side};
 use zk_types::{ErrorCode, Zxid};
 
 impl SimClient {

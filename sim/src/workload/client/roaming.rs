@@ -5,10 +5,10 @@ use crate::oracles::broken::{Broken, server_name, zxid_name};
 use crate::oracles::wire::Tap;
 use crate::report::trace::Kind;
 use crate::world::host::{Around, address};
-use crate::world::noise::Domain;
 use crate::world::panics;
 use crate::world::swarm::Swarm;
 use client_core::{Roster, Ticket, Transport};
+use sim_core::internal::Domain;
 use zk_types::Instant;
 
 impl SimClient {

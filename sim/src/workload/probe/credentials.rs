@@ -5,7 +5,7 @@ use crate::oracles::evidence::KEEPER_FLAGS;
 use crate::oracles::login::digest_md5::{FOR_CLIENTS, FOR_PEERS, Response};
 use crate::oracles::policy::{ENSEMBLE, Policy, SASL_SUPER, SASL_USERS, SUPER_LOGIN, TICKET};
 use crate::oracles::wire::Tap;
-use crate::world::draws::Dice;
+use sim_core::internal::Dice;
 use std::collections::VecDeque;
 
 /// The `digest` credentials of probes. Any password is accepted, but gives another identity.

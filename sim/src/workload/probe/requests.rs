@@ -7,7 +7,7 @@ use crate::oracles::login::digest_id;
 use crate::oracles::model::QUOTAS;
 use crate::oracles::policy::SASL_WILDCARD;
 use crate::oracles::wire::{Request, Tap};
-use crate::world::draws::Dice;
+use sim_core::internal::Dice;
 
 const SUBJECTS: [(&str, &str); 16] = [
     ("auth", ""),

@@ -2,11 +2,11 @@
 
 use super::errand::deletion;
 use super::{ERRAND, LastItem, Machine, Player};
-use crate::world::draws::Dice;
 use recipes::{
     Addition, Attendance, Cache, Claim, Consumer, Contender, Delivery, Form, Gate, Lease,
     Participant, Place, Pool, Presence, Producer, Seat, Standing, Tenure,
 };
+use sim_core::internal::Dice;
 use zk_types::{Acl, SessionId};
 
 /// The directory of each recipe.

@@ -4,9 +4,8 @@ use super::Checks;
 use crate::oracles::broken::Broken;
 use crate::oracles::council::{Rule, Servers, bit};
 use crate::oracles::evidence::DurableDisk;
-use crate::world::disk::{SimDisk, is_snapshot};
-use crate::world::draws::Dice;
 use crate::world::host::Host;
+use sim_core::internal::{Dice, SimDisk, is_snapshot};
 use wal::File;
 use zk_types::Membership;
 

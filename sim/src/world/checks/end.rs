@@ -16,8 +16,8 @@ use crate::oracles::{reaping, resumes, syncs};
 use crate::report::exercised::occurred;
 use crate::workload::client::SimClient;
 use crate::world::host::Host;
-use crate::world::queue::Micros;
 use crate::world::swarm::Locality;
+use sim_core::internal::Micros;
 use zk_types::{ErrorCode, Identity, Zxid};
 
 impl Checks {

@@ -5,9 +5,8 @@ use super::{Checks, sessions_hash};
 use crate::oracles::broken::{Broken, server_name, zxid_name};
 use crate::oracles::ledger::State;
 use crate::oracles::model::CONFIG;
-use crate::world::disk::SimDisk;
-use crate::world::queue::Micros;
 use replica::Replica;
+use sim_core::internal::{Micros, SimDisk};
 use zk_types::{Bytes, Chain, ErrorCode, Record, RecordBody, Txn, TxnHeader, Zxid};
 
 /// A transaction that the old ensemble committed.

@@ -5,9 +5,10 @@
 use super::{Around, Host, Step};
 use crate::oracles::broken::{Broken, server_name};
 use crate::world::deployment::{Deployment, Layout, OBSERVER_PORT};
-use crate::world::net::{ConnNumber, Location, Port, Target};
+use crate::world::net::Location;
 use replica::io::Input;
 use replica::{DialAddress, FileTicket, FileUpdate, ListenAddress, PeerRole, PortRole, Settings};
+use sim_core::internal::{ConnNumber, Port, Target};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use zk_types::{Membership, ServerId};
 

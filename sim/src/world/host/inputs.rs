@@ -3,11 +3,10 @@
 use super::{Around, Host, Purpose, Step, Waiting, origin};
 use crate::oracles::broken::{Broken, server_name};
 use crate::report::trace::Recorder;
-use crate::world::net::{ConnNumber, Port, Side, Told, What};
-use crate::world::noise::Domain;
 use crate::world::panics;
 use replica::io::Input;
 use replica::{ConnId, PeerPort, Replica, accepted_link};
+use sim_core::internal::{ConnNumber, Domain, Port, Side, Told, What};
 use wal::FreeSpace;
 
 impl Host {

@@ -5,11 +5,10 @@ use super::{Around, Host, Purpose, Step};
 use crate::oracles::broken::{Broken, server_name};
 use crate::oracles::peers::Sending;
 use crate::report::trace::Kind;
-use crate::world::net::{ConnNumber, Port, Side};
 use crate::world::panics;
-use crate::world::queue::Micros;
 use replica::io::Output;
 use replica::{Notice, PeerPort, Reading};
+use sim_core::internal::{ConnNumber, Micros, Port, Side};
 use wal::{Directory, Lane};
 
 impl Host {

@@ -2,9 +2,8 @@
 
 use super::{Death, Host};
 use crate::faults::nemesis::Fate;
-use crate::world::disk::Trouble;
-use crate::world::queue::Micros;
 use crate::world::swarm::Swarm;
+use sim_core::internal::{Micros, Trouble};
 use std::ops::Range;
 
 impl Host {

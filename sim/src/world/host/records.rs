@@ -2,10 +2,10 @@
 
 use super::{Around, Host, Purpose, Step, Waiting};
 use crate::oracles::broken::Broken;
-use crate::world::net::{Told, What};
 use recording::{RecordTo, Recorder, record};
 use replica::io::{Input, Output};
 use replica::{Replica, Settings, StartError};
+use sim_core::internal::{Told, What};
 use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;

@@ -6,10 +6,11 @@ use crate::oracles::policy::{
     ENSEMBLE, Kerberos, LAYERS, Origin, Policy, REALM, SASL_SUPER, SASL_USERS, SASL_WILDCARD,
     SUPER_LOGIN, X509_SUPER,
 };
-use crate::world::net::{ConnNumber, Machine, Net};
+use crate::world::net::{Machine, Net};
 use crate::world::swarm::Swarm;
 use replica::auth::{AfterFailure, AuthRules, EnsembleNames, Password, PrincipalShape, SaslRules};
 use replica::{KerberosAnswer, LargeRequestLimits, RandomDrops, Settings, WhenStale};
+use sim_core::internal::ConnNumber;
 use std::time::Duration;
 
 /// The source addresses of probes: on both sides of the subnets in their ACLs.

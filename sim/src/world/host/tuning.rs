@@ -2,7 +2,7 @@
 
 use super::Host;
 use crate::faults::nemesis::Limits;
-use crate::world::queue::Micros;
+use sim_core::internal::Micros;
 
 impl Host {
     /// Makes computing this many times slower.

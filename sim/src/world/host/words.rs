@@ -1,7 +1,7 @@
 //! What happens to a server, in words.
 
 use super::Death;
-use crate::world::disk::Survival;
+use sim_core::internal::Survival;
 use wal::DiskOp;
 use zab_core::Role;
 

@@ -1,46 +1,87 @@
-//! Machines and connections by names that stay when others are left out.
+//! Names of machines and connections that stay the same when others are left out of a run.
 
-use super::{ConnName, ConnNumber, EndState, Machine, Net, Node, Port, Side};
+use core::fmt;
+use serde::{Deserialize, Serialize};
+use sim_core::internal::Port;
 
-impl Net {
-    /// How many connections of clients a server has no reason to think gone.
-    pub(crate) fn held(&self, server: Node) -> usize {
-        let conns = self.conns.iter().flatten();
-        let of_clients = conns.filter(|conn| conn.port == Port::Client);
-        let accepted = of_clients.map(|conn| &conn.ends[Side::Accepter.index()]);
-        accepted
-            .filter(|end| end.node == server && end.state == EndState::Open)
-            .count()
-    }
+/// A machine by a name that stays when another one is left out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Machine {
+    /// A server, from 0.
+    Server(usize),
+    /// A client, from 0.
+    Client(usize),
+    /// The one who sends nonsense.
+    Hostile,
+    /// The one without manners.
+    Rude,
+    /// A server of the Apache ensemble in a migration, from 0.
+    Apache(usize),
+    /// Where the operator runs commands.
+    Operator,
+}
 
-    /// The machines, in the order of their nodes.
-    pub(crate) fn machines(&self) -> &[Machine] {
-        &self.machines
-    }
-
-    /// Where a machine is.
-    pub(crate) fn node(&self, machine: Machine) -> Option<Node> {
-        self.machines.iter().position(|known| *known == machine)
-    }
-
-    /// The name of a connection that is not gone.
-    pub(crate) fn name(&self, conn: ConnNumber) -> Option<ConnName> {
-        Some(self.conns.get(conn)?.as_ref()?.name)
-    }
-
-    /// The connection with this name, or else the newest open connection between the same ends.
-    pub(crate) fn open_by_name(&self, name: ConnName) -> Option<ConnNumber> {
-        let kind = |name: ConnName| (name.from, name.to, name.port);
-        let mut newest = None;
-        for (number, conn) in self.conns.iter().enumerate() {
-            let Some(conn) = conn.as_ref().filter(|conn| kind(conn.name) == kind(name)) else {
-                continue;
-            };
-            newest = Some(number);
-            if conn.name == name {
-                break;
-            }
+impl Machine {
+    /// The index of the server, for a server.
+    pub(crate) fn server(self) -> Option<usize> {
+        match self {
+            Machine::Server(server) => Some(server),
+            Machine::Client(_)
+            | Machine::Hostile
+            | Machine::Rude
+            | Machine::Apache(_)
+            | Machine::Operator => None,
         }
-        newest
+    }
+
+    /// Its name in twelve bits.
+    pub(crate) fn code(self) -> u64 {
+        let number = |index: usize| u64::try_from(index).expect("few machines");
+        match self {
+            Machine::Server(index) => number(index),
+            Machine::Client(index) => 0x100 + number(index),
+            Machine::Hostile => 0xe00,
+            Machine::Rude => 0xe01,
+            Machine::Operator => 0xe02,
+            Machine::Apache(index) => 0x200 + number(index),
+        }
+    }
+}
+
+impl fmt::Display for Machine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Machine::Server(index) => write!(f, "s{}", index + 1),
+            Machine::Client(index) => write!(f, "c{}", index + 1),
+            Machine::Hostile => f.write_str("hostile"),
+            Machine::Rude => f.write_str("rude"),
+            Machine::Operator => f.write_str("operator"),
+            Machine::Apache(index) => write!(f, "apache{}", index + 1),
+        }
+    }
+}
+
+/// A connection by a name that stays when others are left out: the `nth` that `from` dialled to
+/// that port of `to`, from 0.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct ConnName {
+    /// Who dialled.
+    pub from: Machine,
+    /// Who was dialled.
+    pub to: Machine,
+    /// Where.
+    pub port: Port,
+    /// The number of earlier connections with the same ends.
+    pub nth: u32,
+}
+
+impl fmt::Display for ConnName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let port = match self.port {
+            Port::Election => "election",
+            Port::Quorum => "quorum",
+            Port::Client => "client",
+        };
+        write!(f, "{}->{}:{port}#{}", self.from, self.to, self.nth)
     }
 }

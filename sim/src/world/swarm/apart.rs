@@ -1,12 +1,10 @@
 //! Settings with separate streams of draws, so that a new setting shifts no other draw.
 
 use super::{Locality, MemberLists, Minority, rate};
-use crate::world::disk::Volume;
-use crate::world::draws::{Dice, Stream};
+use crate::world::draws::Stream;
 use crate::world::host::PeerProofs;
-use crate::world::net::{Law, NetKnobs};
 use crate::world::options::Profile;
-use crate::world::queue::Micros;
+use sim_core::internal::{Dice, Law, Micros, NetKnobs, Volume};
 
 /// A draw of its own; 0 is everything else.
 #[derive(Clone, Copy, Debug)]

@@ -2,9 +2,8 @@
 
 use super::{DiskKnobs, Locality, Minority, Policy, Swarm, Throttles, WorkWeights};
 use crate::workload::Recipes;
-use crate::world::disk::Volume;
 use crate::world::host::PeerProofs;
-use crate::world::net::NetKnobs;
+use sim_core::internal::{NetKnobs, Volume};
 
 impl Default for Swarm {
     /// Three servers that keep calm: everything as regular as it can be.

@@ -2,9 +2,9 @@
 
 use super::DiskFault;
 use crate::faults::nemesis::MishapKind;
-use crate::world::draws::Dice;
 use crate::world::options::Profile;
 use serde::{Deserialize, Serialize};
+use sim_core::internal::Dice;
 
 /// Kinds of faults that a world knows at least, if it knows any.
 const KINDS_LEAST: usize = 3;

@@ -5,7 +5,7 @@ use super::apart::Apart;
 use super::{Fault, Swarm};
 use crate::faults::nemesis::MishapKind;
 use crate::world::options::Profile;
-use crate::world::queue::Micros;
+use sim_core::internal::Micros;
 
 /// The longest tick, in a few worlds: a world has time for only a few such ticks, and sessions last for much of the
 /// world.

@@ -5,10 +5,10 @@ use super::apart::Apart;
 use crate::oracles::login::Logins;
 use crate::oracles::policy::{Policy, Schemes};
 use crate::world::host::{PeerProofs, origin};
-use crate::world::net::{ConnNumber, Net};
+use crate::world::net::Net;
 use crate::world::options::Profile;
-use crate::world::queue::Micros;
 use serde::{Deserialize, Serialize};
+use sim_core::internal::{ConnNumber, Micros};
 
 /// Limits at which a server drops requests or connections. The default has none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

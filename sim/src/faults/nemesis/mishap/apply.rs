@@ -3,7 +3,8 @@
 use super::Mishap;
 use crate::faults::nemesis::Breakage;
 use crate::world::World;
-use crate::world::net::{Dials, Machine, Name, Node, Port};
+use crate::world::net::Machine;
+use sim_core::internal::{Dials, Name, Node, Port};
 
 impl World {
     pub(in crate::faults::nemesis) fn is_mishap_possible(&self, mishap: &Mishap) -> bool {

@@ -3,7 +3,8 @@
 use super::{Limits, Mishap, MishapKind, StormKind};
 use crate::faults::nemesis::{Action, Rift, Seat};
 use crate::world::World;
-use crate::world::net::{ConnName, Dials, Machine, Port, Side};
+use crate::world::net::{ConnName, Machine};
+use sim_core::internal::{Dials, Port, Side};
 
 impl World {
     /// Draws what a mishap does; nothing when it is not possible.

@@ -2,7 +2,7 @@
 
 use super::Mishap;
 use crate::world::net::Machine;
-use crate::world::queue::Micros;
+use sim_core::internal::Micros;
 
 impl Mishap {
     /// Every server that it names.

@@ -7,9 +7,9 @@ use crate::operator::migration::is_classic;
 use crate::operator::migration::setup::{Release, VOTERS};
 use crate::oracles::evidence::FEATURES;
 use crate::world::host::Around;
-use crate::world::net::{ConnNumber, Machine, Side};
-use crate::world::queue::Micros;
+use crate::world::net::Machine;
 use client_core::ClientRequest;
+use sim_core::internal::{ConnNumber, Micros, Side};
 use zk_proto::{
     ConnectRequest, ConnectResponse, FRAME_BYTES_MAX_DEFAULT, FourLetterWord, FrameDecoder,
     Incoming, Request, RequestHeader, Xid, reply,

@@ -4,10 +4,9 @@ use super::pipeline::Work;
 use super::state::Logged;
 use super::{Apache, Phase};
 use crate::world::host::Around;
-use crate::world::net::{ConnNumber, Side};
-use crate::world::queue::Micros;
 use apache_peer::{Kind, Packet};
 use jute::{Reader, Writer};
+use sim_core::internal::{ConnNumber, Micros, Side};
 use zk_proto::{OpCode, decode_op};
 use zk_types::{SessionId, Zxid};
 

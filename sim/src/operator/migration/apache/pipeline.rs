@@ -5,10 +5,9 @@ use super::{Apache, ApacheEvent};
 use crate::operator::migration::operator::OperatorEvent;
 use crate::operator::migration::setup::Release;
 use crate::oracles::broken::Broken;
-use crate::world::host::{Around, WORLD_BEGINS_MS};
-use crate::world::net::ConnNumber;
-use crate::world::queue::Micros;
+use crate::world::host::Around;
 use ops_core::finish::CUTOVER_ZNODE;
+use sim_core::internal::{ConnNumber, Micros, WORLD_BEGINS_MS};
 use zk_proto::Xid;
 use zk_types::{ErrorCode, Op, SessionId, Txn, TxnHeader, WallTime, Zxid};
 

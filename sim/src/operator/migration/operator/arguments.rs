@@ -3,9 +3,8 @@
 use crate::operator::migration::apache::Apache;
 use crate::operator::migration::setup::{Setup, host};
 use crate::oracles::broken::server_name;
-use crate::world::draws::Dice;
-use crate::world::net::Node;
 use ops_core::finish::Options;
+use sim_core::internal::{Dice, Node};
 use std::time::Duration;
 
 /// Makes a second name for a host.

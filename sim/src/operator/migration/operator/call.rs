@@ -2,9 +2,8 @@
 
 use crate::oracles::wire::Tap;
 use crate::world::World;
-use crate::world::net::{Side, Told, What};
-use crate::world::queue::Micros;
 use ops_core::finish::{CUTOVER_ZNODE, Identity, Input, Output, Write, WriteError};
+use sim_core::internal::{Micros, Side, Told, What};
 use zk_proto::{
     ConnectRequest, ConnectResponse, FRAME_BYTES_MAX_DEFAULT, FrameDecoder, Incoming, OpCode,
     ReplyHeader, Request, Response, Xid,

@@ -7,10 +7,8 @@ use crate::operator::migration::apache::Apache;
 use crate::operator::migration::setup::{Setup, host};
 use crate::oracles::broken::{Broken, client_name};
 use crate::world::World;
-use crate::world::draws::Dice;
-use crate::world::net::{ConnNumber, Node, Port, Side, Told};
-use crate::world::queue::Micros;
 use ops_core::finish::{Error, Finish, Input, Options, Output, Write};
+use sim_core::internal::{ConnNumber, Dice, Micros, Node, Port, Side, Told};
 use std::collections::BTreeMap;
 use zk_types::Instant;
 

@@ -5,9 +5,9 @@ mod plans;
 use super::{Blob, Evidence, Finding, LogFile, Piece, Speaker, Target, durable, judge, logs};
 use crate::report::Verdict;
 use crate::scenario::Scenario;
-use crate::world::noise::Noise;
 use crate::world::options::Trace;
 use crate::world::{Phase, World};
+use sim_core::internal::Noise;
 use std::sync::Arc;
 use zk_types::{Record, Zxid};
 

@@ -2,7 +2,8 @@
 
 use crate::scenario::Scenario;
 use crate::scenario::real::{Deed, Direction, Plan};
-use crate::world::net::{Machine, Port};
+use crate::world::net::Machine;
+use sim_core::internal::Port;
 
 fn plan(lines: &str, slower: u64) -> Result<Plan, Vec<String>> {
     let text = format!("ensemble 3 servers 2 clients\n{lines}\nfaults end at 9s\n");

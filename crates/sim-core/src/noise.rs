@@ -135,14 +135,14 @@ pub type Tape = Vec<(Domain, Key)>;
 
 /// The chances of one world.
 #[derive(Clone, Debug)]
-pub(crate) struct Noise {
+pub struct Noise {
     seed: u64,
     rules: Arc<[Rule; Domain::ALL.len()]>,
     tape: Option<Arc<Mutex<Tape>>>,
 }
 
 impl Noise {
-    pub(crate) fn new(seed: u64, rules: &NoiseRules) -> Self {
+    pub fn new(seed: u64, rules: &NoiseRules) -> Self {
         let rules = Domain::ALL.map(|domain| rules.0.get(&domain).cloned().unwrap_or_default());
         Noise {
             seed,
@@ -151,24 +151,24 @@ impl Noise {
         }
     }
 
-    pub(crate) fn seed(&self) -> u64 {
+    pub fn seed(&self) -> u64 {
         self.seed
     }
 
     /// The rules that the noise was made with.
-    pub(crate) fn rules(&self) -> NoiseRules {
+    pub fn rules(&self) -> NoiseRules {
         let rules = Domain::ALL.into_iter().zip(self.rules.iter().cloned());
         NoiseRules(rules.filter(|(_, rule)| *rule != Rule::On).collect())
     }
 
     /// The same, and what deviates is written down.
-    pub(crate) fn taped(mut self) -> Self {
+    pub fn taped(mut self) -> Self {
         self.tape = Some(Arc::default());
         self
     }
 
     /// The chances with a deviating outcome since taping began.
-    pub(crate) fn tape(&self) -> Tape {
+    pub fn tape(&self) -> Tape {
         let tape = self.tape.as_ref().map(|tape| tape.lock());
         tape.map_or_else(Vec::new, |tape| {
             tape.expect("nobody panics with it").clone()
@@ -176,7 +176,7 @@ impl Noise {
     }
 
     /// 64 bits; `None` for the benign outcome.
-    pub(crate) fn bits(&self, domain: Domain, entity: u64, ordinal: u64) -> Option<u64> {
+    pub fn bits(&self, domain: Domain, entity: u64, ordinal: u64) -> Option<u64> {
         if !self.rules[domain as usize].allows(&(entity, ordinal)) {
             return None;
         }
@@ -188,19 +188,12 @@ impl Noise {
     }
 
     /// A number from `low` to `high`; the benign one is `low`.
-    pub(crate) fn range(&self, domain: Domain, key: Key, low: u64, high: u64) -> u64 {
+    pub fn range(&self, domain: Domain, key: Key, low: u64, high: u64) -> u64 {
         self.range_or(domain, key, low, high, low)
     }
 
     /// A number from `low` to `high`; the benign one is `benign`.
-    pub(crate) fn range_or(
-        &self,
-        domain: Domain,
-        key: Key,
-        low: u64,
-        high: u64,
-        benign: u64,
-    ) -> u64 {
+    pub fn range_or(&self, domain: Domain, key: Key, low: u64, high: u64, benign: u64) -> u64 {
         if low == high {
             return low;
         }
@@ -216,7 +209,7 @@ impl Noise {
     }
 
     /// True this many times in a million; the benign outcome is false.
-    pub(crate) fn chance(&self, domain: Domain, key: Key, per_million: u32) -> bool {
+    pub fn chance(&self, domain: Domain, key: Key, per_million: u32) -> bool {
         if per_million == 0 {
             return false;
         }
@@ -231,7 +224,7 @@ impl Noise {
     }
 
     /// A key for a generator of its own; the benign one depends on `benign` alone.
-    pub(crate) fn key(&self, domain: Domain, key: Key, benign: u64) -> [u8; 32] {
+    pub fn key(&self, domain: Domain, key: Key, benign: u64) -> [u8; 32] {
         let mut bytes = [0; 32];
         match self.bits(domain, key.0, key.1) {
             Some(bits) => {

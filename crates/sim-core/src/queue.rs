@@ -1,14 +1,14 @@
 //! The queue of due events. Events are in one order: by true time, then by a tie that is left to chance, then by the
 //! order of insertion.
 
-pub use crate::oracles::evidence::Micros;
-use crate::world::noise::{Domain, Noise};
+use crate::clock::Micros;
+use crate::noise::{Domain, Noise};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 /// The due events.
 #[derive(Clone, Debug)]
-pub(crate) struct Queue<E> {
+pub struct Queue<E> {
     heap: BinaryHeap<Entry<E>>,
     next_id: u64,
     noise: Noise,
@@ -16,13 +16,13 @@ pub(crate) struct Queue<E> {
 }
 
 /// Something with a name that decides about its turn among what is due at the same time.
-pub(crate) trait Named {
+pub trait Named {
     /// Names below 16 come first, in their order; the order of all others is left to chance.
     fn name(&self) -> u64;
 }
 
 impl<E: Named> Queue<E> {
-    pub(crate) fn new(noise: Noise) -> Self {
+    pub fn new(noise: Noise) -> Self {
         Queue {
             heap: BinaryHeap::new(),
             next_id: 0,
@@ -32,12 +32,12 @@ impl<E: Named> Queue<E> {
     }
 
     /// The time of the event that was taken last.
-    pub(crate) fn now(&self) -> Micros {
+    pub fn now(&self) -> Micros {
         self.now
     }
 
     /// Makes `event` due at `time`, or now if that is past.
-    pub(crate) fn at(&mut self, time: Micros, event: E) {
+    pub fn at(&mut self, time: Micros, event: E) {
         let id = self.next_id;
         self.next_id += 1;
         let time = time.max(self.now);
@@ -53,17 +53,17 @@ impl<E: Named> Queue<E> {
     }
 
     /// Makes `event` due after `delay`.
-    pub(crate) fn after(&mut self, delay: Micros, event: E) {
+    pub fn after(&mut self, delay: Micros, event: E) {
         self.at(self.now.saturating_add(delay), event);
     }
 
     /// The next due event.
-    pub(crate) fn peek(&self) -> Option<&E> {
+    pub fn peek(&self) -> Option<&E> {
         self.heap.peek().map(|entry| &entry.event)
     }
 
     /// Takes what is due next, and lets time pass up to it.
-    pub(crate) fn pop(&mut self) -> Option<E> {
+    pub fn pop(&mut self) -> Option<E> {
         let entry = self.heap.pop()?;
         self.now = entry.key.0.0;
         Some(entry.event)
@@ -99,7 +99,7 @@ impl<E> Ord for Entry<E> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::world::noise::NoiseRules;
+    use crate::noise::NoiseRules;
 
     impl Named for char {
         fn name(&self) -> u64 {

@@ -1,8 +1,8 @@
 mod faults;
 
 use super::*;
-use crate::world::noise::NoiseRules;
-use crate::world::queue::{Named, Queue};
+use crate::noise::NoiseRules;
+use crate::queue::{Named, Queue};
 
 impl Named for NetEvent {
     fn name(&self) -> u64 {
@@ -31,16 +31,18 @@ fn noise() -> Noise {
 
 /// Two running machines, and the news for them.
 struct Pair {
-    net: Net,
+    net: Network,
     queue: Queue<NetEvent>,
     told: Vec<Told>,
 }
 
 impl Pair {
     fn new(knobs: NetKnobs) -> Self {
-        let mut net = Net::new(noise(), vec![Machine::Client(0), Machine::Server(0)], knobs);
-        net.up(0, 1);
-        net.up(1, 1);
+        let mut net = Network::new(noise(), knobs);
+        for code in [0x100, 0] {
+            let node = net.add_node(code);
+            net.up(node, 1);
+        }
         Pair {
             net,
             queue: Queue::new(noise()),

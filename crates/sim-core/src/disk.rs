@@ -13,16 +13,16 @@ mod tally;
 mod trouble;
 mod volume;
 
-pub(crate) use self::harm::{is_snapshot, small};
+pub use self::harm::{is_snapshot, small};
 use self::inode::Inode;
 use self::lies::Lie;
 pub use self::lies::LieKind;
 use self::names::NameChange;
-pub(crate) use self::tally::Tally;
-pub(crate) use self::trouble::Failure;
+pub use self::tally::Tally;
+pub use self::trouble::Failure;
 pub use self::trouble::Trouble;
 pub use self::volume::Volume;
-use crate::world::draws::Dice;
+use crate::rng::Dice;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use wal::{Disk, DiskOp, File};
@@ -31,6 +31,9 @@ use wal::{Disk, DiskOp, File};
 const SECTOR: usize = 512;
 /// Unit of tearing inside a sector, where a seed allows that.
 const TEAR: usize = 64;
+
+/// The random stream of faults that have a key of their own.
+const FAULT_STREAM: u8 = 11;
 
 /// What becomes of writes that were not durable when the power went.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,7 +49,7 @@ pub enum Survival {
 
 /// A disk of one server.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct SimDisk {
+pub struct SimDisk {
     inodes: BTreeMap<usize, Inode>,
     next_inode: usize,
     cached: BTreeMap<File, usize>,
@@ -73,56 +76,56 @@ pub(crate) struct SimDisk {
 
 impl SimDisk {
     /// Rises whenever what is durable changes.
-    pub(crate) fn durable_version(&self) -> u64 {
+    pub fn durable_version(&self) -> u64 {
         self.durable_version
     }
 
     /// How often what is durable changed otherwise than by operations and crashes.
-    pub(crate) fn upheavals(&self) -> u64 {
+    pub fn upheavals(&self) -> u64 {
         self.upheavals
     }
 
     /// The serial of the last write so far: a sync that begins now covers the writes up to this serial.
-    pub(crate) fn last_write(&self) -> u64 {
+    pub fn last_write(&self) -> u64 {
         self.next_write
     }
 
     /// Lets the host die after this many more operations of a recovery.
-    pub(crate) fn crash_after(&mut self, operations: Option<u32>) {
+    pub fn crash_after(&mut self, operations: Option<u32>) {
         self.crash_after = operations;
     }
 
     /// Counts of faults that changed data.
-    pub(crate) fn tally(&self) -> &Tally {
+    pub fn tally(&self) -> &Tally {
         &self.tally
     }
 
     /// Counts what happened around the disk.
-    pub(crate) fn count_if(&mut self, happened: bool, what: &'static str) {
+    pub fn count_if(&mut self, happened: bool, what: &'static str) {
         self.tally.count_if(happened, what);
     }
 
     /// The durable files with their durable bytes, sorted by name.
-    pub(crate) fn durable_files(&self) -> impl Iterator<Item = (&File, &[u8])> {
+    pub fn durable_files(&self) -> impl Iterator<Item = (&File, &[u8])> {
         self.durable
             .iter()
             .map(|(file, inode)| (file, &*self.inodes[inode].durable))
     }
 
     /// The durable bytes of one file.
-    pub(crate) fn durable_file(&self, file: &File) -> Option<&[u8]> {
+    pub fn durable_file(&self, file: &File) -> Option<&[u8]> {
         self.durable
             .get(file)
             .map(|inode| &*self.inodes[inode].durable)
     }
 
     /// The durable file of that name.
-    pub(crate) fn durable_named(&self, name: &str) -> Option<File> {
+    pub fn durable_named(&self, name: &str) -> Option<File> {
         self.durable.keys().find(|file| file.name == name).cloned()
     }
 
     /// The disk as a process sees it: everything that was written and named counts as durable.
-    pub(crate) fn as_it_looks(&self) -> SimDisk {
+    pub fn as_it_looks(&self) -> SimDisk {
         let mut disk = self.clone();
         disk.durable.clone_from(&disk.cached);
         for inode in disk.inodes.values_mut() {
@@ -132,7 +135,7 @@ impl SimDisk {
     }
 
     /// Whether writes to both halves of a file may still be lost or torn.
-    pub(crate) fn risks_both_halves(&self, file: &File, half: usize) -> bool {
+    pub fn risks_both_halves(&self, file: &File, half: usize) -> bool {
         let Some(number) = self.cached.get(file) else {
             return false;
         };
@@ -149,7 +152,7 @@ impl SimDisk {
     ///
     /// # Errors
     /// When the operation fails; the disk keeps any partial effect.
-    pub(crate) fn begin(&mut self, op: &DiskOp) -> Result<(), Failure> {
+    pub fn begin(&mut self, op: &DiskOp) -> Result<(), Failure> {
         self.fail(op)?;
         self.fit(op)?;
         match op {
@@ -181,7 +184,7 @@ impl SimDisk {
 
     /// Ends an operation and returns the disk's answer; `last_write` was the last write when the
     /// operation began.
-    pub(crate) fn finish(&mut self, op: &DiskOp, last_write: u64) -> Vec<u8> {
+    pub fn finish(&mut self, op: &DiskOp, last_write: u64) -> Vec<u8> {
         match op {
             DiskOp::Allocate { file, bytes } => {
                 self.allocate(file, position(*bytes));
@@ -210,7 +213,7 @@ impl SimDisk {
     }
 
     /// The process died while `running` was under way; the machine did not.
-    pub(crate) fn process_died(&mut self, running: &[DiskOp], dice: &mut Dice) {
+    pub fn process_died(&mut self, running: &[DiskOp], dice: &mut Dice) {
         for op in running {
             self.cut_short(op, dice);
         }
@@ -225,7 +228,7 @@ impl SimDisk {
     }
 
     /// The machine lost its power while `running` was under way.
-    pub(crate) fn power_lost(&mut self, running: &[DiskOp], survival: Survival, dice: &mut Dice) {
+    pub fn power_lost(&mut self, running: &[DiskOp], survival: Survival, dice: &mut Dice) {
         for op in running {
             self.cut_short(op, dice);
         }
@@ -241,7 +244,7 @@ impl SimDisk {
     }
 
     /// Everything is gone.
-    pub(crate) fn wipe(&mut self) {
+    pub fn wipe(&mut self) {
         *self = SimDisk {
             durable_version: self.durable_version + 1,
             upheavals: self.upheavals + 1,

@@ -2,8 +2,8 @@
 //! disk.
 
 use super::inode::Inode;
-use super::{SECTOR, SimDisk, put};
-use crate::world::draws::{Dice, Stream};
+use super::{FAULT_STREAM, SECTOR, SimDisk, put};
+use crate::rng::Dice;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use wal::File;
@@ -23,7 +23,7 @@ pub enum LieKind {
 }
 
 impl LieKind {
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             LieKind::PhantomWrite => "phantom write",
             LieKind::LyingSync => "lying sync",
@@ -35,7 +35,7 @@ impl LieKind {
 
 /// What a disk holds in truth.
 #[derive(Clone, Debug)]
-pub(crate) struct Lie {
+pub(super) struct Lie {
     pub(super) kind: LieKind,
     names: BTreeMap<File, usize>,
     contents: BTreeMap<usize, Vec<u8>>,
@@ -87,7 +87,7 @@ impl Lie {
 
 impl SimDisk {
     /// From now on the disk lies.
-    pub(crate) fn lie(&mut self, kind: LieKind, key: u64) {
+    pub fn lie(&mut self, kind: LieKind, key: u64) {
         let contents = self
             .durable
             .values()
@@ -104,24 +104,24 @@ impl SimDisk {
     }
 
     /// How the disk lies, if it does.
-    pub(crate) fn lies(&self) -> Option<LieKind> {
+    pub fn lies(&self) -> Option<LieKind> {
         self.lie.as_ref().map(|lie| lie.kind)
     }
 
     /// The machine is off, and an operator restores the disk's contents from the beginning of the lie.
-    pub(crate) fn restore(&mut self) {
+    pub fn restore(&mut self) {
         if let Some(lie) = &mut self.lie {
             lie.is_ripe = true;
         }
     }
 
     /// The disk as it is in truth, and how it lied, once the time has come; the lie is over.
-    pub(crate) fn unveil(&mut self) -> Option<(SimDisk, LieKind)> {
+    pub fn unveil(&mut self) -> Option<(SimDisk, LieKind)> {
         if !self.lie.as_ref()?.is_ripe {
             return None;
         }
         let lie = self.lie.take()?;
-        let dice = &mut Dice::new(lie.key, Stream::Action, 1);
+        let dice = &mut Dice::new(lie.key, FAULT_STREAM, 1);
         let mut truth = self.clone();
         match (lie.kind, lie.phantom) {
             (LieKind::PhantomWrite, None) => return None,

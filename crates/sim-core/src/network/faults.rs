@@ -1,12 +1,13 @@
 //! What is done to the network.
 
 use super::direction::Broken;
-use super::{ConnNumber, Dials, EndState, Micros, Name, Net, Node, Port, Side, Waiting};
+use super::nodes::{pair_index, path_index};
+use super::{ConnNumber, Dials, EndState, Micros, Name, Network, Node, Port, Side, Waiting};
 use std::collections::BTreeMap;
 
-impl Net {
+impl Network {
     /// Stops the seed's oddities.
-    pub(crate) fn calm(&mut self) {
+    pub fn calm(&mut self) {
         self.is_calm = true;
         self.knobs.rechunk = 0;
         self.knobs.late = 0;
@@ -28,25 +29,25 @@ impl Net {
     }
 
     /// What happened to streams, by name.
-    pub(crate) fn counts(&self) -> BTreeMap<&'static str, u64> {
+    pub fn counts(&self) -> BTreeMap<&'static str, u64> {
         self.counts.named()
     }
 
     // Paths.
 
     /// Blocks or unblocks a path in one direction on one port; blocks add up.
-    pub(crate) fn block(&mut self, from: Node, to: Node, port: Port) {
-        let index = self.path_index(from, to, port);
+    pub fn block(&mut self, from: Node, to: Node, port: Port) {
+        let index = path_index(from, to, port);
         self.paths[index].blocked += 1;
     }
 
     /// Takes one block off a path. Without a block left, the waiting bytes arrive at once.
-    pub(crate) fn unblock(&mut self, from: Node, to: Node, port: Port) {
-        let index = self.path_index(from, to, port);
+    pub fn unblock(&mut self, from: Node, to: Node, port: Port) {
+        let index = path_index(from, to, port);
         self.paths[index].blocked -= 1;
         if self.paths[index].blocked == 0 {
             self.resume(|open, side| {
-                open.port == port
+                open.key.port == port
                     && open.ends[side.index()].node == from
                     && open.ends[side.other().index()].node == to
             });
@@ -54,33 +55,33 @@ impl Net {
     }
 
     /// Delays bytes on a path by `by`; 0 ends the delay.
-    pub(crate) fn clog(&mut self, from: Node, to: Node, port: Port, by: Micros) {
-        let index = self.path_index(from, to, port);
+    pub fn clog(&mut self, from: Node, to: Node, port: Port, by: Micros) {
+        let index = path_index(from, to, port);
         self.paths[index].clog = by;
     }
 
     /// Lets no more bytes leave in a second on a path, all its connections together; 0 for no
     /// limit.
-    pub(crate) fn cap(&mut self, from: Node, to: Node, port: Port, rate: u64) {
-        let index = self.path_index(from, to, port);
+    pub fn cap(&mut self, from: Node, to: Node, port: Port, rate: u64) {
+        let index = path_index(from, to, port);
         self.paths[index].cap(rate);
     }
 
     /// Says what becomes of dials from now on.
-    pub(crate) fn dials(&mut self, from: Node, to: Node, port: Port, dials: Dials) {
-        let index = self.path_index(from, to, port);
+    pub fn dials(&mut self, from: Node, to: Node, port: Port, dials: Dials) {
+        let index = path_index(from, to, port);
         self.paths[index].dials = dials;
     }
 
     /// Says where a machine that looks another one up is led from now on.
-    pub(crate) fn lead(&mut self, from: Node, to: Node, name: Name) {
-        self.names[from * self.machines.len() + to] = name;
+    pub fn lead(&mut self, from: Node, to: Node, name: Name) {
+        self.names[pair_index(from, to)] = name;
     }
 
     // Connections.
 
     /// Breaks a connection; both ends are told at once, if they can be reached.
-    pub(crate) fn reset(&mut self, conn: ConnNumber) {
+    pub fn reset(&mut self, conn: ConnNumber) {
         let Some(open) = self.conns[conn].as_mut() else {
             return;
         };
@@ -94,7 +95,7 @@ impl Net {
     }
 
     /// Closes both ends, behind the bytes on their way.
-    pub(crate) fn finish(&mut self, conn: ConnNumber) {
+    pub fn finish(&mut self, conn: ConnNumber) {
         for side in [Side::Dialler, Side::Accepter] {
             let open = self.conns[conn].as_ref();
             if open.is_some_and(|open| open.ends[side.index()].state == EndState::Open) {
@@ -104,12 +105,12 @@ impl Net {
     }
 
     /// Breaks a connection after `bytes` more in the direction that `side` sends.
-    pub(crate) fn cut_after(&mut self, conn: ConnNumber, side: Side, bytes: usize) {
+    pub fn cut_after(&mut self, conn: ConnNumber, side: Side, bytes: usize) {
         self.cut(conn, side, (bytes, Broken::Connection));
     }
 
     /// After `bytes` more nothing that `side` sends arrives, and nobody is told.
-    pub(crate) fn lose_after(&mut self, conn: ConnNumber, side: Side, bytes: usize) {
+    pub fn lose_after(&mut self, conn: ConnNumber, side: Side, bytes: usize) {
         self.cut(conn, side, (bytes, Broken::Direction));
     }
 
@@ -120,7 +121,7 @@ impl Net {
     }
 
     /// From now on nothing arrives at either end of a connection, and nobody is told.
-    pub(crate) fn halve(&mut self, conn: ConnNumber) {
+    pub fn halve(&mut self, conn: ConnNumber) {
         if let Some(open) = self.conns[conn].as_mut() {
             for direction in &mut open.directions {
                 direction.is_lost = true;
@@ -129,7 +130,7 @@ impl Net {
     }
 
     /// One end reads nothing, or goes on reading.
-    pub(crate) fn stall_reader(&mut self, conn: ConnNumber, side: Side, is_stalled: bool) {
+    pub fn stall_reader(&mut self, conn: ConnNumber, side: Side, is_stalled: bool) {
         if let Some(open) = self.conns[conn].as_mut() {
             let end = &mut open.ends[side.index()];
             end.is_stalled = is_stalled;

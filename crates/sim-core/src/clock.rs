@@ -1,32 +1,34 @@
 //! The two clocks of a machine: the monotonic clock drifts, and the wall clock jumps.
 
-use crate::world::queue::Micros;
 use zk_types::{Instant, WallTime};
 
+/// True time, in microseconds since the run began.
+pub type Micros = u64;
+
 /// When the world begins, in milliseconds since 1970.
-pub(crate) const WORLD_BEGINS_MS: i64 = 1_800_000_000_000;
+pub const WORLD_BEGINS_MS: i64 = 1_800_000_000_000;
 
 /// A machine's clocks.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Clock {
-    pub(super) boot: Micros,
+pub struct Clock {
+    pub boot: Micros,
     /// Microseconds it shows in a true second.
-    pub(super) rate: u64,
-    pub(super) wall_offset_ms: i64,
+    pub rate: u64,
+    pub wall_offset_ms: i64,
     /// The time that a stopped wall clock shows.
-    pub(super) frozen: Option<WallTime>,
+    pub frozen: Option<WallTime>,
 }
 
-pub(super) const SECOND: u64 = 1_000_000;
+pub const SECOND: u64 = 1_000_000;
 
 impl Clock {
-    pub(super) fn local(self, now: Micros) -> Instant {
+    pub fn local(self, now: Micros) -> Instant {
         let passed = u128::from(now - self.boot) * u128::from(self.rate) / u128::from(SECOND);
         Instant::from_micros(u64::try_from(passed).expect("worlds are short") + SECOND)
     }
 
     /// The first true time at which it shows `local` or later.
-    pub(super) fn when(self, local: Instant) -> Micros {
+    pub fn when(self, local: Instant) -> Micros {
         let shown = u128::from(local.as_micros().saturating_sub(SECOND));
         let passed = (shown * u128::from(SECOND)).div_ceil(u128::from(self.rate));
         u64::try_from(passed)
@@ -34,7 +36,7 @@ impl Clock {
             .saturating_add(self.boot)
     }
 
-    pub(super) fn wall(self, now: Micros) -> WallTime {
+    pub fn wall(self, now: Micros) -> WallTime {
         if let Some(frozen) = self.frozen {
             return frozen;
         }

@@ -1,5 +1,4 @@
 use super::*;
-use crate::world::draws::Stream;
 use wal::Directory;
 
 fn file(name: &str) -> File {
@@ -28,7 +27,7 @@ fn read(disk: &mut SimDisk, name: &str) -> Vec<u8> {
 }
 
 fn dice(seed: u64) -> Dice {
-    Dice::new(seed, Stream::Crash, 0)
+    Dice::new(seed, 12, 0)
 }
 
 fn with_durable(name: &str, bytes: &[u8]) -> SimDisk {

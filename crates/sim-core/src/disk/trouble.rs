@@ -47,7 +47,7 @@ impl Trouble {
         }
     }
 
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Trouble::WriteError => "write error",
             Trouble::ShortWrite => "short write",
@@ -65,7 +65,7 @@ impl Trouble {
 
 /// Why an operation failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Failure {
+pub enum Failure {
     /// None of the disk's: the host died while its disk was at work.
     #[error("the host died")]
     Died,
@@ -81,12 +81,12 @@ pub(crate) enum Failure {
 
 impl SimDisk {
     /// Sets what is wrong with the disk.
-    pub(crate) fn set_trouble(&mut self, trouble: Option<Trouble>) {
+    pub fn set_trouble(&mut self, trouble: Option<Trouble>) {
         self.trouble = trouble;
     }
 
     /// What the last operation of a recovery failed with.
-    pub(crate) fn failed(&self) -> Option<Failure> {
+    pub fn failed(&self) -> Option<Failure> {
         self.failed
     }
 

@@ -1,7 +1,7 @@
 //! The path from a machine to a port of another machine, with its partitions and delays.
 
 use super::terms::Node;
-use crate::world::queue::Micros;
+use crate::clock::Micros;
 use serde::{Deserialize, Serialize};
 
 /// What becomes of dials.
@@ -21,7 +21,7 @@ pub enum Dials {
 
 /// What a name leads to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub(crate) enum Name {
+pub enum Name {
     /// The machine that is meant.
     #[default]
     Right,
@@ -42,6 +42,8 @@ pub(super) struct Path {
     /// When the last bytes that were sent have left.
     free_at: Micros,
     pub(super) dials: Dials,
+    /// How often it was dialled.
+    pub(super) dialled: u32,
 }
 
 impl Path {

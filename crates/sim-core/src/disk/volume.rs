@@ -21,7 +21,7 @@ const AMPLE: u64 = 1 << 40;
 
 impl SimDisk {
     /// An empty one.
-    pub(crate) fn with(volume: Volume) -> Self {
+    pub fn with(volume: Volume) -> Self {
         SimDisk {
             volume,
             ..SimDisk::default()
@@ -35,18 +35,18 @@ impl SimDisk {
     }
 
     /// Other programs take all but this many of the free bytes. What the server deletes is free again.
-    pub(crate) fn fill(&mut self, free: u64) {
+    pub fn fill(&mut self, free: u64) {
         let free = self.free_bytes().map_or(free, |before| before.min(free));
         self.squeezed = Some(self.used_bytes() + free);
     }
 
     /// The other programs delete their files. A volume that has reported its free space keeps reporting it.
-    pub(crate) fn unfill(&mut self) {
+    pub fn unfill(&mut self) {
         self.squeezed = Some(self.volume.bytes.unwrap_or(AMPLE));
     }
 
     /// The free bytes of a disk with a limit.
-    pub(crate) fn free_bytes(&self) -> Option<u64> {
+    pub fn free_bytes(&self) -> Option<u64> {
         let capacity = self.squeezed.or(self.volume.bytes)?;
         let free = capacity.saturating_sub(self.used_bytes());
         Some(if self.trouble == Some(Trouble::Full) {
@@ -58,7 +58,7 @@ impl SimDisk {
 
     /// What a server is told while an operation lacks space. As in the shells, a directory that takes less than its volume
     /// has, by a quota for instance, counts as full.
-    pub(crate) fn free_space_while_full(&self, directory: Directory) -> FreeSpace {
+    pub fn free_space_while_full(&self, directory: Directory) -> FreeSpace {
         let free = self
             .free_bytes()
             .filter(|_| !self.is_snapshot_directory_full(directory));

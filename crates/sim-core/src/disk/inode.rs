@@ -2,7 +2,7 @@
 
 use super::tally::Tally;
 use super::{SECTOR, Survival, TEAR, put};
-use crate::world::draws::Dice;
+use crate::rng::Dice;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The contents of one file.

@@ -3,8 +3,8 @@
 use super::counts::Counts;
 use super::law::DRAWS;
 use super::{Law, NetKnobs};
-use crate::world::noise::{Domain, Key, Noise};
-use crate::world::queue::Micros;
+use crate::clock::Micros;
+use crate::noise::{Domain, Key, Noise};
 use std::collections::VecDeque;
 
 /// Bytes that one end has sent and the other end has not received.

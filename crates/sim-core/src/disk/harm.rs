@@ -1,13 +1,13 @@
 //! Damage to what a disk holds.
 
-use super::{SECTOR, SimDisk};
-use crate::world::draws::{Dice, Stream};
+use super::{FAULT_STREAM, SECTOR, SimDisk};
+use crate::rng::Dice;
 use std::cmp::Reverse;
 use wal::{Directory, File};
 
 impl SimDisk {
     /// Flips a bit of a durable byte.
-    pub(crate) fn rot(&mut self, file: &File, offset: usize, bit: u8) {
+    pub fn rot(&mut self, file: &File, offset: usize, bit: u8) {
         self.change(file, |bytes| {
             if let Some(byte) = bytes.get_mut(offset) {
                 *byte ^= 1 << bit;
@@ -17,14 +17,14 @@ impl SimDisk {
 
     /// Whether a promise that counts was ever durable: the identity is written last, and nobody relies on earlier
     /// files.
-    pub(crate) fn has_promise(&self) -> bool {
+    pub fn has_promise(&self) -> bool {
         let is_there = |name| self.durable.contains_key(&small(name));
         is_there("promise") && is_there("identity")
     }
 
     /// Flips a bit in both copies of a small file. A start that failed may have left a repaired copy
     /// in the cache, which is gone with the power.
-    pub(crate) fn lose_copies(&mut self, name: &str) {
+    pub fn lose_copies(&mut self, name: &str) {
         let file = small(name);
         if let Some(number) = self.durable.get(&file) {
             let inode = self.inodes.get_mut(number).expect("a name has an inode");
@@ -36,20 +36,20 @@ impl SimDisk {
     }
 
     /// Whether a small file holds the same value twice, durably.
-    pub(crate) fn has_two_copies(&self, name: &str) -> bool {
+    pub fn has_two_copies(&self, name: &str) -> bool {
         let bytes = self.durable_file(&small(name)).unwrap_or_default();
         let (first, second) = bytes.split_at(bytes.len() / 2);
         first.len() == 4096 && first == second
     }
 
     /// Leaves so many of a thousand parts of a durable file.
-    pub(crate) fn truncate(&mut self, file: &File, permille: u32) {
+    pub fn truncate(&mut self, file: &File, permille: u32) {
         let kept = usize::try_from(permille).expect("small");
         self.change(file, |bytes| bytes.truncate(bytes.len() * kept / 1_000));
     }
 
     /// Removes a file without any trace.
-    pub(crate) fn lose(&mut self, file: &File) {
+    pub fn lose(&mut self, file: &File) {
         self.cached.remove(file);
         self.durable.remove(file);
         self.upheaval();
@@ -57,7 +57,7 @@ impl SimDisk {
 
     /// A write went astray: the sector at `offset` is zeros, as before the first write, and its contents are in the last
     /// sector of the file.
-    pub(crate) fn misdirect(&mut self, file: &File, offset: usize) {
+    pub fn misdirect(&mut self, file: &File, offset: usize) {
         let sector = offset / SECTOR;
         self.change(file, |bytes| {
             let last = bytes.len() / SECTOR;
@@ -74,45 +74,45 @@ impl SimDisk {
     }
 
     /// The sector at `offset` is read wrong once.
-    pub(crate) fn misread(&mut self, file: &File, offset: usize, key: u64) {
+    pub fn misread(&mut self, file: &File, offset: usize, key: u64) {
         if let Some(number) = self.cached.get(file) {
             let count = self.inodes[number].cached.len().div_ceil(SECTOR);
             let sector = offset / SECTOR;
-            let dice = &mut Dice::new(key, Stream::Action, 2);
+            let dice = &mut Dice::new(key, FAULT_STREAM, 2);
             let other = (sector + 1 + dice.index(count.max(2) - 1)) % count.max(1);
             self.misread = Some((file.clone(), sector, other));
         }
     }
 
     /// The sector at `offset` cannot be read until it is written again.
-    pub(crate) fn make_unreadable(&mut self, file: &File, offset: usize) {
+    pub fn make_unreadable(&mut self, file: &File, offset: usize) {
         if let Some(number) = self.durable.get(file) {
             self.unreadable.insert((*number, offset / SECTOR));
         }
     }
 
     /// Whether some sector cannot be read.
-    pub(crate) fn is_unreadable(&self) -> bool {
+    pub fn is_unreadable(&self) -> bool {
         let used = |inode: &usize| self.cached.values().any(|other| other == inode);
         self.unreadable.iter().any(|(inode, _)| used(inode))
     }
 
     /// No sector that could be read is read wrong any more.
-    pub(crate) fn calm(&mut self) {
+    pub fn calm(&mut self) {
         self.misread = None;
         self.trouble = None;
         self.lie = None;
     }
 
     /// The newest durable snapshot with its final name.
-    pub(crate) fn newest_snapshot(&self) -> Option<File> {
+    pub fn newest_snapshot(&self) -> Option<File> {
         let files = self.durable.keys().filter(|file| is_snapshot(&file.name));
         files.min_by_key(|file| Reverse(file.name.clone())).cloned()
     }
 
     /// Adds stray files without a meaning.
-    pub(crate) fn litter(&mut self, key: u64) {
-        let dice = &mut Dice::new(key, Stream::Action, 3);
+    pub fn litter(&mut self, key: u64) {
+        let dice = &mut Dice::new(key, FAULT_STREAM, 3);
         let names = [
             (Directory::Data, "snapshot.tmp"),
             (Directory::Data, "staged.tmp"),
@@ -148,7 +148,7 @@ impl SimDisk {
     }
 
     /// Exchanges the disks of two machines. Troubles of a machine stay with the machine.
-    pub(crate) fn exchange(&mut self, other: &mut SimDisk) {
+    pub fn exchange(&mut self, other: &mut SimDisk) {
         std::mem::swap(self, other);
         std::mem::swap(&mut self.trouble, &mut other.trouble);
         std::mem::swap(&mut self.squeezed, &mut other.squeezed);
@@ -170,7 +170,7 @@ impl SimDisk {
 }
 
 /// A small file that stores its value twice.
-pub(crate) fn small(name: &str) -> File {
+pub fn small(name: &str) -> File {
     File {
         directory: Directory::Log,
         name: name.to_owned(),
@@ -178,6 +178,6 @@ pub(crate) fn small(name: &str) -> File {
 }
 
 /// Whether a file is a finished snapshot, which has its final name.
-pub(crate) fn is_snapshot(name: &str) -> bool {
+pub fn is_snapshot(name: &str) -> bool {
     name.starts_with("snapshot.") && !name.ends_with("tmp")
 }

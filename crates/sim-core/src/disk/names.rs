@@ -2,7 +2,7 @@
 
 use super::tally::Tally;
 use super::{SimDisk, Survival};
-use crate::world::draws::Dice;
+use crate::rng::Dice;
 use std::collections::BTreeMap;
 use wal::{Directory, File};
 

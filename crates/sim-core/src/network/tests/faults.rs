@@ -134,14 +134,9 @@ fn a_full_backlog_ignores_dials_until_the_process_takes_one() {
 
 #[test]
 fn names_lead_nowhere_or_elsewhere() {
-    let machines = [0, 1, 2].map(Machine::Server).to_vec();
-    let mut net = Net::new(noise(), machines, knobs());
-    (0..3).for_each(|node| net.up(node, 1));
-    let mut pair = Pair {
-        net,
-        queue: Queue::new(noise()),
-        told: Vec::new(),
-    };
+    let mut pair = Pair::new(knobs());
+    let third = pair.net.add_node(1);
+    pair.net.up(third, 1);
     pair.net.lead(0, 1, Name::Unknown);
     pair.net.dial(0, 1, Port::Client);
     pair.settle();

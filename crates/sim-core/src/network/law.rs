@@ -1,6 +1,6 @@
 //! The distribution of latencies: the shape that turns a draw into a delay.
 
-use crate::world::queue::Micros;
+use crate::clock::Micros;
 use serde::{Deserialize, Serialize};
 
 /// How latency is spread between the shortest and the longest.
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Law {
+pub enum Law {
     /// Always in the middle.
     Constant,
     /// Every delay alike.
@@ -25,10 +25,10 @@ pub(super) const DRAWS: u64 = 1 << 20;
 
 impl Law {
     /// Every law.
-    pub(crate) const ALL: [Law; 4] = [Law::Constant, Law::Uniform, Law::Exponential, Law::Bimodal];
+    pub const ALL: [Law; 4] = [Law::Constant, Law::Uniform, Law::Exponential, Law::Bimodal];
 
     /// Its name in reports.
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Law::Constant => "latency, constant",
             Law::Uniform => "latency, uniform",

@@ -1,0 +1,44 @@
+//! The host names and IP addresses of servers.
+//!
+//! Server `n` at site `s` has the addresses `10.s.0.n` and `10.s.1.n`, and the name `zkn.sites`. All servers begin at
+//! site 0. A server that moves goes to another site, and leaves its old addresses to nobody.
+
+use sim_core::internal::Node;
+use std::net::{IpAddr, Ipv4Addr};
+
+/// What a host name or an IP address stands for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Location {
+    pub(crate) server: Node,
+    pub(crate) site: u8,
+    pub(crate) network: u8,
+}
+
+impl Location {
+    pub(crate) fn ip(self) -> IpAddr {
+        let host = u8::try_from(self.server + 1).expect("few machines");
+        Ipv4Addr::new(10, self.site, self.network, host).into()
+    }
+
+    pub(crate) fn name(self) -> String {
+        format!("zk{}.site{}", self.server + 1, self.site)
+    }
+
+    /// `None` for a host that no server ever had.
+    pub(crate) fn of(host: &str) -> Option<Location> {
+        let (number, site, network) = match host.parse::<Ipv4Addr>().map(|ip| ip.octets()) {
+            Ok([10, site, network, number]) => (number, site, network),
+            Ok(_) => return None,
+            Err(_) => {
+                let (number, site) = host.strip_prefix("zk")?.split_once(".site")?;
+                (number.parse().ok()?, site.parse().ok()?, 0)
+            }
+        };
+        let server = usize::from(number).checked_sub(1)?;
+        Some(Location {
+            server,
+            site,
+            network,
+        })
+    }
+}
