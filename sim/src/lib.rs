@@ -25,8 +25,8 @@ pub use scenario::shrink::{Shrunk, Size, shrink};
 pub use scenario::stage::{Sizes, Stage};
 pub use scenario::{Anchored, Expect, Fact, Outcome, ReadError, Scenario, What, run_scenario};
 pub use sim_core::internal::{
-    Dials, Domain, Key, LieKind, Micros, NetKnobs, NoiseRules, Port, Rule, Side, Survival, Tape,
-    Trouble, Volume,
+    Dials, Domain, IoFault as Trouble, Key, LieKind, Micros, NetKnobs, NoiseRules, Port, Rule,
+    Side, Survival, Tape, Volume,
 };
 pub use world::checkpoint::Snapshot;
 pub use world::deployment::Change;

@@ -22,21 +22,21 @@ use crate::report::exercised::occurred;
 use crate::world::draws::Stream;
 use crate::world::host::Host;
 use crate::world::{Event, World};
-use sim_core::internal::{ConnNumber, Dice, Micros, Told};
+use sim_core::internal::{ConnNumber, Micros, Rng, SocketEvent};
 use std::collections::{BTreeMap, BTreeSet};
 use zk_types::{Membership, ServerId};
 
 /// The operator's state. In other profiles it stays idle.
 #[derive(Clone, Debug)]
 pub(crate) struct Operator {
-    dice: Dice,
+    dice: Rng,
     /// When the operator starts something new.
     acts_at: Micros,
     /// The earliest [`Event::Operator`] in the queue.
     wakes_at: Option<Micros>,
     /// Its connections, and what has arrived on them.
     conns: BTreeSet<ConnNumber>,
-    inbox: Vec<Told>,
+    inbox: Vec<SocketEvent>,
     commands: Commands,
     requests: Vec<RawRequest>,
     backups: Backups,
@@ -65,7 +65,7 @@ const ACTIONS: [(u64, Action); 12] = [
 impl Operator {
     pub(crate) fn new(seed: u64) -> Operator {
         Operator {
-            dice: Dice::new(seed, Stream::Operator, 0),
+            dice: Rng::new(seed, Stream::Operator, 0),
             acts_at: 0,
             wakes_at: None,
             conns: BTreeSet::new(),
@@ -78,7 +78,7 @@ impl Operator {
     }
 
     /// Takes the news if it concerns a connection of the operator, and hands it back otherwise.
-    pub(crate) fn intercept(&mut self, told: Told) -> Option<Told> {
+    pub(crate) fn intercept(&mut self, told: SocketEvent) -> Option<SocketEvent> {
         if told.side == sim_core::internal::Side::Dialler && self.conns.contains(&told.conn) {
             self.inbox.push(told);
             return None;

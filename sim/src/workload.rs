@@ -12,12 +12,12 @@ pub(crate) use self::recipes::Recipes;
 use crate::scenario::script::Ask;
 use crate::world::swarm::WorkWeights;
 use client_core::{AddWatchMode, ClientRequest, Create, CreateMode, CreateReply, MultiOp, Watcher};
-use sim_core::internal::Dice;
+use sim_core::internal::Rng;
 use zk_types::{Acl, Perms};
 
 /// Draws the next requests of the client with this number, in order. `count` is the number of the operation.
 pub(crate) fn next(
-    dice: &mut Dice,
+    dice: &mut Rng,
     weights: &WorkWeights,
     known: &Known,
     client: usize,
@@ -75,7 +75,7 @@ pub(crate) fn next(
 }
 
 struct Draw<'d> {
-    dice: &'d mut Dice,
+    dice: &'d mut Rng,
     weights: &'d WorkWeights,
     known: &'d Known,
     tag: String,

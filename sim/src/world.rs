@@ -38,7 +38,7 @@ use crate::world::shared_list::Log;
 use crate::world::swarm::Swarm;
 use crate::world::trace_hash::Chain;
 use sim_core::internal::{
-    ConnNumber, Domain, Micros, Named, NetEvent, Noise, NoiseRules, Queue, Told, What,
+    ConnNumber, Domain, Micros, Named, NetEvent, Noise, NoiseRules, Queue, SocketEvent, SocketIo,
 };
 use std::sync::Arc;
 
@@ -303,7 +303,7 @@ impl World {
         let end = (self.queue.now(), self.swarm.tick);
         let moves = &self.rude.moves;
         let is_well = self.recovery.is_some() || !self.swarm.beyond;
-        let held = (0..self.hosts.len()).map(|server| self.net.held(server));
+        let held = (0..self.hosts.len()).map(|server| self.net.client_connections(server));
         self.checks.verdict(
             (&self.taps, &held.collect::<Vec<usize>>()),
             &self.clients,
@@ -402,26 +402,26 @@ impl World {
             for (delay, conn) in self.rude.later.drain(..) {
                 self.queue.after(delay, Event::Rude(conn));
             }
-            let Some(told) = self.net.told.pop_front() else {
+            let Some(told) = self.net.socket_events.pop_front() else {
                 return Ok(());
             };
             self.told(told)?;
         }
     }
 
-    fn told(&mut self, told: Told) -> Result<(), Broken> {
+    fn told(&mut self, told: SocketEvent) -> Result<(), Broken> {
         let now = self.queue.now();
         let node = u64::try_from(told.node).expect("few machines");
         let conn = told.conn.to_be_bytes();
-        let (kind, bytes): (u8, &[u8]) = match &told.what {
-            What::Bytes(bytes) => (10, bytes),
-            What::Accepted(_) => (11, &conn),
-            What::Connected => (12, &conn),
-            What::Sent(_) => (13, &conn),
-            What::Closed => (14, &conn),
+        let (kind, bytes): (u8, &[u8]) = match &told.io {
+            SocketIo::Bytes(bytes) => (10, bytes),
+            SocketIo::Accepted(_) => (11, &conn),
+            SocketIo::Connected => (12, &conn),
+            SocketIo::Sent(_) => (13, &conn),
+            SocketIo::Closed => (14, &conn),
         };
         self.chain.push(now, kind, node, bytes);
-        if let What::Bytes(bytes) = &told.what {
+        if let SocketIo::Bytes(bytes) = &told.io {
             self.notes
                 .record(|r| r.arrived(told.conn, told.side.other(), bytes.len()));
         }

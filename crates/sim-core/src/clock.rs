@@ -5,29 +5,33 @@ use zk_types::{Instant, WallTime};
 /// True time, in microseconds since the run began.
 pub type Micros = u64;
 
-/// When the world begins, in milliseconds since 1970.
-pub const WORLD_BEGINS_MS: i64 = 1_800_000_000_000;
+/// The wall-clock time at which a run starts, in milliseconds since 1970.
+pub const START_WALL_MS: i64 = 1_800_000_000_000;
 
 /// A machine's clocks.
 #[derive(Clone, Copy, Debug)]
 pub struct Clock {
+    /// The true time at which the process started.
     pub boot: Micros,
-    /// Microseconds it shows in a true second.
+    /// How many microseconds the monotonic clock advances per true second.
     pub rate: u64,
+    /// How far the wall clock is ahead.
     pub wall_offset_ms: i64,
     /// The time that a stopped wall clock shows.
     pub frozen: Option<WallTime>,
 }
 
+/// One second.
 pub const SECOND: u64 = 1_000_000;
 
 impl Clock {
+    /// The monotonic clock at the true time `now`.
     pub fn local(self, now: Micros) -> Instant {
         let passed = u128::from(now - self.boot) * u128::from(self.rate) / u128::from(SECOND);
-        Instant::from_micros(u64::try_from(passed).expect("worlds are short") + SECOND)
+        Instant::from_micros(u64::try_from(passed).expect("runs are short") + SECOND)
     }
 
-    /// The first true time at which it shows `local` or later.
+    /// The earliest true time at which the monotonic clock shows `local` or later.
     pub fn when(self, local: Instant) -> Micros {
         let shown = u128::from(local.as_micros().saturating_sub(SECOND));
         let passed = (shown * u128::from(SECOND)).div_ceil(u128::from(self.rate));
@@ -36,11 +40,12 @@ impl Clock {
             .saturating_add(self.boot)
     }
 
+    /// The wall clock at the true time `now`.
     pub fn wall(self, now: Micros) -> WallTime {
         if let Some(frozen) = self.frozen {
             return frozen;
         }
-        let ms = i64::try_from(now / 1_000).expect("worlds are short");
-        WallTime(WORLD_BEGINS_MS + ms + self.wall_offset_ms)
+        let ms = i64::try_from(now / 1_000).expect("runs are short");
+        WallTime(START_WALL_MS + ms + self.wall_offset_ms)
     }
 }

@@ -1,45 +1,44 @@
-//! A simulated disk: a page cache over sectors, and names apart from contents.
+//! A simulated disk: a page cache over sectors, with file names that become durable separately from file contents.
 //!
-//! What was written is visible at once and durable only once synced; what was named is durable
-//! only once its directory is synced. A process crash keeps the cache; a power loss keeps, of
-//! everything not durable, whatever the seed says that a file system may keep. Times of files are
-//! not modelled: no server reads them.
+//! A write is visible at once, and durable once the file is synced. A name is durable once its directory is synced. A
+//! process crash keeps the page cache. After a power loss, the seed decides how much unsynced data survives. File
+//! timestamps are not modelled.
 
-mod harm;
+mod corruption;
+mod counters;
 mod inode;
+mod io_faults;
 mod lies;
 mod names;
-mod tally;
-mod trouble;
 mod volume;
 
-pub use self::harm::{is_snapshot, small};
+pub use self::corruption::{is_snapshot, metadata_file};
+pub use self::counters::Counters;
 use self::inode::Inode;
+pub use self::io_faults::DiskError;
+pub use self::io_faults::IoFault;
 use self::lies::Lie;
 pub use self::lies::LieKind;
 use self::names::NameChange;
-pub use self::tally::Tally;
-pub use self::trouble::Failure;
-pub use self::trouble::Trouble;
 pub use self::volume::Volume;
-use crate::rng::Dice;
+use crate::rng::Rng;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use wal::{Disk, DiskOp, File};
 
-/// Smallest unit that reaches the platter whole.
+/// The unit of atomic writes.
 const SECTOR: usize = 512;
-/// Unit of tearing inside a sector, where a seed allows that.
+/// The unit of tearing within a sector, for [`Survival::Torn`].
 const TEAR: usize = 64;
 
 /// The random stream of faults that have a key of their own.
 const FAULT_STREAM: u8 = 11;
 
-/// What becomes of writes that were not durable when the power went.
+/// What happens to unsynced writes in a power loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Survival {
-    /// All are gone.
+    /// All are lost.
     Lost,
     /// A sector keeps any of its versions.
     Mixed,
@@ -47,7 +46,7 @@ pub enum Survival {
     Torn,
 }
 
-/// A disk of one server.
+/// One server's disk.
 #[derive(Clone, Debug, Default)]
 pub struct SimDisk {
     inodes: BTreeMap<usize, Inode>,
@@ -57,32 +56,32 @@ pub struct SimDisk {
     names_pending: Vec<NameChange>,
     next_write: u64,
     durable_version: u64,
-    upheavals: u64,
-    /// Operations of a recovery until the host dies within it.
+    external_changes: u64,
+    /// The number of recovery operations until the machine crashes.
     crash_after: Option<u32>,
-    trouble: Option<Trouble>,
-    /// What the last operation of a recovery failed with.
-    failed: Option<Failure>,
+    io_fault: Option<IoFault>,
+    /// The error of the last recovery operation.
+    failed: Option<DiskError>,
     /// Sectors that cannot be read, by file.
     unreadable: BTreeSet<(usize, usize)>,
-    /// A sector that is read wrong once: file, sector, and the sector that is read instead.
+    /// One misdirected read: the file, the sector, and the sector that is read instead.
     misread: Option<(File, usize, usize)>,
     lie: Option<Lie>,
-    tally: Tally,
+    counters: Counters,
     volume: Volume,
     /// The capacity that is left while other programs fill the volume.
     squeezed: Option<u64>,
 }
 
 impl SimDisk {
-    /// Rises whenever what is durable changes.
+    /// Increases whenever durable data changes.
     pub fn durable_version(&self) -> u64 {
         self.durable_version
     }
 
-    /// How often what is durable changed otherwise than by operations and crashes.
-    pub fn upheavals(&self) -> u64 {
-        self.upheavals
+    /// How often durable data changed other than by operations and crashes.
+    pub fn external_changes(&self) -> u64 {
+        self.external_changes
     }
 
     /// The serial of the last write so far: a sync that begins now covers the writes up to this serial.
@@ -90,19 +89,19 @@ impl SimDisk {
         self.next_write
     }
 
-    /// Lets the host die after this many more operations of a recovery.
+    /// Crashes the machine after this many more recovery operations.
     pub fn crash_after(&mut self, operations: Option<u32>) {
         self.crash_after = operations;
     }
 
     /// Counts of faults that changed data.
-    pub fn tally(&self) -> &Tally {
-        &self.tally
+    pub fn counters(&self) -> &Counters {
+        &self.counters
     }
 
-    /// Counts what happened around the disk.
-    pub fn count_if(&mut self, happened: bool, what: &'static str) {
-        self.tally.count_if(happened, what);
+    /// Counts an event that concerns this disk.
+    pub fn count_if(&mut self, happened: bool, name: &'static str) {
+        self.counters.count_if(happened, name);
     }
 
     /// The durable files with their durable bytes, sorted by name.
@@ -125,7 +124,7 @@ impl SimDisk {
     }
 
     /// The disk as a process sees it: everything that was written and named counts as durable.
-    pub fn as_it_looks(&self) -> SimDisk {
+    pub fn as_cached(&self) -> SimDisk {
         let mut disk = self.clone();
         disk.durable.clone_from(&disk.cached);
         for inode in disk.inodes.values_mut() {
@@ -152,7 +151,7 @@ impl SimDisk {
     ///
     /// # Errors
     /// When the operation fails; the disk keeps any partial effect.
-    pub fn begin(&mut self, op: &DiskOp) -> Result<(), Failure> {
+    pub fn begin(&mut self, op: &DiskOp) -> Result<(), DiskError> {
         self.fail(op)?;
         self.fit(op)?;
         match op {
@@ -182,8 +181,7 @@ impl SimDisk {
         Ok(())
     }
 
-    /// Ends an operation and returns the disk's answer; `last_write` was the last write when the
-    /// operation began.
+    /// Completes an operation and returns its result. `last_write` is the last write when the operation began.
     pub fn finish(&mut self, op: &DiskOp, last_write: u64) -> Vec<u8> {
         match op {
             DiskOp::Allocate { file, bytes } => {
@@ -192,7 +190,9 @@ impl SimDisk {
                 return self.free_space(file.directory);
             }
             DiskOp::Sync { file } => self.sync(file, last_write),
-            DiskOp::Truncate { file, bytes } => self.end_at(file, position(*bytes), last_write),
+            DiskOp::Truncate { file, bytes } => {
+                self.sync_and_truncate(file, position(*bytes), last_write);
+            }
             DiskOp::SyncDirectory { directory } => {
                 self.sync_directory(*directory);
                 return self.free_space(*directory);
@@ -212,43 +212,43 @@ impl SimDisk {
         Vec::new()
     }
 
-    /// The process died while `running` was under way; the machine did not.
-    pub fn process_died(&mut self, running: &[DiskOp], dice: &mut Dice) {
+    /// The process crashed while `running` was in progress. The page cache survives.
+    pub fn process_died(&mut self, running: &[DiskOp], rng: &mut Rng) {
         for op in running {
-            self.cut_short(op, dice);
+            self.interrupt(op, rng);
         }
         let unsynced = self.inodes.values().any(|inode| !inode.pending.is_empty());
-        self.tally
+        self.counters
             .count_if(unsynced, "unsynced data visible after a process crash");
-        if dice.percent(50) {
+        if rng.percent(50) {
             for inode in self.inodes.values_mut() {
-                inode.evict(dice);
+                inode.evict(rng);
             }
         }
     }
 
-    /// The machine lost its power while `running` was under way.
-    pub fn power_lost(&mut self, running: &[DiskOp], survival: Survival, dice: &mut Dice) {
+    /// The machine lost power while `running` was in progress.
+    pub fn power_lost(&mut self, running: &[DiskOp], survival: Survival, rng: &mut Rng) {
         for op in running {
-            self.cut_short(op, dice);
+            self.interrupt(op, rng);
         }
-        self.names_after_power_loss(survival, dice);
+        self.names_after_power_loss(survival, rng);
         self.collect();
         for inode in self.inodes.values_mut() {
-            inode.power_lost(survival, dice, &mut self.tally);
+            inode.power_lost(survival, rng, &mut self.counters);
         }
         if let Some(lie) = &mut self.lie {
-            lie.ripen();
+            lie.power_lost();
         }
         self.durable_version += 1;
     }
 
-    /// Everything is gone.
+    /// Erases everything.
     pub fn wipe(&mut self) {
         *self = SimDisk {
             durable_version: self.durable_version + 1,
-            upheavals: self.upheavals + 1,
-            tally: std::mem::take(&mut self.tally),
+            external_changes: self.external_changes + 1,
+            counters: std::mem::take(&mut self.counters),
             volume: self.volume,
             ..SimDisk::default()
         };
@@ -299,9 +299,9 @@ impl SimDisk {
         self.durable_version += 1;
     }
 
-    fn end_at(&mut self, file: &File, length: usize, last_write: u64) {
+    fn sync_and_truncate(&mut self, file: &File, length: usize, last_write: u64) {
         self.sync(file, last_write);
-        let inode = self.cached_inode(file).expect("what ends is there");
+        let inode = self.cached_inode(file).expect("the truncated file exists");
         inode.truncate(length);
     }
 
@@ -327,27 +327,27 @@ impl SimDisk {
                 }
             }
             self.misread = None;
-            self.tally.count("misdirected read");
+            self.counters.count("misdirected read");
         }
         read
     }
 
-    /// Leaves of an operation what a death in its middle leaves.
-    fn cut_short(&mut self, op: &DiskOp, dice: &mut Dice) {
+    /// Applies the partial effect of an operation that a crash interrupted.
+    fn interrupt(&mut self, op: &DiskOp, rng: &mut Rng) {
         match op {
             DiskOp::Write { file, bytes, .. } => {
-                let keep = dice.index(bytes.len() / TEAR + 2) * TEAR;
+                let keep = rng.index(bytes.len() / TEAR + 2) * TEAR;
                 if let Some(inode) = self.cached_inode(file) {
                     inode.shorten_last_write(keep);
                 }
             }
-            DiskOp::Allocate { file, bytes } if dice.percent(50) => {
-                let length = position(dice.range(0, *bytes));
+            DiskOp::Allocate { file, bytes } if rng.percent(50) => {
+                let length = position(rng.range(0, *bytes));
                 self.allocate(file, length);
             }
-            DiskOp::Sync { file } if dice.percent(30) => self.sync(file, self.next_write),
-            DiskOp::Truncate { file, bytes } if dice.percent(30) => {
-                self.end_at(file, position(*bytes), self.next_write);
+            DiskOp::Sync { file } if rng.percent(30) => self.sync(file, self.next_write),
+            DiskOp::Truncate { file, bytes } if rng.percent(30) => {
+                self.sync_and_truncate(file, position(*bytes), self.next_write);
             }
             DiskOp::Allocate { .. }
             | DiskOp::Sync { .. }
@@ -365,7 +365,7 @@ impl SimDisk {
         self.inodes.get_mut(number)
     }
 
-    /// Forgets contents that no name leads to, now or after a crash.
+    /// Frees the inodes that no name refers to, now or after a crash.
     fn collect(&mut self) {
         let mut used: BTreeSet<usize> = self.cached.values().copied().collect();
         used.extend(self.durable.values());
@@ -390,9 +390,9 @@ fn position(bytes: u64) -> usize {
 }
 
 impl Disk for SimDisk {
-    type Error = Failure;
+    type Error = DiskError;
 
-    fn list(&mut self) -> Result<Vec<(File, u64)>, Failure> {
+    fn list(&mut self) -> Result<Vec<(File, u64)>, DiskError> {
         self.failed = None;
         let length = |inode| u64::try_from(self.inodes[inode].cached.len()).expect("a length");
         Ok(self
@@ -402,13 +402,13 @@ impl Disk for SimDisk {
             .collect())
     }
 
-    fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, Failure> {
+    fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, DiskError> {
         let dies = self.crash_after == Some(0);
         if let Some(left) = &mut self.crash_after {
             *left = left.saturating_sub(1);
         }
         let begun = self.begin(op);
-        let outcome = if dies { Err(Failure::Died) } else { begun };
+        let outcome = if dies { Err(DiskError::Died) } else { begun };
         self.failed = outcome.err();
         outcome.map(|()| self.finish(op, self.next_write))
     }

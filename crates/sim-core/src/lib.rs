@@ -11,15 +11,16 @@ mod rng;
 /// The parts that this repository's other simulators are built from. They have no stable API.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::clock::{Clock, Micros, SECOND, WORLD_BEGINS_MS};
+    pub use crate::clock::{Clock, Micros, SECOND, START_WALL_MS};
     pub use crate::disk::{
-        Failure, LieKind, SimDisk, Survival, Tally, Trouble, Volume, is_snapshot, small,
+        Counters, DiskError, IoFault, LieKind, SimDisk, Survival, Volume, is_snapshot,
+        metadata_file,
     };
     pub use crate::network::{
-        ConnKey, ConnNumber, Dials, Law, Name, NetEvent, NetKnobs, Network, Node, Port, Side,
-        Target, Told, What,
+        ConnKey, ConnNumber, Dials, LatencyModel, NetEvent, NetKnobs, Network, Node, Port,
+        Resolution, Side, SocketEvent, SocketIo, Target,
     };
     pub use crate::noise::{Domain, Key, Noise, NoiseRules, Rule, Tape};
     pub use crate::queue::{Named, Queue};
-    pub use crate::rng::Dice;
+    pub use crate::rng::Rng;
 }

@@ -1,23 +1,23 @@
-//! The network: streams of bytes, first in first out inside a connection, in no order across
-//! connections. It delays, re-chunks, cuts at any byte, and loses whole paths.
+//! The simulated network: byte streams that are ordered within a connection, but not across connections. It delays and
+//! splits them, cuts them at any byte, and blocks paths.
 
-mod counts;
+mod counters;
 mod direction;
 mod faults;
-mod law;
+mod latency;
 mod nodes;
 mod path;
-mod terms;
+mod types;
 
-use self::counts::Counts;
+use self::counters::Counters;
 use self::direction::{Broken, Direction, Waiting};
-pub use self::law::Law;
+pub use self::latency::LatencyModel;
 use self::nodes::{Interface, pair_index, path_index};
 use self::path::Path;
-pub use self::path::{Dials, Name};
-use self::terms::Presence;
-pub use self::terms::{
-    ConnKey, ConnNumber, NetEvent, NetKnobs, Node, Port, Side, Target, Told, What,
+pub use self::path::{Dials, Resolution};
+use self::types::MachineState;
+pub use self::types::{
+    ConnKey, ConnNumber, NetEvent, NetKnobs, Node, Port, Side, SocketEvent, SocketIo, Target,
 };
 use crate::clock::Micros;
 use crate::noise::{Domain, Noise};
@@ -37,22 +37,22 @@ struct End {
     process: u64,
     state: EndState,
     reading: bool,
-    /// Does not read, whatever it wants.
+    /// Whether a fault keeps the process from reading.
     is_stalled: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum EndState {
-    /// Not up yet.
+    /// Still connecting.
     Waiting,
     Open,
-    /// Closed here, or informed of the other end's close.
+    /// Closed by this end, or known to be closed by the other.
     Closed,
-    /// The machine lost its power: nobody was told.
+    /// The machine lost power, and the other end was not notified.
     Vanished,
 }
 
-/// The network.
+/// The simulated network.
 #[derive(Clone, Debug)]
 pub struct Network {
     knobs: NetKnobs,
@@ -61,18 +61,18 @@ pub struct Network {
     conns: Vec<Option<Box<Conn>>>,
     /// By node.
     interfaces: Vec<Interface>,
-    /// By port, from and to: how many partitions lie on the path, and what clogs add.
+    /// By [`path_index`].
     paths: Vec<Path>,
-    /// By the machine that looks a name up, and the machine that the name stands for.
-    names: Vec<Name>,
-    /// Nothing is lost any more.
-    is_calm: bool,
-    counts: Counts,
-    /// Due events and their connections, to be taken by the world.
+    /// By [`pair_index`] of the machine that resolves a name, and the machine that it means.
+    names: Vec<Resolution>,
+    /// Whether random faults have been stopped.
+    faults_stopped: bool,
+    counters: Counters,
+    /// Events for the caller to schedule: their time, their name in the queue, and the event.
     pub due: Vec<(Micros, u64, NetEvent)>,
-    /// What machines are told, to be taken by the world.
-    pub told: VecDeque<Told>,
-    /// Bytes that arrived.
+    /// Events for the caller to deliver to processes.
+    pub socket_events: VecDeque<SocketEvent>,
+    /// The number of bytes delivered so far.
     pub bytes_delivered: u64,
 }
 
@@ -80,6 +80,7 @@ const SYN_RETRY: Micros = 1_000_000;
 const SYN_ATTEMPTS: u32 = 4;
 
 impl Network {
+    /// A network without machines.
     pub fn new(noise: Noise, knobs: NetKnobs) -> Self {
         Network {
             knobs,
@@ -89,15 +90,15 @@ impl Network {
             interfaces: Vec::new(),
             paths: Vec::new(),
             names: Vec::new(),
-            is_calm: false,
-            counts: Counts::default(),
+            faults_stopped: false,
+            counters: Counters::default(),
             due: Vec::new(),
-            told: VecDeque::new(),
+            socket_events: VecDeque::new(),
             bytes_delivered: 0,
         }
     }
 
-    /// Lets time pass; to be called before anything else happens at that time.
+    /// Advances the time. Call this before anything else happens at that time.
     pub fn set_now(&mut self, now: Micros) {
         self.now = now;
     }
@@ -115,25 +116,29 @@ impl Network {
         Some((conn.ends[0].node, conn.ends[1].node, conn.key.port))
     }
 
-    // What machines do.
+    // Socket operations.
 
-    /// Dials; the dialler is told `Connected` or `Closed`.
+    /// Starts to connect. The dialler later gets `Connected` or `Closed`.
     pub fn dial(&mut self, from: Node, to: Node, port: Port) -> ConnNumber {
         self.dial_target(from, to, port, Target::Machine)
     }
 
-    /// The same, for a dial to an address.
+    /// As [`Network::dial`], for a particular address.
     pub fn dial_target(&mut self, from: Node, to: Node, port: Port, target: Target) -> ConnNumber {
-        let Presence::Up { process } = self.interfaces[from].presence else {
+        let MachineState::Up { process } = self.interfaces[from].state else {
             unreachable!("only a running process dials")
         };
-        let led = match target {
-            Target::Unresolved => Name::Unknown,
+        let resolution = match target {
+            Target::Unresolved => Resolution::Unknown,
             Target::Machine | Target::Number(_) | Target::Dropped => {
                 self.names[pair_index(from, to)]
             }
         };
-        let to = if let Name::Of(other) = led { other } else { to };
+        let to = if let Resolution::To(other) = resolution {
+            other
+        } else {
+            to
+        };
         let number = self.conns.len();
         let path = &mut self.paths[path_index(from, to, port)];
         let key = ConnKey {
@@ -159,27 +164,27 @@ impl Network {
             directions,
         })));
         let delay = self.dial_delay(key, 0);
-        let event = match led {
-            Name::Unknown => {
-                self.counts.unresolved += 1;
+        let event = match resolution {
+            Resolution::Unknown => {
+                self.counters.unresolved += 1;
                 NetEvent::SynAck {
                     conn: number,
-                    taken: false,
+                    is_accepted: false,
                 }
             }
-            Name::Right | Name::Of(_) => {
-                self.counts.misled += u64::from(led != Name::Right);
+            Resolution::Correct | Resolution::To(_) => {
+                self.counters.misresolved += u64::from(resolution != Resolution::Correct);
                 NetEvent::Syn {
                     conn: number,
                     attempt: 0,
                 }
             }
         };
-        self.is_due(number, Side::Dialler, self.now + delay, event);
+        self.schedule(number, Side::Dialler, self.now + delay, event);
         number
     }
 
-    /// Sends; nothing happens on a connection that is gone.
+    /// Sends bytes. Does nothing if the connection is gone.
     pub fn send(&mut self, conn: ConnNumber, side: Side, bytes: Vec<u8>) {
         let now = self.now;
         let Some(open) = self.conns[conn].as_mut() else {
@@ -195,27 +200,27 @@ impl Network {
         let index = path_index(from, to, open.key.port);
         let path = &mut self.paths[index];
         let leaves = path.leave(now, bytes.len()) + path.clog;
-        self.counts.capped += u64::from(path.rate > 0);
-        let law = self.knobs.law(from, to);
+        self.counters.capped += u64::from(path.rate > 0);
+        let model = self.knobs.latency_model(from, to);
         let direction = &mut open.directions[side.index()];
-        let due = direction.due(leaves, law, &self.knobs, &self.noise, &mut self.counts);
+        let due = direction.due(leaves, model, &self.knobs, &self.noise, &mut self.counters);
         let room = self.knobs.socket_bytes.saturating_sub(direction.bytes);
         let taken = room.min(bytes.len());
-        let is_heard = open.key.port == Port::Client;
+        let reports_sent = open.key.port == Port::Client;
         direction.bytes += bytes.len();
         direction.owed += bytes.len() - taken;
         direction.queue.push_back((due, bytes));
         if direction.waiting == Waiting::Nothing {
             direction.waiting = Waiting::Event;
-            self.arrives(conn, side, due);
+            self.schedule_arrival(conn, side, due);
         }
-        // Servers do not ask how many bytes their sockets to peers have taken.
-        if taken > 0 && is_heard {
-            self.tell(conn, side, What::Sent(taken));
+        // Only client connections need flow control.
+        if taken > 0 && reports_sent {
+            self.notify(conn, side, SocketIo::Sent(taken));
         }
     }
 
-    /// Closes one end. What it sent is still delivered, or not, as the seed says.
+    /// Closes one end. The seed decides whether the bytes in flight are still delivered.
     pub fn close(&mut self, conn: ConnNumber, side: Side) {
         let abrupt = self.knobs.abrupt;
         let Some(open) = self.conns[conn].as_mut() else {
@@ -243,27 +248,27 @@ impl Network {
         let direction = &mut open.directions[from.index()];
         if reads && direction.waiting == Waiting::Reader {
             direction.waiting = Waiting::Event;
-            self.arrives(conn, from, now);
+            self.schedule_arrival(conn, from, now);
         }
     }
 
-    /// A process has taken a connection that came in.
-    pub fn taken(&mut self, node: Node, port: Port) {
+    /// A process has accepted a connection from its backlog.
+    pub fn accepted(&mut self, node: Node, port: Port) {
         let backlog = &mut self.interfaces[node].backlogs[port as usize];
         *backlog = backlog.saturating_sub(1);
     }
 
-    // What happens to machines.
+    // Machine state.
 
-    /// A process started: it listens.
+    /// A process has started, and accepts connections.
     pub fn up(&mut self, node: Node, process: u64) {
         self.interfaces[node].backlogs.fill(0);
-        self.interfaces[node].presence = Presence::Up { process };
+        self.interfaces[node].state = MachineState::Up { process };
     }
 
-    /// The process died: its connections end, with or without the bytes that it had sent.
+    /// The process died. Its connections close, and may lose bytes in flight.
     pub fn process_down(&mut self, node: Node) {
-        self.interfaces[node].presence = Presence::ProcessDown;
+        self.interfaces[node].state = MachineState::ProcessDown;
         for conn in self.conns_of(node) {
             let open = self.conns[conn].as_mut().expect("just listed");
             let side = if open.ends[0].node == node {
@@ -282,9 +287,9 @@ impl Network {
         }
     }
 
-    /// The machine lost its power: nobody is told.
+    /// The machine lost power. Its peers are not notified.
     pub fn power_off(&mut self, node: Node) {
-        self.interfaces[node].presence = Presence::PowerOff;
+        self.interfaces[node].state = MachineState::PowerOff;
         for conn in self.conns_of(node) {
             let open = self.conns[conn].as_mut().expect("just listed");
             let side = if open.ends[0].node == node {
@@ -299,20 +304,20 @@ impl Network {
         }
     }
 
-    /// The machine has power again, and no process yet.
+    /// The machine has power again, but no process yet.
     pub fn power_on(&mut self, node: Node) {
-        if self.interfaces[node].presence == Presence::PowerOff {
-            self.interfaces[node].presence = Presence::ProcessDown;
+        if self.interfaces[node].state == MachineState::PowerOff {
+            self.interfaces[node].state = MachineState::ProcessDown;
         }
     }
 
-    // What comes due.
+    // Scheduled events.
 
-    /// Takes an event that is due.
+    /// Handles an event of [`Network::due`] whose time has come.
     pub fn handle(&mut self, event: NetEvent) {
         match event {
             NetEvent::Syn { conn, attempt } => self.on_syn(conn, attempt),
-            NetEvent::SynAck { conn, taken } => self.on_syn_ack(conn, taken),
+            NetEvent::SynAck { conn, is_accepted } => self.on_syn_ack(conn, is_accepted),
             NetEvent::Arrive { conn, side } => self.on_arrive(conn, side),
         }
     }
@@ -330,61 +335,61 @@ impl Network {
         let blocked = self.is_blocked(from, to, port) || self.is_blocked(to, from, port);
         let dials = self.paths[path_index(from, to, port)].dials;
         let waiting = self.interfaces[to].backlogs[port as usize];
-        let is_full = waiting >= self.knobs.backlog && !self.is_calm;
-        self.counts.backlog_full += u64::from(is_full);
-        self.counts.ignored += u64::from(dials == Dials::Ignored);
+        let is_full = waiting >= self.knobs.backlog && !self.faults_stopped;
+        self.counters.backlog_full += u64::from(is_full);
+        self.counters.ignored += u64::from(dials == Dials::Ignored);
         let is_ignored = is_full || dials == Dials::Ignored || target == Target::Dropped;
-        if blocked || is_ignored || self.interfaces[to].presence == Presence::PowerOff {
+        if blocked || is_ignored || self.interfaces[to].state == MachineState::PowerOff {
             if attempt < SYN_ATTEMPTS {
                 let retry = NetEvent::Syn {
                     conn,
                     attempt: attempt + 1,
                 };
                 let due = self.now + (SYN_RETRY << attempt);
-                self.is_due(conn, Side::Dialler, due, retry);
+                self.schedule(conn, Side::Dialler, due, retry);
             } else {
-                self.tell(conn, Side::Dialler, What::Closed);
+                self.notify(conn, Side::Dialler, SocketIo::Closed);
                 self.conns[conn] = None;
             }
             return;
         }
-        let taken = match self.interfaces[to].presence {
-            Presence::Up { .. } if dials == Dials::Refused => {
-                self.counts.refused += 1;
+        let is_accepted = match self.interfaces[to].state {
+            MachineState::Up { .. } if dials == Dials::Refused => {
+                self.counters.refused += 1;
                 false
             }
-            Presence::Up { .. } if !self.interfaces[to].accepts(target, port) => false,
-            Presence::Up { process } => {
+            MachineState::Up { .. } if !self.interfaces[to].accepts(target, port) => false,
+            MachineState::Up { process } => {
                 self.interfaces[to].backlogs[port as usize] += 1;
-                let open = self.conns[conn].as_mut().expect("it is open");
+                let open = self.conns[conn].as_mut().expect("the connection is open");
                 open.ends[1].process = process;
                 open.ends[1].state = EndState::Open;
-                self.tell(conn, Side::Accepter, What::Accepted(port));
+                self.notify(conn, Side::Accepter, SocketIo::Accepted(port));
                 true
             }
-            Presence::ProcessDown | Presence::PowerOff => false,
+            MachineState::ProcessDown | MachineState::PowerOff => false,
         };
         let delay = self.dial_delay(key, 1);
-        let answer = NetEvent::SynAck { conn, taken };
-        self.is_due(conn, Side::Accepter, self.now + delay, answer);
+        let answer = NetEvent::SynAck { conn, is_accepted };
+        self.schedule(conn, Side::Accepter, self.now + delay, answer);
     }
 
-    fn on_syn_ack(&mut self, conn: ConnNumber, taken: bool) {
+    fn on_syn_ack(&mut self, conn: ConnNumber, is_accepted: bool) {
         let Some(open) = self.conns[conn].as_mut() else {
             return;
         };
         if open.ends[0].state != EndState::Waiting {
-            // The dialler gave up meanwhile; the other end learns of it.
+            // The dialler has given up, so the other end sees a close.
             self.end(conn, Side::Dialler);
             self.forget_if_over(conn);
             return;
         }
-        if taken {
+        if is_accepted {
             open.ends[0].state = EndState::Open;
-            self.tell(conn, Side::Dialler, What::Connected);
+            self.notify(conn, Side::Dialler, SocketIo::Connected);
             self.resume_one(conn, Side::Accepter);
         } else {
-            self.tell(conn, Side::Dialler, What::Closed);
+            self.notify(conn, Side::Dialler, SocketIo::Closed);
             self.conns[conn] = None;
         }
     }
@@ -412,19 +417,19 @@ impl Network {
             return;
         }
         if receiver.state != EndState::Open {
-            self.on_unwanted(conn, side);
+            self.on_arrive_at_closed_end(conn, side);
             return;
         }
         if !receiver.reading || receiver.is_stalled {
             direction.waiting = Waiting::Reader;
-            self.counts.held_by_reader += 1;
+            self.counters.held_by_reader += 1;
             return;
         }
-        let taken = direction.take(now, &self.knobs, &self.noise, &mut self.counts);
-        self.counts.after_close += u64::from(has_left && !taken.is_empty());
+        let taken = direction.take(now, &self.knobs, &self.noise, &mut self.counters);
+        self.counters.after_close += u64::from(has_left && !taken.is_empty());
         let broken = direction.breaks();
         let owed = direction.settle(&self.knobs);
-        let is_heard = open.key.port == Port::Client;
+        let reports_sent = open.key.port == Port::Client;
         let next = direction.next_due().map(|due| due.max(now));
         direction.waiting = if next.is_some() {
             Waiting::Event
@@ -434,62 +439,62 @@ impl Network {
         let ended = direction.queue.is_empty() && direction.ending.is_some_and(|due| due <= now);
         self.bytes_delivered += u64::try_from(taken.len()).expect("a length");
         if !taken.is_empty() {
-            self.tell(conn, side.other(), What::Bytes(taken));
+            self.notify(conn, side.other(), SocketIo::Bytes(taken));
         }
-        if owed > 0 && is_heard {
-            self.tell(conn, side, What::Sent(owed));
+        if owed > 0 && reports_sent {
+            self.notify(conn, side, SocketIo::Sent(owed));
         }
         if broken == Some(Broken::Connection) {
             self.reset(conn);
         } else if ended {
-            self.lose(conn, side.other());
+            self.notify_closed(conn, side.other());
             self.forget_if_over(conn);
         } else if let Some(due) = next {
-            self.arrives(conn, side, due);
+            self.schedule_arrival(conn, side, due);
         }
     }
 
-    /// Bytes came for an end that is closed: the sender is told, unless the receiving machine is off.
-    fn on_unwanted(&mut self, conn: ConnNumber, side: Side) {
-        let open = self.conns[conn].as_mut().expect("it was just looked at");
+    /// Bytes arrived at a closed end. The sender gets a reset, unless the receiver has no power.
+    fn on_arrive_at_closed_end(&mut self, conn: ConnNumber, side: Side) {
+        let open = self.conns[conn].as_mut().expect("the connection is open");
         let receiver = &open.ends[side.other().index()];
         let silent = receiver.state == EndState::Vanished
-            && self.interfaces[receiver.node].presence == Presence::PowerOff;
+            && self.interfaces[receiver.node].state == MachineState::PowerOff;
         let direction = &mut open.directions[side.index()];
         direction.empty();
         direction.waiting = Waiting::Nothing;
         if !silent {
-            self.lose(conn, side);
+            self.notify_closed(conn, side);
             self.forget_if_over(conn);
         }
     }
 
     // Helpers.
 
-    /// One end sends nothing more; the other is told when everything else has arrived.
+    /// One end stops sending. The other sees the close after the bytes in flight.
     fn end(&mut self, conn: ConnNumber, side: Side) {
         let now = self.now;
-        let open = self.conns[conn].as_mut().expect("callers hold it open");
-        let law = self.knobs.law(
+        let open = self.conns[conn].as_mut().expect("the connection is open");
+        let model = self.knobs.latency_model(
             open.ends[side.index()].node,
             open.ends[side.other().index()].node,
         );
         let direction = &mut open.directions[side.index()];
-        let due = direction.due(now, law, &self.knobs, &self.noise, &mut self.counts);
+        let due = direction.due(now, model, &self.knobs, &self.noise, &mut self.counters);
         direction.ending = Some(due);
         if direction.waiting == Waiting::Nothing {
             direction.waiting = Waiting::Event;
-            self.arrives(conn, side, due);
+            self.schedule_arrival(conn, side, due);
         }
     }
 
-    /// Tells one end that the connection is gone.
-    fn lose(&mut self, conn: ConnNumber, side: Side) {
-        let open = self.conns[conn].as_mut().expect("callers hold it open");
+    /// Notifies one end that the connection is gone.
+    fn notify_closed(&mut self, conn: ConnNumber, side: Side) {
+        let open = self.conns[conn].as_mut().expect("the connection is open");
         let end = &mut open.ends[side.index()];
         if end.state == EndState::Open || end.state == EndState::Waiting {
             end.state = EndState::Closed;
-            self.tell(conn, side, What::Closed);
+            self.notify(conn, side, SocketIo::Closed);
         }
     }
 
@@ -503,17 +508,17 @@ impl Network {
         }
     }
 
-    fn tell(&mut self, conn: ConnNumber, side: Side, what: What) {
-        let open = self.conns[conn].as_ref().expect("callers hold it open");
+    fn notify(&mut self, conn: ConnNumber, side: Side, io: SocketIo) {
+        let open = self.conns[conn].as_ref().expect("the connection is open");
         let end = &open.ends[side.index()];
-        let told = Told {
+        let event = SocketEvent {
             node: end.node,
             process: end.process,
             conn,
             side,
-            what,
+            io,
         };
-        self.told.push_back(told);
+        self.socket_events.push_back(event);
     }
 
     fn resume(&mut self, concerned: impl Fn(&Conn, Side) -> bool) {
@@ -537,7 +542,7 @@ impl Network {
         if direction.waiting == Waiting::Path {
             direction.waiting = Waiting::Event;
             let due = self.now + direction.resumes_after(&self.knobs, &self.noise);
-            self.arrives(conn, side, due);
+            self.schedule_arrival(conn, side, due);
         }
     }
 
@@ -550,7 +555,7 @@ impl Network {
         (0..self.conns.len()).filter(concerned).collect()
     }
 
-    /// Whether nothing gets from one machine to another on a port.
+    /// Whether the path from one machine to a port of another is blocked.
     pub fn is_blocked(&self, from: Node, to: Node, port: Port) -> bool {
         self.paths[path_index(from, to, port)].blocked > 0
     }
@@ -562,12 +567,12 @@ impl Network {
             .range(Domain::Dial, key, knobs.latency_min, knobs.latency_max)
     }
 
-    fn arrives(&mut self, conn: ConnNumber, side: Side, due: Micros) {
-        self.is_due(conn, side, due, NetEvent::Arrive { conn, side });
+    fn schedule_arrival(&mut self, conn: ConnNumber, side: Side, due: Micros) {
+        self.schedule(conn, side, due, NetEvent::Arrive { conn, side });
     }
 
-    fn is_due(&mut self, conn: ConnNumber, side: Side, due: Micros, event: NetEvent) {
-        let open = self.conns[conn].as_ref().expect("callers hold it open");
+    fn schedule(&mut self, conn: ConnNumber, side: Side, due: Micros, event: NetEvent) {
+        let open = self.conns[conn].as_ref().expect("the connection is open");
         self.due.push((due, self.entity(open.key, side), event));
     }
 }

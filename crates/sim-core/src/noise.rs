@@ -1,62 +1,64 @@
-//! Chance as a pure function of the seed, of the entity concerned, and of the number of earlier chances of the entity.
-//! A chance has a benign outcome, and rules say where the benign outcome replaces chance.
+//! Noise: randomness as a pure function of the seed, a domain, an entity and a counter. Every choice has a benign outcome,
+//! and rules can force it. Leaving something out of a run therefore changes no other choice, which is what makes shrinking
+//! work.
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// What a chance is about.
+/// What a random choice decides. Each variant names its entity, then what its counter counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[repr(u8)]
 pub enum Domain {
-    /// The order of events of one instant.
+    /// The order of simultaneous events.
     Tie,
-    /// When a server starts first; by server.
+    /// When a server first starts; per server.
     Start,
-    /// How fast a monotonic clock is; by server.
+    /// The rate of a monotonic clock; per server.
     Drift,
-    /// How far a wall clock is off; by server.
+    /// The offset of a wall clock; per server.
     Wall,
-    /// A server's own randomness; by server, each start.
+    /// A server's own seed; per server and start.
     Server,
-    /// The time that computing takes; by server and start, each run.
+    /// CPU time; per process and batch.
     Cost,
-    /// How long an operation of a disk takes; by server, start and lane, each operation.
+    /// Disk latency; per disk queue of a process, and operation.
     Disk,
-    /// How long a step of a dial takes; by connection, each step.
+    /// The latency of connecting; per connection and step.
     Dial,
-    /// How long bytes take; by direction of a connection, each send.
+    /// Network latency; per direction of a connection, and send.
     Latency,
-    /// Whether they are late; as `Latency`.
+    /// Whether there is a latency spike; as `Latency`.
     Late,
-    /// By how much; as `Latency`.
+    /// The size of the spike; as `Latency`.
     Lateness,
-    /// Whether a stream is handed over in pieces; by direction of a connection, each arrival.
+    /// Whether a read is short; per direction of a connection, and arrival.
     Rechunk,
-    /// In which pieces; as `Rechunk`.
+    /// The length of a short read; as `Rechunk`.
     Chunk,
-    /// Whether an end throws away what was not delivered; by direction of a connection.
+    /// Whether closing discards undelivered bytes; per direction of a connection.
     Abrupt,
-    /// How much of it; as `Abrupt`.
+    /// How many bytes it discards; as `Abrupt`.
     Tail,
-    /// How soon a stream goes on after a partition; by direction of a connection, each time.
+    /// How soon a stream resumes; per direction of a connection, and partition.
     Resume,
-    /// A client's own randomness; by client, each session.
+    /// A client's own seed; per client and incarnation.
     Client,
-    /// What session timeout a client asks for; by client, each session.
+    /// A client's timeout; as `Client`.
     Timeout,
-    /// When a client opens another session; by client, each session.
-    Anew,
-    /// The time of a client's next proof that servers serve it; by client, each step.
-    Prove,
-    /// In which order a server hears of its connections after a pause; by server and start, each
-    /// connection.
+    /// When a client starts over; as `Client`.
+    #[serde(rename = "anew")]
+    Reconnect,
+    /// When a client next checks that it is served; per client and step.
+    #[serde(rename = "prove")]
+    Probe,
+    /// The order in which a server reads its connections after a pause; per process and connection.
     Wakeup,
-    /// Whether a client is given other servers; by client, each request.
+    /// Whether a client gets a new server list; per client and request.
     Roam,
-    /// Which servers; as `Roam`.
+    /// The new list; as `Roam`.
     Roster,
 }
 
@@ -81,27 +83,27 @@ impl Domain {
         Domain::Resume,
         Domain::Client,
         Domain::Timeout,
-        Domain::Anew,
-        Domain::Prove,
+        Domain::Reconnect,
+        Domain::Probe,
         Domain::Wakeup,
         Domain::Roam,
         Domain::Roster,
     ];
 }
 
-/// Which entity was asked, and how often before.
+/// An entity, and the number of its earlier choices.
 pub type Key = (u64, u64);
 
-/// The chances that remain in a domain.
+/// Which choices in a domain are random. The others are benign.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Rule {
-    /// All chances.
+    /// All.
     #[default]
     On,
-    /// Nothing.
+    /// None.
     Off,
-    /// These alone.
+    /// Only these.
     Only(BTreeSet<Key>),
     /// All but these.
     Except(BTreeSet<Key>),
@@ -118,22 +120,22 @@ impl Rule {
     }
 }
 
-/// The chances that remain: all chances, except in the domains named here.
+/// The rules by domain. A domain without a rule is random.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct NoiseRules(pub BTreeMap<Domain, Rule>);
 
 impl NoiseRules {
-    /// Nothing is left to chance.
+    /// Rules under which every choice is benign.
     pub fn silent() -> Self {
         NoiseRules(Domain::ALL.map(|domain| (domain, Rule::Off)).into())
     }
 }
 
-/// The chances without their benign outcome, in the order of asking.
+/// The choices whose outcome was not benign, in order.
 pub type Tape = Vec<(Domain, Key)>;
 
-/// The chances of one world.
+/// The noise of one run.
 #[derive(Clone, Debug)]
 pub struct Noise {
     seed: u64,
@@ -142,6 +144,7 @@ pub struct Noise {
 }
 
 impl Noise {
+    /// The noise of a seed.
     pub fn new(seed: u64, rules: &NoiseRules) -> Self {
         let rules = Domain::ALL.map(|domain| rules.0.get(&domain).cloned().unwrap_or_default());
         Noise {
@@ -151,27 +154,28 @@ impl Noise {
         }
     }
 
+    /// The seed.
     pub fn seed(&self) -> u64 {
         self.seed
     }
 
-    /// The rules that the noise was made with.
+    /// The rules that are in force.
     pub fn rules(&self) -> NoiseRules {
         let rules = Domain::ALL.into_iter().zip(self.rules.iter().cloned());
         NoiseRules(rules.filter(|(_, rule)| *rule != Rule::On).collect())
     }
 
-    /// The same, and what deviates is written down.
+    /// Starts to record the outcomes that are not benign.
     pub fn taped(mut self) -> Self {
         self.tape = Some(Arc::default());
         self
     }
 
-    /// The chances with a deviating outcome since taping began.
+    /// What was recorded since [`Noise::taped`].
     pub fn tape(&self) -> Tape {
         let tape = self.tape.as_ref().map(|tape| tape.lock());
         tape.map_or_else(Vec::new, |tape| {
-            tape.expect("nobody panics with it").clone()
+            tape.expect("the lock is not poisoned").clone()
         })
     }
 
@@ -208,7 +212,7 @@ impl Noise {
         drawn
     }
 
-    /// True this many times in a million; the benign outcome is false.
+    /// True with a probability of `per_million` in a million; the benign outcome is false.
     pub fn chance(&self, domain: Domain, key: Key, per_million: u32) -> bool {
         if per_million == 0 {
             return false;
@@ -223,7 +227,7 @@ impl Noise {
         drawn
     }
 
-    /// A key for a generator of its own; the benign one depends on `benign` alone.
+    /// A seed for another generator; the benign one depends only on `benign`.
     pub fn key(&self, domain: Domain, key: Key, benign: u64) -> [u8; 32] {
         let mut bytes = [0; 32];
         match self.bits(domain, key.0, key.1) {
@@ -238,9 +242,9 @@ impl Noise {
     }
 
     fn deviates(&self, domain: Domain, key: Key) {
-        // The order of one instant is reset as a whole or not at all.
+        // Shrinking turns tie-breaking off as a whole or not at all.
         if let (Some(tape), true) = (&self.tape, domain != Domain::Tie) {
-            let mut tape = tape.lock().expect("nobody panics with it");
+            let mut tape = tape.lock().expect("the lock is not poisoned");
             tape.push((domain, key));
         }
     }
@@ -257,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn a_chance_depends_on_its_name_alone() {
+    fn a_choice_depends_only_on_its_key() {
         let noise = Noise::new(1, &NoiseRules::default());
         assert_eq!(draw(&noise), draw(&noise));
         let other = Noise::new(2, &NoiseRules::default());
@@ -269,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn rules_replace_chances_by_their_benign_outcome() {
+    fn rules_force_the_benign_outcome() {
         let silent = Noise::new(1, &NoiseRules::silent());
         assert_eq!(draw(&silent), vec![10; 100]);
         assert!(!silent.chance(Domain::Late, (1, 1), 1_000_000));
@@ -290,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn the_tape_names_what_deviates() {
+    fn the_tape_lists_the_outcomes_that_are_not_benign() {
         let noise = Noise::new(1, &NoiseRules::default()).taped();
         let drawn = draw(&noise);
         let odd = drawn.iter().filter(|value| **value != 10).count();

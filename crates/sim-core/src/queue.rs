@@ -1,12 +1,11 @@
-//! The queue of due events. Events are in one order: by true time, then by a tie that is left to chance, then by the
-//! order of insertion.
+//! The event queue. Events are ordered by time, then by a random tie-breaker, then by insertion.
 
 use crate::clock::Micros;
 use crate::noise::{Domain, Noise};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-/// The due events.
+/// Scheduled events, and the current time.
 #[derive(Clone, Debug)]
 pub struct Queue<E> {
     heap: BinaryHeap<Entry<E>>,
@@ -15,13 +14,14 @@ pub struct Queue<E> {
     now: Micros,
 }
 
-/// Something with a name that decides about its turn among what is due at the same time.
+/// An event with a stable name, which breaks ties between simultaneous events.
 pub trait Named {
-    /// Names below 16 come first, in their order; the order of all others is left to chance.
+    /// Names below 16 come first, in ascending order. The order of all others is random.
     fn name(&self) -> u64;
 }
 
 impl<E: Named> Queue<E> {
+    /// An empty queue at time 0.
     pub fn new(noise: Noise) -> Self {
         Queue {
             heap: BinaryHeap::new(),
@@ -36,7 +36,7 @@ impl<E: Named> Queue<E> {
         self.now
     }
 
-    /// Makes `event` due at `time`, or now if that is past.
+    /// Schedules `event` at `time`, or now if that is in the past.
     pub fn at(&mut self, time: Micros, event: E) {
         let id = self.next_id;
         self.next_id += 1;
@@ -52,17 +52,17 @@ impl<E: Named> Queue<E> {
         self.heap.push(Entry { key, event });
     }
 
-    /// Makes `event` due after `delay`.
+    /// Schedules `event` after `delay`.
     pub fn after(&mut self, delay: Micros, event: E) {
         self.at(self.now.saturating_add(delay), event);
     }
 
-    /// The next due event.
+    /// The next event.
     pub fn peek(&self) -> Option<&E> {
         self.heap.peek().map(|entry| &entry.event)
     }
 
-    /// Takes what is due next, and lets time pass up to it.
+    /// Removes the next event, and advances the time to it.
     pub fn pop(&mut self) -> Option<E> {
         let entry = self.heap.pop()?;
         self.now = entry.key.0.0;
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn events_come_by_time_and_nothing_is_due_in_the_past() {
+    fn events_are_ordered_by_time_and_never_in_the_past() {
         let mut queue = Queue::new(Noise::new(1, &NoiseRules::default()));
         queue.at(20, 'b');
         queue.at(10, 'a');

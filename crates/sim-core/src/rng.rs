@@ -1,35 +1,34 @@
-//! Draws from a seed, before and while a world runs: sizes, faults, operations. The draws are written down as data, and
-//! a run of a script needs none of them; see `noise.rs` for the remaining chances.
+//! Seeded random numbers in independent streams, so that a new draw in one stream changes no other.
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{Rng, SeedableRng};
+use rand_chacha::rand_core::{Rng as _, SeedableRng};
 
-/// The decisions of one entity, in order.
+/// One stream of random numbers.
 #[derive(Clone, Debug)]
-pub struct Dice {
+pub struct Rng {
     generator: ChaCha8Rng,
 }
 
-impl Dice {
-    /// The stream of `entity`; entities count up to 2⁵⁶.
+impl Rng {
+    /// The generator of `entity`, which is below 2⁵⁶, in `stream`.
     pub fn new(seed: u64, stream: impl Into<u8>, entity: u64) -> Self {
         let mut key = [0; 32];
         key[..8].copy_from_slice(&seed.to_be_bytes());
         key[8..24].copy_from_slice(b"vivarium-sim-v01");
         let mut generator = ChaCha8Rng::from_seed(key);
         generator.set_stream(u64::from(stream.into()) << 56 | entity);
-        Dice { generator }
+        Rng { generator }
     }
 
-    /// The next decision, as 64 bits.
-    pub fn next(&mut self) -> u64 {
+    /// The next 64 bits.
+    pub fn next_u64(&mut self) -> u64 {
         self.generator.next_u64()
     }
 
     /// A number below `bound`, which is not 0.
     pub fn below(&mut self, bound: u64) -> u64 {
-        assert!(bound > 0, "there is a number below the bound");
-        let wide = u128::from(self.next()) * u128::from(bound);
+        assert!(bound > 0, "the bound is positive");
+        let wide = u128::from(self.next_u64()) * u128::from(bound);
         u64::try_from(wide >> 64).expect("the high half of a product of 64-bit numbers")
     }
 
@@ -44,12 +43,12 @@ impl Dice {
         low + self.below(high - low + 1)
     }
 
-    /// True this many times in a million.
+    /// True with a probability of `per_million` in a million.
     pub fn chance(&mut self, per_million: u32) -> bool {
         per_million > 0 && self.below(1_000_000) < u64::from(per_million)
     }
 
-    /// True this many times in a hundred.
+    /// True with a probability of `percent` in a hundred.
     pub fn percent(&mut self, percent: u32) -> bool {
         self.chance(percent * 10_000)
     }
@@ -59,8 +58,8 @@ impl Dice {
         choices[self.index(choices.len())]
     }
 
-    /// A number from `low` to `high`, every octave alike; `low` is not 0.
-    pub fn octaves(&mut self, low: u64, high: u64) -> u64 {
+    /// A number from `low`, which is not 0, to `high`. Each power of two is equally likely.
+    pub fn log_uniform(&mut self, low: u64, high: u64) -> u64 {
         let count = u64::from((high / low).ilog2()) + 1;
         let from = low << self.below(count);
         self.range(from, high.min(from * 2 - 1).max(from))
@@ -79,8 +78,8 @@ mod tests {
     #[test]
     fn streams_are_equal_for_equal_names_and_differ_otherwise() {
         let draw = |seed, stream: u8, entity| {
-            let mut dice = Dice::new(seed, stream, entity);
-            [dice.next(), dice.next(), dice.next()]
+            let mut rng = Rng::new(seed, stream, entity);
+            [rng.next_u64(), rng.next_u64(), rng.next_u64()]
         };
         assert_eq!(draw(1, 9, 2), draw(1, 9, 2));
         assert_ne!(draw(1, 9, 2), draw(1, 9, 3));
@@ -90,13 +89,13 @@ mod tests {
 
     #[test]
     fn draws_stay_within_their_bounds() {
-        let mut dice = Dice::new(3, 1, 0);
+        let mut rng = Rng::new(3, 1, 0);
         for _ in 0..1_000 {
-            assert!((5..=9).contains(&dice.range(5, 9)));
-            assert!((3..=1_000).contains(&dice.octaves(3, 1_000)));
-            assert!((7..=7).contains(&dice.octaves(7, 7)));
-            assert!(!dice.chance(0));
-            assert!(dice.percent(100));
+            assert!((5..=9).contains(&rng.range(5, 9)));
+            assert!((3..=1_000).contains(&rng.log_uniform(3, 1_000)));
+            assert!((7..=7).contains(&rng.log_uniform(7, 7)));
+            assert!(!rng.chance(0));
+            assert!(rng.percent(100));
         }
     }
 }

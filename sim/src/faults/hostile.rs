@@ -10,7 +10,7 @@ use crate::world::draws::Stream;
 use crate::world::host::PeerProofs;
 use crate::world::net::Net;
 use crate::world::swarm::Swarm;
-use sim_core::internal::{ConnNumber, Dice, Node, Port, Side, Told, What};
+use sim_core::internal::{ConnNumber, Node, Port, Rng, Side, SocketEvent, SocketIo};
 use std::collections::BTreeMap;
 
 /// A machine that sends nonsense.
@@ -49,7 +49,7 @@ impl Hostile {
     /// server is a member yet.
     pub(crate) fn strike(&mut self, key: u64, is_founded: bool, net: &mut Net) {
         let mut draw = Draw {
-            dice: Dice::new(key, Stream::Action, 0),
+            dice: Rng::new(key, Stream::Action, 0),
         };
         let to = draw.dice.index(self.servers);
         let port = draw.dice.pick(&Port::ALL);
@@ -65,7 +65,7 @@ impl Hostile {
 
     /// Tries to join the ensemble without valid credentials, if servers require them.
     pub(crate) fn intrude(&mut self, key: u64, net: &mut Net) {
-        let dice = &mut Dice::new(key, Stream::Action, 4);
+        let dice = &mut Rng::new(key, Stream::Action, 4);
         for port in [Port::Election, Port::Quorum]
             .into_iter()
             .filter(|_| self.is_locked_out)
@@ -91,9 +91,9 @@ impl Hostile {
     }
 
     /// Something came from the network.
-    pub(crate) fn told(&mut self, told: &Told, net: &mut Net) -> Result<(), Broken> {
-        match &told.what {
-            What::Connected => {
+    pub(crate) fn told(&mut self, told: &SocketEvent, net: &mut Net) -> Result<(), Broken> {
+        match &told.io {
+            SocketIo::Connected => {
                 let Some(plan) = self.plans.get(&told.conn) else {
                     return Ok(());
                 };
@@ -103,10 +103,10 @@ impl Hostile {
                     self.plans.remove(&told.conn);
                 }
             }
-            What::Closed => {
+            SocketIo::Closed => {
                 self.plans.remove(&told.conn);
             }
-            What::Bytes(bytes) if self.is_locked_out => {
+            SocketIo::Bytes(bytes) if self.is_locked_out => {
                 if let Some((_, server, Port::Election | Port::Quorum)) = net.ends(told.conn)
                     && let Some(plan) = self.plans.get_mut(&told.conn)
                 {
@@ -119,7 +119,7 @@ impl Hostile {
                     }
                 }
             }
-            What::Bytes(_) | What::Sent(_) | What::Accepted(_) => {}
+            SocketIo::Bytes(_) | SocketIo::Sent(_) | SocketIo::Accepted(_) => {}
         }
         Ok(())
     }
@@ -132,7 +132,7 @@ const WORDS: [&[u8]; 19] = [
 ];
 
 struct Draw {
-    dice: Dice,
+    dice: Rng,
 }
 
 impl Draw {

@@ -20,7 +20,7 @@ use crate::world::draws::Stream;
 use crate::world::host::Death;
 use crate::world::swarm::Swarm;
 use crate::world::{Event, World};
-use sim_core::internal::{ConnNumber, Dice, Micros, Node, Port, Side, Survival};
+use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, Survival};
 use std::collections::BTreeMap;
 
 /// The longest time that something stays broken, in microseconds.
@@ -29,8 +29,8 @@ const LONGEST: Micros = 24_000_000;
 /// The one who breaks things.
 #[derive(Clone, Debug)]
 pub(crate) struct Nemesis {
-    dice: Dice,
-    suggest_dice: Dice,
+    dice: Rng,
+    suggest_dice: Rng,
     /// The faults to be healed, by number; `None` for healed faults.
     broken: Vec<Option<Breakage>>,
     counters: BTreeMap<&'static str, u64>,
@@ -64,8 +64,8 @@ enum Breakage {
 impl Nemesis {
     pub(crate) fn new(seed: u64) -> Self {
         Nemesis {
-            dice: Dice::new(seed, Stream::Nemesis, 0),
-            suggest_dice: Dice::new(seed, Stream::Nemesis, 2),
+            dice: Rng::new(seed, Stream::Nemesis, 0),
+            suggest_dice: Rng::new(seed, Stream::Nemesis, 2),
             broken: Vec::new(),
             counters: BTreeMap::new(),
             struck: 0,
@@ -114,7 +114,7 @@ impl Nemesis {
     fn duration(&mut self, swarm: &Swarm) -> Micros {
         let longest = (swarm.tick * 24).min(swarm.safety / 8).min(LONGEST);
         let shortest = (swarm.tick / 4).clamp(1, longest);
-        self.dice.octaves(shortest, longest)
+        self.dice.log_uniform(shortest, longest)
     }
 
     fn survival(&mut self, swarm: &Swarm) -> Survival {
@@ -130,7 +130,7 @@ impl Nemesis {
     fn fate(&mut self, death: Death, swarm: &Swarm) -> Fate {
         Fate {
             death,
-            key: self.dice.next(),
+            key: self.dice.next_u64(),
             restart_after: Some(self.duration(swarm)),
         }
     }
@@ -168,7 +168,7 @@ impl World {
         let quiet = (mean * 6).min(self.swarm.safety / 8);
         let quiet = if dice.percent(10) { quiet } else { 0 };
         let again = if dice.percent(self.swarm.together) {
-            dice.octaves(1_000, self.swarm.tick)
+            dice.log_uniform(1_000, self.swarm.tick)
         } else {
             dice.range(mean / 4, mean * 2) + quiet
         };

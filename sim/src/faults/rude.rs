@@ -11,7 +11,7 @@ use crate::world::draws::Stream;
 use crate::world::host::origin;
 use crate::world::net::Net;
 use crate::world::swarm::Swarm;
-use sim_core::internal::{ConnNumber, Dice, Micros, Node, Port, Side, Told, What};
+use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent, SocketIo};
 use std::collections::BTreeMap;
 
 /// Request number of the write that shows a session on its new server.
@@ -46,7 +46,7 @@ struct Call {
     greeting: Vec<u8>,
     done: bool,
     /// Decides the further steps of the connection.
-    dice: Dice,
+    dice: Rng,
 }
 
 /// Clients without manners.
@@ -86,7 +86,7 @@ impl Rude {
 
     /// Dials somebody, to misbehave once the session is granted.
     pub(crate) fn strike(&mut self, key: u64, net: &mut Net) {
-        let mut dice = Dice::new(key, Stream::Action, 1);
+        let mut dice = Rng::new(key, Stream::Action, 1);
         let server = dice.index(self.servers);
         let manner = match dice.below(4) {
             0 => Manner::Racer,
@@ -115,7 +115,7 @@ impl Rude {
                 },
                 StormKind::Pipeline => Manner::Hasty(count),
             };
-            let dice = Dice::new(storm, Stream::Action, 2);
+            let dice = Rng::new(storm, Stream::Action, 2);
             self.dial(server, manner, None, dice, net);
         }
     }
@@ -130,18 +130,18 @@ impl Rude {
     /// Something came from the network.
     pub(crate) fn told(
         &mut self,
-        told: Told,
+        told: SocketEvent,
         when: When,
         taps: &mut Vec<Tap>,
         net: &mut Net,
     ) -> Result<(), Broken> {
-        match told.what {
-            What::Connected => self.connected(told.conn, when, taps, net),
-            What::Bytes(bytes) => return self.bytes(told.conn, &bytes, when, taps, net),
-            What::Closed => {
+        match told.io {
+            SocketIo::Connected => self.connected(told.conn, when, taps, net),
+            SocketIo::Bytes(bytes) => return self.bytes(told.conn, &bytes, when, taps, net),
+            SocketIo::Closed => {
                 self.calls.remove(&told.conn);
             }
-            What::Sent(_) | What::Accepted(_) => {}
+            SocketIo::Sent(_) | SocketIo::Accepted(_) => {}
         }
         Ok(())
     }
@@ -163,7 +163,7 @@ impl Rude {
         server: usize,
         manner: Manner,
         wanted: Option<(i64, Vec<u8>)>,
-        dice: Dice,
+        dice: Rng,
         net: &mut Net,
     ) {
         let conn = net.dial(self.node, server, Port::Client);

@@ -112,8 +112,8 @@ impl World {
         };
         let (dice, tick) = (&mut self.operator.dice, self.swarm.tick);
         let mut limits = Limits::default();
-        limits.batch_bytes = usize::try_from(dice.octaves(256, 16_384)).expect("small");
-        limits.znodes_per_read = usize::try_from(dice.octaves(2, 64)).expect("small");
+        limits.batch_bytes = usize::try_from(dice.log_uniform(256, 16_384)).expect("small");
+        limits.znodes_per_read = usize::try_from(dice.log_uniform(2, 64)).expect("small");
         limits.timeout = Duration::from_micros(4 * tick + 1_000_000);
         limits.retry_interval = Duration::from_micros(tick);
         limits.attempts = u32::try_from(dice.range(1, 6)).expect("small");
@@ -220,7 +220,7 @@ impl World {
             }
             match run.machine.poll_output() {
                 Some(Output::ReadTree) => {
-                    run.reads_at = Some(now + self.operator.dice.octaves(50, 20_000));
+                    run.reads_at = Some(now + self.operator.dice.log_uniform(50, 20_000));
                 }
                 Some(Output::Submit(steps)) => {
                     let step = host.submit_restore(steps, around!(self))?;

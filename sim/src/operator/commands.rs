@@ -9,7 +9,7 @@ use crate::oracles::broken::Broken;
 use crate::world::World;
 use client_core::ClientRequest;
 use ops_core::members::{CONFIG_PATH, Input, Members, Output};
-use sim_core::internal::{Micros, Told};
+use sim_core::internal::{Micros, SocketEvent};
 use std::time::Duration;
 use zk_types::{Instant, Member, Membership, PeerRole, ServerId};
 
@@ -95,7 +95,7 @@ impl World {
         } else {
             Login::Super
         };
-        let timeout = Duration::from_micros(dice.octaves(tick, 32 * tick));
+        let timeout = Duration::from_micros(dice.log_uniform(tick, 32 * tick));
         let (now, servers) = (Instant::from_micros(self.queue.now()), servers.join(","));
         self.note_operator(format!("runs `members -s {servers} {intent}`"));
         match Members::new(now, &intent.command(), &servers, timeout) {
@@ -113,7 +113,7 @@ impl World {
         Ok(())
     }
 
-    pub(super) fn drive_commands(&mut self, inbox: &[Told]) -> Result<(), Broken> {
+    pub(super) fn drive_commands(&mut self, inbox: &[SocketEvent]) -> Result<(), Broken> {
         // Once faults have ended, the operator repeats the unfinished command until it has a result.
         if !self.is_breakable()
             && self.operator.commands.running.is_empty()
@@ -127,7 +127,7 @@ impl World {
         Ok(())
     }
 
-    fn drive_command(&mut self, mut run: Run, mut inbox: &[Told]) -> Result<(), Broken> {
+    fn drive_command(&mut self, mut run: Run, mut inbox: &[SocketEvent]) -> Result<(), Broken> {
         let now = Instant::from_micros(self.queue.now());
         run.machine.handle(now, Input::Timeout);
         loop {

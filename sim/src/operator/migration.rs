@@ -14,7 +14,7 @@ use crate::world::net::Machine;
 use crate::world::swarm::Swarm;
 use crate::world::{Event, World, around};
 use client_core::{ClientRequest, CreateMode};
-use sim_core::internal::{Node, Side, Told, What};
+use sim_core::internal::{Node, Side, SocketEvent, SocketIo};
 
 /// What a migration waits for.
 #[derive(Clone, Copy, Debug)]
@@ -116,13 +116,13 @@ impl World {
     }
 
     /// News for an old server or for the operator.
-    pub(crate) fn migration_told(&mut self, told: Told) -> Result<(), Broken> {
+    pub(crate) fn migration_told(&mut self, told: SocketEvent) -> Result<(), Broken> {
         self.with_migration(|Migration { apache, operator }, world| {
             if told.node == operator.node {
                 return operator.told(told, apache, world);
             }
-            if let What::Accepted(port) = told.what {
-                world.net.taken(told.node, port);
+            if let SocketIo::Accepted(port) = told.io {
+                world.net.accepted(told.node, port);
                 let from = world.net.name(told.conn).map(|name| name.from);
                 // The client was redirected while it was connecting.
                 if matches!(from, Some(Machine::Client(client)) if !operator.may_use_old_servers(client)) {

@@ -5,7 +5,7 @@ use crate::faults::nemesis::Fate;
 use crate::oracles::broken::{Broken, server_name};
 use crate::world::World;
 use crate::world::host::{Death, with_others};
-use sim_core::internal::{Dice, SimDisk, Survival};
+use sim_core::internal::{Rng, SimDisk, Survival};
 use wal::{RefoundError, Wal};
 
 const RULE: &str = "O8 refound: only a server's own, complete data starts a new ensemble";
@@ -57,7 +57,7 @@ impl World {
             self.hosts[server].is_marked = false;
             self.replace_disk(server);
             let mut empty = self.hosts[server].disk.clone();
-            empty.calm();
+            empty.stop_faults();
             let is_refused = matches!(
                 Wal::refound(&mut empty, id_of(server)),
                 Err(RefoundError::Empty)
@@ -92,7 +92,7 @@ impl World {
         let dice = &mut self.operator.dice;
         let fate = Fate {
             death: Death::Power(Survival::Lost),
-            key: dice.next(),
+            key: dice.next_u64(),
             restart_after: Some(dice.range(1, 4 * self.swarm.tick)),
         };
         self.put_down(server, fate);
@@ -129,7 +129,7 @@ impl World {
     }
 }
 
-fn after_power_loss(disk: &SimDisk, dice: &mut Dice) -> SimDisk {
+fn after_power_loss(disk: &SimDisk, dice: &mut Rng) -> SimDisk {
     let mut copy = disk.clone();
     copy.power_lost(&[], Survival::Lost, dice);
     copy

@@ -8,7 +8,7 @@ use crate::world::World;
 use crate::world::host::{address, members_of};
 use client_core::ClientRequest;
 use ops_core::members::Input as Answer;
-use sim_core::internal::{Micros, Told};
+use sim_core::internal::{Micros, SocketEvent};
 use zk_types::ErrorCode::{
     BadArguments, BadVersion, MarshallingError, NewConfigNoQuorum, NoAuth, ReconfigDisabled,
     Unimplemented,
@@ -142,7 +142,7 @@ impl World {
         });
     }
 
-    pub(super) fn drive_requests(&mut self, inbox: &[Told]) -> Result<(), Broken> {
+    pub(super) fn drive_requests(&mut self, inbox: &[SocketEvent]) -> Result<(), Broken> {
         for mut raw in std::mem::take(&mut self.operator.requests) {
             let goes_on = match raw.terminal.poll(inbox, self) {
                 None => true,

@@ -3,11 +3,11 @@
 use crate::faults::nemesis::MishapKind;
 use crate::world::draws::Stream;
 use crate::world::swarm::{Fault, Swarm};
-use sim_core::internal::Dice;
+use sim_core::internal::Rng;
 
 /// The number of servers: mostly enough to replace one.
 pub(crate) fn servers(seed: u64) -> usize {
-    match Dice::new(seed, Stream::Operator, 1).below(100) {
+    match Rng::new(seed, Stream::Operator, 1).below(100) {
         0..4 => 1,
         4..10 => 2,
         10..55 => 3,
@@ -21,7 +21,7 @@ impl Swarm {
     pub(crate) fn hand_to_operator(&mut self, seed: u64) {
         let by_nemesis = Fault::Mishap(MishapKind::Members);
         self.faults.retain(|(fault, _)| *fault != by_nemesis);
-        let dice = &mut Dice::new(seed, Stream::Operator, 2);
+        let dice = &mut Rng::new(seed, Stream::Operator, 2);
         self.reconfigures = dice.percent(95);
         self.deployment.is_writable = dice.percent(60);
         // The operator's actions are faults too.

@@ -11,7 +11,7 @@ use client_core::{
 use ops_core::members::Input as Answer;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
-use sim_core::internal::{ConnNumber, Dice, Micros, Port, Side, Told, What};
+use sim_core::internal::{ConnNumber, Micros, Port, Rng, Side, SocketEvent, SocketIo};
 use std::time::Duration;
 use zk_types::Instant;
 
@@ -120,7 +120,7 @@ impl Terminal {
     }
 
     /// Takes network events and due timers. Returns the answer once the call has ended.
-    pub(super) fn poll(&mut self, inbox: &[Told], world: &mut World) -> Option<Answer> {
+    pub(super) fn poll(&mut self, inbox: &[SocketEvent], world: &mut World) -> Option<Answer> {
         for told in inbox {
             self.told(told, world);
         }
@@ -176,21 +176,21 @@ impl Terminal {
         self.answer = Some(answer);
     }
 
-    fn told(&mut self, told: &Told, world: &mut World) {
+    fn told(&mut self, told: &SocketEvent, world: &mut World) {
         if let Some((Call::Status(conn, text), _)) = &mut self.call
             && *conn == told.conn
         {
-            match &told.what {
-                What::Connected => world.net.send(*conn, Side::Dialler, b"srvr".to_vec()),
-                What::Bytes(bytes) => text.extend_from_slice(bytes),
-                What::Closed => {
+            match &told.io {
+                SocketIo::Connected => world.net.send(*conn, Side::Dialler, b"srvr".to_vec()),
+                SocketIo::Bytes(bytes) => text.extend_from_slice(bytes),
+                SocketIo::Closed => {
                     let answer = match String::from_utf8_lossy(text).into_owned() {
                         text if text.is_empty() => Answer::Failed("no answer".to_owned()),
                         text => Answer::Answered(text),
                     };
                     self.end_call(answer, world);
                 }
-                What::Sent(_) | What::Accepted(_) => {}
+                SocketIo::Sent(_) | SocketIo::Accepted(_) => {}
             }
             return;
         }
@@ -200,13 +200,13 @@ impl Terminal {
         if session.conn != Some(told.conn) {
             return;
         }
-        let input = match &told.what {
-            What::Connected => {
+        let input = match &told.io {
+            SocketIo::Connected => {
                 session.is_up = true;
                 Input::Connected
             }
-            What::Bytes(bytes) => Input::Bytes(bytes),
-            What::Closed => {
+            SocketIo::Bytes(bytes) => Input::Bytes(bytes),
+            SocketIo::Closed => {
                 session.conn = None;
                 if session.is_up {
                     Input::Closed
@@ -214,7 +214,7 @@ impl Terminal {
                     Input::ConnectFailed
                 }
             }
-            What::Sent(_) | What::Accepted(_) => return,
+            SocketIo::Sent(_) | SocketIo::Accepted(_) => return,
         };
         self.handle(input, world);
     }
@@ -291,7 +291,7 @@ fn hang_up(conn: ConnNumber, world: &mut World) {
     world.net.close(conn, Side::Dialler);
 }
 
-fn rng(dice: &mut Dice) -> ChaCha8Rng {
+fn rng(dice: &mut Rng) -> ChaCha8Rng {
     let mut key = [0; 32];
     dice.fill(&mut key);
     ChaCha8Rng::from_seed(key)

@@ -51,7 +51,7 @@ pub(crate) trait DurableDisk {
     fn durable_version(&self) -> u64;
 
     /// Number of changes of durable bytes outside of disk operations and crashes.
-    fn upheavals(&self) -> u64;
+    fn external_changes(&self) -> u64;
 
     /// Files and their bytes, sorted by name.
     fn durable_files(&self) -> impl Iterator<Item = (&File, &[u8])>;

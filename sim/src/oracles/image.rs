@@ -55,7 +55,7 @@ pub(crate) struct Change {
 pub(crate) struct Image {
     version: Option<u64>,
     /// How often the disk had been harmed when it was read.
-    upheavals: u64,
+    external_changes: u64,
     pub(crate) storage_id: Option<u64>,
     pub(crate) promise: Option<DurablePromise>,
     manifest_bytes: Vec<u8>,
@@ -143,7 +143,7 @@ impl Image {
             *self = Image::default();
         }
         self.version = Some(disk.durable_version());
-        self.upheavals = disk.upheavals();
+        self.external_changes = disk.external_changes();
         let slots = |name, kind, storage_id| {
             let bytes = disk.durable_file(&log_file(name))?;
             newest_slot(bytes, kind, storage_id).ok()
@@ -158,7 +158,7 @@ impl Image {
             let records = before.unwrap_or_else(|| std::mem::take(&mut self.records));
             *self = Image {
                 version: self.version,
-                upheavals: self.upheavals,
+                external_changes: self.external_changes,
                 ..Image::default()
             };
             return Some(records);
@@ -189,7 +189,7 @@ impl Image {
 
     /// Whether files of this disk were exchanged as no server does it.
     pub(crate) fn is_of_another_past(&self, disk: &impl DurableDisk) -> bool {
-        self.upheavals != disk.upheavals()
+        self.external_changes != disk.external_changes()
     }
 
     /// The last record.

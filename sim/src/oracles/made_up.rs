@@ -9,7 +9,7 @@ use crate::oracles::model::{Answer, Model, Writer};
 use crate::oracles::txn::{Change, Created};
 use crate::oracles::wire::{Frame, FrameKind, Request, Tap, WireStat};
 use crate::world::draws::Stream;
-use sim_core::internal::Dice;
+use sim_core::internal::Rng;
 use smol_str::{SmolStr, format_smolstr};
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -56,7 +56,7 @@ struct Pending {
 /// Makes up what `clients` did at once, until they had asked for `operations` things.
 pub(crate) fn history(seed: u64, operations: usize, clients: usize) -> History {
     let mut maker = Maker {
-        dice: Dice::new(seed, Stream::Workload, 0),
+        dice: Rng::new(seed, Stream::Workload, 0),
         model: Model::new(0),
         zxid: 0x1_0000_0000,
         order: 0,
@@ -121,7 +121,7 @@ pub(crate) fn history(seed: u64, operations: usize, clients: usize) -> History {
 }
 
 struct Maker {
-    dice: Dice,
+    dice: Rng,
     model: Model,
     zxid: u64,
     order: u64,

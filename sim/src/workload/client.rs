@@ -24,7 +24,9 @@ use client_core::{
 };
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
-use sim_core::internal::{ConnNumber, Dice, Domain, Key, Micros, Noise, Side, Told, What};
+use sim_core::internal::{
+    ConnNumber, Domain, Key, Micros, Noise, Rng, Side, SocketEvent, SocketIo,
+};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use zk_types::{Instant, SessionId};
@@ -78,7 +80,7 @@ pub(crate) struct SimClient {
     is_closing: bool,
     timer_due: Option<Micros>,
     paused: bool,
-    held: Vec<Told>,
+    held: Vec<SocketEvent>,
     next_ticket: u64,
     asked: BTreeMap<Ticket, ClientRequest>,
     known: Known,
@@ -95,7 +97,7 @@ pub(crate) struct SimClient {
     pub(crate) answered: u64,
     steps_of_proof: u64,
     /// Draws the client's requests, unless a script lists them.
-    dice: Dice,
+    dice: Rng,
     /// The recipe in use, in place of drawn requests.
     pub(crate) player: Option<Player>,
 }
@@ -131,7 +133,7 @@ impl SimClient {
             answers: None,
             answered: 0,
             steps_of_proof: 0,
-            dice: Dice::new(seed, Stream::Workload, entity),
+            dice: Rng::new(seed, Stream::Workload, entity),
             player: None,
         }
     }
@@ -259,7 +261,7 @@ impl SimClient {
     pub(crate) fn prove_soon(&mut self, around: &mut Around<'_>) {
         let key = (self.entity(), self.steps_of_proof);
         self.steps_of_proof += 1;
-        self.think(Domain::Prove, key, ClientEvent::Prove, around);
+        self.think(Domain::Probe, key, ClientEvent::Prove, around);
     }
 
     fn think(&self, domain: Domain, key: Key, event: ClientEvent, around: &mut Around<'_>) {
@@ -315,7 +317,7 @@ impl SimClient {
     /// Something came from the network.
     pub(crate) fn told(
         &mut self,
-        told: Told,
+        told: SocketEvent,
         taps: &mut Vec<Tap>,
         around: &mut Around<'_>,
     ) -> Result<(), Broken> {
@@ -326,8 +328,8 @@ impl SimClient {
         if self.conn != Some(told.conn) {
             return Ok(());
         }
-        match told.what {
-            What::Connected => {
+        match told.io {
+            SocketIo::Connected => {
                 self.is_up = true;
                 let server = around.net.ends(told.conn).map_or(0, |(_, to, _)| to);
                 self.tap = Some(taps.len());
@@ -337,7 +339,7 @@ impl SimClient {
                 taps.push(tap);
                 self.handle(Input::Connected, taps, around)
             }
-            What::Bytes(bytes) => {
+            SocketIo::Bytes(bytes) => {
                 let when = (around.chain.events(), around.queue.now());
                 let tap = &mut taps[self.tap.expect("bytes come over a tapped connection")];
                 if tap.down(when, &bytes).is_err() {
@@ -354,7 +356,7 @@ impl SimClient {
                 self.handle(Input::Bytes(&bytes), taps, around)?;
                 self.nothing_is_withheld(tap.map(|tap| &taps[tap]))
             }
-            What::Closed => {
+            SocketIo::Closed => {
                 let was_up = self.is_up;
                 around.notes.record(|r| r.lost(self.node, told.conn));
                 self.disconnected();
@@ -365,7 +367,7 @@ impl SimClient {
                 };
                 self.handle(input, taps, around)
             }
-            What::Sent(_) | What::Accepted(_) => Ok(()),
+            SocketIo::Sent(_) | SocketIo::Accepted(_) => Ok(()),
         }
     }
 

@@ -17,7 +17,7 @@ use crate::world::host::Around;
 use crate::world::net::Net;
 use crate::world::swarm::{Minority, Swarm};
 use crate::world::{Event, World};
-use sim_core::internal::{ConnNumber, Dice, Micros, Node, Port, Side, Told, What};
+use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent, SocketIo};
 use std::collections::{BTreeMap, VecDeque};
 
 /// The bytes of a handshake reply that hold the session's password.
@@ -28,14 +28,14 @@ const PASSWORD: std::ops::Range<usize> = 24..40;
 pub(crate) struct Probes {
     node: Node,
     /// Decides when probes come.
-    dice: Dice,
+    dice: Rng,
     open: BTreeMap<ConnNumber, Probe>,
 }
 
 /// One connection of a probe.
 #[derive(Clone, Debug)]
 struct Probe {
-    dice: Dice,
+    dice: Rng,
     /// The subtree that it works on.
     top: String,
     /// The longest pause between two steps.
@@ -66,7 +66,7 @@ impl World {
             return Ok(());
         };
         let dice = &mut self.probes.dice;
-        let (pause, key) = (dice.range(1, every * 2), dice.next());
+        let (pause, key) = (dice.range(1, every * 2), dice.next_u64());
         self.queue.after(pause, Event::SendProbes);
         self.inflict(Strike {
             at: self.queue.now(),
@@ -81,22 +81,22 @@ impl Probes {
     pub(crate) fn new(seed: u64, node: Node) -> Self {
         Probes {
             node,
-            dice: Dice::new(seed, Stream::Nemesis, 3),
+            dice: Rng::new(seed, Stream::Nemesis, 3),
             open: BTreeMap::new(),
         }
     }
 
     /// A few probes connect at once, and compete for one subtree.
     pub(crate) fn launch(&mut self, key: u64, swarm: &Swarm, net: &mut Net) {
-        let dice = &mut Dice::new(key, Stream::Action, 3);
+        let dice = &mut Rng::new(key, Stream::Action, 3);
         let top = dice.pick(&["/acl0", "/acl0", "/acl1", "/acl2", "/k0"]);
-        let pace = dice.octaves(200, swarm.tick / 2);
+        let pace = dice.log_uniform(200, swarm.tick / 2);
         for _ in 0..dice.range(1, 4) {
             let session = Session {
                 xid: dice.pick(&[0, 0, i32::MAX - 10_000]),
                 ..Session::default()
             };
-            let dice = Dice::new(dice.next(), Stream::Action, 3);
+            let dice = Rng::new(dice.next_u64(), Stream::Action, 3);
             self.dial((top.to_owned(), pace), session, dice, swarm, net);
         }
     }
@@ -105,7 +105,7 @@ impl Probes {
         &mut self,
         (top, pace): (String, Micros),
         session: Session,
-        mut dice: Dice,
+        mut dice: Rng,
         swarm: &Swarm,
         net: &mut Net,
     ) {
@@ -138,20 +138,20 @@ impl Probes {
     /// Something came from the network, for a connection that a probe owns.
     pub(crate) fn told(
         &mut self,
-        told: Told,
+        told: SocketEvent,
         taps: &mut Vec<Tap>,
         around: &mut Around<'_>,
     ) -> Result<(), Broken> {
         let conn = told.conn;
         let probe = self.open.get_mut(&conn).expect("the caller checked");
-        match told.what {
-            What::Connected => probe.connected(conn, taps, around),
-            What::Bytes(bytes) => return probe.received(conn, &bytes, taps, around),
-            What::Closed => {
+        match told.io {
+            SocketIo::Connected => probe.connected(conn, taps, around),
+            SocketIo::Bytes(bytes) => return probe.received(conn, &bytes, taps, around),
+            SocketIo::Closed => {
                 probe.check_answered(taps, around)?;
                 self.open.remove(&conn);
             }
-            What::Sent(_) | What::Accepted(_) => {}
+            SocketIo::Sent(_) | SocketIo::Accepted(_) => {}
         }
         Ok(())
     }

@@ -13,7 +13,7 @@ use recipes::{
     Addition, Ask, Attendance, Cache, Claim, Consumer, Contender, Delivery, Gate, Input, Lease,
     Output, Participant, Presence, Producer, Recipe, Seat, Standing, Sum,
 };
-use sim_core::internal::Dice;
+use sim_core::internal::Rng;
 use std::collections::{BTreeMap, VecDeque};
 use zk_types::{Instant, Zxid};
 
@@ -112,7 +112,7 @@ pub(crate) enum Condition {
 pub(crate) struct Player {
     play: Play,
     index: usize,
-    dice: Dice,
+    dice: Rng,
     machines: [Option<Machine>; 3],
     asked: BTreeMap<Ticket, (Slot, Ask)>,
     orders: VecDeque<(Slot, Ask, ClientRequest)>,
@@ -143,7 +143,7 @@ pub(crate) struct Player {
 }
 
 impl Player {
-    pub(crate) fn new(play: Play, index: usize, dice: Dice) -> Player {
+    pub(crate) fn new(play: Play, index: usize, dice: Rng) -> Player {
         Player {
             play,
             index,

@@ -9,7 +9,7 @@ use crate::workload::recipe_client::{Belief, Condition, Deed, GROUP, Mood, Play,
 use crate::world::draws::Stream;
 use crate::world::{Phase, World};
 use recipes::Claim;
-use sim_core::internal::Dice;
+use sim_core::internal::Rng;
 use std::collections::{BTreeMap, BTreeSet};
 use zk_types::{Instant, RecordBody, Zxid};
 
@@ -39,7 +39,7 @@ pub(crate) struct RecipeWorkload {
 impl World {
     /// Gives each client its part in the recipe of a seed.
     pub(crate) fn cast(&mut self, seed: u64) {
-        let dice = |entity| Dice::new(seed, Stream::Workload, PLAYERS + entity);
+        let dice = |entity| Rng::new(seed, Stream::Workload, PLAYERS + entity);
         let play = Play::draw(&mut dice(0));
         for client in &mut self.clients {
             let entity = u64::try_from(client.index).expect("few clients");

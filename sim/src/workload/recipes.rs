@@ -7,7 +7,7 @@ use client_core::{
     WatcherType,
 };
 use serde::{Deserialize, Serialize};
-use sim_core::internal::Dice;
+use sim_core::internal::Rng;
 use zk_types::{Acl, Perms};
 
 /// A purpose.
@@ -68,7 +68,7 @@ pub(crate) struct Recipes {
 
 impl Recipes {
     /// Draws them for a world.
-    pub(crate) fn draw(dice: &mut Dice) -> Self {
+    pub(crate) fn draw(dice: &mut Rng) -> Self {
         let percent = dice.pick(&[0, 10, 30, 60]);
         let share = u32::try_from(dice.range(10, 90)).expect("small");
         let mut known: Vec<Recipe> = Recipe::ALL.to_vec();
@@ -229,7 +229,7 @@ impl Draw<'_> {
     }
 
     fn deep(&mut self) -> Vec<ClientRequest> {
-        let depth = self.dice.octaves(1, 30);
+        let depth = self.dice.log_uniform(1, 30);
         let mut path = format!("/deep{}", self.dice.below(2));
         let mut ways = Vec::new();
         for _ in 1..depth {
@@ -285,7 +285,7 @@ impl Draw<'_> {
             _ => vec![ClientRequest::GetChildrenPage {
                 after: self.known.page_end(&top),
                 path: top,
-                names_max: usize::try_from(self.dice.octaves(1, 64)).expect("small"),
+                names_max: usize::try_from(self.dice.log_uniform(1, 64)).expect("small"),
             }],
         }
     }
@@ -378,7 +378,7 @@ impl Draw<'_> {
                 data,
             ))],
             2 => {
-                let ttl_ms = i64::try_from(self.dice.octaves(100, 20_000)).expect("small");
+                let ttl_ms = i64::try_from(self.dice.log_uniform(100, 20_000)).expect("small");
                 vec![ClientRequest::Create(node(
                     top,
                     CreateMode::Ttl(ttl_ms),
@@ -489,7 +489,7 @@ mod tests {
     }
 
     fn asked(recipe: Recipe) -> Vec<ClientRequest> {
-        let dice = &mut Dice::new(1, Stream::Workload, 0);
+        let dice = &mut Rng::new(1, Stream::Workload, 0);
         let weights = weights(vec![recipe]);
         let mut asked = Vec::new();
         for count in 0..500 {

@@ -121,7 +121,7 @@ impl Checks {
         self.starts[server].push(now);
         self.roles[server] = None;
         self.votes.started(server);
-        let looks = host.disk.as_it_looks();
+        let looks = host.disk.as_cached();
         self.durability.before_start(server, &host.disk, &looks)
     }
 

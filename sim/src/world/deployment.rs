@@ -12,7 +12,7 @@ use crate::world::swarm::{Fault, MemberLists, Swarm};
 use crate::world::{Event, World, around};
 use core::fmt;
 use serde::{Deserialize, Serialize};
-use sim_core::internal::{Dice, Port};
+use sim_core::internal::{Port, Rng};
 use zab_core::Role;
 use zk_types::ServerId;
 
@@ -118,7 +118,7 @@ impl Swarm {
     /// and members at once can leave a stopped server with no way to find the rest.
     pub(crate) fn add_deployment(&mut self, seed: u64) {
         use Layout::{Copy, Firewall, Move, MovingPorts, Names, TwoNetworks, Wildcards};
-        let dice = &mut Dice::new(seed, Stream::Swarm, KNOBS);
+        let dice = &mut Rng::new(seed, Stream::Swarm, KNOBS);
         self.deployment.is_writable = dice.percent(60);
         let is_other = |(fault, _): &(Fault, u32)| *fault != Fault::Mishap(MishapKind::Members);
         let is_majority = self.voters() >= 3 && self.weights.is_empty() && self.groups == 1;
@@ -155,7 +155,7 @@ impl Swarm {
 /// What has happened to the addresses of a run so far.
 #[derive(Clone)]
 pub(crate) struct Deployed {
-    dice: Dice,
+    dice: Rng,
     /// The server whose name does not resolve.
     pub(crate) lost_name: Option<usize>,
     /// The server that has moved, while the others' files still have its old address.
@@ -167,7 +167,7 @@ pub(crate) struct Deployed {
 impl Deployed {
     pub(crate) fn new(seed: u64) -> Deployed {
         Deployed {
-            dice: Dice::new(seed, Stream::Nemesis, CHANGES),
+            dice: Rng::new(seed, Stream::Nemesis, CHANGES),
             lost_name: None,
             moved: None,
             is_copy: false,

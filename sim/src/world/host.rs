@@ -41,8 +41,8 @@ use replica::{
 };
 use serde::{Deserialize, Serialize};
 use sim_core::internal::{
-    Clock, ConnNumber, Dice, Domain, Failure, Micros, Noise, Queue, SECOND, Side, SimDisk,
-    Survival, Told,
+    Clock, ConnNumber, DiskError, Domain, Micros, Noise, Queue, Rng, SECOND, Side, SimDisk,
+    SocketEvent, Survival,
 };
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
@@ -111,7 +111,7 @@ pub(crate) enum Step {
 
 #[derive(Clone)]
 enum Waiting {
-    Told(Told),
+    Told(SocketEvent),
     Disk { id: TaskId, bytes: Vec<u8> },
     DiskFull(FreeSpace),
     File(replica::FileTicket, replica::FileUpdate),
@@ -329,7 +329,7 @@ impl Host {
                 return Err(Broken::safety(rule, seen).server(self.index));
             }
             Ok(replica) => replica,
-            Err(_) if self.disk.failed() == Some(Failure::Died) => {
+            Err(_) if self.disk.failed() == Some(DiskError::Died) => {
                 around
                     .notes
                     .add(now, name, "dies within its recovery".to_owned());
@@ -339,7 +339,7 @@ impl Host {
             Err(error)
                 if self.disk.failed().is_some()
                     || self.refusal.is_some()
-                    || (around.swarm.beyond && self.disk.upheavals() > 0) =>
+                    || (around.swarm.beyond && self.disk.external_changes() > 0) =>
             {
                 let words = format!("refuses to start: {error}");
                 around.notes.add(now, name, words);
@@ -494,7 +494,7 @@ impl Host {
             .iter_mut()
             .filter_map(|lane| std::mem::take(lane).running?.what_may_be_left())
             .collect();
-        let dice = &mut Dice::new(fate.key, Stream::Crash, 0);
+        let dice = &mut Rng::new(fate.key, Stream::Crash, 0);
         match fate.death {
             Death::Process | Death::Disk | Death::Refusal => {
                 self.disk.process_died(&running, dice);

@@ -151,9 +151,9 @@ pub fn record_servers(options: &Options, directory: &Path) -> Report {
 
 fn counters(world: &World) -> BTreeMap<&'static str, u64> {
     let mut counters = Nemesis::counters(&world.nemesis).clone();
-    counters.extend(world.net.counts());
+    counters.extend(world.net.counters());
     for host in &world.hosts {
-        host.disk.tally().add_to(&mut counters);
+        host.disk.counters().add_to(&mut counters);
     }
     let clocks = u64::try_from(world.hosts.len()).expect("few servers");
     if world.swarm.drift_ppm > 0 {

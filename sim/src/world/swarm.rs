@@ -25,7 +25,7 @@ use crate::world::draws::Stream;
 use crate::world::host::PeerProofs;
 use crate::world::options::Profile;
 use serde::{Deserialize, Serialize};
-use sim_core::internal::{Dice, Micros, NetKnobs, Volume};
+use sim_core::internal::{Micros, NetKnobs, Rng, Volume};
 
 /// What clients do with the members in `/zookeeper/config`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -188,7 +188,7 @@ impl Swarm {
         if profile == Profile::Migration {
             return migration::swarm(seed);
         }
-        let dice = &mut Dice::new(seed, Stream::Swarm, 0);
+        let dice = &mut Rng::new(seed, Stream::Swarm, 0);
         let lite = matches!(
             profile,
             Profile::Lite | Profile::Operator | Profile::Recipes
@@ -203,7 +203,7 @@ impl Swarm {
             (false, 80..88) => 6,
             (false, _) => 7,
         };
-        let tick_ms = dice.octaves(50, if lite { 2_000 } else { 10_000 });
+        let tick_ms = dice.log_uniform(50, if lite { 2_000 } else { 10_000 });
         let tick = mishaps::longest_tick(seed).unwrap_or(tick_ms * 1_000);
         let small = dice.percent(60);
         let timeout_min = tick * dice.range(2, 4);
@@ -222,7 +222,7 @@ impl Swarm {
             dice.range(1_250, 2_000)
         };
         let think = safety * clients / ops;
-        let faults_wanted = dice.octaves(if lite { 6 } else { 30 }, if lite { 40 } else { 90 });
+        let faults_wanted = dice.log_uniform(if lite { 6 } else { 30 }, if lite { 40 } else { 90 });
         let fault_interval = (safety / faults_wanted).max(200_000);
         // An ensemble needs a few ticks to become one; faults come in showers where they would
         // otherwise never leave it so much.
@@ -247,26 +247,26 @@ impl Swarm {
             segment_bytes: if small {
                 4_096
             } else {
-                dice.octaves(4_096, 262_144)
+                dice.log_uniform(4_096, 262_144)
             },
-            snapshot_txns: u32::try_from(dice.octaves(if small { 4 } else { 40 }, 2_000))
+            snapshot_txns: u32::try_from(dice.log_uniform(if small { 4 } else { 40 }, 2_000))
                 .expect("small"),
             snapshot_nodes_per_txn: mishaps::snapshot_nodes_per_txn(seed),
             snapshot_log_bytes: if dice.percent(30) {
-                dice.octaves(2_048, 65_536)
+                dice.log_uniform(2_048, 65_536)
             } else {
                 0
             },
             snapshots_kept: u32::try_from(dice.range(1, 3)).expect("small"),
-            window_bytes_max: usize::try_from(dice.octaves(256, 1 << 20)).expect("small"),
+            window_bytes_max: usize::try_from(dice.log_uniform(256, 1 << 20)).expect("small"),
             backlog_bytes_max: mishaps::backlog(seed),
-            chunk_bytes: u32::try_from(dice.octaves(64, 65_536)).expect("small"),
+            chunk_bytes: u32::try_from(dice.log_uniform(64, 65_536)).expect("small"),
             counter_max: if dice.percent(25) {
-                u32::try_from(dice.octaves(10, 400)).expect("small")
+                u32::try_from(dice.log_uniform(10, 400)).expect("small")
             } else {
                 u32::MAX - 65_536
             },
-            outstanding_max: u32::try_from(dice.octaves(2, 1_000)).expect("small"),
+            outstanding_max: u32::try_from(dice.log_uniform(2, 1_000)).expect("small"),
             frame_bytes_max: 1_048_575,
             session_timeout: (timeout_min, timeout_max),
             locality: locality(seed, servers),
@@ -279,11 +279,11 @@ impl Swarm {
                 volume: volume(seed),
             },
             drift_ppm: if dice.percent(50) {
-                dice.octaves(10, 20_000)
+                dice.log_uniform(10, 20_000)
             } else {
                 0
             },
-            batch_max: dice.octaves(1, 64),
+            batch_max: dice.log_uniform(1, 64),
             input_cost: spread(dice, 2, 100),
             safety,
             faults: fault::draw(dice, profile, servers),
@@ -300,18 +300,18 @@ impl Swarm {
             probes: None,
             throttles: Throttles::default(),
             requests_max: if dice.percent(20) {
-                usize::try_from(dice.octaves(1, 50)).expect("small")
+                usize::try_from(dice.log_uniform(1, 50)).expect("small")
             } else {
                 0
             },
             connects_max: if dice.percent(15) {
-                dice.octaves(1, 16)
+                dice.log_uniform(1, 16)
             } else {
                 0
             },
             together: u32::try_from(dice.range(0, 40).max(100 - 100 / shower)).expect("small"),
             adversary: (profile != Profile::Quiet && dice.percent(50))
-                .then(|| dice.octaves((tick / 4).max(20_000), tick * 8)),
+                .then(|| dice.log_uniform((tick / 4).max(20_000), tick * 8)),
             by_hand: false,
             beyond: profile == Profile::Beyond,
             migration: None,
@@ -360,7 +360,7 @@ impl Swarm {
     }
 
     /// Some clients that ask often and need sessions of the whole ensemble.
-    fn follow_recipes(&mut self, dice: &mut Dice) {
+    fn follow_recipes(&mut self, dice: &mut Rng) {
         let clients = dice.range(2, 5);
         self.clients = usize::try_from(clients).expect("few");
         self.think = (self.safety * clients / dice.range(300, 1_500)).max(4_000);
@@ -400,17 +400,17 @@ impl Swarm {
     }
 }
 
-fn rate(dice: &mut Dice, low: u64, high: u64) -> u32 {
-    u32::try_from(dice.octaves(low, high)).expect("rates are below a million")
+fn rate(dice: &mut Rng, low: u64, high: u64) -> u32 {
+    u32::try_from(dice.log_uniform(low, high)).expect("rates are below a million")
 }
 
 /// A range around a typical value.
-fn spread(dice: &mut Dice, low: u64, high: u64) -> (Micros, Micros) {
-    let typical = dice.octaves(low, high);
+fn spread(dice: &mut Rng, low: u64, high: u64) -> (Micros, Micros) {
+    let typical = dice.log_uniform(low, high);
     (typical / 2 + 1, typical * 2)
 }
 
-fn work(dice: &mut Dice, seed: u64) -> WorkWeights {
+fn work(dice: &mut Rng, seed: u64) -> WorkWeights {
     let mut weight = |most: u64| u32::try_from(dice.range(0, most)).expect("small");
     WorkWeights {
         create: 1 + weight(20),

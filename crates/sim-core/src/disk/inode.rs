@@ -1,8 +1,8 @@
 //! The contents of one file: the page cache, the durable bytes, and the writes in between.
 
-use super::tally::Tally;
+use super::counters::Counters;
 use super::{SECTOR, Survival, TEAR, put};
-use crate::rng::Dice;
+use crate::rng::Rng;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The contents of one file.
@@ -11,9 +11,9 @@ pub(super) struct Inode {
     pub(super) cached: Vec<u8>,
     pub(super) durable: Vec<u8>,
     pub(super) pending: Vec<PendingWrite>,
-    /// Sectors that a failed sync gave up: the page cache shows them, and later syncs skip them until they are written
-    /// again.
-    pub(super) given_up: BTreeSet<usize>,
+    /// Sectors that a failed sync marked clean: the page cache shows them, but later syncs skip them until they are
+    /// written again.
+    pub(super) marked_clean: BTreeSet<usize>,
 }
 
 #[derive(Clone, Debug)]
@@ -21,7 +21,7 @@ pub(super) struct PendingWrite {
     pub(super) serial: u64,
     pub(super) offset: usize,
     pub(super) bytes: Vec<u8>,
-    /// What the cache showed there before, as far as the file went.
+    /// The overwritten bytes, up to the file's former end.
     under: Vec<u8>,
     length_before: usize,
 }
@@ -41,9 +41,9 @@ impl Inode {
         }
         let length_before = self.cached.len();
         let end = offset + bytes.len();
-        // A sector is written whole, with what the cache shows of the rest of it.
+        // A sector is written whole, including its other cached bytes.
         let again: Vec<usize> = sectors(offset, bytes.len())
-            .filter(|sector| self.given_up.contains(sector))
+            .filter(|sector| self.marked_clean.contains(sector))
             .collect();
         let from = again
             .first()
@@ -54,7 +54,7 @@ impl Inode {
         let under = self.cached[from.min(length_before)..to.min(length_before)].to_vec();
         put(&mut self.cached, offset, bytes);
         for sector in again {
-            self.given_up.remove(&sector);
+            self.marked_clean.remove(&sector);
         }
         self.pending.push(PendingWrite {
             serial,
@@ -65,7 +65,7 @@ impl Inode {
         });
     }
 
-    /// Takes back what of the last write is behind its first `keep` bytes.
+    /// Undoes all but the first `keep` bytes of the last write.
     pub(super) fn shorten_last_write(&mut self, keep: usize) {
         let Some(last) = self.pending.last_mut() else {
             return;
@@ -94,35 +94,35 @@ impl Inode {
         });
     }
 
-    /// Cuts a file to `length`, if its writes are all durable.
+    /// Truncates a file whose writes are all durable.
     pub(super) fn truncate(&mut self, length: usize) {
         self.cached.truncate(length);
         self.durable.truncate(length);
-        self.given_up
+        self.marked_clean
             .retain(|sector| *sector < length.div_ceil(SECTOR));
     }
 
-    /// A sync failed: what it should have written counts as written, and is not.
-    pub(super) fn give_up(&mut self, last_write: u64) {
-        let given_up = &mut self.given_up;
+    /// A sync failed: its pages are marked clean without having been written.
+    pub(super) fn mark_clean(&mut self, last_write: u64) {
+        let marked_clean = &mut self.marked_clean;
         self.pending.retain(|write| {
             if write.serial <= last_write {
-                given_up.extend(sectors(write.offset, write.bytes.len()));
+                marked_clean.extend(sectors(write.offset, write.bytes.len()));
             }
             write.serial > last_write
         });
     }
 
-    /// The system needs memory: any of the sectors that were given up are read again.
-    pub(super) fn evict(&mut self, dice: &mut Dice) {
+    /// Memory pressure evicts some of the sectors that were marked clean, so their old contents reappear.
+    pub(super) fn evict(&mut self, rng: &mut Rng) {
         let Inode {
             cached,
             durable,
-            given_up,
+            marked_clean,
             ..
         } = self;
-        given_up.retain(|sector| {
-            if dice.percent(50) {
+        marked_clean.retain(|sector| {
+            if rng.percent(50) {
                 return true;
             }
             let (from, to) = (sector * SECTOR, ((sector + 1) * SECTOR).min(cached.len()));
@@ -132,30 +132,41 @@ impl Inode {
         });
     }
 
-    /// The power went: what was not durable survives as `survival` says.
-    pub(super) fn power_lost(&mut self, survival: Survival, dice: &mut Dice, tally: &mut Tally) {
+    /// The machine lost power. `survival` decides what happens to unsynced writes.
+    pub(super) fn power_lost(
+        &mut self,
+        survival: Survival,
+        rng: &mut Rng,
+        counters: &mut Counters,
+    ) {
         let longest = self.cached.len();
         let pending = std::mem::take(&mut self.pending);
         if !pending.is_empty() {
             match survival {
-                Survival::Lost => tally.count("unsynced data lost"),
-                Survival::Mixed => self.mix(&pending, SECTOR, dice, tally),
-                Survival::Torn => self.mix(&pending, TEAR, dice, tally),
+                Survival::Lost => counters.count("unsynced data lost"),
+                Survival::Mixed => self.mix(&pending, SECTOR, rng, counters),
+                Survival::Torn => self.mix(&pending, TEAR, rng, counters),
             }
         }
         let grows = longest > self.durable.len() && survival != Survival::Lost;
-        if grows && !pending.is_empty() && dice.percent(30) {
-            let length = dice.range(as_u64(self.durable.len()) + 1, as_u64(longest));
+        if grows && !pending.is_empty() && rng.percent(30) {
+            let length = rng.range(as_u64(self.durable.len()) + 1, as_u64(longest));
             self.durable
                 .resize(usize::try_from(length).expect("a length"), 0);
-            tally.count("length durable before data");
+            counters.count("length durable before data");
         }
-        self.given_up.clear();
+        self.marked_clean.clear();
         self.cached = self.durable.clone();
     }
 
-    /// A unit ends at one of the versions that it went through.
-    fn mix(&mut self, pending: &[PendingWrite], unit: usize, dice: &mut Dice, tally: &mut Tally) {
+    /// Leaves each block of `unit` bytes at one of the versions that it went through.
+    fn mix(
+        &mut self,
+        pending: &[PendingWrite],
+        unit: usize,
+        rng: &mut Rng,
+        counters: &mut Counters,
+    ) {
         let mut versions: BTreeMap<usize, usize> = BTreeMap::new();
         for write in pending {
             for block in write.blocks(unit) {
@@ -163,7 +174,7 @@ impl Inode {
             }
         }
         for kept in versions.values_mut() {
-            *kept = dice.index(*kept + 1);
+            *kept = rng.index(*kept + 1);
         }
         let mut torn = false;
         let (mut kept, mut lost) = (BTreeSet::new(), BTreeSet::new());
@@ -188,14 +199,14 @@ impl Inode {
             }
             torn |= some && !all && write.blocks(SECTOR).len() > 1;
         }
-        tally.count_if(!lost.is_empty(), "unsynced data lost");
-        tally.count_if(
+        counters.count_if(!lost.is_empty(), "unsynced data lost");
+        counters.count_if(
             !kept.is_empty() && !lost.is_empty(),
             "part of the sectors survived",
         );
-        tally.count_if(torn, "torn record");
+        counters.count_if(torn, "torn record");
         let is_split = unit < SECTOR && kept.intersection(&lost).next().is_some();
-        tally.count_if(is_split, "torn sector");
+        counters.count_if(is_split, "torn sector");
     }
 }
 

@@ -3,7 +3,7 @@
 
 use super::inode::Inode;
 use super::{FAULT_STREAM, SECTOR, SimDisk, put};
-use crate::rng::Dice;
+use crate::rng::Rng;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use wal::File;
@@ -12,17 +12,18 @@ use wal::File;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum LieKind {
-    /// One write never reaches the platter.
+    /// One write never reaches the medium.
     PhantomWrite,
-    /// Syncs do nothing for a while: sectors covered by those syncs may be old.
+    /// Syncs do nothing for a while, so the sectors that they cover may be stale.
     LyingSync,
     /// After a reset the controller shows the disk as it was a while ago.
     StaleImage,
-    /// Somebody restores a backup.
+    /// An operator restores a backup.
     OldBackup,
 }
 
 impl LieKind {
+    /// Its name in reports.
     pub fn name(self) -> &'static str {
         match self {
             LieKind::PhantomWrite => "phantom write",
@@ -33,24 +34,24 @@ impl LieKind {
     }
 }
 
-/// What a disk holds in truth.
+/// What a lying disk really holds.
 #[derive(Clone, Debug)]
 pub(super) struct Lie {
     pub(super) kind: LieKind,
     names: BTreeMap<File, usize>,
     contents: BTreeMap<usize, Vec<u8>>,
-    /// The write that was never done: file, offset and the old bytes.
+    /// The dropped write: its inode, its offset and the old bytes.
     phantom: Option<(usize, usize, Vec<u8>)>,
-    /// Whether its time has come.
-    is_ripe: bool,
-    /// Decides what of it shows.
+    /// Whether the loss shows at the next start.
+    is_due: bool,
+    /// Seeds the choice of what is lost.
     pub(super) key: u64,
 }
 
 impl Lie {
-    /// The power went. A backup waits for an operator.
-    pub(super) fn ripen(&mut self) {
-        self.is_ripe |= self.kind != LieKind::OldBackup;
+    /// The machine lost power. That reveals every lie but a backup, which an operator has to restore.
+    pub(super) fn power_lost(&mut self) {
+        self.is_due |= self.kind != LieKind::OldBackup;
     }
 
     /// A write is about to happen.
@@ -62,7 +63,7 @@ impl Lie {
         length: usize,
         durable: &[u8],
     ) {
-        if self.kind != LieKind::PhantomWrite || self.is_ripe {
+        if self.kind != LieKind::PhantomWrite || self.is_due {
             return;
         }
         match &self.phantom {
@@ -74,7 +75,7 @@ impl Lie {
                 }
                 self.phantom = Some((inode, offset, before));
             }
-            // A later write to the same place makes the lie true.
+            // A later write to the same place replaces the dropped one.
             Some((phantom, at, before))
                 if *phantom == inode && offset < at + before.len() && *at < offset + length =>
             {
@@ -86,7 +87,7 @@ impl Lie {
 }
 
 impl SimDisk {
-    /// From now on the disk lies.
+    /// Makes the disk lie from now on.
     pub fn lie(&mut self, kind: LieKind, key: u64) {
         let contents = self
             .durable
@@ -98,7 +99,7 @@ impl SimDisk {
             names: self.durable.clone(),
             contents,
             phantom: None,
-            is_ripe: false,
+            is_due: false,
             key,
         });
     }
@@ -108,20 +109,20 @@ impl SimDisk {
         self.lie.as_ref().map(|lie| lie.kind)
     }
 
-    /// The machine is off, and an operator restores the disk's contents from the beginning of the lie.
+    /// Restores the disk's contents from when the lie began, while the machine is off.
     pub fn restore(&mut self) {
         if let Some(lie) = &mut self.lie {
-            lie.is_ripe = true;
+            lie.is_due = true;
         }
     }
 
-    /// The disk as it is in truth, and how it lied, once the time has come; the lie is over.
-    pub fn unveil(&mut self) -> Option<(SimDisk, LieKind)> {
-        if !self.lie.as_ref()?.is_ripe {
+    /// Ends a lie whose loss is due, and returns the real disk and the kind of lie.
+    pub fn reveal_lie(&mut self) -> Option<(SimDisk, LieKind)> {
+        if !self.lie.as_ref()?.is_due {
             return None;
         }
         let lie = self.lie.take()?;
-        let dice = &mut Dice::new(lie.key, FAULT_STREAM, 1);
+        let rng = &mut Rng::new(lie.key, FAULT_STREAM, 1);
         let mut truth = self.clone();
         match (lie.kind, lie.phantom) {
             (LieKind::PhantomWrite, None) => return None,
@@ -129,7 +130,7 @@ impl SimDisk {
                 let inode = truth.inodes.get_mut(&number)?;
                 put(&mut inode.durable, offset, &before);
             }
-            (LieKind::LyingSync, _) => truth.mix_with(&lie.names, lie.contents, dice),
+            (LieKind::LyingSync, _) => truth.mix_with(&lie.names, lie.contents, rng),
             (LieKind::StaleImage | LieKind::OldBackup, _) => {
                 let inodes = lie.contents.into_iter();
                 truth.inodes = inodes
@@ -143,19 +144,19 @@ impl SimDisk {
         }
         truth.cached = truth.durable.clone();
         truth.collect();
-        truth.upheaval();
-        truth.tally.count(lie.kind.name());
+        truth.note_external_change();
+        truth.counters.count(lie.kind.name());
         Some((truth, lie.kind))
     }
 
-    /// Names and sectors changed since the lie began are old or new, by chance.
+    /// Randomly reverts names and sectors that changed since the lie began.
     fn mix_with(
         &mut self,
         names: &BTreeMap<File, usize>,
         contents: BTreeMap<usize, Vec<u8>>,
-        dice: &mut Dice,
+        rng: &mut Rng,
     ) {
-        let in_part = dice.percent(50);
+        let in_part = rng.percent(50);
         for (number, old) in contents {
             let inode = self
                 .inodes
@@ -164,7 +165,7 @@ impl SimDisk {
             let sectors = inode.durable.len().div_ceil(SECTOR);
             for sector in 0..sectors {
                 let (from, to) = (sector * SECTOR, ((sector + 1) * SECTOR).min(old.len()));
-                if from < to && !(in_part && dice.percent(50)) {
+                if from < to && !(in_part && rng.percent(50)) {
                     put(&mut inode.durable, from, &old[from..to]);
                 }
             }

@@ -1,12 +1,12 @@
-//! Names of files, and the fate of changed names after a power failure.
+//! Directory entries, and what happens to unsynced ones in a power loss.
 
-use super::tally::Tally;
+use super::counters::Counters;
 use super::{SimDisk, Survival};
-use crate::rng::Dice;
+use crate::rng::Rng;
 use std::collections::BTreeMap;
 use wal::{Directory, File};
 
-/// A change of names that is not durable before its directory is synced.
+/// A directory change, which is durable only once the directory is synced.
 #[derive(Clone, Debug)]
 pub(super) enum NameChange {
     Bind(File, usize),
@@ -30,7 +30,7 @@ impl NameChange {
         }
     }
 
-    /// A rename is one change: a file never loses its old name without the new one.
+    /// A rename is atomic: a file never loses its old name without getting the new one.
     fn apply(&self, names: &mut BTreeMap<File, usize>) {
         match self {
             NameChange::Bind(file, inode) => {
@@ -63,23 +63,22 @@ impl SimDisk {
         self.durable_version += 1;
     }
 
-    /// Of the changes of names that were not synced, none survive, the first few of a directory,
-    /// or any of them.
-    pub(super) fn names_after_power_loss(&mut self, survival: Survival, dice: &mut Dice) {
+    /// In each directory, either a prefix of the unsynced changes survives, or any subset.
+    pub(super) fn names_after_power_loss(&mut self, survival: Survival, rng: &mut Rng) {
         let changes = std::mem::take(&mut self.names_pending);
         for directory in [Directory::Log, Directory::Data] {
             let here: Vec<&NameChange> = changes
                 .iter()
                 .filter(|change| change.is_in(directory))
                 .collect();
-            let in_order = dice.percent(50).then(|| dice.index(here.len() + 1));
+            let in_order = rng.percent(50).then(|| rng.index(here.len() + 1));
             for (at, change) in here.into_iter().enumerate() {
-                let survives = in_order.map_or_else(|| dice.percent(50), |count| at < count);
+                let survives = in_order.map_or_else(|| rng.percent(50), |count| at < count);
                 if survives && survival != Survival::Lost {
                     change.apply(&mut self.durable);
-                    count_kept(change, &mut self.tally);
+                    count_kept(change, &mut self.counters);
                 } else {
-                    count_lost(change, &mut self.tally);
+                    count_lost(change, &mut self.counters);
                 }
             }
         }
@@ -87,15 +86,15 @@ impl SimDisk {
     }
 }
 
-fn count_kept(change: &NameChange, tally: &mut Tally) {
+fn count_kept(change: &NameChange, counters: &mut Counters) {
     if let NameChange::Rename(..) = change {
-        tally.count("rename durable before its sync");
+        counters.count("rename durable before its sync");
     }
 }
 
-fn count_lost(change: &NameChange, tally: &mut Tally) {
+fn count_lost(change: &NameChange, counters: &mut Counters) {
     match change {
-        NameChange::Bind(..) | NameChange::Rename(..) => tally.count("name lost without a sync"),
-        NameChange::Unbind(_) => tally.count("old file reappeared"),
+        NameChange::Bind(..) | NameChange::Rename(..) => counters.count("name lost without a sync"),
+        NameChange::Unbind(_) => counters.count("old file reappeared"),
     }
 }

@@ -26,8 +26,8 @@ fn read(disk: &mut SimDisk, name: &str) -> Vec<u8> {
     .unwrap()
 }
 
-fn dice(seed: u64) -> Dice {
-    Dice::new(seed, 12, 0)
+fn rng(seed: u64) -> Rng {
+    Rng::new(seed, 12, 0)
 }
 
 fn with_durable(name: &str, bytes: &[u8]) -> SimDisk {
@@ -47,7 +47,7 @@ fn unsynced_bytes_are_visible_but_a_power_loss_drops_them() {
     write(&mut disk, "a", 0, b"new");
     assert_eq!(read(&mut disk, "a"), b"new");
     assert_eq!(disk.durable_file(&file("a")), Some(&b"old"[..]));
-    disk.power_lost(&[], Survival::Lost, &mut dice(1));
+    disk.power_lost(&[], Survival::Lost, &mut rng(1));
     assert_eq!(read(&mut disk, "a"), b"old");
 }
 
@@ -55,9 +55,9 @@ fn unsynced_bytes_are_visible_but_a_power_loss_drops_them() {
 fn a_process_crash_keeps_the_page_cache() {
     let mut disk = with_durable("a", b"old");
     write(&mut disk, "a", 0, b"new");
-    disk.process_died(&[], &mut dice(1));
+    disk.process_died(&[], &mut rng(1));
     assert_eq!(read(&mut disk, "a"), b"new");
-    disk.power_lost(&[], Survival::Lost, &mut dice(1));
+    disk.power_lost(&[], Survival::Lost, &mut rng(1));
     assert_eq!(read(&mut disk, "a"), b"old");
 }
 
@@ -66,7 +66,7 @@ fn a_name_is_gone_unless_its_directory_was_synced() {
     let mut disk = SimDisk::default();
     write(&mut disk, "a", 0, b"x");
     disk.run(&DiskOp::Sync { file: file("a") }).unwrap();
-    disk.power_lost(&[], Survival::Lost, &mut dice(1));
+    disk.power_lost(&[], Survival::Lost, &mut rng(1));
     assert_eq!(disk.list(), Ok(Vec::new()));
 }
 
@@ -75,7 +75,7 @@ fn a_removed_file_comes_back_unless_its_directory_was_synced() {
     let mut disk = with_durable("a", b"x");
     disk.run(&DiskOp::Remove { file: file("a") }).unwrap();
     assert_eq!(disk.list(), Ok(Vec::new()));
-    disk.power_lost(&[], Survival::Lost, &mut dice(1));
+    disk.power_lost(&[], Survival::Lost, &mut rng(1));
     assert_eq!(read(&mut disk, "a"), b"x");
 }
 
@@ -94,18 +94,18 @@ fn a_rename_moves_the_contents_and_replaces_what_was_there() {
         directory: Directory::Log,
     })
     .unwrap();
-    disk.power_lost(&[], Survival::Lost, &mut dice(1));
+    disk.power_lost(&[], Survival::Lost, &mut rng(1));
     assert_eq!(read(&mut disk, "a"), b"yy");
     assert_eq!(disk.list().unwrap().len(), 1);
 }
 
 #[test]
-fn mixed_survival_keeps_whole_sectors_at_some_version() {
+fn mixed_survival_keeps_some_version_of_each_sector() {
     for seed in 0..50 {
         let mut disk = with_durable("a", &[0; 4 * SECTOR]);
         write(&mut disk, "a", 0, &[1; 3 * SECTOR]);
         write(&mut disk, "a", 0, &[2; SECTOR]);
-        disk.power_lost(&[], Survival::Mixed, &mut dice(seed));
+        disk.power_lost(&[], Survival::Mixed, &mut rng(seed));
         let bytes = read(&mut disk, "a");
         for (index, sector) in bytes.chunks(SECTOR).enumerate() {
             assert!(sector.iter().all(|byte| *byte == sector[0]));
@@ -125,45 +125,45 @@ fn a_sync_covers_only_writes_from_before_it_began() {
     assert_eq!(disk.durable_file(&file("a")), Some(&b"one"[..]));
 }
 
-fn sync(disk: &mut SimDisk, name: &str) -> Result<(), Failure> {
+fn sync(disk: &mut SimDisk, name: &str) -> Result<(), DiskError> {
     disk.run(&DiskOp::Sync { file: file(name) }).map(drop)
 }
 
 #[test]
-fn after_a_failed_sync_a_later_one_succeeds_and_a_power_loss_shows_that_nothing_was_written() {
+fn a_sync_after_a_failed_sync_succeeds_without_writing_its_pages() {
     let mut disk = with_durable("a", b"old");
-    disk.set_trouble(Some(Trouble::SyncError));
+    disk.set_io_fault(Some(IoFault::SyncError));
     write(&mut disk, "a", 0, b"new");
-    assert_eq!(sync(&mut disk, "a"), Err(Failure::Device));
+    assert_eq!(sync(&mut disk, "a"), Err(DiskError::Device));
     assert_eq!(sync(&mut disk, "a"), Ok(()));
     assert_eq!(read(&mut disk, "a"), b"new");
-    disk.power_lost(&[], Survival::Lost, &mut dice(1));
+    disk.power_lost(&[], Survival::Lost, &mut rng(1));
     assert_eq!(read(&mut disk, "a"), b"old");
-    assert_eq!(disk.tally().of("failed sync"), 1);
+    assert_eq!(disk.counters().of("failed sync"), 1);
 }
 
 #[test]
-fn what_a_failed_sync_gave_up_is_durable_once_it_was_written_and_synced_again() {
+fn pages_of_a_failed_sync_are_durable_once_rewritten_and_synced() {
     let mut disk = with_durable("a", &[1; 2 * SECTOR]);
-    disk.set_trouble(Some(Trouble::SyncError));
+    disk.set_io_fault(Some(IoFault::SyncError));
     write(&mut disk, "a", 0, &[2; 2 * SECTOR]);
-    assert_eq!(sync(&mut disk, "a"), Err(Failure::Device));
+    assert_eq!(sync(&mut disk, "a"), Err(DiskError::Device));
     write(&mut disk, "a", 10, &[2; 4]);
     assert_eq!(sync(&mut disk, "a"), Ok(()));
-    disk.power_lost(&[], Survival::Lost, &mut dice(1));
+    disk.power_lost(&[], Survival::Lost, &mut rng(1));
     let bytes = read(&mut disk, "a");
     assert!(bytes[..SECTOR].iter().all(|byte| *byte == 2));
     assert!(bytes[SECTOR..].iter().all(|byte| *byte == 1));
 }
 
 #[test]
-fn sectors_that_a_failed_sync_gave_up_may_be_read_from_the_platter_again() {
+fn pages_of_a_failed_sync_may_be_evicted() {
     let shown = |seed| {
         let mut disk = with_durable("a", &[1; SECTOR]);
-        disk.set_trouble(Some(Trouble::SyncError));
+        disk.set_io_fault(Some(IoFault::SyncError));
         write(&mut disk, "a", 0, &[2; SECTOR]);
-        assert_eq!(sync(&mut disk, "a"), Err(Failure::Device));
-        disk.process_died(&[], &mut dice(seed));
+        assert_eq!(sync(&mut disk, "a"), Err(DiskError::Device));
+        disk.process_died(&[], &mut rng(seed));
         read(&mut disk, "a")[0]
     };
     let shown: BTreeSet<u8> = (0..50).map(shown).collect();
@@ -173,20 +173,20 @@ fn sectors_that_a_failed_sync_gave_up_may_be_read_from_the_platter_again() {
 #[test]
 fn a_short_write_leaves_its_beginning_in_the_cache() {
     let mut disk = with_durable("a", b"old!");
-    disk.set_trouble(Some(Trouble::ShortWrite));
+    disk.set_io_fault(Some(IoFault::ShortWrite));
     let op = DiskOp::Write {
         file: file("a"),
         offset: 0,
         bytes: b"new?".to_vec(),
     };
-    assert_eq!(disk.run(&op), Err(Failure::Device));
+    assert_eq!(disk.run(&op), Err(DiskError::Device));
     assert_eq!(read(&mut disk, "a"), b"ned!");
 }
 
 #[test]
-fn a_full_disk_takes_what_needs_no_space_and_nothing_else() {
+fn a_full_disk_accepts_only_writes_that_need_no_space() {
     let mut disk = with_durable("a", b"old");
-    disk.set_trouble(Some(Trouble::Full));
+    disk.set_io_fault(Some(IoFault::Full));
     write(&mut disk, "a", 0, b"new");
     assert_eq!(sync(&mut disk, "a"), Ok(()));
     let longer = DiskOp::Write {
@@ -194,24 +194,24 @@ fn a_full_disk_takes_what_needs_no_space_and_nothing_else() {
         offset: 0,
         bytes: b"longer".to_vec(),
     };
-    assert_eq!(disk.run(&longer), Err(Failure::Full));
+    assert_eq!(disk.run(&longer), Err(DiskError::Full));
     let allocate = DiskOp::Allocate {
         file: file("b"),
         bytes: 10,
     };
-    assert_eq!(disk.run(&allocate), Err(Failure::Full));
-    disk.set_trouble(None);
+    assert_eq!(disk.run(&allocate), Err(DiskError::Full));
+    disk.set_io_fault(None);
     assert_eq!(disk.run(&longer), Ok(Vec::new()));
 }
 
 #[test]
 fn space_may_be_found_missing_only_by_a_sync() {
     let mut disk = with_durable("a", b"old");
-    disk.set_trouble(Some(Trouble::FullAtSync));
+    disk.set_io_fault(Some(IoFault::FullAtSync));
     write(&mut disk, "a", 0, b"new");
     assert_eq!(sync(&mut disk, "a"), Ok(()));
     write(&mut disk, "a", 0, b"longer");
-    assert_eq!(sync(&mut disk, "a"), Err(Failure::Full));
+    assert_eq!(sync(&mut disk, "a"), Err(DiskError::Full));
 }
 
 #[test]
@@ -222,12 +222,12 @@ fn a_read_only_disk_is_read_and_one_that_is_gone_is_not() {
         bytes_max: 10,
     };
     let mut disk = with_durable("a", b"old");
-    disk.set_trouble(Some(Trouble::ReadOnly));
+    disk.set_io_fault(Some(IoFault::ReadOnly));
     assert_eq!(disk.run(&read_it), Ok(b"old".to_vec()));
-    assert_eq!(sync(&mut disk, "a"), Err(Failure::ReadOnly));
-    disk.set_trouble(Some(Trouble::LogGone));
-    assert_eq!(disk.run(&read_it), Err(Failure::Device));
-    disk.set_trouble(Some(Trouble::SnapshotsGone));
+    assert_eq!(sync(&mut disk, "a"), Err(DiskError::ReadOnly));
+    disk.set_io_fault(Some(IoFault::LogGone));
+    assert_eq!(disk.run(&read_it), Err(DiskError::Device));
+    disk.set_io_fault(Some(IoFault::SnapshotsGone));
     assert_eq!(sync(&mut disk, "a"), Ok(()));
 }
 
@@ -236,7 +236,7 @@ fn a_file_may_be_long_before_it_holds_anything() {
     let lengths = |seed| {
         let mut disk = with_durable("a", b"");
         write(&mut disk, "a", 0, &[7; 4 * SECTOR]);
-        disk.power_lost(&[], Survival::Mixed, &mut dice(seed));
+        disk.power_lost(&[], Survival::Mixed, &mut rng(seed));
         let bytes = read(&mut disk, "a");
         !bytes.is_empty() && bytes.iter().all(|byte| *byte == 0)
     };
@@ -249,7 +249,7 @@ fn a_later_name_may_survive_an_earlier_one() {
         let mut disk = SimDisk::default();
         write(&mut disk, "a", 0, b"x");
         write(&mut disk, "b", 0, b"y");
-        disk.power_lost(&[], Survival::Mixed, &mut dice(seed));
+        disk.power_lost(&[], Survival::Mixed, &mut rng(seed));
         let files = disk.list().unwrap();
         files.into_iter().map(|(file, _)| file.name).collect()
     };
@@ -267,7 +267,7 @@ fn a_renamed_file_may_have_its_name_before_its_contents() {
             to: file("b"),
         })
         .unwrap();
-        disk.power_lost(&[], Survival::Mixed, &mut dice(seed));
+        disk.power_lost(&[], Survival::Mixed, &mut rng(seed));
         disk.durable_file(&file("b")).map(<[u8]>::to_vec)
     };
     let found: BTreeSet<Option<Vec<u8>>> = (0..100).map(contents).collect();
@@ -285,7 +285,7 @@ fn a_sector_that_cannot_be_read_is_readable_once_it_was_written_again() {
         offset: 0,
         bytes_max: 3 * 512,
     };
-    assert_eq!(disk.run(&read_it), Err(Failure::Device));
+    assert_eq!(disk.run(&read_it), Err(DiskError::Device));
     write(&mut disk, "a", 512, &[2; SECTOR]);
     assert!(disk.run(&read_it).is_ok());
 }
@@ -311,15 +311,15 @@ fn a_lying_disk_shows_the_truth_only_after_a_power_loss() {
         disk.lie(kind, 0);
         write(&mut disk, "log.1", 0, &[2; SECTOR]);
         assert_eq!(sync(&mut disk, "log.1"), Ok(()));
-        assert!(disk.unveil().is_none());
-        disk.power_lost(&[], Survival::Lost, &mut dice(1));
+        assert!(disk.reveal_lie().is_none());
+        disk.power_lost(&[], Survival::Lost, &mut rng(1));
         assert_eq!(disk.durable_file(&file("log.1")), Some(&[2; SECTOR][..]));
         let mut truths = BTreeSet::new();
         for seed in 0..20 {
             let mut disk = disk.clone();
             disk.lie.as_mut().unwrap().key = seed;
-            let (truth, told) = disk.unveil().unwrap();
-            assert_eq!(told, kind);
+            let (truth, event) = disk.reveal_lie().unwrap();
+            assert_eq!(event, kind);
             truths.insert(truth.durable_file(&file("log.1")).unwrap()[0]);
         }
         assert!(truths.contains(&1), "{kind:?}");
@@ -327,14 +327,14 @@ fn a_lying_disk_shows_the_truth_only_after_a_power_loss() {
 }
 
 #[test]
-fn a_phantom_write_that_is_written_over_is_none() {
+fn an_overwritten_phantom_write_loses_nothing() {
     let mut disk = with_durable("log.1", &[1; SECTOR]);
     disk.lie(LieKind::PhantomWrite, 0);
     write(&mut disk, "log.1", 0, &[2; SECTOR]);
     write(&mut disk, "log.1", 0, &[3; SECTOR]);
     sync(&mut disk, "log.1").unwrap();
-    disk.power_lost(&[], Survival::Lost, &mut dice(1));
-    assert!(disk.unveil().is_none());
+    disk.power_lost(&[], Survival::Lost, &mut rng(1));
+    assert!(disk.reveal_lie().is_none());
 }
 
 #[test]

@@ -1,18 +1,17 @@
-//! A disk that holds only so much, for both directories together.
+//! Limited capacity, shared by both directories.
 
-use super::trouble::{Failure, Trouble};
+use super::io_faults::{DiskError, IoFault};
 use super::{SimDisk, position};
 use serde::{Deserialize, Serialize};
 use wal::{Directory, DiskOp, FreeSpace};
 
-/// What kind of volume a disk is.
+/// The properties of a disk's volume.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Volume {
     /// The capacity in bytes; `None` for a disk without a limit.
     pub bytes: Option<u64>,
-    /// Whether bytes that are written again take new space: where nothing is free, even a write into a
-    /// file that was filled with zeros fails.
+    /// Whether overwriting needs free space, so that even a write into a preallocated file can fail.
     pub copies_on_write: bool,
 }
 
@@ -20,7 +19,7 @@ pub struct Volume {
 const AMPLE: u64 = 1 << 40;
 
 impl SimDisk {
-    /// An empty one.
+    /// An empty disk.
     pub fn with(volume: Volume) -> Self {
         SimDisk {
             volume,
@@ -34,7 +33,7 @@ impl SimDisk {
         u64::try_from(used).expect("a length fits")
     }
 
-    /// Other programs take all but this many of the free bytes. What the server deletes is free again.
+    /// Other programs use up all but `free` bytes. What the server deletes becomes free again.
     pub fn fill(&mut self, free: u64) {
         let free = self.free_bytes().map_or(free, |before| before.min(free));
         self.squeezed = Some(self.used_bytes() + free);
@@ -49,15 +48,15 @@ impl SimDisk {
     pub fn free_bytes(&self) -> Option<u64> {
         let capacity = self.squeezed.or(self.volume.bytes)?;
         let free = capacity.saturating_sub(self.used_bytes());
-        Some(if self.trouble == Some(Trouble::Full) {
+        Some(if self.io_fault == Some(IoFault::Full) {
             0
         } else {
             free
         })
     }
 
-    /// What a server is told while an operation lacks space. As in the shells, a directory that takes less than its volume
-    /// has, by a quota for instance, counts as full.
+    /// The free space that a server is told about while an operation waits for space. As in the shells, a directory that
+    /// rejects writes counts as full even if its volume is not, for example under a quota.
     pub fn free_space_while_full(&self, directory: Directory) -> FreeSpace {
         let free = self
             .free_bytes()
@@ -65,7 +64,7 @@ impl SimDisk {
         FreeSpace::new(directory, self.volume_of(directory), free.unwrap_or(0))
     }
 
-    /// The answer to an allocation or a sync of a directory.
+    /// The result of an allocation or a directory sync.
     pub(super) fn free_space(&self, directory: Directory) -> Vec<u8> {
         // As with real disks, a server knows both of its volumes before one of them fills.
         let bytes = self.free_bytes().unwrap_or(AMPLE);
@@ -73,7 +72,7 @@ impl SimDisk {
     }
 
     fn is_snapshot_directory_full(&self, directory: Directory) -> bool {
-        self.trouble == Some(Trouble::SnapshotsFull) && directory == Directory::Data
+        self.io_fault == Some(IoFault::SnapshotsFull) && directory == Directory::Data
     }
 
     /// A limited volume holds both directories. Otherwise, snapshots that have no room are on a volume of their own.
@@ -82,8 +81,8 @@ impl SimDisk {
         if is_separate { 2 } else { 1 }
     }
 
-    /// Fails an operation that takes more than is free.
-    pub(super) fn fit(&mut self, op: &DiskOp) -> Result<(), Failure> {
+    /// Fails an operation that needs more space than is free.
+    pub(super) fn fit(&mut self, op: &DiskOp) -> Result<(), DiskError> {
         let Some(free) = self.free_bytes() else {
             return Ok(());
         };
@@ -109,7 +108,7 @@ impl SimDisk {
         if grows <= position(free) {
             return Ok(());
         }
-        self.tally.count("volume full");
-        Err(Failure::Full)
+        self.counters.count("volume full");
+        Err(DiskError::Full)
     }
 }

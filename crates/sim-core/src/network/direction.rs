@@ -1,8 +1,8 @@
 //! One direction of a connection.
 
-use super::counts::Counts;
-use super::law::DRAWS;
-use super::{Law, NetKnobs};
+use super::counters::Counters;
+use super::latency::DRAWS;
+use super::{LatencyModel, NetKnobs};
 use crate::clock::Micros;
 use crate::noise::{Domain, Key, Noise};
 use std::collections::VecDeque;
@@ -13,18 +13,19 @@ pub(super) struct Direction {
     pub(super) queue: VecDeque<(Micros, Vec<u8>)>,
     pub(super) bytes: usize,
     pub(super) last_due: Micros,
-    /// The sender is done: after the queue, the other end is told.
+    /// When the receiver sees the sender's close, after the queued bytes.
     pub(super) ending: Option<Micros>,
-    /// An `Arrive` is due, or the direction waits for something else.
+    /// What delivery is waiting for.
     pub(super) waiting: Waiting,
-    /// Something breaks after this many more bytes.
+    /// A fault that strikes after this many more bytes.
     pub(super) cut_after: Option<(usize, Broken)>,
-    /// Nothing that is sent arrives any more, and nobody is told.
+    /// Whether all bytes are dropped silently.
     pub(super) is_lost: bool,
-    /// Whether bytes were lost because of `is_lost`.
+    /// Whether any bytes were dropped because of `is_lost`.
     pub(super) has_swallowed: bool,
+    /// Bytes that did not fit into the send buffer.
     pub(super) owed: usize,
-    /// Its name where something is left to chance.
+    /// Its name in noise keys.
     entity: u64,
     sends: u64,
     arrivals: u64,
@@ -37,16 +38,16 @@ pub(super) enum Waiting {
     Event,
     /// The path is blocked.
     Path,
-    /// The reader does not read.
+    /// The receiver is not reading.
     Reader,
 }
 
-/// What breaks after some byte.
+/// What a cut breaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Broken {
-    /// The connection, and both ends are told.
+    /// The connection; both ends are notified.
     Connection,
-    /// Only this direction, and neither end is told.
+    /// Only this direction; neither end is notified.
     Direction,
 }
 
@@ -69,23 +70,23 @@ impl Direction {
         }
     }
 
-    /// When something sent now arrives: never before what was sent earlier.
+    /// When bytes that are sent now arrive, which is never before earlier bytes.
     pub(super) fn due(
         &mut self,
         now: Micros,
-        law: Law,
+        model: LatencyModel,
         knobs: &NetKnobs,
         noise: &Noise,
-        counts: &mut Counts,
+        counters: &mut Counters,
     ) -> Micros {
         let key = (self.entity, self.sends);
         self.sends += 1;
         let drawn = noise.range(Domain::Latency, key, 0, DRAWS - 1);
-        let mut delay = law.delay(drawn, knobs.latency_min, knobs.latency_max);
-        counts.by_law[law as usize] += 1;
+        let mut delay = model.delay(drawn, knobs.latency_min, knobs.latency_max);
+        counters.by_model[model as usize] += 1;
         if noise.chance(Domain::Late, key, knobs.late) {
             delay += noise.range(Domain::Lateness, key, 0, knobs.late_max);
-            counts.late += 1;
+            counters.late += 1;
         }
         self.last_due = self.last_due.max(now + delay);
         self.last_due
@@ -97,7 +98,7 @@ impl Direction {
         now: Micros,
         knobs: &NetKnobs,
         noise: &Noise,
-        counts: &mut Counts,
+        counters: &mut Counters,
     ) -> Vec<u8> {
         let mut taken = Vec::new();
         while self.queue.front().is_some_and(|(due, _)| *due <= now) {
@@ -105,7 +106,7 @@ impl Direction {
             if taken.is_empty() {
                 taken = bytes;
             } else {
-                counts.coalesced += 1;
+                counters.coalesced += 1;
                 taken.extend_from_slice(&bytes);
             }
         }
@@ -114,8 +115,8 @@ impl Direction {
         self.arrivals += 1;
         if keep > 1 && noise.chance(Domain::Rechunk, key, knobs.rechunk) {
             keep = piece(keep, key, noise);
-            counts.rechunked += 1;
-            counts.single_bytes += u64::from(keep == 1);
+            counters.rechunked += 1;
+            counters.single_bytes += u64::from(keep == 1);
         }
         if let Some((left, _)) = &mut self.cut_after {
             keep = keep.min(*left);
@@ -129,14 +130,14 @@ impl Direction {
         taken
     }
 
-    /// The break that is due after the bytes so far.
+    /// The cut that is due after the bytes delivered so far.
     pub(super) fn breaks(&mut self) -> Option<Broken> {
         let (_, broken) = self.cut_after.take_if(|(left, _)| *left == 0)?;
         self.is_lost |= broken == Broken::Direction;
         Some(broken)
     }
 
-    /// How many bytes the sender's socket takes now that it could not take before.
+    /// How many bytes of the sender's backlog now fit into its send buffer.
     pub(super) fn settle(&mut self, knobs: &NetKnobs) -> usize {
         let unsent_allowed = self.bytes.saturating_sub(knobs.socket_bytes);
         let settled = self.owed.saturating_sub(unsent_allowed);
@@ -148,20 +149,20 @@ impl Direction {
         self.queue.front().map(|(due, _)| *due).or(self.ending)
     }
 
-    /// Throws away all bytes on their way.
+    /// Discards all bytes in flight.
     pub(super) fn empty(&mut self) {
         self.queue.clear();
         self.bytes = 0;
     }
 
-    /// How long a stream rests when its path is there again.
+    /// How long delivery pauses after a partition heals.
     pub(super) fn resumes_after(&mut self, knobs: &NetKnobs, noise: &Noise) -> Micros {
         let key = (self.entity, self.resumes);
         self.resumes += 1;
         noise.range(Domain::Resume, key, 0, knobs.latency_max)
     }
 
-    /// Its sender is gone; so often, in a million, the end of what has not arrived is lost.
+    /// The sender is gone. With this probability, some of the last bytes in flight are lost.
     pub(super) fn close_abruptly(&mut self, per_million: u32, noise: &Noise) {
         let key = (self.entity, 0);
         if noise.chance(Domain::Abrupt, key, per_million) {

@@ -1,14 +1,14 @@
-//! What is done to the network.
+//! Network faults.
 
 use super::direction::Broken;
 use super::nodes::{pair_index, path_index};
-use super::{ConnNumber, Dials, EndState, Micros, Name, Network, Node, Port, Side, Waiting};
+use super::{ConnNumber, Dials, EndState, Micros, Network, Node, Port, Resolution, Side, Waiting};
 use std::collections::BTreeMap;
 
 impl Network {
-    /// Stops the seed's oddities.
-    pub fn calm(&mut self) {
-        self.is_calm = true;
+    /// Stops all random faults.
+    pub fn stop_faults(&mut self) {
+        self.faults_stopped = true;
         self.knobs.rechunk = 0;
         self.knobs.late = 0;
         self.knobs.abrupt = 0;
@@ -20,28 +20,28 @@ impl Network {
                 let direction = &mut open.directions[side.index()];
                 direction.cut_after = None;
                 if direction.has_swallowed {
-                    // What was sent again and again is answered at last: by a refusal.
-                    self.lose(conn, side);
+                    // A retransmission finally gets through, and is answered with a reset.
+                    self.notify_closed(conn, side);
                     self.forget_if_over(conn);
                 }
             }
         }
     }
 
-    /// What happened to streams, by name.
-    pub fn counts(&self) -> BTreeMap<&'static str, u64> {
-        self.counts.named()
+    /// The faults that occurred, by name.
+    pub fn counters(&self) -> BTreeMap<&'static str, u64> {
+        self.counters.named()
     }
 
     // Paths.
 
-    /// Blocks or unblocks a path in one direction on one port; blocks add up.
+    /// Blocks a path in one direction on one port. Blocks add up.
     pub fn block(&mut self, from: Node, to: Node, port: Port) {
         let index = path_index(from, to, port);
         self.paths[index].blocked += 1;
     }
 
-    /// Takes one block off a path. Without a block left, the waiting bytes arrive at once.
+    /// Removes one block from a path. After the last one, the waiting bytes are delivered.
     pub fn unblock(&mut self, from: Node, to: Node, port: Port) {
         let index = path_index(from, to, port);
         self.paths[index].blocked -= 1;
@@ -60,27 +60,26 @@ impl Network {
         self.paths[index].clog = by;
     }
 
-    /// Lets no more bytes leave in a second on a path, all its connections together; 0 for no
-    /// limit.
+    /// Limits the bytes per second on a path, for all its connections together; 0 removes the limit.
     pub fn cap(&mut self, from: Node, to: Node, port: Port, rate: u64) {
         let index = path_index(from, to, port);
         self.paths[index].cap(rate);
     }
 
-    /// Says what becomes of dials from now on.
+    /// Sets what happens to connection attempts on a path.
     pub fn dials(&mut self, from: Node, to: Node, port: Port, dials: Dials) {
         let index = path_index(from, to, port);
         self.paths[index].dials = dials;
     }
 
-    /// Says where a machine that looks another one up is led from now on.
-    pub fn lead(&mut self, from: Node, to: Node, name: Name) {
+    /// Sets what the name of `to` resolves to on `from`.
+    pub fn resolve_to(&mut self, from: Node, to: Node, name: Resolution) {
         self.names[pair_index(from, to)] = name;
     }
 
     // Connections.
 
-    /// Breaks a connection; both ends are told at once, if they can be reached.
+    /// Resets a connection. Both ends are notified at once.
     pub fn reset(&mut self, conn: ConnNumber) {
         let Some(open) = self.conns[conn].as_mut() else {
             return;
@@ -89,12 +88,12 @@ impl Network {
             direction.empty();
         }
         for side in [Side::Dialler, Side::Accepter] {
-            self.lose(conn, side);
+            self.notify_closed(conn, side);
         }
         self.forget_if_over(conn);
     }
 
-    /// Closes both ends, behind the bytes on their way.
+    /// Closes both ends, after the bytes in flight.
     pub fn finish(&mut self, conn: ConnNumber) {
         for side in [Side::Dialler, Side::Accepter] {
             let open = self.conns[conn].as_ref();
@@ -104,12 +103,12 @@ impl Network {
         }
     }
 
-    /// Breaks a connection after `bytes` more in the direction that `side` sends.
+    /// Resets a connection after `side` has delivered `bytes` more.
     pub fn cut_after(&mut self, conn: ConnNumber, side: Side, bytes: usize) {
         self.cut(conn, side, (bytes, Broken::Connection));
     }
 
-    /// After `bytes` more nothing that `side` sends arrives, and nobody is told.
+    /// Silently drops everything that `side` sends after `bytes` more.
     pub fn lose_after(&mut self, conn: ConnNumber, side: Side, bytes: usize) {
         self.cut(conn, side, (bytes, Broken::Direction));
     }
@@ -120,8 +119,8 @@ impl Network {
         }
     }
 
-    /// From now on nothing arrives at either end of a connection, and nobody is told.
-    pub fn halve(&mut self, conn: ConnNumber) {
+    /// Silently drops everything that either end sends from now on.
+    pub fn blackhole(&mut self, conn: ConnNumber) {
         if let Some(open) = self.conns[conn].as_mut() {
             for direction in &mut open.directions {
                 direction.is_lost = true;
@@ -129,7 +128,7 @@ impl Network {
         }
     }
 
-    /// One end reads nothing, or goes on reading.
+    /// Stops one end from reading, or lets it read again.
     pub fn stall_reader(&mut self, conn: ConnNumber, side: Side, is_stalled: bool) {
         if let Some(open) = self.conns[conn].as_mut() {
             let end = &mut open.ends[side.index()];
@@ -139,16 +138,16 @@ impl Network {
         }
     }
 
-    /// Bytes came on a direction that is lost.
+    /// Drops the bytes of a direction that is lost.
     pub(super) fn swallow(&mut self, conn: ConnNumber, side: Side) {
-        let open = self.conns[conn].as_mut().expect("it was just looked at");
+        let open = self.conns[conn].as_mut().expect("the connection is open");
         let direction = &mut open.directions[side.index()];
         direction.empty();
         direction.waiting = Waiting::Nothing;
         direction.has_swallowed = true;
-        self.counts.swallowed += 1;
-        if self.is_calm {
-            self.lose(conn, side);
+        self.counters.swallowed += 1;
+        if self.faults_stopped {
+            self.notify_closed(conn, side);
             self.forget_if_over(conn);
         }
     }

@@ -1,13 +1,13 @@
 //! The machines on the network, and queries about their connections.
 
-use super::{ConnKey, ConnNumber, EndState, Network, Node, Port, Presence, Side, Target};
+use super::{ConnKey, ConnNumber, EndState, MachineState, Network, Node, Port, Side, Target};
 
 /// The network interface of one machine.
 #[derive(Clone, Debug)]
 pub(super) struct Interface {
     /// The machine's name in noise keys.
     code: u64,
-    pub(super) presence: Presence,
+    pub(super) state: MachineState,
     /// The open ports, with their numbers.
     listeners: Vec<(Port, u16)>,
     /// By port: the connections that wait for the process to accept them.
@@ -29,7 +29,7 @@ impl Network {
     pub fn add_node(&mut self, code: u64) -> Node {
         self.interfaces.push(Interface {
             code,
-            presence: Presence::PowerOff,
+            state: MachineState::PowerOff,
             listeners: Vec::new(),
             backlogs: [0; Port::ALL.len()],
         });
@@ -51,7 +51,7 @@ impl Network {
     }
 
     /// How many client connections are open at a server's end.
-    pub fn held(&self, server: Node) -> usize {
+    pub fn client_connections(&self, server: Node) -> usize {
         let conns = self.conns.iter().flatten();
         let of_clients = conns.filter(|conn| conn.key.port == Port::Client);
         let accepted = of_clients.map(|conn| &conn.ends[Side::Accepter.index()]);

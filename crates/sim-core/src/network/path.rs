@@ -1,10 +1,10 @@
 //! The path from a machine to a port of another machine, with its partitions and delays.
 
-use super::terms::Node;
+use super::types::Node;
 use crate::clock::Micros;
 use serde::{Deserialize, Serialize};
 
-/// What becomes of dials.
+/// What happens to connection attempts.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
@@ -12,32 +12,33 @@ use serde::{Deserialize, Serialize};
 pub enum Dials {
     /// They get through.
     #[default]
-    Heard,
-    /// Dials are refused at once, though a process listens.
+    #[serde(rename = "heard")]
+    Accepted,
+    /// They are refused at once, although a process listens.
     Refused,
-    /// Nobody says anything.
+    /// They are dropped.
     Ignored,
 }
 
-/// What a name leads to.
+/// What a host name resolves to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub enum Name {
-    /// The machine that is meant.
+pub enum Resolution {
+    /// The intended machine.
     #[default]
-    Right,
+    Correct,
     /// Nothing: it cannot be resolved.
     Unknown,
     /// Another machine.
-    Of(Node),
+    To(Node),
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Path {
-    /// How many partitions lie on it.
+    /// The number of partitions that block it.
     pub(super) blocked: u32,
-    /// What everything takes longer.
+    /// Extra latency.
     pub(super) clog: Micros,
-    /// Bytes in a second, 0 for no limit.
+    /// Bytes per second, or 0 for no limit.
     pub(super) rate: u64,
     /// When the last bytes that were sent have left.
     free_at: Micros,
@@ -57,7 +58,7 @@ impl Path {
         self.free_at
     }
 
-    /// Sets the limit; what has been sent leaves no sooner for it.
+    /// Sets the bandwidth limit. Bytes in flight are not affected.
     pub(super) fn cap(&mut self, rate: u64) {
         self.rate = rate;
         self.free_at = 0;

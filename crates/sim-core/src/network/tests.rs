@@ -19,7 +19,7 @@ fn knobs() -> NetKnobs {
         late_max: 0,
         socket_bytes: 1 << 16,
         abrupt: 0,
-        law: Law::Uniform,
+        latency_model: LatencyModel::Uniform,
         is_mixed: false,
         backlog: 128,
     }
@@ -29,11 +29,11 @@ fn noise() -> Noise {
     Noise::new(1, &NoiseRules::default())
 }
 
-/// Two running machines, and the news for them.
+/// Two running machines, and their socket events.
 struct Pair {
     net: Network,
     queue: Queue<NetEvent>,
-    told: Vec<Told>,
+    events: Vec<SocketEvent>,
 }
 
 impl Pair {
@@ -46,7 +46,7 @@ impl Pair {
         Pair {
             net,
             queue: Queue::new(noise()),
-            told: Vec::new(),
+            events: Vec::new(),
         }
     }
 
@@ -62,7 +62,7 @@ impl Pair {
             for (time, _, event) in self.net.due.drain(..) {
                 self.queue.at(time, event);
             }
-            self.told.extend(self.net.told.drain(..));
+            self.events.extend(self.net.socket_events.drain(..));
             let Some(event) = self.queue.pop() else {
                 return;
             };
@@ -72,19 +72,21 @@ impl Pair {
     }
 
     fn bytes_at(&self, node: Node) -> Vec<u8> {
-        let bytes = |told: &Told| match &told.what {
-            What::Bytes(bytes) if told.node == node => bytes.clone(),
-            What::Accepted(_) | What::Connected | What::Bytes(_) | What::Sent(_) | What::Closed => {
-                Vec::new()
-            }
+        let bytes = |event: &SocketEvent| match &event.io {
+            SocketIo::Bytes(bytes) if event.node == node => bytes.clone(),
+            SocketIo::Accepted(_)
+            | SocketIo::Connected
+            | SocketIo::Bytes(_)
+            | SocketIo::Sent(_)
+            | SocketIo::Closed => Vec::new(),
         };
-        self.told.iter().flat_map(bytes).collect()
+        self.events.iter().flat_map(bytes).collect()
     }
 
-    fn was_told(&self, node: Node, what: &What) -> bool {
-        self.told
+    fn was_notified(&self, node: Node, io: &SocketIo) -> bool {
+        self.events
             .iter()
-            .any(|told| told.node == node && told.what == *what)
+            .any(|event| event.node == node && event.io == *io)
     }
 }
 
@@ -109,7 +111,10 @@ fn a_close_comes_after_everything_sent_before_it() {
     pair.net.close(conn, Side::Dialler);
     pair.settle();
     assert_eq!(pair.bytes_at(1), b"last words");
-    assert_eq!(pair.told.last().map(|told| &told.what), Some(&What::Closed));
+    assert_eq!(
+        pair.events.last().map(|event| &event.io),
+        Some(&SocketIo::Closed)
+    );
     assert!(pair.net.open().is_empty());
 }
 
@@ -136,21 +141,21 @@ fn a_cut_lets_so_many_bytes_through_and_no_more() {
     pair.net.send(conn, Side::Dialler, b"abcdef".to_vec());
     pair.settle();
     assert_eq!(pair.bytes_at(1), b"abc");
-    assert!(pair.was_told(0, &What::Closed) && pair.was_told(1, &What::Closed));
+    assert!(pair.was_notified(0, &SocketIo::Closed) && pair.was_notified(1, &SocketIo::Closed));
 }
 
 #[test]
-fn a_machine_without_power_is_missed_only_by_those_who_speak_to_it_later() {
+fn peers_notice_a_power_loss_only_when_they_send_after_the_restart() {
     let (mut pair, conn) = Pair::connected(knobs());
     pair.net.power_off(1);
     pair.net.send(conn, Side::Dialler, b"hello?".to_vec());
     pair.settle();
-    assert!(!pair.was_told(0, &What::Closed));
+    assert!(!pair.was_notified(0, &SocketIo::Closed));
     pair.net.power_on(1);
     pair.net.up(1, 2);
     pair.net.send(conn, Side::Dialler, b"hello?".to_vec());
     pair.settle();
-    assert!(pair.was_told(0, &What::Closed));
+    assert!(pair.was_notified(0, &SocketIo::Closed));
     assert!(pair.bytes_at(1).is_empty());
 }
 
@@ -160,7 +165,7 @@ fn a_dial_to_a_dead_process_is_refused_and_one_to_a_dead_machine_hangs() {
     pair.net.process_down(1);
     pair.net.dial(0, 1, Port::Client);
     pair.settle();
-    assert!(pair.was_told(0, &What::Closed));
+    assert!(pair.was_notified(0, &SocketIo::Closed));
     let refused_at = pair.queue.now();
     pair.net.power_off(1);
     pair.net.dial(0, 1, Port::Client);
@@ -177,9 +182,9 @@ fn a_socket_takes_no_more_than_it_holds() {
     pair.net.set_reading(conn, Side::Accepter, false);
     pair.net.send(conn, Side::Dialler, vec![7; 25]);
     pair.settle();
-    assert!(pair.was_told(0, &What::Sent(10)));
+    assert!(pair.was_notified(0, &SocketIo::Sent(10)));
     pair.net.set_reading(conn, Side::Accepter, true);
     pair.settle();
-    assert!(pair.was_told(0, &What::Sent(15)));
+    assert!(pair.was_notified(0, &SocketIo::Sent(15)));
     assert_eq!(pair.bytes_at(1).len(), 25);
 }

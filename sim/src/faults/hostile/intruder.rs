@@ -4,7 +4,7 @@ use crate::oracles::login::digest_md5::{FOR_CLIENTS, FOR_PEERS, Response, direct
 use crate::oracles::peer_auth::{GOES_ON, SUCCESS, packet};
 use crate::oracles::policy::REALM;
 use crate::world::host::address;
-use sim_core::internal::Dice;
+use sim_core::internal::Rng;
 
 /// An attempt of two packets: the first begins an exchange, the second answers the server's token.
 #[derive(Clone, Debug)]
@@ -22,7 +22,7 @@ pub(super) enum Attempt {
 }
 
 impl Attempt {
-    pub(super) fn draw(dice: &mut Dice, server: usize) -> Attempt {
+    pub(super) fn draw(dice: &mut Rng, server: usize) -> Attempt {
         let host = address(server);
         let principal = match dice.below(11) {
             0 => return Attempt::Guess("zk", "guess"),

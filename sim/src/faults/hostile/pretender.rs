@@ -4,7 +4,7 @@
 //! records without storing them would be a Byzantine member, and the protocol does not tolerate Byzantine members. Nor
 //! does the impostor claim to be a member before the founding, because founding servers wait for members.
 
-use sim_core::internal::{Dice, Port};
+use sim_core::internal::{Port, Rng};
 
 /// Above any epoch.
 const EPOCH_NONE: u64 = 0x7fff_ffff;
@@ -31,7 +31,7 @@ const MISPLACED: [&[u64]; 15] = [
 
 /// Says a greeting in the name of another server than `to`, and something that is out of place.
 pub(super) fn speech(
-    dice: &mut Dice,
+    dice: &mut Rng,
     port: Port,
     (to, servers): (usize, usize),
     is_founded: bool,
@@ -57,7 +57,7 @@ pub(super) fn speech(
 }
 
 /// The first frame of a connection, in the name of another server than `to`.
-pub(super) fn handshake(dice: &mut Dice, port: Port, (to, servers): (usize, usize)) -> Vec<u8> {
+pub(super) fn handshake(dice: &mut Rng, port: Port, (to, servers): (usize, usize)) -> Vec<u8> {
     let who = (to + 1 + dice.index(servers.max(2) - 1)) % servers.max(2) + 1;
     let mut bytes = Vec::new();
     push_frame(&mut bytes, &greeting(port, who, to + 1));

@@ -6,7 +6,7 @@ use crate::world::host::Death;
 use crate::world::net::{ConnName, Machine};
 use crate::world::swarm::Fault;
 use serde::{Deserialize, Serialize};
-use sim_core::internal::{Micros, Port, Side, Survival, Trouble};
+use sim_core::internal::{IoFault, Micros, Port, Side, Survival};
 
 /// The end of a process: the kind of death, the fate of its disk, and the time of the restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -188,7 +188,7 @@ pub enum Action {
         /// Whose.
         server: usize,
         /// What is wrong with the disk.
-        trouble: Trouble,
+        trouble: IoFault,
         /// The server's fate; the death is by its disk.
         fate: Fate,
     },

@@ -261,7 +261,7 @@ impl World {
             return;
         };
         self.checks.rotted(server, &file);
-        self.hosts[server].disk.rot(&file, place.0, place.1);
+        self.hosts[server].disk.flip_bit(&file, place.0, place.1);
         self.nemesis.count(if name.starts_with("snapshot.") {
             "rot in a snapshot"
         } else {
@@ -322,7 +322,7 @@ impl World {
             }
             Some(Breakage::Clog(from, to, port)) => self.net.clog(from, to, port, 0),
             Some(Breakage::SlowDisk(server)) => self.hosts[server].slow_disk(1),
-            Some(Breakage::Trouble(server)) => self.hosts[server].disk.set_trouble(None),
+            Some(Breakage::Trouble(server)) => self.hosts[server].disk.set_io_fault(None),
             Some(Breakage::Fill(server)) => self.hosts[server].disk.unfill(),
             Some(Breakage::Swap(one, other)) => self.swap(one, other, None),
             Some(Breakage::Links(server)) => self.reset_links(server),
@@ -350,7 +350,7 @@ impl World {
         self.hostile.stop(&mut self.net);
         self.rude.stop(&mut self.net);
         self.probes.stop(&mut self.net);
-        self.net.calm();
+        self.net.stop_faults();
         for index in 0..self.hosts.len() {
             self.hosts[index].spare();
             self.hosts[index].resume(around!(self));

@@ -20,7 +20,7 @@ impl World {
             Fault::StallAndReset => return Ok(self.draw_stall_and_reset()),
             Fault::Rudeness => {
                 let key = || Action::Rude {
-                    key: self.nemesis.dice.next(),
+                    key: self.nemesis.dice.next_u64(),
                 };
                 return Ok(std::iter::repeat_with(key).take(4).collect());
             }
@@ -51,7 +51,7 @@ impl World {
             Fault::ClientPause => Some(self.draw_client_pause()),
             Fault::Nonsense => {
                 let key = || Action::Hostile {
-                    key: self.nemesis.dice.next(),
+                    key: self.nemesis.dice.next_u64(),
                 };
                 return Ok(std::iter::repeat_with(key).take(3).collect());
             }
@@ -130,13 +130,13 @@ impl World {
             let mut fate = self.nemesis.power_loss(&self.swarm);
             if soon {
                 let longest = self.swarm.tick * 2;
-                fate.restart_after = Some(self.nemesis.dice.octaves(1_000, longest));
+                fate.restart_after = Some(self.nemesis.dice.log_uniform(1_000, longest));
             }
             fates.push(fate);
         }
         let again = |fate| Action::DieAgain {
             server,
-            effects: self.nemesis.dice.octaves(1, 100),
+            effects: self.nemesis.dice.log_uniform(1, 100),
             fate,
         };
         let mut actions = vec![Action::Die {
@@ -166,7 +166,7 @@ impl World {
             actions.push(Action::Mishap(Mishap::Storm {
                 kind: StormKind::Pipeline,
                 server,
-                count: u32::try_from(dice.octaves(10, 400)).expect("small"),
+                count: u32::try_from(dice.log_uniform(10, 400)).expect("small"),
             }));
         }
         if self.nemesis.dice.percent(30) {
@@ -221,7 +221,7 @@ impl World {
             from: Machine::Server(from),
             to,
             port,
-            by: dice.octaves((tick / 20).max(1), tick * 2),
+            by: dice.log_uniform((tick / 20).max(1), tick * 2),
             length: self.nemesis.duration(&self.swarm),
         }
     }
@@ -244,7 +244,7 @@ impl World {
         Some(Action::Cut {
             conn,
             side: dice.pick(&[Side::Dialler, Side::Accepter]),
-            bytes: usize::try_from(dice.octaves(1, 20_000)).expect("small"),
+            bytes: usize::try_from(dice.log_uniform(1, 20_000)).expect("small"),
         })
     }
 
@@ -288,7 +288,7 @@ impl World {
         let client = self.nemesis.dice.index(self.clients.len());
         let longest = (self.swarm.session_timeout.1 * 2).min(self.swarm.safety / 4);
         let shortest = (self.swarm.tick / 2).clamp(1, longest);
-        let length = self.nemesis.dice.octaves(shortest, longest);
+        let length = self.nemesis.dice.log_uniform(shortest, longest);
         Action::PauseClient { client, length }
     }
 }

@@ -8,7 +8,7 @@ use crate::world::host::Refusal;
 use crate::world::swarm::{DiskFault, Swarm};
 use core::fmt;
 use serde::{Deserialize, Serialize};
-use sim_core::internal::{LieKind, Micros, Trouble, small};
+use sim_core::internal::{IoFault, LieKind, Micros, metadata_file};
 
 /// One kind of harm to a disk. Files are named without their directory, times are microseconds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,7 +17,7 @@ pub enum Harm {
     /// Operations fail.
     Trouble {
         /// Which, and how.
-        trouble: Trouble,
+        trouble: IoFault,
         /// For how long, if not once.
         length: Micros,
     },
@@ -158,17 +158,17 @@ impl fmt::Display for Harm {
 impl Nemesis {
     fn draw_trouble(&mut self, swarm: &Swarm) -> Harm {
         let troubles = [
-            Trouble::WriteError,
-            Trouble::ShortWrite,
-            Trouble::SyncError,
-            Trouble::SyncError,
-            Trouble::NoDescriptor,
-            Trouble::Full,
-            Trouble::SnapshotsFull,
-            Trouble::FullAtSync,
-            Trouble::ReadOnly,
-            Trouble::LogGone,
-            Trouble::SnapshotsGone,
+            IoFault::WriteError,
+            IoFault::ShortWrite,
+            IoFault::SyncError,
+            IoFault::SyncError,
+            IoFault::NoDescriptor,
+            IoFault::Full,
+            IoFault::SnapshotsFull,
+            IoFault::FullAtSync,
+            IoFault::ReadOnly,
+            IoFault::LogGone,
+            IoFault::SnapshotsGone,
         ];
         Harm::Trouble {
             trouble: self.dice.pick(&troubles),
@@ -185,7 +185,7 @@ impl Nemesis {
         ];
         Harm::Lie {
             kind: self.dice.pick(&kinds),
-            key: self.dice.next(),
+            key: self.dice.next_u64(),
         }
     }
 }
@@ -202,7 +202,7 @@ impl World {
                 length: nemesis.duration(&self.swarm),
             }),
             DiskFault::FilledVolume => Some(Harm::Fill {
-                free: nemesis.dice.octaves(64, self.swarm.segment_bytes * 4),
+                free: nemesis.dice.log_uniform(64, self.swarm.segment_bytes * 4),
                 length: nemesis.duration(&self.swarm) * 3,
             }),
             DiskFault::BadSector => self.draw_sector(server)?,
@@ -226,13 +226,13 @@ impl World {
                 Some(Harm::LoseCopies { file })
             }
             DiskFault::StrayFiles => Some(Harm::Litter {
-                key: nemesis.dice.next(),
+                key: nemesis.dice.next_u64(),
             }),
             DiskFault::LyingDisk => Some(nemesis.draw_lie()),
             DiskFault::OldBackup => {
                 let has_backup = self.hosts[server].disk.lies() == Some(LieKind::OldBackup);
                 let kind = LieKind::OldBackup;
-                let key = nemesis.dice.next();
+                let key = nemesis.dice.next_u64();
                 Some(if has_backup {
                     Harm::Restore
                 } else {
@@ -273,7 +273,7 @@ impl World {
             _ => Harm::Misread {
                 file,
                 offset,
-                key: dice.next(),
+                key: dice.next_u64(),
             },
         }))
     }
@@ -353,7 +353,7 @@ impl World {
         let disk = &mut host.disk;
         match harm {
             Harm::Trouble { trouble, length } => {
-                disk.set_trouble(Some(*trouble));
+                disk.set_io_fault(Some(*trouble));
                 self.relent_after(*length, Breakage::Trouble(server));
             }
             Harm::Fill { free, length } => {
@@ -393,7 +393,7 @@ impl World {
             }
             // The power may have gone between the two copies.
             Harm::RotCopy { file, copy } if disk.has_two_copies(file) => {
-                disk.rot(&small(file), copy * 4096 + 20, 1);
+                disk.flip_bit(&metadata_file(file), copy * 4096 + 20, 1);
             }
             Harm::RotCopy { .. } => {}
             Harm::LoseCopies { file } => {
@@ -403,7 +403,7 @@ impl World {
                     host.refusal = Some(Refusal::Lost);
                 }
             }
-            Harm::Litter { key } => disk.litter(*key),
+            Harm::Litter { key } => disk.add_stray_files(*key),
             Harm::Lie { kind, key } => disk.lie(*kind, *key),
             Harm::Restore => disk.restore(),
             Harm::Swap { with, length } => {
@@ -425,7 +425,7 @@ impl World {
 
     /// A server is about to start: the lies of its disk show now, unless the ensemble relies on the hidden data.
     pub(crate) fn unveil(&mut self, server: usize) -> Result<(), Broken> {
-        let Some((truth, kind)) = self.hosts[server].disk.unveil() else {
+        let Some((truth, kind)) = self.hosts[server].disk.reveal_lie() else {
             return Ok(());
         };
         if self.checks.leans_on(server, &truth, &self.hosts)? {

@@ -3,7 +3,7 @@
 use super::{Action, Nemesis};
 use crate::world::host::{CUT, Death};
 use crate::world::swarm::Swarm;
-use sim_core::internal::Trouble;
+use sim_core::internal::IoFault;
 
 impl Nemesis {
     pub(super) fn draw_process_crash(&mut self, swarm: &Swarm, server: usize) -> Action {
@@ -19,7 +19,7 @@ impl Nemesis {
     pub(super) fn draw_crash_at_effect(&mut self, swarm: &Swarm, server: usize) -> Action {
         Action::DieAfter {
             server,
-            effects: self.dice.octaves(1, 200),
+            effects: self.dice.log_uniform(1, 200),
             fate: self.death_by_plan(swarm),
         }
     }
@@ -31,7 +31,7 @@ impl Nemesis {
         Action::DieAtFile {
             server,
             prefix: self.dice.pick(&kinds).to_owned(),
-            times: self.dice.octaves(1, 8),
+            times: self.dice.log_uniform(1, 8),
             fate: self.death_by_plan(swarm),
         }
     }
@@ -44,7 +44,7 @@ impl Nemesis {
     pub(super) fn draw_slow_disk(&mut self, swarm: &Swarm, server: usize) -> Action {
         Action::SlowDisk {
             server,
-            times: self.dice.octaves(4, 100),
+            times: self.dice.log_uniform(4, 100),
             length: self.duration(swarm),
         }
     }
@@ -55,7 +55,7 @@ impl Nemesis {
     }
 
     pub(super) fn draw_disk_error(&mut self, swarm: &Swarm, server: usize) -> Action {
-        let troubles = [Trouble::WriteError, Trouble::ShortWrite, Trouble::SyncError];
+        let troubles = [IoFault::WriteError, IoFault::ShortWrite, IoFault::SyncError];
         Action::DiskError {
             server,
             trouble: self.dice.pick(&troubles),
@@ -74,7 +74,7 @@ impl Nemesis {
     }
 
     pub(super) fn draw_wall_jump(&mut self, _: &Swarm, server: usize) -> Action {
-        let by = i64::try_from(self.dice.octaves(1, 4_000_000)).expect("small");
+        let by = i64::try_from(self.dice.log_uniform(1, 4_000_000)).expect("small");
         let by_ms = if self.dice.percent(50) { by } else { -by };
         Action::WallJump { server, by_ms }
     }

@@ -6,7 +6,7 @@ use crate::operator::reconfig_oracle::one_line;
 use crate::oracles::broken::Broken;
 use crate::world::host::address;
 use ops_core::members::Command;
-use sim_core::internal::Dice;
+use sim_core::internal::Rng;
 use std::fmt;
 use zk_types::PeerRole::{Observer, Participant};
 use zk_types::{Member, Membership, PeerRole, ServerId};
@@ -37,8 +37,8 @@ pub(super) struct Line {
 
 impl Intent {
     /// Mostly a command that makes sense for these members.
-    pub(super) fn draw(dice: &mut Dice, members: &Membership, servers: usize) -> Intent {
-        let pick = |dice: &mut Dice, roles: &[Option<PeerRole>]| {
+    pub(super) fn draw(dice: &mut Rng, members: &Membership, servers: usize) -> Intent {
+        let pick = |dice: &mut Rng, roles: &[Option<PeerRole>]| {
             let fits = |server: &usize| roles.contains(&role_of(members, id_of(*server)));
             let fitting: Vec<usize> = (0..servers).filter(fits).collect();
             if fitting.is_empty() || dice.percent(10) {
@@ -47,7 +47,7 @@ impl Intent {
                 dice.pick(&fitting)
             }
         };
-        let line = |dice: &mut Dice, roles: &[Option<PeerRole>]| Line {
+        let line = |dice: &mut Rng, roles: &[Option<PeerRole>]| Line {
             server: pick(dice, roles),
             role: dice.pick(&[None, None, None, None, Some(Observer), Some(Participant)]),
             is_bound: dice.percent(30),

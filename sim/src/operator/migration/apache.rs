@@ -21,7 +21,7 @@ use super::setup::{Release, Setup, VOTERS, host};
 use crate::oracles::broken::Broken;
 use crate::world::draws::Stream;
 use crate::world::host::Around;
-use sim_core::internal::{ConnNumber, Dice, Node, Port, Side, Told, What};
+use sim_core::internal::{ConnNumber, Node, Port, Rng, Side, SocketEvent, SocketIo};
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Display;
 use zk_types::{Epoch, SessionId};
@@ -54,7 +54,7 @@ enum Phase {
 pub(super) struct Apache {
     setup: Setup,
     first_node: Node,
-    dice: Dice,
+    dice: Rng,
     has_faults: bool,
     is_up: Vec<bool>,
     phase: Phase,
@@ -84,7 +84,7 @@ impl Apache {
         Apache {
             setup,
             first_node,
-            dice: Dice::new(seed, Stream::Migration, 1),
+            dice: Rng::new(seed, Stream::Migration, 1),
             has_faults: false,
             is_up: is_up.collect(),
             phase: Phase::Serving,
@@ -138,20 +138,20 @@ impl Apache {
         }
     }
 
-    pub(super) fn told(&mut self, told: Told, around: &mut Around<'_>) {
+    pub(super) fn told(&mut self, told: SocketEvent, around: &mut Around<'_>) {
         let (conn, server) = (told.conn, told.node - self.first_node);
         let leads = server == self.leader && matches!(self.phase, Phase::Syncing | Phase::Serving);
-        match told.what {
-            What::Accepted(Port::Client) => self.accept_client(conn, server, around),
-            What::Accepted(Port::Quorum) if leads => {
+        match told.io {
+            SocketIo::Accepted(Port::Client) => self.accept_client(conn, server, around),
+            SocketIo::Accepted(Port::Quorum) if leads => {
                 self.learners.insert(conn, Learner::new(around.queue.now()));
             }
-            What::Accepted(_) | What::Closed => self.close(conn, around),
-            What::Bytes(bytes) if self.learners.contains_key(&conn) => {
+            SocketIo::Accepted(_) | SocketIo::Closed => self.close(conn, around),
+            SocketIo::Bytes(bytes) if self.learners.contains_key(&conn) => {
                 self.on_learner_bytes(conn, &bytes, around);
             }
-            What::Bytes(bytes) => self.on_client_bytes(conn, &bytes, around),
-            What::Connected | What::Sent(_) => {}
+            SocketIo::Bytes(bytes) => self.on_client_bytes(conn, &bytes, around),
+            SocketIo::Connected | SocketIo::Sent(_) => {}
         }
     }
 

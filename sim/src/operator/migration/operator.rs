@@ -16,7 +16,7 @@ use crate::world::host::Death;
 use crate::world::swarm::Swarm;
 use crate::world::{World, around};
 use ops_core::finish::{Error, Obstacle};
-use sim_core::internal::{Dice, Micros, Name, Node, Survival, Told};
+use sim_core::internal::{Micros, Node, Resolution, Rng, SocketEvent, Survival};
 use std::collections::BTreeMap;
 
 /// What the operator waits for.
@@ -42,7 +42,7 @@ pub(crate) enum OperatorEvent {
 pub(super) struct Operator {
     pub(super) node: Node,
     setup: Setup,
-    dice: Dice,
+    dice: Rng,
     makes_mistakes: bool,
     will_abort: bool,
     /// By client.
@@ -59,7 +59,7 @@ impl Operator {
         Operator {
             node,
             setup,
-            dice: Dice::new(seed, Stream::Migration, 2),
+            dice: Rng::new(seed, Stream::Migration, 2),
             makes_mistakes: true,
             will_abort: setup.aborts,
             is_at_old: vec![false; swarm.clients],
@@ -139,7 +139,7 @@ impl Operator {
             }
             OperatorEvent::CutoverCommitted if has_faults => {
                 let share = self.dice.pick(&[0, 0, 50, 100]);
-                let within = self.dice.octaves(100, world.swarm.tick / 2);
+                let within = self.dice.log_uniform(100, world.swarm.tick / 2);
                 for server in 0..world.hosts.len() {
                     if self.dice.percent(share) {
                         let event = OperatorEvent::PowerLoss(server);
@@ -150,7 +150,7 @@ impl Operator {
             OperatorEvent::PowerLoss(server) if has_faults => {
                 let downtime = self
                     .dice
-                    .octaves(world.swarm.tick / 4, world.swarm.tick * 24);
+                    .log_uniform(world.swarm.tick / 4, world.swarm.tick * 24);
                 self.restart(server, Death::Power(Survival::Mixed), downtime, world);
                 world
                     .queue
@@ -165,7 +165,7 @@ impl Operator {
 
     pub(super) fn told(
         &mut self,
-        told: Told,
+        told: SocketEvent,
         apache: &mut Apache,
         world: &mut World,
     ) -> Result<(), Broken> {
@@ -278,7 +278,7 @@ impl Operator {
 
     fn restart(&mut self, server: usize, death: Death, downtime: Micros, world: &mut World) {
         if world.hosts[server].replica().is_some() {
-            let (key, restart_after) = (self.dice.next(), Some(downtime));
+            let (key, restart_after) = (self.dice.next_u64(), Some(downtime));
             world.kill(
                 server,
                 Fate {
@@ -297,7 +297,9 @@ impl Operator {
         let servers = world.hosts.len();
         for server in 0..servers {
             let old = apache.node(self.dice.index(self.setup.servers()));
-            world.net.lead(servers + client, server, Name::Of(old));
+            world
+                .net
+                .resolve_to(servers + client, server, Resolution::To(old));
         }
     }
 
@@ -308,7 +310,9 @@ impl Operator {
         note(&format!("points c{} at the new servers", client + 1), world);
         let servers = world.hosts.len();
         for server in 0..servers {
-            world.net.lead(servers + client, server, Name::Right);
+            world
+                .net
+                .resolve_to(servers + client, server, Resolution::Correct);
         }
         if let Some(conn) = world.clients[client].conn() {
             world.net.reset(conn);

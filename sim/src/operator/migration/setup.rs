@@ -6,7 +6,7 @@ use crate::world::net::Machine;
 use crate::world::options::Profile;
 use crate::world::swarm::{Fault, Swarm};
 use serde::{Deserialize, Serialize};
-use sim_core::internal::Dice;
+use sim_core::internal::Rng;
 
 /// The voters of the old ensemble.
 pub(super) const VOTERS: usize = 3;
@@ -83,7 +83,7 @@ pub(super) fn host(server: usize) -> String {
 /// their defaults.
 pub(crate) fn swarm(seed: u64) -> Swarm {
     let lite = Swarm::draw(seed, Profile::Lite);
-    let dice = &mut Dice::new(seed, Stream::Migration, 0);
+    let dice = &mut Rng::new(seed, Stream::Migration, 0);
     let mut faults = lite.faults;
     faults.retain(|(fault, _)| is_supported(*fault));
     let is_calm = faults.is_empty();
@@ -118,7 +118,7 @@ pub(crate) fn swarm(seed: u64) -> Swarm {
         input_cost: lite.input_cost,
         safety,
         faults,
-        fault_interval: safety / dice.octaves(2, 16),
+        fault_interval: safety / dice.log_uniform(2, 16),
         think: safety * clients / dice.range(150, 400),
         depth: lite.depth,
         work: lite.work,

@@ -14,7 +14,7 @@ fn timeline(history: &History) -> Timeline {
 }
 
 /// A way to make a history untrue; says whether it could.
-type Damage = fn(&mut History, &mut Dice) -> bool;
+type Damage = fn(&mut History, &mut Rng) -> bool;
 
 /// The places of replies on a wire that `wanted` says yes to, by stamp, error and request.
 fn replies(
@@ -54,7 +54,7 @@ fn reply_mut(
     (zxid, error, body)
 }
 
-fn lose_an_acknowledged_write(history: &mut History, dice: &mut Dice) -> bool {
+fn lose_an_acknowledged_write(history: &mut History, dice: &mut Rng) -> bool {
     let acked = replies(history, |_, error, request| {
         error == 0 && request.is_write()
     });
@@ -64,7 +64,7 @@ fn lose_an_acknowledged_write(history: &mut History, dice: &mut Dice) -> bool {
     true
 }
 
-fn apply_a_write_twice(history: &mut History, dice: &mut Dice) -> bool {
+fn apply_a_write_twice(history: &mut History, dice: &mut Rng) -> bool {
     let acked = replies(history, |_, error, request| {
         error == 0 && matches!(request, Request::SetData { version: -1, .. })
     });
@@ -85,7 +85,7 @@ fn apply_a_write_twice(history: &mut History, dice: &mut Dice) -> bool {
     true
 }
 
-fn invent_a_write(history: &mut History, _: &mut Dice) -> bool {
+fn invent_a_write(history: &mut History, _: &mut Rng) -> bool {
     let last = history.entries.last().unwrap().0;
     let change = Change::Error(-101);
     history.entries.push((
@@ -99,7 +99,7 @@ fn invent_a_write(history: &mut History, _: &mut Dice) -> bool {
     true
 }
 
-fn show_an_old_value(history: &mut History, dice: &mut Dice) -> bool {
+fn show_an_old_value(history: &mut History, dice: &mut Rng) -> bool {
     let reads = replies(history, |_, error, request| {
         error == 0 && matches!(request, Request::GetData { .. })
     });
@@ -123,7 +123,7 @@ fn show_an_old_value(history: &mut History, dice: &mut Dice) -> bool {
 }
 
 /// Shows a value with its correct stamp, but older than the last state that the session has seen.
-fn go_back_in_time(history: &mut History, dice: &mut Dice) -> bool {
+fn go_back_in_time(history: &mut History, dice: &mut Rng) -> bool {
     let reads = replies(history, |_, error, request| {
         error == 0 && matches!(request, Request::GetData { .. })
     });
@@ -159,7 +159,7 @@ fn go_back_in_time(history: &mut History, dice: &mut Dice) -> bool {
     false
 }
 
-fn answer_a_wrong_version(history: &mut History, dice: &mut Dice) -> bool {
+fn answer_a_wrong_version(history: &mut History, dice: &mut Rng) -> bool {
     let sets = replies(history, |_, error, request| {
         error == 0 && matches!(request, Request::SetData { .. })
     });
@@ -171,7 +171,7 @@ fn answer_a_wrong_version(history: &mut History, dice: &mut Dice) -> bool {
     true
 }
 
-fn fail_what_succeeded(history: &mut History, dice: &mut Dice) -> bool {
+fn fail_what_succeeded(history: &mut History, dice: &mut Rng) -> bool {
     let acked = replies(history, |_, error, request| {
         error == 0 && matches!(request, Request::SetData { .. } | Request::Delete { .. })
     });
@@ -182,7 +182,7 @@ fn fail_what_succeeded(history: &mut History, dice: &mut Dice) -> bool {
     true
 }
 
-fn acknowledge_what_failed(history: &mut History, dice: &mut Dice) -> bool {
+fn acknowledge_what_failed(history: &mut History, dice: &mut Rng) -> bool {
     let failed = replies(history, |_, error, request| {
         error != 0 && matches!(request, Request::Delete { .. })
     });
@@ -194,7 +194,7 @@ fn acknowledge_what_failed(history: &mut History, dice: &mut Dice) -> bool {
     true
 }
 
-fn swap_two_replies(history: &mut History, dice: &mut Dice) -> bool {
+fn swap_two_replies(history: &mut History, dice: &mut Rng) -> bool {
     let all = replies(history, |_, _, _| true);
     for _ in 0..100 {
         let (tap, place, _) = all[dice.index(all.len())];
@@ -212,14 +212,14 @@ fn swap_two_replies(history: &mut History, dice: &mut Dice) -> bool {
     false
 }
 
-fn show_what_is_not_committed(history: &mut History, dice: &mut Dice) -> bool {
+fn show_what_is_not_committed(history: &mut History, dice: &mut Rng) -> bool {
     let all = replies(history, |_, _, request| !request.is_write());
     let (tap, place, _) = all[dice.index(all.len())];
     *reply_mut(history, tap, place).0 = 0x1_7fff_ffff;
     true
 }
 
-fn apply_half_of_a_multi(history: &mut History, _: &mut Dice) -> bool {
+fn apply_half_of_a_multi(history: &mut History, _: &mut Rng) -> bool {
     for (_, made) in &mut history.entries {
         if let Change::Multi(parts) = &mut made.change {
             parts.pop();
@@ -229,7 +229,7 @@ fn apply_half_of_a_multi(history: &mut History, _: &mut Dice) -> bool {
     false
 }
 
-fn answer_twice(history: &mut History, dice: &mut Dice) -> bool {
+fn answer_twice(history: &mut History, dice: &mut Rng) -> bool {
     let tap = dice.index(history.taps.len());
     let last = history.taps[tap].frames.iter().rev();
     let reply = last
@@ -245,7 +245,7 @@ fn answer_twice(history: &mut History, dice: &mut Dice) -> bool {
     true
 }
 
-fn hide_a_child(history: &mut History, _: &mut Dice) -> bool {
+fn hide_a_child(history: &mut History, _: &mut Rng) -> bool {
     let lists = replies(history, |_, error, request| {
         error == 0 && matches!(request, Request::GetChildren { .. })
     });
@@ -294,7 +294,7 @@ fn every_kind_of_damage_is_noticed() {
         let mut done = 0;
         for seed in 0..8 {
             let mut made = history(seed, 2_000, 4);
-            if damage(&mut made, &mut Dice::new(seed, Stream::Crash, 0)) {
+            if damage(&mut made, &mut Rng::new(seed, Stream::Crash, 0)) {
                 done += 1;
                 assert!(judge(&made).is_err(), "{name} passed, seed {seed}");
             }
@@ -306,7 +306,7 @@ fn every_kind_of_damage_is_noticed() {
 /// Two clients with one request after the other.
 fn one_after_the_other(first: Request, second: Vec<Request>) -> (Maker, Vec<Tap>, Vec<Request>) {
     let mut maker = Maker {
-        dice: Dice::new(0, Stream::Workload, 0),
+        dice: Rng::new(0, Stream::Workload, 0),
         model: Model::new(0),
         zxid: 0x1_0000_0000,
         order: 0,

@@ -183,7 +183,7 @@ impl SimClient {
                     player.session_over();
                 }
                 let key = (self.entity(), self.generation);
-                self.think(Domain::Anew, key, ClientEvent::Anew, around);
+                self.think(Domain::Reconnect, key, ClientEvent::Anew, around);
                 // A program may have left its client only a server that has yet to start.
                 if end == End::Expired && around.swarm.is_calm() && around.swarm.roaming == 0 {
                     let seen = format!("the session of {} expired", self.name());

@@ -5,7 +5,7 @@ use crate::oracles::evidence::KEEPER_FLAGS;
 use crate::oracles::login::digest_md5::{FOR_CLIENTS, FOR_PEERS, Response};
 use crate::oracles::policy::{ENSEMBLE, Policy, SASL_SUPER, SASL_USERS, SUPER_LOGIN, TICKET};
 use crate::oracles::wire::Tap;
-use sim_core::internal::Dice;
+use sim_core::internal::Rng;
 use std::collections::VecDeque;
 
 /// The `digest` credentials of probes. Any password is accepted, but gives another identity.
@@ -57,7 +57,7 @@ pub(super) enum Flaw {
 }
 
 /// Draws the steps of one connection. Most succeed, because a rejected probe tests nothing else.
-pub(super) fn draw(dice: &mut Dice, policy: Policy) -> VecDeque<Step> {
+pub(super) fn draw(dice: &mut Rng, policy: Policy) -> VecDeque<Step> {
     let mut steps = VecDeque::new();
     if policy.required.sasl && dice.percent(50) {
         steps.extend(digest_md5(dice));
@@ -87,7 +87,7 @@ pub(super) fn draw(dice: &mut Dice, policy: Policy) -> VecDeque<Step> {
     steps
 }
 
-fn digest_md5(dice: &mut Dice) -> Vec<Step> {
+fn digest_md5(dice: &mut Rng) -> Vec<Step> {
     let (user, password) = dice.pick(&SASL_USERS);
     let right = Step::Respond(user, password, Flaw::None);
     let response = match dice.below(16) {

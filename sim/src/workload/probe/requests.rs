@@ -7,7 +7,7 @@ use crate::oracles::login::digest_id;
 use crate::oracles::model::QUOTAS;
 use crate::oracles::policy::SASL_WILDCARD;
 use crate::oracles::wire::{Request, Tap};
-use sim_core::internal::Dice;
+use sim_core::internal::Rng;
 
 const SUBJECTS: [(&str, &str); 16] = [
     ("auth", ""),
@@ -46,7 +46,7 @@ type Acl = Vec<(i32, &'static str, String)>;
 
 /// Draws requests.
 pub(super) struct Requests<'r> {
-    dice: &'r mut Dice,
+    dice: &'r mut Rng,
     top: &'r str,
     tap: &'r Tap,
     /// Events go by the identities that a connection has when they fire, which is unknown while credentials are in
@@ -56,7 +56,7 @@ pub(super) struct Requests<'r> {
 }
 
 impl<'r> Requests<'r> {
-    pub(super) fn new(dice: &'r mut Dice, top: &'r str, tap: &'r Tap, may_watch: bool) -> Self {
+    pub(super) fn new(dice: &'r mut Rng, top: &'r str, tap: &'r Tap, may_watch: bool) -> Self {
         let knows_keeper = tap.logins.caller(tap.frames.len()).knows_keeper;
         Requests {
             uses_keeper: knows_keeper || dice.percent(3),

@@ -6,7 +6,7 @@ use recipes::{
     Addition, Attendance, Cache, Claim, Consumer, Contender, Delivery, Form, Gate, Lease,
     Participant, Place, Pool, Presence, Producer, Seat, Standing, Tenure,
 };
-use sim_core::internal::Dice;
+use sim_core::internal::Rng;
 use zk_types::{Acl, SessionId};
 
 /// The directory of each recipe.
@@ -52,7 +52,7 @@ pub(crate) enum Layout {
 }
 
 impl Play {
-    pub(crate) fn draw(dice: &mut Dice) -> Play {
+    pub(crate) fn draw(dice: &mut Rng) -> Play {
         let layouts = [Layout::Kazoo, Layout::Curator];
         match dice.below(16) {
             0 => Play::Lock(Claim::Lock),

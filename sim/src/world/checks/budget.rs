@@ -5,7 +5,7 @@ use crate::oracles::broken::Broken;
 use crate::oracles::council::{Rule, Servers, bit};
 use crate::oracles::evidence::DurableDisk;
 use crate::world::host::Host;
-use sim_core::internal::{Dice, SimDisk, is_snapshot};
+use sim_core::internal::{Rng, SimDisk, is_snapshot};
 use wal::File;
 use zk_types::Membership;
 
@@ -132,7 +132,7 @@ impl Checks {
         &mut self,
         server: usize,
         host: &Host,
-        dice: &mut Dice,
+        dice: &mut Rng,
     ) -> Result<Option<(File, usize)>, Broken> {
         self.durability.look_at(server, &host.disk)?;
         if dice.percent(60) {
@@ -178,8 +178,8 @@ impl DurableDisk for SimDisk {
         SimDisk::durable_version(self)
     }
 
-    fn upheavals(&self) -> u64 {
-        SimDisk::upheavals(self)
+    fn external_changes(&self) -> u64 {
+        SimDisk::external_changes(self)
     }
 
     fn durable_files(&self) -> impl Iterator<Item = (&File, &[u8])> {

@@ -5,7 +5,7 @@ use super::{Around, Death, Host, HostEvent, Step, Waiting};
 use crate::faults::nemesis::Fate;
 use crate::oracles::broken::{Broken, server_name};
 use crate::world::Event;
-use sim_core::internal::{Domain, Failure, Micros};
+use sim_core::internal::{DiskError, Domain, Micros};
 use std::collections::VecDeque;
 use std::mem;
 use wal::{DiskOp, DiskTask};
@@ -52,7 +52,7 @@ pub(super) struct Running {
     /// The last write it may cover.
     last_write: u64,
     since: Micros,
-    failure: Option<Failure>,
+    failure: Option<DiskError>,
     /// Whether the server was told that the operation waits for space.
     is_told: bool,
     /// Tries for lack of space in a row during which the server was idle.
@@ -170,11 +170,11 @@ impl Host {
     }
 
     /// As in the shells, a write waits for space until the server asks to be stopped.
-    fn waits_for_space(&self, failure: Failure, running: &Running) -> bool {
+    fn waits_for_space(&self, failure: DiskError, running: &Running) -> bool {
         let op = &running.task.op;
         let writes = matches!(op, DiskOp::Write { .. } | DiskOp::Allocate { .. });
         let must_stop = running.is_told && self.out_of_space == Some(op.directory());
-        failure == Failure::Full && writes && !must_stop
+        failure == DiskError::Full && writes && !must_stop
     }
 
     fn try_again(

@@ -6,12 +6,12 @@ use crate::report::trace::Recorder;
 use crate::world::panics;
 use replica::io::Input;
 use replica::{ConnId, PeerPort, Replica, accepted_link};
-use sim_core::internal::{ConnNumber, Domain, Port, Side, Told, What};
+use sim_core::internal::{ConnNumber, Domain, Port, Side, SocketEvent, SocketIo};
 use wal::FreeSpace;
 
 impl Host {
     /// Something came from the network.
-    pub(crate) fn told(&mut self, told: Told, around: &mut Around<'_>) {
+    pub(crate) fn told(&mut self, told: SocketEvent, around: &mut Around<'_>) {
         if told.process == self.process && self.replica.is_some() {
             self.inbox.push_back(Waiting::Told(told));
             self.wake(around);
@@ -81,47 +81,48 @@ impl Host {
                     .record(|recorder| recorder.disk_heard(self.index, id));
                 self.handle(Input::DiskDone { id, bytes }, around)
             }
-            Waiting::Told(Told {
-                conn, side, what, ..
-            }) => {
+            Waiting::Told(SocketEvent { conn, side, io, .. }) => {
                 let purpose = self.purposes.get(&conn).copied();
-                around.notes.record(|recorder| match &what {
-                    What::Bytes(bytes) => {
+                around.notes.record(|recorder| match &io {
+                    SocketIo::Bytes(bytes) => {
                         recorder.received(self.index, conn, side.other(), bytes.len());
                     }
-                    What::Closed if purpose.is_some() => recorder.lost(self.index, conn),
-                    What::Closed | What::Accepted(_) | What::Connected | What::Sent(_) => {
+                    SocketIo::Closed if purpose.is_some() => recorder.lost(self.index, conn),
+                    SocketIo::Closed
+                    | SocketIo::Accepted(_)
+                    | SocketIo::Connected
+                    | SocketIo::Sent(_) => {
                         recorder.handles_nothing();
                     }
                 });
-                match (what, purpose) {
-                    (What::Accepted(port), None) => self.accept(conn, side, port, around),
-                    (What::Connected, Some(Purpose::Link(link))) => {
+                match (io, purpose) {
+                    (SocketIo::Accepted(port), None) => self.accept(conn, side, port, around),
+                    (SocketIo::Connected, Some(Purpose::Link(link))) => {
                         self.records.connected(link);
                         self.handle(Input::PeerConnected { link }, around)
                     }
-                    (What::Bytes(bytes), Some(Purpose::Link(link))) => {
+                    (SocketIo::Bytes(bytes), Some(Purpose::Link(link))) => {
                         let (wire, bytes) = ((conn, side.other()), &bytes);
                         let now = around.queue.now();
                         around.checks.heard(self.index, wire, now, bytes);
                         self.handle(Input::PeerBytes { link, bytes }, around)
                     }
-                    (What::Bytes(bytes), Some(Purpose::Client(conn))) => self.handle(
+                    (SocketIo::Bytes(bytes), Some(Purpose::Client(conn))) => self.handle(
                         Input::ClientBytes {
                             conn,
                             bytes: &bytes,
                         },
                         around,
                     ),
-                    (What::Sent(bytes), Some(Purpose::Client(conn))) => {
+                    (SocketIo::Sent(bytes), Some(Purpose::Client(conn))) => {
                         self.handle(Input::ClientSent { conn, bytes }, around)
                     }
-                    (What::Closed, Some(Purpose::Link(link))) => {
+                    (SocketIo::Closed, Some(Purpose::Link(link))) => {
                         self.purposes.remove(&conn);
                         self.links.remove(&link);
                         self.handle(Input::PeerClosed { link }, around)
                     }
-                    (What::Closed, Some(Purpose::Client(id))) => {
+                    (SocketIo::Closed, Some(Purpose::Client(id))) => {
                         self.purposes.remove(&conn);
                         self.conns.remove(&id);
                         self.handle(Input::ClientClosed { conn: id }, around)
@@ -129,11 +130,11 @@ impl Host {
                     // What is left of a connection that the server closed, and what a peer's
                     // socket has taken, which nobody asks for.
                     (
-                        What::Accepted(_)
-                        | What::Connected
-                        | What::Bytes(_)
-                        | What::Sent(_)
-                        | What::Closed,
+                        SocketIo::Accepted(_)
+                        | SocketIo::Connected
+                        | SocketIo::Bytes(_)
+                        | SocketIo::Sent(_)
+                        | SocketIo::Closed,
                         _,
                     ) => Ok(Step::Alive),
                 }
@@ -148,7 +149,7 @@ impl Host {
         port: Port,
         around: &mut Around<'_>,
     ) -> Result<Step, Broken> {
-        around.net.taken(self.index, port);
+        around.net.accepted(self.index, port);
         let peer_port = match port {
             Port::Election => PeerPort::Election,
             Port::Quorum => PeerPort::Quorum,

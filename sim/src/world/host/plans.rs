@@ -3,7 +3,7 @@
 use super::{Death, Host};
 use crate::faults::nemesis::Fate;
 use crate::world::swarm::Swarm;
-use sim_core::internal::{Micros, Trouble};
+use sim_core::internal::{IoFault, Micros};
 use std::ops::Range;
 
 impl Host {
@@ -29,8 +29,8 @@ impl Host {
     }
 
     /// Dies by `fate` when an operation of the disk fails.
-    pub(crate) fn fail_disk(&mut self, trouble: Trouble, fate: Fate) {
-        self.disk.set_trouble(Some(trouble));
+    pub(crate) fn fail_disk(&mut self, trouble: IoFault, fate: Fate) {
+        self.disk.set_io_fault(Some(trouble));
         self.disk_fate = Some(fate);
     }
 
@@ -63,6 +63,6 @@ impl Host {
         self.disk_fate = None;
         self.disk_slow = 1;
         self.disk.crash_after(None);
-        self.disk.calm();
+        self.disk.stop_faults();
     }
 }

@@ -5,7 +5,7 @@ use crate::oracles::broken::Broken;
 use recording::{RecordTo, Recorder, record};
 use replica::io::{Input, Output};
 use replica::{Replica, Settings, StartError};
-use sim_core::internal::{Told, What};
+use sim_core::internal::{SocketEvent, SocketIo};
 use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
@@ -19,7 +19,7 @@ pub(super) struct Records {
     directory: Option<PathBuf>,
     recorder: Option<Recorder>,
     up: BTreeSet<LinkId>,
-    late: Vec<Told>,
+    late: Vec<SocketEvent>,
 }
 
 impl Clone for Records {
@@ -90,13 +90,12 @@ impl Records {
     }
 
     /// Keeps news that a shell tells after a batch: bytes that sockets took, and ended connections.
-    pub(super) fn keeps(&mut self, told: &Told, purpose: Option<Purpose>) -> bool {
-        let waits = match (&told.what, purpose) {
-            (What::Sent(_), _) | (What::Closed, Some(Purpose::Client(_))) => true,
-            (What::Closed, Some(Purpose::Link(link))) => self.up.contains(&link),
-            (What::Closed, None) | (What::Accepted(_) | What::Connected | What::Bytes(_), _) => {
-                false
-            }
+    pub(super) fn keeps(&mut self, told: &SocketEvent, purpose: Option<Purpose>) -> bool {
+        let waits = match (&told.io, purpose) {
+            (SocketIo::Sent(_), _) | (SocketIo::Closed, Some(Purpose::Client(_))) => true,
+            (SocketIo::Closed, Some(Purpose::Link(link))) => self.up.contains(&link),
+            (SocketIo::Closed, None)
+            | (SocketIo::Accepted(_) | SocketIo::Connected | SocketIo::Bytes(_), _) => false,
         };
         let keeps = waits && self.directory.is_some();
         if keeps {
@@ -106,9 +105,9 @@ impl Records {
     }
 
     /// What was kept, ends last.
-    pub(super) fn take_late(&mut self) -> Vec<Told> {
+    pub(super) fn take_late(&mut self) -> Vec<SocketEvent> {
         let mut late = std::mem::take(&mut self.late);
-        late.sort_by_key(|told| told.what == What::Closed);
+        late.sort_by_key(|told| told.io == SocketIo::Closed);
         late
     }
 }

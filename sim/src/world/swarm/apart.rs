@@ -4,7 +4,7 @@ use super::{Locality, MemberLists, Minority, rate};
 use crate::world::draws::Stream;
 use crate::world::host::PeerProofs;
 use crate::world::options::Profile;
-use sim_core::internal::{Dice, Law, Micros, NetKnobs, Volume};
+use sim_core::internal::{LatencyModel, Micros, NetKnobs, Rng, Volume};
 
 /// A draw of its own; 0 is everything else.
 #[derive(Clone, Copy, Debug)]
@@ -35,27 +35,27 @@ pub(super) enum Apart {
 }
 
 impl Apart {
-    pub(super) fn dice(self, seed: u64) -> Dice {
-        Dice::new(seed, Stream::Swarm, self as u64)
+    pub(super) fn dice(self, seed: u64) -> Rng {
+        Rng::new(seed, Stream::Swarm, self as u64)
     }
 }
 
-pub(super) fn net_knobs(dice: &mut Dice, seed: u64, profile: Profile, tick: Micros) -> NetKnobs {
-    let latency_min = dice.octaves(20, 500);
+pub(super) fn net_knobs(dice: &mut Rng, seed: u64, profile: Profile, tick: Micros) -> NetKnobs {
+    let latency_min = dice.log_uniform(20, 500);
     let calm = profile == Profile::Quiet || dice.percent(20);
     let apart = &mut Apart::Network.dice(seed);
     NetKnobs {
         latency_min,
-        latency_max: latency_min + dice.octaves(10, (tick / 40).max(20)),
+        latency_max: latency_min + dice.log_uniform(10, (tick / 40).max(20)),
         rechunk: if calm { 0 } else { rate(dice, 1_000, 500_000) },
         late: if calm { 0 } else { rate(dice, 100, 50_000) },
         late_max: tick / 2,
-        socket_bytes: usize::try_from(dice.octaves(512, 262_144)).expect("small"),
+        socket_bytes: usize::try_from(dice.log_uniform(512, 262_144)).expect("small"),
         abrupt: if calm { 0 } else { rate(dice, 1_000, 500_000) },
-        law: apart.pick(&Law::ALL),
+        latency_model: apart.pick(&LatencyModel::ALL),
         is_mixed: apart.percent(30),
         backlog: if profile != Profile::Quiet && apart.percent(40) {
-            u32::try_from(apart.octaves(1, 16)).expect("small")
+            u32::try_from(apart.log_uniform(1, 16)).expect("small")
         } else {
             128
         },

@@ -4,7 +4,7 @@ use super::DiskFault;
 use crate::faults::nemesis::MishapKind;
 use crate::world::options::Profile;
 use serde::{Deserialize, Serialize};
-use sim_core::internal::Dice;
+use sim_core::internal::Rng;
 
 /// Kinds of faults that a world knows at least, if it knows any.
 const KINDS_LEAST: usize = 3;
@@ -193,7 +193,7 @@ impl Fault {
 }
 
 /// Draws which faults a seed knows, with their weights.
-pub(super) fn draw(dice: &mut Dice, profile: Profile, servers: usize) -> Vec<(Fault, u32)> {
+pub(super) fn draw(dice: &mut Rng, profile: Profile, servers: usize) -> Vec<(Fault, u32)> {
     let fault_free = profile == Profile::Quiet || dice.percent(9);
     let share = u32::try_from(dice.range(10, 90)).expect("small");
     let mut chosen = Vec::new();

@@ -19,7 +19,7 @@ pub(super) fn longest_tick(seed: u64) -> Option<Micros> {
 pub(super) fn backlog(seed: u64) -> usize {
     let dice = &mut Apart::Backlog.dice(seed);
     if dice.percent(50) {
-        usize::try_from(dice.octaves(128, 16_384)).expect("small")
+        usize::try_from(dice.log_uniform(128, 16_384)).expect("small")
     } else {
         16 << 20
     }

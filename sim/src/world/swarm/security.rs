@@ -106,7 +106,7 @@ impl Swarm {
         }
         if dice.percent(70) {
             self.requests_max = 1 + dice.index(4);
-            self.throttles.wait_max = dice.octaves(200, 50_000);
+            self.throttles.wait_max = dice.log_uniform(200, 50_000);
             self.throttles.closes_stale = dice.percent(40);
         }
         if dice.percent(30) {

@@ -12,7 +12,7 @@ fn a_clog_delays_even_the_first_packet() {
 }
 
 #[test]
-fn a_cap_lets_bytes_leave_one_behind_the_other() {
+fn a_bandwidth_limit_delays_bytes() {
     let (mut pair, conn) = Pair::connected(knobs());
     pair.net.cap(0, 1, Port::Client, 1_000);
     let sent_at = pair.queue.now();
@@ -31,7 +31,7 @@ fn a_cap_lets_bytes_leave_one_behind_the_other() {
 }
 
 #[test]
-fn what_comes_through_one_way_is_answered_by_nobody_after_the_cut() {
+fn a_one_way_cut_leaves_the_other_direction_open() {
     let (mut pair, conn) = Pair::connected(knobs());
     pair.net.lose_after(conn, Side::Dialler, 3);
     pair.net.send(conn, Side::Dialler, b"abcdef".to_vec());
@@ -41,27 +41,27 @@ fn what_comes_through_one_way_is_answered_by_nobody_after_the_cut() {
     pair.settle();
     assert_eq!(pair.bytes_at(1), b"abc");
     assert_eq!(pair.bytes_at(0), b"other way");
-    assert!(!pair.was_told(0, &What::Closed) && !pair.was_told(1, &What::Closed));
+    assert!(!pair.was_notified(0, &SocketIo::Closed) && !pair.was_notified(1, &SocketIo::Closed));
 }
 
 #[test]
-fn a_half_open_connection_tells_nobody_until_the_network_is_calm() {
+fn a_black_hole_goes_unnoticed_until_faults_stop() {
     let (mut pair, conn) = Pair::connected(knobs());
-    pair.net.halve(conn);
+    pair.net.blackhole(conn);
     pair.net.send(conn, Side::Dialler, b"anybody?".to_vec());
     pair.settle();
-    assert!(pair.bytes_at(1).is_empty() && !pair.was_told(0, &What::Closed));
-    pair.net.calm();
+    assert!(pair.bytes_at(1).is_empty() && !pair.was_notified(0, &SocketIo::Closed));
+    pair.net.stop_faults();
     pair.settle();
-    assert!(pair.was_told(0, &What::Closed) && !pair.was_told(1, &What::Closed));
+    assert!(pair.was_notified(0, &SocketIo::Closed) && !pair.was_notified(1, &SocketIo::Closed));
     pair.net.send(conn, Side::Accepter, b"and here?".to_vec());
     pair.settle();
-    assert!(pair.was_told(1, &What::Closed));
+    assert!(pair.was_notified(1, &SocketIo::Closed));
     assert!(pair.net.open().is_empty());
 }
 
 #[test]
-fn both_ends_of_a_finished_connection_first_hear_what_was_sent_before() {
+fn both_ends_receive_earlier_bytes_before_a_graceful_close() {
     let (mut pair, conn) = Pair::connected(knobs());
     pair.net
         .send(conn, Side::Dialler, b"to the accepter".to_vec());
@@ -71,12 +71,12 @@ fn both_ends_of_a_finished_connection_first_hear_what_was_sent_before() {
     pair.settle();
     assert_eq!(pair.bytes_at(1), b"to the accepter");
     assert_eq!(pair.bytes_at(0), b"to the dialler");
-    assert!(pair.was_told(0, &What::Closed) && pair.was_told(1, &What::Closed));
+    assert!(pair.was_notified(0, &SocketIo::Closed) && pair.was_notified(1, &SocketIo::Closed));
     assert!(pair.net.open().is_empty());
 }
 
 #[test]
-fn a_reader_that_stands_still_holds_bytes_whatever_its_process_wants() {
+fn a_stalled_reader_receives_nothing() {
     let (mut pair, conn) = Pair::connected(NetKnobs {
         socket_bytes: 10,
         ..knobs()
@@ -86,7 +86,7 @@ fn a_reader_that_stands_still_holds_bytes_whatever_its_process_wants() {
     pair.net.send(conn, Side::Dialler, vec![7; 25]);
     pair.settle();
     assert!(pair.bytes_at(1).is_empty());
-    assert!(!pair.was_told(0, &What::Sent(15)));
+    assert!(!pair.was_notified(0, &SocketIo::Sent(15)));
     pair.net.stall_reader(conn, Side::Accepter, false);
     pair.settle();
     assert_eq!(pair.bytes_at(1).len(), 25);
@@ -98,16 +98,16 @@ fn dials_are_refused_or_ignored_for_as_long_as_it_lasts() {
     pair.net.dials(0, 1, Port::Client, Dials::Refused);
     pair.net.dial(0, 1, Port::Client);
     pair.settle();
-    assert!(pair.was_told(0, &What::Closed) && pair.queue.now() < SYN_RETRY);
+    assert!(pair.was_notified(0, &SocketIo::Closed) && pair.queue.now() < SYN_RETRY);
     pair.net.dials(0, 1, Port::Client, Dials::Ignored);
     pair.net.dial(0, 1, Port::Client);
     pair.settle();
     assert!(pair.queue.now() > SYN_RETRY << (SYN_ATTEMPTS - 1));
-    assert!(!pair.was_told(0, &What::Connected));
-    pair.net.dials(0, 1, Port::Client, Dials::Heard);
+    assert!(!pair.was_notified(0, &SocketIo::Connected));
+    pair.net.dials(0, 1, Port::Client, Dials::Accepted);
     pair.net.dial(0, 1, Port::Client);
     pair.settle();
-    assert!(pair.was_told(0, &What::Connected));
+    assert!(pair.was_notified(0, &SocketIo::Connected));
 }
 
 #[test]
@@ -121,48 +121,53 @@ fn a_full_backlog_ignores_dials_until_the_process_takes_one() {
     }
     pair.settle();
     let connected = |pair: &Pair| {
-        let told = pair.told.iter();
-        told.filter(|told| told.what == What::Connected).count()
+        let event = pair.events.iter();
+        event
+            .filter(|event| event.io == SocketIo::Connected)
+            .count()
     };
     assert_eq!(connected(&pair), 2);
-    pair.net.taken(1, Port::Client);
+    pair.net.accepted(1, Port::Client);
     pair.net.dial(0, 1, Port::Client);
     pair.settle();
     assert_eq!(connected(&pair), 3);
-    assert!(pair.net.counts()["accept backlog full"] > 0);
+    assert!(pair.net.counters()["accept backlog full"] > 0);
 }
 
 #[test]
-fn names_lead_nowhere_or_elsewhere() {
+fn names_resolve_to_nothing_or_to_another_machine() {
     let mut pair = Pair::new(knobs());
     let third = pair.net.add_node(1);
     pair.net.up(third, 1);
-    pair.net.lead(0, 1, Name::Unknown);
+    pair.net.resolve_to(0, 1, Resolution::Unknown);
     pair.net.dial(0, 1, Port::Client);
     pair.settle();
-    assert!(pair.was_told(0, &What::Closed));
-    pair.net.lead(0, 1, Name::Of(2));
+    assert!(pair.was_notified(0, &SocketIo::Closed));
+    pair.net.resolve_to(0, 1, Resolution::To(2));
     let conn = pair.net.dial(0, 1, Port::Client);
     pair.settle();
-    assert!(pair.was_told(2, &What::Accepted(Port::Client)));
-    assert!(!pair.was_told(1, &What::Accepted(Port::Client)));
+    assert!(pair.was_notified(2, &SocketIo::Accepted(Port::Client)));
+    assert!(!pair.was_notified(1, &SocketIo::Accepted(Port::Client)));
     assert_eq!(pair.net.ends(conn), Some((0, 2, Port::Client)));
 }
 
 #[test]
-fn every_law_delays_and_says_so() {
-    for law in Law::ALL {
-        let (mut pair, conn) = Pair::connected(NetKnobs { law, ..knobs() });
+fn every_latency_model_is_counted() {
+    for model in LatencyModel::ALL {
+        let (mut pair, conn) = Pair::connected(NetKnobs {
+            latency_model: model,
+            ..knobs()
+        });
         pair.net.send(conn, Side::Dialler, b"x".to_vec());
         pair.settle();
-        assert_eq!(pair.net.counts(), [(law.name(), 1)].into());
+        assert_eq!(pair.net.counters(), [(model.name(), 1)].into());
     }
     let knobs = NetKnobs {
         is_mixed: true,
         ..knobs()
     };
-    let laws = [(0, 1), (1, 0), (0, 2), (2, 0)].map(|(from, to)| knobs.law(from, to));
-    assert!(laws.iter().any(|law| *law != laws[0]));
+    let models = [(0, 1), (1, 0), (0, 2), (2, 0)].map(|(from, to)| knobs.latency_model(from, to));
+    assert!(models.iter().any(|model| *model != models[0]));
 }
 
 #[test]
@@ -176,6 +181,6 @@ fn bytes_of_a_connection_that_was_replaced_still_arrive() {
     pair.settle();
     pair.net.send(new, Side::Dialler, b"new".to_vec());
     pair.settle();
-    let late = pair.net.counts()["bytes of a closed end"];
+    let late = pair.net.counters()["bytes of a closed end"];
     assert_eq!(late, 1);
 }

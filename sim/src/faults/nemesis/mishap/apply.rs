@@ -4,7 +4,7 @@ use super::Mishap;
 use crate::faults::nemesis::Breakage;
 use crate::world::World;
 use crate::world::net::Machine;
-use sim_core::internal::{Dials, Name, Node, Port};
+use sim_core::internal::{Dials, Node, Port, Resolution};
 
 impl World {
     pub(in crate::faults::nemesis) fn is_mishap_possible(&self, mishap: &Mishap) -> bool {
@@ -66,7 +66,7 @@ impl World {
             }
             Mishap::Halve { conn } => {
                 if let Some(conn) = self.net.open_by_name(conn) {
-                    self.net.halve(conn);
+                    self.net.blackhole(conn);
                 }
             }
             Mishap::StallReader { conn, side, length } => {
@@ -91,8 +91,8 @@ impl World {
                 length,
             } => {
                 if let Some(from) = self.net.node(from) {
-                    let name = instead.map_or(Name::Unknown, Name::Of);
-                    self.net.lead(from, to, name);
+                    let name = instead.map_or(Resolution::Unknown, Resolution::To);
+                    self.net.resolve_to(from, to, name);
                     self.relent_after(length, Breakage::Name(from, to));
                 }
             }
@@ -122,8 +122,8 @@ impl World {
         match *breakage {
             Breakage::Cap(from, to, port) => self.net.cap(from, to, port, 0),
             Breakage::Reader(conn, side) => self.net.stall_reader(conn, side, false),
-            Breakage::Dials(server, port) => self.dials(server, port, Dials::Heard),
-            Breakage::Name(from, to) => self.net.lead(from, to, Name::Right),
+            Breakage::Dials(server, port) => self.dials(server, port, Dials::Accepted),
+            Breakage::Name(from, to) => self.net.resolve_to(from, to, Resolution::Correct),
             Breakage::SlowCpu(server) => self.hosts[server].slow_cpu(1),
             Breakage::FrozenWall(server) => self.hosts[server].thaw_wall(),
             Breakage::Paths(_)

@@ -27,13 +27,13 @@ impl World {
                 machine: self.any_machine(),
                 by: {
                     let tick = self.swarm.tick;
-                    self.nemesis.dice.octaves((tick / 50).max(1), tick)
+                    self.nemesis.dice.log_uniform((tick / 50).max(1), tick)
                 },
                 length: self.nemesis.duration(&self.swarm),
             }),
             MishapKind::BandwidthCap => Some(Mishap::Cap {
                 machine: self.any_machine(),
-                rate: self.nemesis.dice.octaves(2_000, 200_000),
+                rate: self.nemesis.dice.log_uniform(2_000, 200_000),
                 length: self.nemesis.duration(&self.swarm),
             }),
             MishapKind::CutOneWay
@@ -46,7 +46,7 @@ impl World {
             MishapKind::NameChanged => Some(self.draw_name(true)),
             MishapKind::SlowCpu => Some(Mishap::SlowCpu {
                 server: self.any_server(),
-                times: self.nemesis.dice.octaves(4, 200),
+                times: self.nemesis.dice.log_uniform(4, 200),
                 length: self.nemesis.duration(&self.swarm),
             }),
             MishapKind::FrozenWall => return self.draw_frozen_wall(),
@@ -156,7 +156,7 @@ impl World {
             return Some(Mishap::Halve { conn });
         }
         if kind == MishapKind::CutOneWay {
-            let bytes = usize::try_from(dice.octaves(1, 20_000)).expect("small");
+            let bytes = usize::try_from(dice.log_uniform(1, 20_000)).expect("small");
             return Some(Mishap::LoseAfter { conn, side, bytes });
         }
         let length = self.nemesis.duration(&self.swarm);
@@ -176,7 +176,7 @@ impl World {
     fn draw_migration(&mut self) -> Vec<Action> {
         let server = self.any_server();
         let length = self.nemesis.duration(&self.swarm);
-        let by = i64::try_from(self.nemesis.dice.octaves(1, 100_000)).expect("small");
+        let by = i64::try_from(self.nemesis.dice.log_uniform(1, 100_000)).expect("small");
         let by_ms = if self.nemesis.dice.percent(50) {
             by
         } else {
@@ -197,7 +197,7 @@ impl World {
             let mut fate = self.nemesis.power_loss(&self.swarm);
             fate.restart_after = Some(length / 8);
             actions.push(Action::Die { server, fate });
-            let effects = self.nemesis.dice.octaves(10, 1_000);
+            let effects = self.nemesis.dice.log_uniform(10, 1_000);
             actions.push(Action::DieAgain {
                 server,
                 effects,
@@ -225,11 +225,11 @@ impl World {
             let limits = Limits {
                 init_limit: small(dice.range(5.min(init.into()), init.into())),
                 sync_limit: small(dice.range(2.min(sync.into()), sync.into())),
-                snapshot_txns: small(dice.octaves(3, 2_000)),
-                segment_bytes: dice.octaves(4_096, 262_144),
-                window_bytes_max: usize::try_from(dice.octaves(256, 1 << 20)).expect("small"),
-                chunk_bytes: small(dice.octaves(64, 65_536)),
-                outstanding_max: small(dice.octaves(2, 1_000)),
+                snapshot_txns: small(dice.log_uniform(3, 2_000)),
+                segment_bytes: dice.log_uniform(4_096, 262_144),
+                window_bytes_max: usize::try_from(dice.log_uniform(256, 1 << 20)).expect("small"),
+                chunk_bytes: small(dice.log_uniform(64, 65_536)),
+                outstanding_max: small(dice.log_uniform(2, 1_000)),
             };
             actions.push(Action::Mishap(Mishap::Retune { server, limits }));
         }
@@ -272,7 +272,7 @@ impl World {
             1..20 => 1_000,
             _ => 40,
         };
-        let count = dice.octaves(most / 10, most);
+        let count = dice.log_uniform(most / 10, most);
         Mishap::Storm {
             kind,
             server: self.any_server(),

@@ -7,7 +7,7 @@ use crate::operator::migration::setup::Release;
 use crate::oracles::broken::Broken;
 use crate::world::host::Around;
 use ops_core::finish::CUTOVER_ZNODE;
-use sim_core::internal::{ConnNumber, Micros, WORLD_BEGINS_MS};
+use sim_core::internal::{ConnNumber, Micros, START_WALL_MS};
 use zk_proto::Xid;
 use zk_types::{ErrorCode, Op, SessionId, Txn, TxnHeader, WallTime, Zxid};
 
@@ -117,7 +117,7 @@ impl Apache {
             session,
             cxid,
             zxid: Zxid(last.0 + 1),
-            time: WallTime(WORLD_BEGINS_MS + i64::try_from(now / 1_000).expect("runs are short")),
+            time: WallTime(START_WALL_MS + i64::try_from(now / 1_000).expect("runs are short")),
         };
         let txn = match self.check_session(from, session, op, now) {
             Ok(()) => self.proposed.prepare(&header, op),
@@ -172,7 +172,7 @@ impl Apache {
 
     pub(super) fn enqueue(&mut self, work: Work, around: &mut Around<'_>) {
         if self.pipeline.is_empty() {
-            let delay = self.dice.octaves(200, around.swarm.tick / 10);
+            let delay = self.dice.log_uniform(200, around.swarm.tick / 10);
             around
                 .queue
                 .after(delay, ApacheEvent::Commit(self.epoch).into());

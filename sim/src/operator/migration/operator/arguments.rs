@@ -4,15 +4,15 @@ use crate::operator::migration::apache::Apache;
 use crate::operator::migration::setup::{Setup, host};
 use crate::oracles::broken::server_name;
 use ops_core::finish::Options;
-use sim_core::internal::{Dice, Node};
+use sim_core::internal::{Node, Rng};
 use std::time::Duration;
 
 /// Makes a second name for a host.
 const DOMAIN: &str = ".example";
 
-pub(super) fn correct(setup: Setup, servers: usize, dice: &mut Dice) -> Options {
+pub(super) fn correct(setup: Setup, servers: usize, dice: &mut Rng) -> Options {
     let old = (0..setup.servers()).filter(|server| setup.down != Some(*server));
-    let timeout = Duration::from_millis(dice.octaves(500, 8_000));
+    let timeout = Duration::from_millis(dice.log_uniform(500, 8_000));
     let mut options = Options::new(
         (0..servers).map(server_name).collect(),
         old.map(host).collect(),
@@ -24,7 +24,7 @@ pub(super) fn correct(setup: Setup, servers: usize, dice: &mut Dice) -> Options 
 }
 
 /// Makes a mistake in about every other command line.
-pub(super) fn slip(options: &mut Options, setup: Setup, dice: &mut Dice) {
+pub(super) fn slip(options: &mut Options, setup: Setup, dice: &mut Rng) {
     let Options { new, old, down, .. } = options;
     let (one_new, one_old) = (dice.index(new.len()), dice.index(old.len()));
     let alias_of_next =

@@ -3,7 +3,7 @@
 use crate::oracles::wire::Tap;
 use crate::world::World;
 use ops_core::finish::{CUTOVER_ZNODE, Identity, Input, Output, Write, WriteError};
-use sim_core::internal::{Micros, Side, Told, What};
+use sim_core::internal::{Micros, Side, SocketEvent, SocketIo};
 use zk_proto::{
     ConnectRequest, ConnectResponse, FRAME_BYTES_MAX_DEFAULT, FrameDecoder, Incoming, OpCode,
     ReplyHeader, Request, Response, Xid,
@@ -38,13 +38,13 @@ impl Call {
         }
     }
 
-    pub(super) fn told(&mut self, told: Told, world: &mut World) {
+    pub(super) fn told(&mut self, told: SocketEvent, world: &mut World) {
         let mut out = Vec::new();
-        match (told.what, &self.request) {
-            (What::Closed, _) => self.ends_at = world.queue.now(),
-            (What::Connected, Output::Ask { word, .. }) => out.extend(word.bytes()),
-            (What::Bytes(bytes), Output::Ask { .. }) => self.received.extend(bytes),
-            (What::Connected, _) => {
+        match (told.io, &self.request) {
+            (SocketIo::Closed, _) => self.ends_at = world.queue.now(),
+            (SocketIo::Connected, Output::Ask { word, .. }) => out.extend(word.bytes()),
+            (SocketIo::Bytes(bytes), Output::Ask { .. }) => self.received.extend(bytes),
+            (SocketIo::Connected, _) => {
                 let server = world.net.ends(told.conn).map_or(0, |(_, to, _)| to);
                 self.tap = Some(world.taps.len());
                 world
@@ -59,8 +59,8 @@ impl Call {
                 }
                 .encode(&mut out);
             }
-            (What::Bytes(bytes), _) => self.on_bytes(&bytes, &mut out, world),
-            (What::Accepted(_) | What::Sent(_), _) => {}
+            (SocketIo::Bytes(bytes), _) => self.on_bytes(&bytes, &mut out, world),
+            (SocketIo::Accepted(_) | SocketIo::Sent(_), _) => {}
         }
         if let Some(tap) = self.tap {
             let when = (world.chain.events(), world.queue.now());

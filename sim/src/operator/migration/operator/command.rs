@@ -8,7 +8,7 @@ use crate::operator::migration::setup::{Setup, host};
 use crate::oracles::broken::{Broken, client_name};
 use crate::world::World;
 use ops_core::finish::{Error, Finish, Input, Options, Output, Write};
-use sim_core::internal::{ConnNumber, Dice, Micros, Node, Port, Side, Told};
+use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent};
 use std::collections::BTreeMap;
 use zk_types::Instant;
 
@@ -40,7 +40,7 @@ impl Command {
         self.calls.contains_key(&conn)
     }
 
-    pub(super) fn told(&mut self, told: Told, world: &mut World) {
+    pub(super) fn told(&mut self, told: SocketEvent, world: &mut World) {
         let call = self
             .calls
             .get_mut(&told.conn)
@@ -58,7 +58,7 @@ impl Command {
     pub(super) fn advance(
         &mut self,
         (node, apache): (Node, &Apache),
-        dice: &mut Dice,
+        dice: &mut Rng,
         world: &mut World,
     ) -> Result<Option<Result<(), Error>>, Broken> {
         let now = world.queue.now();

@@ -1,11 +1,11 @@
-//! Counts the faults in streams, to prove that the faults happened.
+//! Counts network faults, so that tests can check that they occur.
 
-use super::Law;
+use super::LatencyModel;
 use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Counts {
-    pub(super) by_law: [u64; Law::ALL.len()],
+pub(super) struct Counters {
+    pub(super) by_model: [u64; LatencyModel::ALL.len()],
     pub(super) late: u64,
     pub(super) rechunked: u64,
     pub(super) single_bytes: u64,
@@ -18,13 +18,13 @@ pub(super) struct Counts {
     pub(super) refused: u64,
     pub(super) ignored: u64,
     pub(super) unresolved: u64,
-    pub(super) misled: u64,
+    pub(super) misresolved: u64,
 }
 
-impl Counts {
-    /// The faults that happened, by name; a latency law with any delay counts once.
+impl Counters {
+    /// The faults that occurred, by name. A latency model that was used counts once.
     pub(super) fn named(&self) -> BTreeMap<&'static str, u64> {
-        let laws = Law::ALL.iter().zip(self.by_law);
+        let models = LatencyModel::ALL.iter().zip(self.by_model);
         let others = [
             ("late bytes", self.late),
             ("re-chunked", self.rechunked),
@@ -38,9 +38,10 @@ impl Counts {
             ("dials refused", self.refused),
             ("dials ignored", self.ignored),
             ("names not resolved", self.unresolved),
-            ("names that led elsewhere", self.misled),
+            ("names that led elsewhere", self.misresolved),
         ];
-        laws.map(|(law, count)| (law.name(), count.min(1)))
+        models
+            .map(|(model, count)| (model.name(), count.min(1)))
             .chain(others)
             .filter(|(_, count)| *count > 0)
             .collect()

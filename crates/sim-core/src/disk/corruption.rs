@@ -1,13 +1,13 @@
-//! Damage to what a disk holds.
+//! Corruption and loss of stored data.
 
 use super::{FAULT_STREAM, SECTOR, SimDisk};
-use crate::rng::Dice;
+use crate::rng::Rng;
 use std::cmp::Reverse;
 use wal::{Directory, File};
 
 impl SimDisk {
     /// Flips a bit of a durable byte.
-    pub fn rot(&mut self, file: &File, offset: usize, bit: u8) {
+    pub fn flip_bit(&mut self, file: &File, offset: usize, bit: u8) {
         self.change(file, |bytes| {
             if let Some(byte) = bytes.get_mut(offset) {
                 *byte ^= 1 << bit;
@@ -15,34 +15,33 @@ impl SimDisk {
         });
     }
 
-    /// Whether a promise that counts was ever durable: the identity is written last, and nobody relies on earlier
-    /// files.
+    /// Whether the disk has a valid promise. The identity file is written last, and earlier files do not count without it.
     pub fn has_promise(&self) -> bool {
-        let is_there = |name| self.durable.contains_key(&small(name));
+        let is_there = |name| self.durable.contains_key(&metadata_file(name));
         is_there("promise") && is_there("identity")
     }
 
-    /// Flips a bit in both copies of a small file. A start that failed may have left a repaired copy
-    /// in the cache, which is gone with the power.
+    /// Flips a bit in both copies in a metadata file. It also drops a repaired copy that a failed start left in the page
+    /// cache.
     pub fn lose_copies(&mut self, name: &str) {
-        let file = small(name);
+        let file = metadata_file(name);
         if let Some(number) = self.durable.get(&file) {
             let inode = self.inodes.get_mut(number).expect("a name has an inode");
             inode.pending.clear();
         }
         for offset in [8, 4096 + 8] {
-            self.rot(&file, offset, 0);
+            self.flip_bit(&file, offset, 0);
         }
     }
 
-    /// Whether a small file holds the same value twice, durably.
+    /// Whether a metadata file durably holds two equal copies.
     pub fn has_two_copies(&self, name: &str) -> bool {
-        let bytes = self.durable_file(&small(name)).unwrap_or_default();
+        let bytes = self.durable_file(&metadata_file(name)).unwrap_or_default();
         let (first, second) = bytes.split_at(bytes.len() / 2);
         first.len() == 4096 && first == second
     }
 
-    /// Leaves so many of a thousand parts of a durable file.
+    /// Truncates a durable file to `permille` thousandths of its length.
     pub fn truncate(&mut self, file: &File, permille: u32) {
         let kept = usize::try_from(permille).expect("small");
         self.change(file, |bytes| bytes.truncate(bytes.len() * kept / 1_000));
@@ -52,39 +51,38 @@ impl SimDisk {
     pub fn lose(&mut self, file: &File) {
         self.cached.remove(file);
         self.durable.remove(file);
-        self.upheaval();
+        self.note_external_change();
     }
 
-    /// A write went astray: the sector at `offset` is zeros, as before the first write, and its contents are in the last
-    /// sector of the file.
+    /// Misdirects a write: the sector at `offset` is zeroed, and its contents are in the file's last sector.
     pub fn misdirect(&mut self, file: &File, offset: usize) {
         let sector = offset / SECTOR;
         self.change(file, |bytes| {
             let last = bytes.len() / SECTOR;
             let (from, to) = (sector * SECTOR, ((sector + 1) * SECTOR).min(bytes.len()));
-            let astray = bytes[from..to].to_vec();
+            let misplaced = bytes[from..to].to_vec();
             bytes[from..to].fill(0);
             let there = last.saturating_sub(1) * SECTOR;
             let is_free = bytes[there..].iter().all(|byte| *byte == 0);
-            if is_free && there > from && bytes.len() >= there + astray.len() {
-                bytes[there..there + astray.len()].copy_from_slice(&astray);
+            if is_free && there > from && bytes.len() >= there + misplaced.len() {
+                bytes[there..there + misplaced.len()].copy_from_slice(&misplaced);
             }
         });
-        self.tally.count("misdirected write");
+        self.counters.count("misdirected write");
     }
 
-    /// The sector at `offset` is read wrong once.
+    /// Makes the next read of the sector at `offset` return another sector.
     pub fn misread(&mut self, file: &File, offset: usize, key: u64) {
         if let Some(number) = self.cached.get(file) {
             let count = self.inodes[number].cached.len().div_ceil(SECTOR);
             let sector = offset / SECTOR;
-            let dice = &mut Dice::new(key, FAULT_STREAM, 2);
-            let other = (sector + 1 + dice.index(count.max(2) - 1)) % count.max(1);
+            let rng = &mut Rng::new(key, FAULT_STREAM, 2);
+            let other = (sector + 1 + rng.index(count.max(2) - 1)) % count.max(1);
             self.misread = Some((file.clone(), sector, other));
         }
     }
 
-    /// The sector at `offset` cannot be read until it is written again.
+    /// Makes the sector at `offset` unreadable until it is written again.
     pub fn make_unreadable(&mut self, file: &File, offset: usize) {
         if let Some(number) = self.durable.get(file) {
             self.unreadable.insert((*number, offset / SECTOR));
@@ -97,10 +95,10 @@ impl SimDisk {
         self.unreadable.iter().any(|(inode, _)| used(inode))
     }
 
-    /// No sector that could be read is read wrong any more.
-    pub fn calm(&mut self) {
+    /// Cancels misdirected reads, I/O faults and lies.
+    pub fn stop_faults(&mut self) {
         self.misread = None;
-        self.trouble = None;
+        self.io_fault = None;
         self.lie = None;
     }
 
@@ -110,9 +108,9 @@ impl SimDisk {
         files.min_by_key(|file| Reverse(file.name.clone())).cloned()
     }
 
-    /// Adds stray files without a meaning.
-    pub fn litter(&mut self, key: u64) {
-        let dice = &mut Dice::new(key, FAULT_STREAM, 3);
+    /// Adds files that a server must ignore.
+    pub fn add_stray_files(&mut self, key: u64) {
+        let rng = &mut Rng::new(key, FAULT_STREAM, 3);
         let names = [
             (Directory::Data, "snapshot.tmp"),
             (Directory::Data, "staged.tmp"),
@@ -130,9 +128,9 @@ impl SimDisk {
                 directory,
                 name: name.to_owned(),
             };
-            if !self.cached.contains_key(&file) && dice.percent(60) {
-                let mut bytes = vec![0; dice.index(2_000)];
-                dice.fill(&mut bytes);
+            if !self.cached.contains_key(&file) && rng.percent(60) {
+                let mut bytes = vec![0; rng.index(2_000)];
+                rng.fill(&mut bytes);
                 let number = self.add(super::Inode::durable(bytes));
                 self.cached.insert(file.clone(), number);
                 self.durable.insert(file, number);
@@ -142,15 +140,15 @@ impl SimDisk {
     }
 
     /// Durable data changed without an operation of the server.
-    pub(super) fn upheaval(&mut self) {
+    pub(super) fn note_external_change(&mut self) {
         self.durable_version += 1;
-        self.upheavals += 1;
+        self.external_changes += 1;
     }
 
-    /// Exchanges the disks of two machines. Troubles of a machine stay with the machine.
+    /// Swaps the disks of two machines. I/O faults and full volumes stay with the machine.
     pub fn exchange(&mut self, other: &mut SimDisk) {
         std::mem::swap(self, other);
-        std::mem::swap(&mut self.trouble, &mut other.trouble);
+        std::mem::swap(&mut self.io_fault, &mut other.io_fault);
         std::mem::swap(&mut self.squeezed, &mut other.squeezed);
     }
 
@@ -158,19 +156,19 @@ impl SimDisk {
         if let Some(number) = self.durable.get(file) {
             let inode = self.inodes.get_mut(number).expect("a name has an inode");
             how(&mut inode.durable);
-            // What waits to be written is written over the damage.
+            // Pending writes overwrite the damage.
             inode.cached = inode.durable.clone();
             for write in &inode.pending {
                 super::put(&mut inode.cached, write.offset, &write.bytes);
             }
-            inode.given_up.clear();
-            self.upheaval();
+            inode.marked_clean.clear();
+            self.note_external_change();
         }
     }
 }
 
-/// A small file that stores its value twice.
-pub fn small(name: &str) -> File {
+/// A file that stores two copies of one value.
+pub fn metadata_file(name: &str) -> File {
     File {
         directory: Directory::Log,
         name: name.to_owned(),

@@ -1,21 +1,21 @@
-//! The words of the network: machines, ports, sides, and news for machines.
+//! The network's types: ports, connections, events and settings.
 
-use super::Law;
+use super::LatencyModel;
 use crate::clock::Micros;
 use serde::{Deserialize, Serialize};
 
-/// One connection, ever.
+/// A connection. Numbers are never reused.
 pub type ConnNumber = usize;
 
 /// The purpose of a connection, which is also the dialled port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Port {
-    /// Election port of a server.
+    /// A server's election port.
     Election,
-    /// Quorum port of a server.
+    /// A server's quorum port.
     Quorum,
-    /// Client port of a server.
+    /// A server's client port.
     Client,
 }
 
@@ -28,13 +28,14 @@ impl Port {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Side {
-    /// The one that dialled.
+    /// The end that dialled.
     Dialler,
-    /// The one that was dialled.
+    /// The end that was dialled.
     Accepter,
 }
 
 impl Side {
+    /// The opposite end.
     pub fn other(self) -> Side {
         match self {
             Side::Dialler => Side::Accepter,
@@ -42,6 +43,7 @@ impl Side {
         }
     }
 
+    /// 0 for the dialler, and 1 for the accepter.
     pub fn index(self) -> usize {
         match self {
             Side::Dialler => 0,
@@ -79,114 +81,115 @@ pub enum Target {
     Unresolved,
 }
 
-/// What the network wants to be called for.
+/// An event that the network has scheduled for itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NetEvent {
     /// A dial arrives.
     Syn {
         /// The connection.
         conn: ConnNumber,
-        /// How often it was tried before.
+        /// The number of earlier attempts.
         attempt: u32,
     },
     /// The answer to a dial arrives.
     SynAck {
         /// The connection.
         conn: ConnNumber,
-        /// Whether it was taken.
-        taken: bool,
+        /// Whether the connection was accepted.
+        is_accepted: bool,
     },
     /// Bytes of `side` arrive at the other end.
     Arrive {
         /// The connection.
         conn: ConnNumber,
-        /// Who sent.
+        /// The sender.
         side: Side,
     },
 }
 
-/// News from the network for a machine. `process` names the start of the machine that the news concerns.
+/// Something that happened on a process's socket.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Told {
+pub struct SocketEvent {
     /// The machine.
     pub node: Node,
-    /// Its start.
+    /// Which of the machine's processes, counted by starts.
     pub process: u64,
     /// The connection.
     pub conn: ConnNumber,
-    /// Its end of it.
+    /// The machine's end of the connection.
     pub side: Side,
-    /// What.
-    pub what: What,
+    /// What happened.
+    pub io: SocketIo,
 }
 
-/// What the network tells a machine.
+/// What happened on a socket.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum What {
-    /// A dial has come in.
+pub enum SocketIo {
+    /// A connection came in.
     Accepted(Port),
-    /// An own dial has come through.
+    /// A dial succeeded.
     Connected,
-    /// Bytes have come.
+    /// Bytes arrived.
     Bytes(Vec<u8>),
-    /// The socket has taken this many of the bytes it was given.
+    /// The socket accepted this many bytes for sending.
     Sent(usize),
     /// The connection is gone.
     Closed,
 }
 
-/// Whether and how a machine answers its network.
+/// How a machine responds to the network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Presence {
+pub(super) enum MachineState {
     /// A process listens.
     Up {
-        /// Its start.
+        /// Which of the machine's processes, counted by starts.
         process: u64,
     },
-    /// The machine runs, the process does not: dials are refused.
+    /// The machine is up without a process, so dials are refused.
     ProcessDown,
     /// Nothing answers.
     PowerOff,
 }
 
-/// How fast and how odd the network of a seed is; times in microseconds.
+/// The latency and the fault rates of a network. Times are in microseconds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetKnobs {
-    /// Shortest time a byte takes.
+    /// The lowest latency.
     pub latency_min: Micros,
-    /// Longest time, without faults.
+    /// The highest latency without faults.
     pub latency_max: Micros,
-    /// How often, in a million, a stream is handed over in small pieces.
+    /// Short reads, per million.
     pub rechunk: u32,
-    /// How often, in a million, a packet is late by up to `late_max`.
+    /// Latency spikes, per million.
     pub late: u32,
-    /// Most a late packet is late by.
+    /// The largest latency spike.
     pub late_max: Micros,
-    /// Bytes a socket takes before they arrive.
+    /// The size of a socket's send buffer.
     pub socket_bytes: usize,
-    /// How often, in a million, a close throws away what was not delivered yet.
+    /// Closes that discard undelivered bytes, per million.
     pub abrupt: u32,
-    /// How latency is spread.
-    pub law: Law,
-    /// Whether paths have latency laws of their own.
+    /// The latency distribution.
+    #[serde(rename = "law")]
+    pub latency_model: LatencyModel,
+    /// Whether each path has its own distribution.
     pub is_mixed: bool,
-    /// Connections that a port accepts before the process does.
+    /// The size of a port's accept backlog.
     pub backlog: u32,
 }
 
 impl NetKnobs {
-    /// How latency is spread on the way from one machine to another.
-    pub(super) fn law(&self, from: Node, to: Node) -> Law {
+    /// The latency distribution from one machine to another.
+    pub(super) fn latency_model(&self, from: Node, to: Node) -> LatencyModel {
         if self.is_mixed {
-            Law::ALL[(from * 5 + to * 3) % Law::ALL.len()]
+            LatencyModel::ALL[(from * 5 + to * 3) % LatencyModel::ALL.len()]
         } else {
-            self.law
+            self.latency_model
         }
     }
 }
 
 impl Default for NetKnobs {
-    /// The same latency for all bytes, without oddities.
+    /// Constant latency, and no faults.
     fn default() -> Self {
         NetKnobs {
             latency_min: 200,
@@ -196,7 +199,7 @@ impl Default for NetKnobs {
             late_max: 0,
             socket_bytes: 262_144,
             abrupt: 0,
-            law: Law::Uniform,
+            latency_model: LatencyModel::Uniform,
             is_mixed: false,
             backlog: 128,
         }
