@@ -374,6 +374,21 @@ impl SimDisk {
     }
 }
 
+/// Whether an operation waits for the medium, and not only for the page cache.
+pub fn is_sync(op: &DiskOp) -> bool {
+    match op {
+        DiskOp::Sync { .. }
+        | DiskOp::Truncate { .. }
+        | DiskOp::SyncDirectory { .. }
+        | DiskOp::Allocate { .. } => true,
+        DiskOp::Write { .. }
+        | DiskOp::Rename { .. }
+        | DiskOp::Recycle { .. }
+        | DiskOp::Remove { .. }
+        | DiskOp::Read { .. } => false,
+    }
+}
+
 fn put(contents: &mut Vec<u8>, offset: usize, bytes: &[u8]) {
     if bytes.is_empty() {
         return;

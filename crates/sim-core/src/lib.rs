@@ -3,19 +3,24 @@
 
 mod clock;
 mod disk;
+mod environment;
+mod fault;
 mod network;
 mod noise;
 mod queue;
 mod rng;
+
+pub use fault::Fault;
 
 /// The parts that this repository's other simulators are built from. They have no stable API.
 #[doc(hidden)]
 pub mod internal {
     pub use crate::clock::{Clock, Micros, SECOND, START_WALL_MS};
     pub use crate::disk::{
-        Counters, DiskError, IoFault, LieKind, SimDisk, Survival, Volume, is_snapshot,
+        Counters, DiskError, IoFault, LieKind, SimDisk, Survival, Volume, is_snapshot, is_sync,
         metadata_file,
     };
+    pub use crate::environment::{Environment, Event, Incoming, SocketId};
     pub use crate::network::{
         ConnKey, ConnNumber, Dials, LatencyModel, NetEvent, NetKnobs, Network, Node, Port,
         Resolution, Side, SocketEvent, SocketIo, Target,

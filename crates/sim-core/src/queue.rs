@@ -68,6 +68,15 @@ impl<E: Named> Queue<E> {
         self.now = entry.key.0.0;
         Some(entry.event)
     }
+
+    /// As [`Queue::pop`] if the next event is due by `until`. Otherwise advances the time to `until`.
+    pub fn pop_until(&mut self, until: Micros) -> Option<E> {
+        if self.heap.peek().is_some_and(|next| next.key.0.0 <= until) {
+            return self.pop();
+        }
+        self.now = self.now.max(until);
+        None
+    }
 }
 
 #[derive(Clone, Debug)]

@@ -5,7 +5,7 @@ use super::{Around, Death, Host, HostEvent, Step, Waiting};
 use crate::faults::nemesis::Fate;
 use crate::oracles::broken::{Broken, server_name};
 use crate::world::Event;
-use sim_core::internal::{DiskError, Domain, Micros};
+use sim_core::internal::{DiskError, Domain, Micros, is_sync};
 use std::collections::VecDeque;
 use std::mem;
 use wal::{DiskOp, DiskTask};
@@ -140,16 +140,10 @@ impl Host {
         let failure = self.disk.begin(&task.op).err();
         self.copies_are_safe(&task.op)?;
         let knobs = &around.swarm.disk;
-        let (low, high) = match task.op {
-            DiskOp::Sync { .. }
-            | DiskOp::Truncate { .. }
-            | DiskOp::SyncDirectory { .. }
-            | DiskOp::Allocate { .. } => knobs.sync,
-            DiskOp::Write { .. }
-            | DiskOp::Rename { .. }
-            | DiskOp::Recycle { .. }
-            | DiskOp::Remove { .. }
-            | DiskOp::Read { .. } => knobs.other,
+        let (low, high) = if is_sync(&task.op) {
+            knobs.sync
+        } else {
+            knobs.other
         };
         let lane_name = u64::try_from(lane).expect("a few lanes");
         let key = (self.start_name() << 2 | lane_name, self.lanes[lane].begun);

@@ -1,0 +1,159 @@
+//! The effects of each [`Fault`].
+
+use super::Environment;
+use crate::clock::Micros;
+use crate::disk::{IoFault, Survival};
+use crate::fault::Fault;
+use crate::network::{Network, Port};
+
+impl Environment {
+    /// Inflicts a fault now. Returns false if it does not apply.
+    ///
+    /// # Panics
+    /// If the fault names a machine that does not exist.
+    pub fn inflict(&mut self, fault: Fault) -> bool {
+        let count = self.machines.len();
+        assert!(
+            fault
+                .highest_machine()
+                .is_none_or(|machine| machine < count),
+            "cannot inflict \"{fault}\": there are {count} machines, numbered from 0"
+        );
+        let applies = self.applies(fault);
+        if applies {
+            self.faults.push((self.now(), fault));
+            self.apply(fault);
+        }
+        applies
+    }
+
+    /// The faults so far that applied, with their times.
+    pub fn faults(&self) -> &[(Micros, Fault)] {
+        &self.faults
+    }
+
+    /// Notes that a server has all data again, so that another disk may be wiped.
+    pub fn repaired(&mut self, server: usize) {
+        self.machines[server].is_wiped = false;
+    }
+
+    /// Ends a process, as if it had exited.
+    pub fn crash(&mut self, machine: usize) {
+        if let Some(process) = self.machines[machine].process.take() {
+            let interrupted = process.disk_queues.interrupted();
+            let disk = &mut self.machines[machine].disk;
+            disk.process_died(&interrupted, &mut self.rng);
+            self.network.process_down(machine);
+            self.stopped.push_back(machine);
+        }
+    }
+
+    fn applies(&self, fault: Fault) -> bool {
+        match fault {
+            Fault::Crash(machine) | Fault::ResetConnections(machine) => {
+                self.machines[machine].process.is_some()
+            }
+            Fault::Pause(machine) => self.is_active(machine),
+            Fault::Restart(machine) => !self.is_active(machine),
+            Fault::Partition(one, other) => one != other,
+            Fault::DiskError(machine) | Fault::StallDisk(machine) => machine < self.servers,
+            Fault::WipeDisk(machine) => {
+                let is_intact =
+                    |server: &usize| *server != machine && !self.machines[*server].is_wiped;
+                machine < self.servers
+                    && (0..self.servers).filter(is_intact).count() * 2 > self.servers
+            }
+            Fault::PowerLoss(_) | Fault::Isolate(_) | Fault::Heal => true,
+        }
+    }
+
+    fn apply(&mut self, fault: Fault) {
+        match fault {
+            Fault::Crash(machine) => self.crash(machine),
+            Fault::PowerLoss(machine) => self.cut_power(machine),
+            Fault::Pause(machine) => self.process(machine).expect("it is active").is_paused = true,
+            Fault::Restart(machine) => self.restart(machine),
+            Fault::Isolate(machine) => {
+                for server in (0..self.servers).filter(|server| *server != machine) {
+                    self.partition(machine, server);
+                }
+            }
+            Fault::Partition(one, other) => self.partition(one, other),
+            Fault::ResetConnections(machine) => {
+                for conn in self.process(machine).expect("it is up").sockets.conns() {
+                    self.network.reset(conn);
+                }
+            }
+            Fault::DiskError(machine) => {
+                let faults = [IoFault::WriteError, IoFault::ShortWrite, IoFault::SyncError];
+                let fault = self.rng.pick(&faults);
+                self.disk(machine).set_io_fault(Some(fault));
+            }
+            Fault::StallDisk(machine) => self.machines[machine].is_disk_stalled = true,
+            Fault::WipeDisk(machine) => {
+                self.cut_power(machine);
+                self.disk(machine).wipe();
+                self.machines[machine].is_wiped = true;
+            }
+            Fault::Heal => self.heal(),
+        }
+    }
+
+    fn cut_power(&mut self, machine: usize) {
+        let process = self.machines[machine].process.take();
+        self.stopped.extend(process.is_some().then_some(machine));
+        let interrupted = process.map_or_else(Vec::new, |it| it.disk_queues.interrupted());
+        let survival = self
+            .rng
+            .pick(&[Survival::Lost, Survival::Mixed, Survival::Torn]);
+        let disk = &mut self.machines[machine].disk;
+        disk.power_lost(&interrupted, survival, &mut self.rng);
+        self.network.power_off(machine);
+    }
+
+    fn restart(&mut self, machine: usize) {
+        match self.process(machine) {
+            Some(process) => {
+                process.is_paused = false;
+                self.wake(machine);
+            }
+            None => self.start(machine),
+        }
+    }
+
+    fn partition(&mut self, one: usize, other: usize) {
+        let pair = (one.min(other), one.max(other));
+        if self.partitions.insert(pair) {
+            self.for_each_path(pair, Network::block);
+        }
+    }
+
+    fn heal(&mut self) {
+        for pair in std::mem::take(&mut self.partitions) {
+            self.for_each_path(pair, Network::unblock);
+        }
+        for machine in 0..self.machines.len() {
+            self.resume_disk(machine);
+            self.disk(machine).stop_faults();
+            // An operation that has already failed would stop the process a moment later.
+            if self
+                .process(machine)
+                .is_some_and(|it| it.disk_queues.has_failed())
+            {
+                self.crash(machine);
+            }
+            self.restart(machine);
+        }
+    }
+
+    fn for_each_path(
+        &mut self,
+        (one, other): (usize, usize),
+        change: fn(&mut Network, usize, usize, Port),
+    ) {
+        for port in Port::ALL {
+            change(&mut self.network, one, other, port);
+            change(&mut self.network, other, one, port);
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! The faults that a test can inflict.
+
+use std::fmt;
+
+/// Something that goes wrong. Machines are numbered from 0, servers first.
+///
+/// A fault lasts until [`Fault::Heal`], or until [`Fault::Restart`] if it stopped a process. A fault that does not
+/// apply, such as a crash of a machine that is down, is skipped, so any sequence of faults is valid.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Fault {
+    /// The process is killed. Its connections close, and its unsynced writes stay in the page cache.
+    Crash(usize),
+    /// The machine loses power. Its peers are not notified, and unsynced writes are lost or torn.
+    PowerLoss(usize),
+    /// The process is suspended while its clock keeps running, as by `SIGSTOP` or a long garbage collection.
+    Pause(usize),
+    /// A process that is down starts again, and one that is paused resumes.
+    Restart(usize),
+    /// The machine is cut off from all other servers. Clients can still reach an isolated server.
+    Isolate(usize),
+    /// Nothing gets through between two machines.
+    Partition(usize, usize),
+    /// All connections of the machine are reset, and the bytes in flight are lost.
+    ResetConnections(usize),
+    /// A server's next write or sync fails, which stops its process.
+    DiskError(usize),
+    /// A server's disk completes no more operations.
+    StallDisk(usize),
+    /// A server loses power, and its disk is replaced with an empty one. Skipped unless a majority of the servers keep
+    /// their data.
+    WipeDisk(usize),
+    /// All partitions, pauses and disk faults end, and every process that is down starts again.
+    Heal,
+}
+
+impl Fault {
+    pub(crate) fn highest_machine(self) -> Option<usize> {
+        match self {
+            Fault::Crash(machine)
+            | Fault::PowerLoss(machine)
+            | Fault::Pause(machine)
+            | Fault::Restart(machine)
+            | Fault::Isolate(machine)
+            | Fault::ResetConnections(machine)
+            | Fault::DiskError(machine)
+            | Fault::StallDisk(machine)
+            | Fault::WipeDisk(machine) => Some(machine),
+            Fault::Partition(one, other) => Some(one.max(other)),
+            Fault::Heal => None,
+        }
+    }
+}
+
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Fault::Crash(machine) => write!(f, "machine {machine} crashes"),
+            Fault::PowerLoss(machine) => write!(f, "machine {machine} loses power"),
+            Fault::Pause(machine) => write!(f, "machine {machine} is paused"),
+            Fault::Restart(machine) => write!(f, "machine {machine} runs again"),
+            Fault::Isolate(machine) => write!(f, "machine {machine} is cut off from the servers"),
+            Fault::Partition(one, other) => {
+                write!(f, "machines {one} and {other} are cut off from each other")
+            }
+            Fault::ResetConnections(machine) => {
+                write!(f, "the connections of machine {machine} are reset")
+            }
+            Fault::DiskError(machine) => write!(f, "the disk of machine {machine} fails once"),
+            Fault::StallDisk(machine) => write!(f, "the disk of machine {machine} stalls"),
+            Fault::WipeDisk(machine) => write!(f, "the disk of machine {machine} is wiped"),
+            Fault::Heal => f.write_str("all faults end"),
+        }
+    }
+}
