@@ -68,8 +68,8 @@ pub enum Output {
     Event {
         /// What.
         event: WatchedEvent,
-        /// The requests whose watches fired, in order. A change of the session fires persistent watches: their
-        /// listeners read the nodes again, because servers report no changes from before the connection.
+        /// The requests whose watches fired, in order. Persistent watches also fire for a change of the
+        /// session, and for a [gap](WatchedEvent::is_gap).
         watchers: Vec<Ticket>,
     },
     /// A watch fires no more: it fired or was removed, or the session is over.
@@ -99,6 +99,18 @@ pub struct WatchedEvent {
     pub path: String,
     /// The transaction behind the change, `None` where the server names no transaction.
     pub zxid: Option<Zxid>,
+}
+
+impl WatchedEvent {
+    /// Whether persistent watches may have missed changes after [`zxid`](Self::zxid), so that the caller must read
+    /// its znodes again.
+    ///
+    /// After a reconnect, a Vivarium server replays the missed events, and there is a gap only if its history does not
+    /// reach back far enough. Apache's servers replay nothing, so every reconnect to one is followed by a gap.
+    #[must_use]
+    pub fn is_gap(&self) -> bool {
+        self.kind == EventKind::None && self.zxid.is_some()
+    }
 }
 
 /// How a client stands.

@@ -13,6 +13,7 @@ use crate::chroot::Chroot;
 use crate::config::{ClientConfig, Unreachable};
 use crate::flight::Flight;
 use crate::link::{Origin, Phase, Session};
+use crate::replay::Replay;
 use crate::watches::{Fired, Watches};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -97,6 +98,7 @@ impl Client {
             timeout: config.session_timeout,
             last_zxid_seen: Zxid::ZERO,
             rearm_from: None,
+            replay: Replay::default(),
             origin,
             last_heard: None,
             certainty: Certainty::default(),
@@ -292,8 +294,7 @@ impl Client {
     }
 
     /// Reports a new state, once as a state and once as an event. Listeners of persistent watches get the event,
-    /// too, as with Apache, because servers do not report changes between two connections. At the end of the
-    /// session the watches end as well.
+    /// too, as with Apache. At the end of the session the watches end as well.
     fn set_state(&mut self, state: ConnectionState) {
         if state == self.state {
             return;

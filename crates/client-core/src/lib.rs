@@ -16,6 +16,7 @@ mod error;
 mod flight;
 mod link;
 mod outgoing;
+mod replay;
 mod replies;
 mod request;
 mod response;

@@ -2,9 +2,9 @@
 
 use crate::End;
 use crate::certainty::Certainty;
+use crate::replay::Replay;
 use alloc::vec::Vec;
 use core::time::Duration;
-use zk_proto::Xid;
 use zk_types::{Instant, SessionId, Zxid};
 
 /// Where the connection stands.
@@ -36,6 +36,7 @@ pub(crate) struct Session {
     pub(crate) last_zxid_seen: Zxid,
     /// Where watches that were not armed again yet were left; they are told what came after.
     pub(crate) rearm_from: Option<Zxid>,
+    pub(crate) replay: Replay,
     pub(crate) origin: Origin,
     /// When a server was last heard of, since the session exists.
     pub(crate) last_heard: Option<Instant>,
@@ -84,10 +85,10 @@ impl Session {
         self.last_heard.map(|heard| heard + self.timeout * 4 / 3)
     }
 
-    /// Takes note of a reply. Only replies to requests count: not pings, events or auth.
-    pub(crate) fn on_reply(&mut self, xid: Xid, zxid: Zxid) {
-        assert!(xid.0 > 0, "{xid:?} is no request's");
+    /// Takes note of the zxid in a reply.
+    pub(crate) fn on_reply(&mut self, zxid: Zxid) {
         if i64::try_from(zxid.0).is_ok() {
+            self.replay.on_reply(zxid);
             let seen = self.last_zxid_seen.max(zxid);
             self.last_zxid_seen =
                 zk_types::mutant!("client-forgets-what-it-saw", seen, self.last_zxid_seen);

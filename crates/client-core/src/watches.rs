@@ -147,6 +147,13 @@ impl Watches {
         removed
     }
 
+    pub(crate) fn has_persistent(&self) -> bool {
+        let tables = [Table::Persistent, Table::Recursive];
+        tables
+            .iter()
+            .any(|table| !self.tables[table.index()].is_empty())
+    }
+
     /// The own listeners of watches that go on after they fired.
     pub(crate) fn lasting(&self) -> Vec<Ticket> {
         let tables = [Table::Persistent, Table::Recursive].map(|table| &self.tables[table.index()]);
@@ -191,6 +198,11 @@ impl Watches {
         }
         if portion != empty(relative_zxid) {
             portions.push(portion);
+        }
+        for portion in &mut portions {
+            if !portion.persistent.is_empty() || !portion.persistent_recursive.is_empty() {
+                portion.data.push(Cow::Borrowed(SetWatches::GAP_PATH));
+            }
         }
         portions
     }

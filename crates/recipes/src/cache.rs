@@ -1,7 +1,7 @@
 //! A copy of a part of the tree that follows changes.
 //!
-//! A persistent watch tells of each change, and the cache reads the changed node. Servers do not tell what changed between
-//! two connections, so each new connection makes the cache read everything again.
+//! A persistent watch tells of each change, and the cache reads the changed node. Not every server replays what changed
+//! between two connections, so each new connection makes the cache read everything again.
 
 use crate::machine::{Ask, Input, NO_AUTH, NO_NODE, Outbox, Output, Recipe, is_transient};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -162,7 +162,7 @@ impl Cache {
     fn event(&mut self, event: &WatchedEvent) {
         let path = &event.path;
         match event.kind {
-            EventKind::None if event.state == KeeperState::SyncConnected => {
+            EventKind::None if event.state == KeeperState::SyncConnected && !event.is_gap() => {
                 if mutant!("cache-sleeps-through-a-reconnect", true, false) {
                     self.read_all();
                 }

@@ -32,6 +32,7 @@ mod rules;
 mod settings;
 mod state;
 mod view;
+mod watch_history;
 
 pub use addresses::{DialAddress, FileTicket, FileUpdate, ListenAddress, PortRole};
 pub use api::{Config, ConnId, Facts, FourLetterWords, PeerPort, Reading, Unproven, accepted_link};

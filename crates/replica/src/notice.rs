@@ -62,6 +62,14 @@ pub enum Notice {
         /// The length of the answer.
         bytes: usize,
     },
+    /// A client with persistent watches reconnected, and may have missed events: the server no longer has all changes
+    /// after the client's last zxid. See [`crate::Settings::watch_history_bytes`].
+    WatchGap {
+        /// The client's session.
+        session: SessionId,
+        /// The last zxid that the client has seen.
+        since: Zxid,
+    },
     /// Sessions expired, because nothing was heard of their clients for too long. Said by the leader, and of local
     /// sessions by their server.
     SessionsExpired {

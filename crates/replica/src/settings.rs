@@ -62,6 +62,10 @@ pub struct Settings {
     /// The last [`crate::FileUpdate::AddressHistory`] that was stored with this server's data, or nothing.
     #[serde(default)]
     pub address_history: Vec<u8>,
+    /// Memory for recent changes, which persistent watches are sent after a reconnect (`vivarium.watchHistorySize`).
+    /// 4 MiB by default.
+    #[serde(default = "watch_history_default")]
+    pub watch_history_bytes: usize,
     /// Where the counters of the root begin in a new ensemble, equal on all servers. For tests of their overflow; zero by
     /// default.
     #[serde(default)]
@@ -70,6 +74,10 @@ pub struct Settings {
 
 fn observer_snapshots_default() -> NonZeroUsize {
     NonZeroUsize::new(10).expect("ten is not zero")
+}
+
+fn watch_history_default() -> usize {
+    4 << 20
 }
 
 impl Settings {
@@ -95,6 +103,7 @@ impl From<Config> for Settings {
             listen: Vec::new(),
             observer_port: None,
             address_history: Vec::new(),
+            watch_history_bytes: watch_history_default(),
             root_age: 0,
         }
     }

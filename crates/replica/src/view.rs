@@ -1,6 +1,7 @@
 //! The state as requests see it.
 
 use crate::api::ConnId;
+use crate::watch_history::WatchHistory;
 use watch::WatchTable;
 use zk_types::{Instant, Zxid};
 use znode_tree::Tree;
@@ -10,6 +11,7 @@ pub(crate) struct View<'v> {
     pub(crate) now: Instant,
     pub(crate) tree: &'v Tree,
     pub(crate) watches: &'v mut WatchTable<ConnId>,
+    pub(crate) history: &'v WatchHistory,
     /// The last record that was applied: answers carry its zxid.
     pub(crate) applied: Zxid,
     /// Whether the leader's backlog has room for more writes.

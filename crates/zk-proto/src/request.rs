@@ -135,6 +135,13 @@ pub struct SetWatches<'a> {
     pub persistent_recursive: Vec<Cow<'a, str>>,
 }
 
+impl SetWatches<'_> {
+    /// The path of a znode that does not exist. A client adds it to [`data`](Self::data) to learn whether its
+    /// persistent watches may have missed events: every server reports the znode as deleted, unless it has replayed
+    /// all changes after [`relative_zxid`](Self::relative_zxid).
+    pub const GAP_PATH: &'static str = "/zookeeper/vivarium-watch-gap";
+}
+
 /// The proof of an identity. The packet's type is ignored, and sent as 0.
 #[derive(Clone, PartialEq, Eq)]
 pub struct AuthPacket<'a> {

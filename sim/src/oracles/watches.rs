@@ -19,6 +19,9 @@ const CHILDREN: i32 = 4;
 /// The error code of a server that does not find the watch.
 const NO_WATCHER: i32 = -121;
 
+/// A server reports this znode as deleted if it cannot replay every event for persistent watches.
+const GAP_PATH: &str = "/zookeeper/vivarium-watch-gap";
+
 /// Whether a connection was still up, and quiet, when the world ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AtEnd {
@@ -28,15 +31,7 @@ pub(crate) enum AtEnd {
 
 /// Checks the events of one connection; gives how many watches wait on it at last.
 pub(crate) fn judge(timeline: &Timeline, tap: &Tap, at_end: AtEnd) -> Result<usize, Broken> {
-    let mut connection = Connection {
-        timeline,
-        tap,
-        caller: tap.logins.caller(0),
-        watches: BTreeMap::new(),
-        position: 0,
-        owed: VecDeque::new(),
-        caught_up: Vec::new(),
-    };
+    let mut connection = Connection::new(timeline, tap, tap.logins.caller(0));
     let mut waiting = VecDeque::new();
     for (index, frame) in tap.frames.iter().enumerate() {
         match &frame.what {
@@ -50,7 +45,10 @@ pub(crate) fn judge(timeline: &Timeline, tap: &Tap, at_end: AtEnd) -> Result<usi
                     connection.reply(request, zxid.cast_unsigned(), *error)?;
                 }
             }
-            FrameKind::Event { kind, path, zxid } => connection.event(*kind, path, *zxid)?,
+            FrameKind::Event { kind, path, zxid } => {
+                let may_replay = matches!(waiting.front(), Some((_, Request::SetWatches(_))));
+                connection.event(*kind, path, *zxid, may_replay)?;
+            }
             FrameKind::Connect { .. } | FrameKind::Connected { .. } => {}
         }
     }
@@ -116,10 +114,25 @@ struct Connection<'t> {
     owed: VecDeque<Owed>,
     /// Events made up for watches that were set anew.
     caught_up: Vec<(i32, SmolStr)>,
+    /// Past events that came before the reply to a `setWatches`.
+    replayed: Vec<Owed>,
 }
 
-impl Connection<'_> {
-    fn event(&mut self, kind: i32, path: &str, zxid: i64) -> Result<(), Broken> {
+impl<'t> Connection<'t> {
+    fn new(timeline: &'t Timeline, tap: &'t Tap, caller: &'t Caller) -> Self {
+        Connection {
+            timeline,
+            tap,
+            caller,
+            watches: BTreeMap::new(),
+            position: 0,
+            owed: VecDeque::new(),
+            caught_up: Vec::new(),
+            replayed: Vec::new(),
+        }
+    }
+
+    fn event(&mut self, kind: i32, path: &str, zxid: i64, may_replay: bool) -> Result<(), Broken> {
         if zxid == -1 {
             self.caught_up.push((kind, path.into()));
             return Ok(());
@@ -133,6 +146,10 @@ impl Connection<'_> {
         };
         match self.owed.pop_front() {
             Some(owed) if owed == event => Ok(()),
+            None if may_replay => {
+                self.replayed.push(event);
+                Ok(())
+            }
             owed => {
                 let seen = match owed {
                     Some(owed) => format!("{} came before {}", words(&event), words(&owed)),
@@ -214,11 +231,50 @@ impl Connection<'_> {
         Ok(())
     }
 
+    /// Persistent watches get every event that they missed, or the most recent ones and a report of the gap. Returns
+    /// those events, and whether the server claimed that they are complete.
+    fn check_replay(&mut self, set: &SetWatches, zxid: u64) -> Result<(Vec<Owed>, bool), Broken> {
+        let mut stayed = Connection::new(self.timeline, self.tap, self.caller);
+        stayed.position = set.relative;
+        for path in &set.persistent {
+            stayed.wait(path, set.relative)?.persistent = true;
+        }
+        for path in &set.recursive {
+            stayed.wait(path, set.relative)?.recursive = true;
+        }
+        stayed.advance(zxid);
+        let missed = Vec::from(stayed.owed);
+        let replayed = std::mem::take(&mut self.replayed);
+        let is_complete = !stayed.watches.is_empty()
+            && set.data.iter().any(|path| path == GAP_PATH)
+            && !self.caught_up.contains(&(DELETED, GAP_PATH.into()));
+        if missed.ends_with(&replayed) && (!is_complete || missed.len() == replayed.len()) {
+            return Ok((replayed, is_complete));
+        }
+        let list = |events: &[Owed]| events.iter().map(words).collect::<Vec<_>>().join(", ");
+        let seen = format!(
+            "setWatches since {} replayed [{}] of [{}]",
+            zxid_name(set.relative),
+            list(&replayed),
+            list(&missed)
+        );
+        let rule =
+            "W11 replay: a resumed persistent watch gets every missed event in order, or a gap";
+        Err(self.broken(rule, seen, zxid))
+    }
+
     /// Watches set anew fire for what changed since, or wait again.
     fn set_anew(&mut self, set: &SetWatches, zxid: u64) -> Result<(), Broken> {
+        let (replayed, is_complete) = self.check_replay(set, zxid)?;
+        let has_fired = |path: &str, kinds: &[i32]| {
+            let fires = |event: &Owed| event.path == path && kinds.contains(&event.kind);
+            replayed.iter().any(fires) || (is_complete && path == GAP_PATH)
+        };
+        let data_waits = |path: &&SmolStr| !has_fired(path, &[CREATED, DELETED, CHANGED]);
+        let child_waits = |path: &&SmolStr| !has_fired(path, &[DELETED, CHILDREN]);
         let mut expected = Vec::new();
         let mut waiting = Vec::new();
-        for path in &set.data {
+        for path in set.data.iter().filter(data_waits) {
             match self.timeline.node_at(path, zxid) {
                 None => expected.push((DELETED, path.clone())),
                 Some(node) if node.mzxid > set.relative => {
@@ -233,7 +289,7 @@ impl Connection<'_> {
                 )),
             }
         }
-        for path in &set.exist {
+        for path in set.exist.iter().filter(data_waits) {
             match self.timeline.node_at(path, zxid) {
                 Some(_) => expected.push((CREATED, path.clone())),
                 None => waiting.push((
@@ -245,7 +301,7 @@ impl Connection<'_> {
                 )),
             }
         }
-        for path in &set.child {
+        for path in set.child.iter().filter(child_waits) {
             match self.timeline.node_at(path, zxid) {
                 None => expected.push((DELETED, path.clone())),
                 Some(node) if node.pzxid > set.relative => {

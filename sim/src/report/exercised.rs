@@ -109,6 +109,7 @@ fn of_exchange(tap: &Tap, exchange: &Exchange<'_>) -> impl Iterator<Item = Rules
         _ if !is_served => "",
         Request::Multi(_) => "G9 H9",
         Request::Sync => "G5 H6",
+        Request::SetWatches(set) if set.persistent.len() + set.recursive.len() > 0 => "W5 W11",
         Request::SetWatches(_) => "W5",
         Request::Create { flags: 2 | 3, .. } if error == 0 => "G14 H11",
         Request::SetData { version: 0.., .. } | Request::Delete { version: 0.., .. } => "G6",

@@ -308,6 +308,8 @@ impl Host {
         settings.observer_masters = self.has_masters;
         // Worlds have few observers, which reach no higher limit.
         settings.observer_snapshots_max = core::num::NonZeroUsize::MIN;
+        settings.watch_history_bytes =
+            64 * usize::try_from(around.swarm.snapshot_txns).unwrap_or(0);
         settings.root_age = around.swarm.work.root_age;
         settings.peer_auth = around.swarm.peer_proofs.rules();
         security::configure(&mut settings, around.swarm);

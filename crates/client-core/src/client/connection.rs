@@ -79,6 +79,9 @@ impl Client {
             last_sent: now,
         };
         self.servers.on_success();
+        if self.watches.has_persistent() || self.session.replay.is_in_progress() {
+            self.session.replay.start();
+        }
         self.open(now, state);
         Ok(())
     }
@@ -106,10 +109,9 @@ impl Client {
     /// Until the last portion is answered, the next attempt starts from the same zxid: a reply to
     /// the first says nothing of what the others would tell.
     pub(super) fn rearm(&mut self, now: Instant) {
-        let from = self
-            .session
-            .rearm_from
-            .unwrap_or(self.session.last_zxid_seen);
+        let session = &self.session;
+        let delivered = session.replay.resume_after(session.last_zxid_seen);
+        let from = session.rearm_from.unwrap_or(delivered);
         let portions = self.watches.portions(from.0.cast_signed());
         let last = portions.len();
         let requests: Vec<Queued> = portions
@@ -124,11 +126,10 @@ impl Client {
                 encode(&Request::SetWatches(portion), Purpose::Rearm(portion_kind))
             })
             .collect();
-        self.session.rearm_from = if requests.is_empty() {
-            None
-        } else {
-            Some(from)
-        };
+        self.session.rearm_from = Some(from);
+        if requests.is_empty() {
+            self.on_rearmed(now);
+        }
         for request in requests {
             self.transmit(now, request);
         }

@@ -4,11 +4,12 @@ use super::Client;
 use super::proving::SASL_XID;
 use crate::api::{End, Loss, Output, Ticket, WatchedEvent};
 use crate::flight::{Effect, InFlight, Portion, Purpose};
+use crate::replay::Event;
 use crate::watches::{Fired, Table, Wish};
 use crate::{ClientError, Response, replies};
 use alloc::string::String;
 use alloc::vec::Vec;
-use zk_proto::{EventKind, OpCode, ReplyHeader, WatcherEvent, Xid};
+use zk_proto::{EventKind, OpCode, ReplyHeader, SetWatches, WatcherEvent, Xid};
 use zk_types::{ErrorCode, Instant, Zxid};
 
 impl Client {
@@ -19,6 +20,10 @@ impl Client {
             Xid::NOTIFICATION => self.on_event(now, header.zxid, body),
             Xid::PING => {
                 certainty.on_pong(now, timeout);
+                // Otherwise the zxid of an idle client would fall out of the servers' watch history.
+                if self.watches.has_persistent() && !self.session.replay.is_in_progress() {
+                    self.session.on_reply(header.zxid);
+                }
                 Ok(())
             }
             Xid::AUTH => {
@@ -35,7 +40,7 @@ impl Client {
                         certainty.on_leaders_answer(request.sent, timeout);
                     }
                     certainty.on_answer(request.sent, now, timeout);
-                    self.session.on_reply(xid, header.zxid);
+                    self.session.on_reply(header.zxid);
                     self.settle(now, header, body, &request)
                 } else {
                     Err(Loss::Protocol)
@@ -61,7 +66,7 @@ impl Client {
             }
             Purpose::Rearm(Portion::More) if header.err == 0 => Ok(()),
             Purpose::Rearm(Portion::Last) if header.err == 0 => {
-                self.session.rearm_from = None;
+                self.on_rearmed(now);
                 Ok(())
             }
             // Watches that were not armed would be silent for ever.
@@ -127,18 +132,51 @@ impl Client {
 
     pub(super) fn on_event(&mut self, now: Instant, zxid: Zxid, body: &[u8]) -> Result<(), Loss> {
         let event = WatcherEvent::decode(body).map_err(|_| Loss::Protocol)?;
+        let event = Event {
+            kind: event.kind,
+            path: event.path.into_owned(),
+            zxid: (zxid != ReplyHeader::NO_ZXID).then_some(zxid),
+        };
+        if !self.watches.has_persistent() && !self.session.replay.is_in_progress() {
+            self.deliver(now, &event);
+        } else if let Some(event) = self.session.replay.on_event(event) {
+            // A server that has yet to apply this transaction would send the event again.
+            let seen = &mut self.session.last_zxid_seen;
+            *seen = (*seen).max(event.zxid.unwrap_or_default());
+            self.deliver(now, &event);
+        }
+        Ok(())
+    }
+
+    /// All watches are set on the new connection: delivers what they missed, preceded by a gap if there is one.
+    pub(super) fn on_rearmed(&mut self, now: Instant) {
+        let since = self.session.rearm_from.take();
+        let mut events = self.session.replay.finish();
+        let count = events.len();
+        events.retain(|event| event.path != SetWatches::GAP_PATH);
+        if events.len() < count {
+            let fired = Fired {
+                listeners: self.watches.lasting(),
+                ended: Vec::new(),
+            };
+            self.tell(EventKind::None, "", since, fired);
+        }
+        for event in &events {
+            self.deliver(now, event);
+        }
+    }
+
+    fn deliver(&mut self, now: Instant, event: &Event) {
         if self.follows(&event.path) {
             if zk_types::mutant!("client-reads-the-members-once", true, false) {
                 self.read_members(now);
             }
             if !self.watches.covers(&event.path) {
-                return Ok(());
+                return;
             }
         }
         let fired = self.watches.fire(event.kind, &event.path);
-        let zxid = (zxid != ReplyHeader::NO_ZXID).then_some(zxid);
-        self.tell(event.kind, &event.path, zxid, fired);
-        Ok(())
+        self.tell(event.kind, &event.path, event.zxid, fired);
     }
 
     pub(super) fn tell(&mut self, kind: EventKind, path: &str, zxid: Option<Zxid>, fired: Fired) {

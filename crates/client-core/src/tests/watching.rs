@@ -127,7 +127,7 @@ fn a_new_connection_arms_each_kind_of_watch_again() {
     let sent = bench.reconnect();
     let expected = SetWatches {
         relative_zxid: 40,
-        data: vec!["/a".into()],
+        data: vec!["/a".into(), SetWatches::GAP_PATH.into()],
         exist: vec!["/none".into()],
         child: vec!["/a".into()],
         persistent: vec!["/a".into()],
@@ -221,7 +221,7 @@ fn removed_watches_are_told_of_and_end() {
     let (_, outputs) = bench.exchange(remove(WatcherType::Any), void_at(40));
     assert_eq!(ended(&outputs), [child, stays]);
     let sent = bench.reconnect();
-    assert_eq!(set_watches(&sent)[0].data, Vec::<&str>::new());
+    assert_eq!(set_watches(&sent)[0].data, [SetWatches::GAP_PATH]);
 }
 
 #[test]
@@ -335,7 +335,7 @@ fn a_chroot_is_stripped_from_events_and_kept_in_what_is_armed_again() {
     let (ticket, _) = bench.exchange(get_own("/a"), reply_data("x"));
     let (root, _) = bench.exchange(add("/", AddWatchMode::PersistentRecursive), void_at(40));
     let sent = bench.reconnect();
-    assert_eq!(set_watches(&sent)[0].data, ["/app/a"]);
+    assert_eq!(set_watches(&sent)[0].data, ["/app/a", SetWatches::GAP_PATH]);
     assert_eq!(set_watches(&sent)[0].persistent_recursive, ["/app"]);
     bench.void(sent[0].xid());
     let outputs = bench.event(EventKind::NodeDeleted, "/app/a");
@@ -353,4 +353,68 @@ fn an_event_that_is_none_ends_the_connection() {
     let mut wire = Vec::new();
     reply::void(&mut wire, Xid::NOTIFICATION, Zxid(1));
     assert_eq!(bench.bytes(&wire)[0], Output::Disconnect);
+}
+
+/// Sends the client a `NodeDataChanged` of the transaction `zxid`.
+fn changed(bench: &mut Bench, path: &str, zxid: u64) -> Vec<Output> {
+    let event = zk_proto::WatcherEvent {
+        kind: EventKind::NodeDataChanged,
+        state: KeeperState::SyncConnected,
+        path: path.into(),
+    };
+    let mut bytes = Vec::new();
+    event.encode(Zxid(zxid), &mut bytes);
+    bench.bytes(&bytes)
+}
+
+fn delivered(outputs: &[Output]) -> Vec<&WatchedEvent> {
+    let events = outputs.iter().filter_map(|output| {
+        let Output::Event { event, .. } = output else {
+            return None;
+        };
+        Some(event)
+    });
+    events.collect()
+}
+
+#[test]
+fn replayed_events_are_delivered_once_even_if_a_transaction_and_a_replay_are_cut_off() {
+    let mut bench = Bench::served(config());
+    bench.exchange(add("/", AddWatchMode::PersistentRecursive), void_at(40));
+    assert_eq!(delivered(&changed(&mut bench, "/a", 50)).len(), 1);
+    let mut last = Xid(0);
+    for _ in 0..2 {
+        let sent = bench.reconnect();
+        assert_eq!(set_watches(&sent)[0].relative_zxid, 49);
+        for (path, zxid) in [("/a", 50), ("/b", 50), ("/a", 51)] {
+            assert!(changed(&mut bench, path, zxid).is_empty());
+        }
+        last = sent[0].xid();
+    }
+    let outputs = bench.void(last);
+    let events = delivered(&outputs).into_iter();
+    let events: Vec<_> = events.map(|event| (&*event.path, event.zxid)).collect();
+    assert_eq!(events, [("/b", Some(Zxid(50))), ("/a", Some(Zxid(51)))]);
+}
+
+#[test]
+fn a_ping_advances_the_zxid_of_a_client_with_persistent_watches() {
+    let mut bench = Bench::served(config());
+    bench.exchange(add("/a", AddWatchMode::Persistent), void_at(40));
+    let mut bytes = Vec::new();
+    reply::void(&mut bytes, Xid::PING, Zxid(90));
+    bench.bytes(&bytes);
+    assert_eq!(set_watches(&bench.reconnect())[0].relative_zxid, 90);
+}
+
+#[test]
+fn persistent_watches_are_told_of_a_gap() {
+    let mut bench = Bench::served(config());
+    let (ticket, _) = bench.exchange(add("/", AddWatchMode::PersistentRecursive), void_at(40));
+    let sent = bench.reconnect();
+    bench.event(EventKind::NodeDeleted, SetWatches::GAP_PATH);
+    let outputs = bench.void(sent[0].xid());
+    let (gap, watchers) = event(&outputs);
+    assert!(gap.is_gap());
+    assert_eq!((gap.zxid, watchers), (Some(Zxid(40)), vec![ticket]));
 }

@@ -9,6 +9,8 @@ use super::sending::UNREAD_BY_ALL_BYTES_MAX;
 use super::{Effect, Order, replies};
 use crate::api::ConnId;
 use crate::between::RequestTag;
+use crate::io::Output;
+use crate::notice::Notice;
 use crate::report::{Answers, OrderCounts};
 use crate::request::{AfterAnswer, is_update};
 use crate::view::View;
@@ -356,6 +358,7 @@ impl Order {
         let mut reads = Reads {
             tree: view.tree,
             watches: view.watches,
+            history: view.history,
             applied: view.applied,
             conn,
             session,
@@ -364,9 +367,15 @@ impl Order {
             frame_bytes_max: self.config.frame_bytes_max,
             is_migrating: view.is_migrating,
             looked_at: 0,
+            watch_gap: None,
         };
         let (before, was_of_keeper) = (line.out.len(), reads.extensions.keeper);
         let after = reads.answer(header.xid, request, &mut line.out);
+        if let Some(since) = reads.watch_gap {
+            self.counts.watch_gaps += 1;
+            let notice = Output::Notice(Notice::WatchGap { session, since });
+            self.effects.push_back(Effect::World(notice));
+        }
         if reads.looked_at > 0 {
             self.cost.count(&mut line.cost, reads.looked_at);
         }

@@ -2,9 +2,11 @@
 
 pub(super) mod budget;
 pub(super) mod keeper;
+mod set_watches;
 
 use crate::api::ConnId;
 use crate::request::AfterAnswer;
+use crate::watch_history::WatchHistory;
 use alloc::borrow::Cow;
 use alloc::string::ToString;
 use alloc::vec::Vec;
@@ -12,17 +14,17 @@ use budget::{Budget, NAMES_BYTES_MAX};
 use keeper::Extensions;
 use watch::{RemoveKind, Table, WatchTable};
 use zk_proto::{
-    AddWatchMode, ChildrenPage, ClientInfo, EventKind, KeeperRead, KeeperResult, KeeperState,
-    OpCode, OpResult, PageRequest, ReadOp, ReplyHeader, Request, RequestError, SetWatches,
-    WatcherEvent, WatcherType, Xid, reply,
+    AddWatchMode, ChildrenPage, ClientInfo, KeeperRead, KeeperResult, OpCode, OpResult,
+    PageRequest, ReadOp, ReplyHeader, Request, RequestError, WatcherType, Xid, reply,
 };
-use zk_types::{Acl, ErrorCode, Identity, Perms, RawPath, SessionId, Stat, ZnodePath, Zxid};
+use zk_types::{Acl, ErrorCode, Identity, RawPath, SessionId, Stat, ZnodePath, Zxid};
 use znode_tree::{Before, Tree};
 
 /// The state for the reads of one connection, and its watches.
 pub(crate) struct Reads<'a, 't> {
     pub(crate) tree: &'t Tree,
     pub(crate) watches: &'a mut WatchTable<ConnId>,
+    pub(crate) history: &'a WatchHistory,
     /// The zxid of every answer.
     pub(crate) applied: Zxid,
     pub(crate) conn: ConnId,
@@ -35,6 +37,8 @@ pub(crate) struct Reads<'a, 't> {
     pub(crate) is_migrating: bool,
     /// Nodes visited beside the named ones.
     pub(crate) looked_at: usize,
+    /// The last zxid of a client whose persistent watches could not be sent every later change.
+    pub(crate) watch_gap: Option<Zxid>,
 }
 
 pub(crate) type Answer = Result<(), ErrorCode>;
@@ -360,76 +364,6 @@ impl<'t> Reads<'_, 't> {
             AddWatchMode::PersistentRecursive => self.watches.add_recursive(path, self.conn),
         }
         Ok(())
-    }
-
-    /// Tells of what changed since the client's last word, and arms the rest.
-    /// Source: `client-protocol.md` §7.4.
-    fn set_watches(&mut self, watches: &SetWatches<'_>, out: &mut Vec<u8>) {
-        let since = watches.relative_zxid;
-        for path in watches.data.iter().map(|path| root_for_empty(path)) {
-            match self.tree.stat(path) {
-                None if self.announced(path).is_some() => {
-                    self.watches.add_standard(Table::Data, path, self.conn);
-                }
-                None => self.catch_up(EventKind::NodeDeleted, path, out),
-                Some(stat)
-                    if zk_types::mutant!(
-                        "rearmed-data-watch-misses-changes",
-                        stat.mzxid.0.cast_signed() > since,
-                        false
-                    ) =>
-                {
-                    self.catch_up(EventKind::NodeDataChanged, path, out);
-                }
-                Some(_) => self.watches.add_standard(Table::Data, path, self.conn),
-            }
-        }
-        for path in watches.exist.iter().map(|path| root_for_empty(path)) {
-            match self.tree.stat(path) {
-                None => self.watches.add_standard(Table::Data, path, self.conn),
-                Some(_) => self.catch_up(EventKind::NodeCreated, path, out),
-            }
-        }
-        for path in watches.child.iter().map(|path| root_for_empty(path)) {
-            match self.tree.stat(path) {
-                None if self.announced(path).is_some() => {
-                    self.watches.add_standard(Table::Child, path, self.conn);
-                }
-                None => self.catch_up(EventKind::NodeDeleted, path, out),
-                Some(stat)
-                    if zk_types::mutant!(
-                        "rearmed-child-watch-misses-changes",
-                        stat.pzxid.0.cast_signed() > since,
-                        false
-                    ) =>
-                {
-                    self.catch_up(EventKind::NodeChildrenChanged, path, out);
-                }
-                Some(_) => self.watches.add_standard(Table::Child, path, self.conn),
-            }
-        }
-        for path in &watches.persistent {
-            self.watches.add_persistent(path, self.conn);
-        }
-        for path in &watches.persistent_recursive {
-            self.watches.add_recursive(path, self.conn);
-        }
-    }
-
-    /// Tells of a change that happened while the client was away, if it may read the node.
-    fn catch_up(&self, kind: EventKind, path: &str, out: &mut Vec<u8>) {
-        let readable = self
-            .tree
-            .acl_of(path)
-            .is_none_or(|acl| self.tree.permits(acl, Perms::READ, self.identities));
-        if readable {
-            let event = WatcherEvent {
-                kind,
-                state: KeeperState::SyncConnected,
-                path: Cow::Borrowed(path),
-            };
-            event.encode(ReplyHeader::NO_ZXID, out);
-        }
     }
 }
 

@@ -65,6 +65,7 @@ impl Replica {
             migrate_from,
             observer_masters,
             observer_snapshots_max,
+            watch_history_bytes,
             root_age,
             listen: _,
             observer_port: _,
@@ -115,6 +116,7 @@ impl Replica {
         if root_age != 0 && recovered.base.is_none() {
             state.age_root(root_age);
         }
+        state.keep_watch_history(watch_history_bytes);
         state.show_members(&members, wall);
         let listed = members;
         let members = match state.members() {

@@ -43,6 +43,8 @@ pub(crate) struct OrderCounts {
     pub(crate) response_bytes: u64,
     /// Requests above the limit on large ones.
     pub(crate) large_rejected: u64,
+    /// Reconnects from a zxid that the watch history no longer reaches.
+    pub(crate) watch_gaps: u64,
     pub(crate) responses: Sizes,
     pub(crate) latency: Latency,
     pub(crate) reads: Percentiles,

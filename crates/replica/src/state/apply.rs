@@ -104,12 +104,15 @@ impl State {
         let State {
             replicated,
             watches,
+            watch_history_bytes,
             storage,
             events,
             counts,
             ..
         } = self;
         change(&mut replicated.tree, &mut |change| {
+            let history = &mut replicated.history;
+            history.record(replicated.applied, &change, *watch_history_bytes);
             let config = storage.tree_config();
             let event = event_of(watches, &identities, zxid, &change, config);
             if !event.watchers.is_empty() {

@@ -42,6 +42,8 @@ pub(crate) struct State {
     role: Role,
     replicated: Replicated,
     watches: WatchTable<ConnId>,
+    /// See [`crate::Settings::watch_history_bytes`].
+    watch_history_bytes: usize,
     storage: Storage,
     /// What `hash` shows.
     digests: VecDeque<(Zxid, u64)>,
@@ -92,6 +94,7 @@ impl State {
             now,
             tree: &self.replicated.tree,
             watches: &mut self.watches,
+            history: &self.replicated.history,
             applied: self.replicated.applied,
             takes_writes,
             is_migrating: self.storage.migration == Migration::Following,
@@ -119,6 +122,11 @@ impl State {
 
     pub(crate) fn watches(&self) -> &WatchTable<ConnId> {
         &self.watches
+    }
+
+    /// Keeps this many bytes of changes from now on.
+    pub(crate) fn keep_watch_history(&mut self, bytes: usize) {
+        self.watch_history_bytes = bytes;
     }
 
     /// Drops the watches of a connection that is closed.

@@ -5,6 +5,7 @@
 //! the table.
 
 use super::copies::whole_log_names_another_voter;
+use crate::watch_history::WatchHistory;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
@@ -29,6 +30,8 @@ pub(super) struct Replicated {
     pub(super) members: Option<Membership>,
     /// The last record that was applied, a marker included.
     pub(super) applied: Zxid,
+    /// The changes of `tree` since it was loaded. Unlike the rest, it differs between servers.
+    pub(super) history: WatchHistory,
     chain: Chain,
     segments: EpochSegments,
 }
@@ -41,6 +44,7 @@ impl Replicated {
             sessions: Sessions::new(),
             members: None,
             applied: Zxid::ZERO,
+            history: WatchHistory::new(Zxid::ZERO),
             chain: Chain::default(),
             segments: EpochSegments::new(),
         }
@@ -53,6 +57,7 @@ impl Replicated {
             sessions,
             members: None,
             applied,
+            history: WatchHistory::new(applied),
             chain: Chain::default(),
             segments: EpochSegments::new(),
         }
@@ -245,6 +250,7 @@ impl SnapshotSink for StateLoader {
             sessions,
             members: loading.members,
             applied: loading.meta.zxid,
+            history: WatchHistory::new(loading.meta.zxid),
             chain: loading.meta.chain,
             segments: loading.meta.segments,
         });

@@ -197,6 +197,7 @@ impl State {
             role: Role::Looking,
             replicated,
             watches: WatchTable::new(chance.watches),
+            watch_history_bytes: 0,
             storage: Storage::new(wal, tree_config, chance.jitter),
             digests: VecDeque::new(),
             events: VecDeque::new(),

@@ -34,6 +34,7 @@ mod stale_members;
 mod support;
 mod transcripts;
 mod waiting;
+mod watch_replay;
 mod watches;
 mod worked_packets;
 mod znodes;

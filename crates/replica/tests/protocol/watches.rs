@@ -323,11 +323,11 @@ fn set_watches_follows_the_table_for_every_list_and_state() {
 }
 
 #[test]
-fn set_watches_arms_persistent_watches_without_catching_up() {
+fn set_watches_arms_persistent_watches_after_replaying_their_events() {
     let (mut server, writer, watcher) = pair();
     let (opcode, record) = set_watches(0, &[&[], &[], &[], &["/p"], &["/q"]]);
     let sent = server.send(watcher, &frame(1, opcode, &record));
-    assert_eq!(events(&sent), [], "though both changed since");
+    assert_eq!(events(&sent), [event(CREATED, "/p"), event(CHILDREN, "/p")]);
     server.put(writer, "/p", "x");
     server.make(writer, "/q");
     server.make(writer, "/q/deep");

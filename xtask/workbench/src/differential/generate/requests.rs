@@ -237,7 +237,10 @@ impl Generator {
         } else {
             (opcodes::SET_WATCHES_2, 5)
         };
+        // Apache replays nothing for persistent watches, so these come only with a zxid after which nothing happened.
+        let has_persistent = lists == 5 && self.chance(50);
         let relative = match self.below(8) {
+            _ if has_persistent => Field::Long(i64::MAX),
             0..5 => {
                 let rank = self.index(6);
                 Field::Zxid(rank)
@@ -253,7 +256,7 @@ impl Generator {
                 fields.push(Field::Null);
                 continue;
             }
-            let count = self.below(3);
+            let count = self.below(if list < 3 || has_persistent { 3 } else { 1 });
             fields.push(Field::Int(i32::try_from(count).expect("it is small")));
             for _ in 0..count {
                 fields.push(self.watched_path());

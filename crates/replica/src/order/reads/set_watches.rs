@@ -1,0 +1,151 @@
+//! `setWatches`: a client that has reconnected is told what it missed, and its watches are set again.
+//!
+//! Source: `client-protocol.md` §7.4. Apache replays nothing for persistent watches.
+
+use super::{Reads, root_for_empty};
+use alloc::borrow::Cow;
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+use core::iter;
+use watch::Table;
+use zk_proto::{EventKind, KeeperState, ReplyHeader, SetWatches, WatcherEvent};
+use zk_types::{Perms, Zxid, mutant};
+use znode_tree::{Change, ChangeKind};
+
+/// The paths of the one-shot watches that have not fired yet. A client passes each event to all its watches on the
+/// path, so a replayed event fires these too.
+struct OneShot<'w> {
+    data: BTreeSet<&'w str>,
+    child: BTreeSet<&'w str>,
+}
+
+impl Reads<'_, '_> {
+    pub(super) fn set_watches(&mut self, watches: &SetWatches<'_>, out: &mut Vec<u8>) {
+        let mut one_shot = OneShot {
+            data: paths(&watches.data).chain(paths(&watches.exist)).collect(),
+            child: paths(&watches.child).collect(),
+        };
+        if !watches.persistent.is_empty() || !watches.persistent_recursive.is_empty() {
+            self.replay(watches, &mut one_shot, out);
+        }
+        let is_newer = |zxid: Zxid| zxid.0.cast_signed() > watches.relative_zxid;
+        for path in paths(&watches.data).filter(|path| one_shot.data.contains(path)) {
+            let stat = self.tree.stat(path);
+            let is_changed = stat.map(|stat| {
+                mutant!(
+                    "rearmed-data-watch-misses-changes",
+                    is_newer(stat.mzxid),
+                    false
+                )
+            });
+            self.fire_or_set(Table::Data, path, is_changed, out);
+        }
+        for path in paths(&watches.exist).filter(|path| one_shot.data.contains(path)) {
+            match self.tree.stat(path) {
+                None => self.watches.add_standard(Table::Data, path, self.conn),
+                Some(_) => self.fire(EventKind::NodeCreated, path, out),
+            }
+        }
+        for path in paths(&watches.child).filter(|path| one_shot.child.contains(path)) {
+            let stat = self.tree.stat(path);
+            let is_changed = stat.map(|stat| {
+                mutant!(
+                    "rearmed-child-watch-misses-changes",
+                    is_newer(stat.pzxid),
+                    false
+                )
+            });
+            self.fire_or_set(Table::Child, path, is_changed, out);
+        }
+        for path in &watches.persistent {
+            self.watches.add_persistent(path, self.conn);
+        }
+        for path in &watches.persistent_recursive {
+            self.watches.add_recursive(path, self.conn);
+        }
+    }
+
+    /// Sends the events that the persistent watches would have received if the client had stayed connected.
+    fn replay(&mut self, watches: &SetWatches<'_>, one_shot: &mut OneShot<'_>, out: &mut Vec<u8>) {
+        let since = Zxid(u64::try_from(watches.relative_zxid).unwrap_or(0));
+        if self.history.has_gap_after(since) {
+            self.watch_gap = Some(since);
+        } else {
+            one_shot.data.remove(SetWatches::GAP_PATH);
+        }
+        let persistent: BTreeSet<&str> = watches.persistent.iter().map(|path| &**path).collect();
+        let recursive: BTreeSet<&str> = watches
+            .persistent_recursive
+            .iter()
+            .map(|path| &**path)
+            .collect();
+        let skipped = mutant!("watch-replay-skips-a-change", 0, 1);
+        for (zxid, Change { kind, path, acl }) in self.history.after(since).skip(skipped) {
+            self.looked_at += 1;
+            let is_watched = persistent.contains(path)
+                || (kind != ChangeKind::ChildrenChanged
+                    && self_and_ancestors(path).any(|path| recursive.contains(path)));
+            let may_read = || self.tree.permits(acl, Perms::READ, self.identities);
+            if !is_watched || !mutant!("watch-replay-ignores-acls", may_read(), true) {
+                continue;
+            }
+            if kind != ChangeKind::ChildrenChanged {
+                one_shot.data.remove(path);
+            }
+            if matches!(kind, ChangeKind::Deleted | ChangeKind::ChildrenChanged) {
+                one_shot.child.remove(path);
+            }
+            let kind = match kind {
+                ChangeKind::Created => EventKind::NodeCreated,
+                ChangeKind::Deleted => EventKind::NodeDeleted,
+                ChangeKind::DataChanged => EventKind::NodeDataChanged,
+                ChangeKind::ChildrenChanged => EventKind::NodeChildrenChanged,
+            };
+            encode_event(kind, path, zxid, out);
+        }
+    }
+
+    /// Restores a one-shot watch on a znode that existed. `is_changed` is `None` if the znode is gone.
+    fn fire_or_set(
+        &mut self,
+        table: Table,
+        path: &str,
+        is_changed: Option<bool>,
+        out: &mut Vec<u8>,
+    ) {
+        match (is_changed, table) {
+            (None, _) if self.announced(path).is_none() => {
+                self.fire(EventKind::NodeDeleted, path, out);
+            }
+            (Some(true), Table::Data) => self.fire(EventKind::NodeDataChanged, path, out),
+            (Some(true), Table::Child) => self.fire(EventKind::NodeChildrenChanged, path, out),
+            (None | Some(false), _) => self.watches.add_standard(table, path, self.conn),
+        }
+    }
+
+    /// Fires a one-shot watch, if the client may read the znode.
+    fn fire(&self, kind: EventKind, path: &str, out: &mut Vec<u8>) {
+        let acl = self.tree.acl_of(path);
+        if acl.is_none_or(|acl| self.tree.permits(acl, Perms::READ, self.identities)) {
+            encode_event(kind, path, ReplyHeader::NO_ZXID, out);
+        }
+    }
+}
+
+fn paths<'w>(list: &'w [Cow<'_, str>]) -> impl Iterator<Item = &'w str> {
+    list.iter().map(|path| root_for_empty(path))
+}
+
+fn self_and_ancestors(path: &str) -> impl Iterator<Item = &str> {
+    let ancestors = path.match_indices('/').map(|(end, _)| &path[..end.max(1)]);
+    iter::once(path).chain(ancestors)
+}
+
+fn encode_event(kind: EventKind, path: &str, zxid: Zxid, out: &mut Vec<u8>) {
+    let event = WatcherEvent {
+        kind,
+        state: KeeperState::SyncConnected,
+        path: Cow::Borrowed(path),
+    };
+    event.encode(zxid, out);
+}

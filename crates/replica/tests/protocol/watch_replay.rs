@@ -1,0 +1,111 @@
+//! Persistent watches are sent what they missed while their client was disconnected.
+
+use crate::support::*;
+use replica::{Notice, Settings};
+use std::borrow::Cow;
+use zk_proto::{Request, SetWatches};
+use zk_types::Zxid;
+
+/// A request that resumes watches after the server's present zxid.
+fn resume_from_now(server: &Standalone) -> SetWatches<'static> {
+    SetWatches {
+        relative_zxid: server.replica.applied().0.cast_signed(),
+        data: vec![Cow::Borrowed(SetWatches::GAP_PATH)],
+        exist: vec![],
+        child: vec![],
+        persistent: vec![],
+        persistent_recursive: vec!["/p".into()],
+    }
+}
+
+fn replayed(server: &mut Standalone, watches: SetWatches<'_>) -> Vec<String> {
+    let mut client = server.connect();
+    let heard = server.ask(&mut client, &Request::SetWatches(watches));
+    let (reply, events) = heard.split_last().expect("a reply");
+    assert_eq!(reply.err(), 0);
+    events.iter().map(|event| event_of(event).into()).collect()
+}
+
+fn gaps(server: &mut Standalone) -> Vec<Zxid> {
+    let notices = std::iter::from_fn(|| server.next_notice());
+    let gaps = notices.filter_map(|notice| {
+        let Notice::WatchGap { since, .. } = notice else {
+            return None;
+        };
+        Some(since)
+    });
+    gaps.collect()
+}
+
+const GAP: &str = "NodeDeleted /zookeeper/vivarium-watch-gap";
+
+#[test]
+fn a_thousand_missed_changes_are_replayed_in_order() {
+    let mut server = Standalone::start();
+    let writer = server.connect().conn;
+    server.make(writer, "/p");
+    let watches = resume_from_now(&server);
+    server.make(writer, "/pp");
+    let paths: Vec<String> = (0..1_000).map(|number| format!("/p/{number}")).collect();
+    for path in &paths {
+        server.make(writer, path);
+    }
+    let expected: Vec<String> = paths
+        .iter()
+        .map(|path| format!("NodeCreated {path}"))
+        .collect();
+    assert_eq!(replayed(&mut server, watches), expected);
+    assert_eq!(gaps(&mut server), []);
+}
+
+#[test]
+fn a_replayed_event_also_fires_the_one_shot_watches_on_its_path() {
+    let mut server = Standalone::start();
+    let writer = server.connect().conn;
+    server.make(writer, "/p");
+    let watches = SetWatches {
+        data: vec!["/p".into()],
+        child: vec!["/p".into()],
+        persistent: vec!["/p".into()],
+        persistent_recursive: vec![],
+        ..resume_from_now(&server)
+    };
+    server.make(writer, "/p/a");
+    server.put(writer, "/p", "x");
+    let expected = ["NodeChildrenChanged /p", "NodeDataChanged /p"];
+    assert_eq!(replayed(&mut server, watches), expected);
+}
+
+#[test]
+fn the_acl_at_the_time_of_a_change_decides_who_is_told() {
+    let mut server = Standalone::start();
+    let writer = server.connect().conn;
+    server.make(writer, "/p");
+    let watches = resume_from_now(&server);
+    let unreadable = acl(&[(30, "world", "anyone")]);
+    let create = [text("/p/s"), text(""), unreadable, int(0)];
+    assert_eq!(server.code(writer, 1, &create), 0);
+    assert_eq!(server.code(writer, 7, &[text("/p/s"), open(), int(-1)]), 0);
+    server.put(writer, "/p/s", "x");
+    assert_eq!(replayed(&mut server, watches), ["NodeDataChanged /p/s"]);
+}
+
+#[test]
+fn changes_older_than_the_history_are_a_gap_and_the_rest_is_still_replayed() {
+    for (bytes, kept) in [(0, 0..1), (1_000, 10..40)] {
+        let mut settings = Settings::from(config());
+        settings.watch_history_bytes = bytes;
+        let mut server = Standalone::start_on(Default::default(), settings);
+        let writer = server.connect().conn;
+        server.make(writer, "/p");
+        let watches = resume_from_now(&server);
+        let since = server.replica.applied();
+        for _ in 0..100 {
+            server.put(writer, "/p", "x");
+        }
+        let mut events = replayed(&mut server, watches);
+        assert_eq!(events.pop().as_deref(), Some(GAP));
+        assert!(kept.contains(&events.len()), "{events:?}");
+        assert_eq!(gaps(&mut server), [since]);
+    }
+}
