@@ -23,7 +23,7 @@ Usage: cargo xtask tidy [--quick]
   --quick   Skip the checks that compile code.";
 
 /// Crates that know no clock, no socket, no file and no thread.
-const PURE: [&str; 16] = [
+const PURE: [&str; 17] = [
     "zk-types",
     "auth",
     "jute",
@@ -34,6 +34,7 @@ const PURE: [&str; 16] = [
     "zab-core",
     "wal",
     "quorum-proto",
+    "zab-node",
     "replica",
     "client-core",
     "recipes",

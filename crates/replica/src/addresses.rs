@@ -1,11 +1,10 @@
 //! Addresses, ports and member files, as `endpoints` describes them to the shell and to the other machines.
 
-use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 use serde::{Deserialize, Serialize};
-use zk_types::{Membership, ServerId};
+use zk_types::Membership;
 
 /// Where to connect; see [`crate::io::Output::PeerDial`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -92,15 +91,4 @@ pub enum FileUpdate {
     AddressHistory(Vec<u8>),
     /// Remove what sets [`crate::Settings::is_new`].
     RemoveInitialize,
-}
-
-/// Where servers are, with the operator's edits. Addresses are in the canonical form of a `server.N` line.
-#[derive(Clone, Default)]
-pub(crate) struct AddressBook {
-    /// Where this server believes each server to be.
-    pub(crate) current: BTreeMap<ServerId, String>,
-    /// For each peer that may still know this server at an address that it has left, that address.
-    pub(crate) former: BTreeMap<ServerId, String>,
-    /// The newest member list in the log.
-    pub(crate) newest: Option<Membership>,
 }

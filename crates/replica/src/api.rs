@@ -7,21 +7,11 @@ use alloc::vec::Vec;
 use auth::AuthRules;
 use core::time::Duration;
 use serde::{Deserialize, Serialize};
-use zab_core::LinkId;
 use zk_types::ServerId;
 
 /// One client connection, in one incarnation; given out by the shell and never used again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConnId(pub u64);
-
-/// Which of a server's two peer ports a link belongs to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum PeerPort {
-    /// Notifications of elections; each server sends on the links it dialled itself.
-    Election,
-    /// From a learner to its leader.
-    Quorum,
-}
 
 /// The settings of a server.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -147,9 +137,4 @@ pub enum Unproven {
     Ensemble,
     /// Any of the demanded identities.
     Demanded,
-}
-
-/// The link id for the `n`th link that a shell accepted since the server started.
-pub fn accepted_link(n: u64) -> LinkId {
-    LinkId(n << 1 | 1)
 }

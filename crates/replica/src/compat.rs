@@ -4,7 +4,7 @@
 pub mod finish;
 
 use crate::addresses::DialAddress;
-use crate::api::{ConnId, PeerPort, Reading, Unproven};
+use crate::api::{ConnId, Reading, Unproven};
 use crate::io;
 use crate::notice::Notice;
 use alloc::string::String;
@@ -13,6 +13,7 @@ use core::net::IpAddr;
 use core::time::Duration;
 use wal::{DiskTask, TaskId};
 use zab_core::LinkId;
+use zab_node::links::PeerPort;
 use zk_types::{ErrorCode, ServerId, Zxid};
 
 /// The inputs of a server.

@@ -1,9 +1,9 @@
 //! The contract between a server and its shell: see [`crate::Replica::step`].
 
 use crate::addresses::{DialAddress, FileTicket, FileUpdate, ListenAddress};
-use crate::api::{ConnId, PeerPort, Reading};
+use crate::api::{ConnId, Reading};
 use crate::command::Command;
-use crate::kerberos::{KerberosAnswer, KerberosToken, PeerKerberosToken};
+use crate::kerberos::{KerberosAnswer, KerberosToken};
 use crate::notice::Notice;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -11,6 +11,7 @@ use auth::PeerKerberosAnswer;
 use core::net::IpAddr;
 use wal::{Directory, DiskTask, FreeSpace, TaskId};
 use zab_core::LinkId;
+use zab_node::links::{PeerKerberosToken, PeerPort};
 use zk_types::{ErrorCode, ServerId, Zxid};
 use znode_tree::RestoreStep;
 

@@ -3,7 +3,6 @@
 use crate::api::ConnId;
 use alloc::string::String;
 use alloc::vec::Vec;
-use zab_core::LinkId;
 
 /// A token of a client; see [`crate::io::Output::ClientKerberos`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,17 +24,4 @@ pub enum KerberosAnswer {
     Proven(String),
     /// The client has proved nothing.
     Refused,
-}
-
-/// A token for the library of Kerberos; see [`crate::io::Output::PeerKerberos`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct PeerKerberosToken {
-    /// The link to the other server.
-    pub link: LinkId,
-    /// The service for which this server needs a ticket. Only the first token of a link that this server dialled names
-    /// one.
-    pub service: Option<String>,
-    /// What the other server sent; empty where this server begins.
-    pub token: Vec<u8>,
 }

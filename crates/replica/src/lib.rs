@@ -24,7 +24,6 @@ mod limits;
 mod migration;
 mod notice;
 mod order;
-mod peers;
 mod replica;
 mod report;
 mod request;
@@ -35,7 +34,7 @@ mod view;
 mod watch_history;
 
 pub use addresses::{DialAddress, FileTicket, FileUpdate, ListenAddress, PortRole};
-pub use api::{Config, ConnId, Facts, FourLetterWords, PeerPort, Reading, Unproven, accepted_link};
+pub use api::{Config, ConnId, Facts, FourLetterWords, Reading, Unproven};
 pub use audit_entry::{AuditEntry, AuditResult};
 pub use auth;
 pub use auth::PeerKerberosAnswer;
@@ -43,10 +42,10 @@ pub use command::Command;
 pub use compat::finish;
 #[expect(deprecated, reason = "released names stay")]
 pub use compat::{Event, Input, Output, Restored};
-pub use kerberos::{KerberosAnswer, KerberosToken, PeerKerberosToken};
+pub use kerberos::{KerberosAnswer, KerberosToken};
 pub use limits::{ConnectLimits, LargeRequestLimits, Limits, RandomDrops, WhenStale};
 pub use migration::is_old_server;
-pub use notice::{Migration, Need, Notice, Unserved};
+pub use notice::{Migration, Notice, Unserved};
 #[doc(hidden)]
 pub use replica::Hooks;
 pub use replica::{Observation, Replica, StartError};
@@ -57,5 +56,6 @@ pub use rules::{
 };
 pub use settings::Settings;
 pub use state::{ReadStateError, StoredState, transaction_of};
+pub use zab_node::links::{Need, PeerKerberosToken, PeerPort, accepted_link};
 pub use zk_types::{ClientAddress, PeerRole, ServerLine, ServerLineError};
 pub use znode_tree::{Limit, Measure, QuotaPassed, Restoration, RestoreStep};

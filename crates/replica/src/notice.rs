@@ -3,12 +3,14 @@
 use crate::addresses::FileUpdate;
 use crate::api::Unproven;
 use crate::audit_entry::AuditEntry;
-use alloc::string::String;
+use alloc::format;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::net::IpAddr;
 use core::time::Duration;
 use zab_core::io::Note;
 use zab_core::{LinkId, Role};
+use zab_node::links::{Need, Rejection, Waiting};
 use zk_types::{Membership, ServerId, SessionId, Zxid};
 use znode_tree::QuotaPassed;
 
@@ -138,6 +140,34 @@ pub enum Notice {
 }
 
 impl Notice {
+    pub(crate) fn of_waiting(waiting: Waiting) -> Notice {
+        Notice::Waiting {
+            waited: waiting.waited,
+            unreachable: waiting.unreachable,
+            need: waiting.need,
+        }
+    }
+
+    /// Adds what an operator can do about a rejected peer.
+    pub(crate) fn of_rejection(link: LinkId, why: &Rejection) -> Notice {
+        let why = match why {
+            Rejection::NotAVoter {
+                is_logged: true, ..
+            } => format!("{why} until it is promoted"),
+            Rejection::NotAVoter { .. } => {
+                format!("{why} here: give all servers the same `server.N` lines")
+            }
+            Rejection::NotAMember {
+                is_logged: true, ..
+            } => format!("{why}: `vivarium members add` makes it one"),
+            Rejection::NotAMember { server, .. } => {
+                format!("{why}: no line `server.{server}` names it here")
+            }
+            Rejection::Other(_) | _ => why.to_string(),
+        };
+        Notice::PeerRejected { link, why }
+    }
+
     /// Tells of sessions that expired together, if there are any.
     pub(crate) fn of_expired(sessions: &[SessionId]) -> Option<Notice> {
         let first = sessions.iter().take(EXPIRED_NAMED_MAX).copied().collect();
@@ -217,34 +247,6 @@ pub enum Migration {
     },
     /// The data of this server is its own: the settings may forget the old ensemble.
     Forgettable,
-}
-
-/// What lets a waiting server serve.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Need {
-    /// A new ensemble begins to serve when all of its servers run.
-    AllMembers,
-    /// A majority of the members: so many more must be reached.
-    Majority {
-        /// How many more.
-        missing: usize,
-    },
-    /// Too few members have kept their data for a majority, whoever else comes: one of those that have
-    /// kept it must begin a new ensemble ([`wal::Wal::refound`]).
-    Refounding {
-        /// The members with intact data.
-        intact: Vec<ServerId>,
-    },
-    /// An election: enough servers are reachable.
-    Election,
-    /// A leader that this observer can reach: observers do not vote.
-    Leader,
-    /// The disk of this server: enough others are reachable.
-    Disk {
-        /// For how long it has not finished a sync.
-        hangs: Duration,
-    },
 }
 
 /// As many clients as may well be cut off at once.

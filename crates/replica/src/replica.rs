@@ -1,6 +1,6 @@
 //! One whole server: the switchboard between its machines.
 //!
-//! Each machine (`clients`, `order`, `leader`, `state`, `peers`, `endpoints`, `report`) keeps its own state,
+//! Each machine (`clients`, `order`, `leader`, `state`, `links`, `endpoints`, `report`) keeps its own state,
 //! takes what happened as calls, and says what follows as effects. No machine knows another; this
 //! file carries the effects of one machine to the next.
 
@@ -30,9 +30,8 @@ use crate::endpoints::Endpoints;
 use crate::io::{Input, Output};
 use crate::leader::{self, Leader, Submission};
 use crate::migration::Migrator;
-use crate::notice::{Need, Notice};
+use crate::notice::Notice;
 use crate::order::{self, Order};
-use crate::peers::{self, Peers};
 use crate::report::{Mode, Report};
 use crate::state::{self, State};
 use crate::view::View;
@@ -45,6 +44,7 @@ use restoring::Restoring;
 use wal::{Directory, Finding, FreeSpace};
 use zab_core::io::Input as ZabInput;
 use zab_core::{Role, Zab};
+use zab_node::links::Links;
 use zk_types::{Instant, Membership, WallTime, mutant};
 
 /// One whole server, as a state machine. The crate's front page describes how to drive it.
@@ -68,7 +68,7 @@ pub struct Replica {
     has_observer_masters: bool,
     observer_snapshots_max: core::num::NonZeroUsize,
     routes: Routes,
-    peers: Peers,
+    links: Links,
     endpoints: Endpoints,
     state: State,
     leader: Leader,
@@ -151,7 +151,7 @@ impl Replica {
             }
             Input::PeerAccepted { link, port, ip } => {
                 self.endpoints.dials().on_accepted(link, ip);
-                self.peers.on_accepted(now, link, port);
+                self.links.on_accepted(now, link, port);
             }
             Input::PeerConnected { link } if self.is_old_link(link) => {
                 self.on_old_link(PeerInput::Connected);
@@ -164,16 +164,16 @@ impl Replica {
             }
             Input::PeerConnected { link } => {
                 self.endpoints.dials().on_connected(link);
-                self.peers.on_connected(now, link);
+                self.links.on_connected(now, link);
             }
-            Input::PeerKerberos { link, answer } => self.peers.on_kerberos(link, answer),
+            Input::PeerKerberos { link, answer } => self.links.on_kerberos(link, answer),
             Input::PeerBytes { link, bytes } => {
                 self.endpoints.dials().on_bytes(link);
-                self.peers.on_bytes(now, link, bytes);
+                self.links.on_bytes(now, link, bytes);
             }
             Input::PeerClosed { link } => {
                 self.endpoints.dials().on_lost(link);
-                self.peers.on_closed(now, link);
+                self.links.on_closed(now, link);
             }
             Input::DiskDone { id, bytes } => self.state.on_disk_done(now, id, bytes),
             Input::DiskFull(free) => self.on_disk_full(free),
@@ -194,7 +194,7 @@ impl Replica {
         [
             zab,
             self.migrator.as_ref().map(Migrator::next_deadline),
-            self.peers.next_deadline(),
+            self.links.next_deadline(),
             self.endpoints.next_deadline(),
             self.clients.next_deadline(),
             self.leader.next_deadline(),
@@ -243,15 +243,15 @@ impl Replica {
                 });
             }
             if migrator.asks_members(now) {
-                self.peers.ask_voters(now);
+                self.links.ask_voters(now);
             } else if !migrator.needs_members() {
-                self.peers.end_asking();
+                self.links.end_asking();
             }
         }
         if self.dismisses_at.is_some_and(|at| at <= now) {
             self.dismiss_clients();
         }
-        self.peers.on_timeout(now);
+        self.links.on_timeout(now);
         self.endpoints.on_timeout(now);
         self.clients.on_timeout(now);
         self.carry();
@@ -281,31 +281,21 @@ impl Replica {
             self.carry();
         }
         self.release_throttled();
-        self.peers.take_answers(self.now);
+        self.links.resume_authentication(self.now);
         for conn in self.clients.paused() {
             self.resume(conn);
         }
         self.settle();
         self.propose_edited_addresses();
         self.state.flush();
-        self.peers.flush();
+        self.links.flush();
         self.order.flush();
         let waits = self.clients.mode() != Mode::Open || self.is_founding();
-        if waits && !self.zab_rests && self.peers.owes_notice(self.now) {
-            let config = &self.config;
-            let silence_max = config.tick * (config.init_limit + config.sync_limit);
-            let (standing, quorum) = (self.zab.summary().standing, self.zab.quorum());
-            let mut notice = self.peers.notice(self.now, standing, quorum, silence_max);
-            // No leader keeps a follower that owes it a write for longer.
-            let hangs_min = config.tick * config.sync_limit;
-            if let Notice::Waiting { need, .. } = &mut notice
-                && matches!(need, Need::Election | Need::Leader)
-                && let Some(hangs) = self.state.syncs_for(self.now)
-                && hangs > hangs_min
-            {
-                *need = Need::Disk { hangs };
+        if waits && !self.zab_rests {
+            let sync_age = self.state.sync_age(self.now);
+            if let Some(waiting) = self.links.report_waiting(self.now, &self.zab, sync_age) {
+                self.notify(Notice::of_waiting(waiting));
             }
-            self.notify(notice);
         }
     }
 
@@ -320,14 +310,8 @@ impl Replica {
                 }
             }
             self.poll_migrator();
-            while let Some(effect) = self.peers.poll_effect() {
-                match effect {
-                    peers::Effect::World(output) => self.on_peer_output(output),
-                    peers::Effect::Dial(link, to, port) => self.dial(link, to, port),
-                    peers::Effect::Hint(voters) => self.on_hint(voters.as_ref()),
-                    peers::Effect::Zab(input) => self.work.push_back(Work::Zab(input)),
-                    peers::Effect::Notice(notice) => self.notify(notice),
-                }
+            while let Some(effect) = self.links.poll_effect() {
+                self.on_links(effect);
             }
             self.state.settle(self.now);
             self.carry();
@@ -349,7 +333,7 @@ impl Replica {
         while let Some(notice) = self.audit.poll_notice() {
             self.notify(notice);
         }
-        while let Some(token) = self.peers.poll_kerberos() {
+        while let Some(token) = self.links.poll_kerberos() {
             self.outputs.push_back(Output::PeerKerberos(token));
         }
         let is_waiting = self.clients.awaits_place();

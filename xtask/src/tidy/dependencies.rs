@@ -30,7 +30,7 @@ const LIBRARIES: [&str; 18] = [
 
 /// For each pure crate, the crates of this workspace it may know. Types, then wire beside domain,
 /// then the two machines made of them; a wire crate may know a domain crate, never the reverse.
-const LAYERS: [(&str, &[&str]); 16] = [
+const LAYERS: [(&str, &[&str]); 17] = [
     ("zk-types", &[]),
     ("auth", &["zk-types"]),
     ("jute", &[]),
@@ -42,17 +42,21 @@ const LAYERS: [(&str, &[&str]); 16] = [
     ("wal", &["zk-types"]),
     ("quorum-proto", &["zab-core", "zk-types"]),
     (
+        "zab-node",
+        &["auth", "quorum-proto", "wal", "zab-core", "zk-types"],
+    ),
+    (
         "replica",
         &[
             "apache-peer",
             "auth",
             "jute",
             "ops-core",
-            "quorum-proto",
             "session",
             "wal",
             "watch",
             "zab-core",
+            "zab-node",
             "zk-proto",
             "zk-types",
             "znode-tree",

@@ -11,10 +11,11 @@ use std::fs;
 use xtask::root;
 
 /// Crates whose modules are checked.
-const ORDERED: [&str; 7] = [
+const ORDERED: [&str; 8] = [
     "replica",
     "znode-tree",
     "zab-core",
+    "zab-node",
     "shell-std",
     "watch",
     "wal",
@@ -23,13 +24,12 @@ const ORDERED: [&str; 7] = [
 
 /// The machines of a server: folders of `replica`, and the struct of each with its state. Only
 /// `replica.rs` knows every machine. Every machine counts, and `report` defines the counts.
-const MACHINES: [(&str, &str); 7] = [
+const MACHINES: [(&str, &str); 6] = [
     ("endpoints", "Endpoints"),
     ("clients", "Clients"),
     ("order", "Order"),
     ("leader", "Leader"),
     ("state", "State"),
-    ("peers", "Peers"),
     ("report", "Report"),
 ];
 

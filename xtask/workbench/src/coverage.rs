@@ -13,9 +13,10 @@ use std::sync::Mutex;
 use std::{env, fs, thread};
 
 /// The crates that are measured.
-const CRATES: [&str; 7] = [
+const CRATES: [&str; 8] = [
     "replica",
     "zab-core",
+    "zab-node",
     "wal",
     "znode-tree",
     "ops-core",

@@ -186,11 +186,15 @@ fn side_by_side(
                         return;
                     };
                     let hunted = match table.killer(&name) {
-                        Some(Killer::Tests) if !options.count => hunt_by_tests(name, package),
+                        Some(Killer::Tests(tested)) if !options.count => {
+                            hunt_by_tests(name, package, tested)
+                        }
                         Some(Killer::Seed(seed)) => {
                             hunt(options, simulator, name, package, Some(seed))
                         }
-                        Some(Killer::Tests) | None => hunt(options, simulator, name, package, None),
+                        Some(Killer::Tests(_)) | None => {
+                            hunt(options, simulator, name, package, None)
+                        }
                     };
                     if sender.send(hunted).is_err() {
                         return;
@@ -263,18 +267,18 @@ fn hunt(
     })
 }
 
-/// Runs the tests that a crate has for its mutants. The tests print the name of each killed mutant.
-fn hunt_by_tests(name: String, package: String) -> Result<Hunted> {
+/// Runs the tests that the crate `tested` has for mutants. The tests print the name of each killed mutant.
+fn hunt_by_tests(name: String, package: String, tested: &str) -> Result<Hunted> {
     static PRINTED: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
     let started = Instant::now();
     let mut by_package = PRINTED.lock().expect("nobody panics");
-    if !by_package.contains_key(&package) {
-        by_package.insert(package.clone(), run_tests(&package)?);
+    if !by_package.contains_key(tested) {
+        by_package.insert(tested.to_owned(), run_tests(tested)?);
     }
-    let is_noticed = by_package[&package].contains(&format!("{name}: "));
+    let is_noticed = by_package[tested].contains(&format!("{name}: "));
     Ok(Hunted {
         name,
-        kills: Vec::from_iter(is_noticed.then(|| (None, format!("tests of `{package}`")))),
+        kills: Vec::from_iter(is_noticed.then(|| (None, format!("tests of `{tested}`")))),
         package,
         seconds: started.elapsed().as_secs_f64(),
     })

@@ -2,13 +2,13 @@
 //! a firewall closes the quorum port. A server stays with a route until it fails, then takes the next.
 
 use crate::addresses::DialAddress;
-use crate::api::PeerPort;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 use core::time::Duration;
 use zab_core::LinkId;
+use zab_node::links::PeerPort;
 use zk_types::{Instant, MemberAddress, ServerId, mutant};
 
 /// A route counts as blocked once dials have waited this long without an answer. Most firewalls drop packets silently, and

@@ -10,8 +10,7 @@ mod listen;
 #[cfg(test)]
 mod tests;
 
-use crate::addresses::{AddressBook, FileTicket, FileUpdate, ListenAddress, PortRole};
-use crate::api::PeerPort;
+use crate::addresses::{FileTicket, FileUpdate, ListenAddress, PortRole};
 use crate::io::Output;
 use crate::notice::Notice;
 use crate::settings::Settings;
@@ -23,6 +22,7 @@ use edits::Edits;
 use files::Files;
 use listen::Listeners;
 use zab_core::LinkId;
+use zab_node::links::{AddressBook, PeerPort};
 use zk_types::{Instant, Member, MemberAddress, Membership, PeerRole, ServerId, mutant};
 
 /// The member lists that a server knows from its log.
@@ -307,11 +307,11 @@ impl Endpoints {
         let former = |(peer, address): (&ServerId, &String)| {
             Some((*peer, self.edits.former_address(self.me, *peer, address)?))
         };
-        AddressBook {
-            former: current.iter().filter_map(former).collect(),
-            current,
-            newest: self.logged.first().cloned(),
-        }
+        let mut book = AddressBook::default();
+        book.former = current.iter().filter_map(former).collect();
+        book.current = current;
+        book.newest = self.logged.first().cloned();
+        book
     }
 
     /// Chooses the address for a dial. `votes_on` is the link on which that server sends its votes here.

@@ -19,7 +19,6 @@ mod outcome;
 pub(crate) use outcome::{ends_history, refusal_of};
 
 use crate::addresses::DialAddress;
-use crate::api::PeerPort;
 use crate::between::{ForwardedRequest, FromLeader, RequestTag, ToLeader, Verdict, WireRefusal};
 use crate::io::Output;
 use crate::notice::{Migration, Notice};
@@ -32,6 +31,7 @@ use asked::Asked;
 use core::time::Duration;
 use ops_core::finish::{self, is_cutover};
 use zab_core::{LinkId, Role, SyncTag};
+use zab_node::links::PeerPort;
 use zk_proto::decode_op;
 use zk_types::{
     Epoch, ErrorCode, Instant, MemberAddress, ServerId, SessionId, TxnHeader, WallTime, Zxid,

@@ -8,7 +8,7 @@ use crate::command::Command;
 use crate::compat::{Input, Output, Restored};
 use crate::endpoints::dialable;
 use crate::io::{self, RestoreError};
-use crate::kerberos::{KerberosAnswer, KerberosToken, PeerKerberosToken};
+use crate::kerberos::{KerberosAnswer, KerberosToken};
 use crate::migration::is_old_server;
 use crate::notice::Notice;
 use alloc::collections::VecDeque;
@@ -16,6 +16,7 @@ use alloc::vec::Vec;
 use auth::PeerKerberosAnswer;
 use wal::Directory;
 use zab_core::LinkId;
+use zab_node::links::PeerKerberosToken;
 use zk_types::{
     ClientAddress, ErrorCode, Instant, MemberAddress, Membership, Record, ServerId, WallTime,
 };
@@ -210,7 +211,7 @@ impl Replica {
     /// The accepted link on which another server sends its votes.
     #[deprecated(note = "use `DialAddress::fallback`")]
     pub fn election_link_from(&self, server: ServerId) -> Option<LinkId> {
-        self.peers.election_link_from(server)
+        self.links.election_link_from(server)
     }
 
     /// Whether the server should stop while this directory is full.

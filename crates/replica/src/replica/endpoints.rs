@@ -1,14 +1,15 @@
 //! Connects the `endpoints` machine to the protocol, the state and the links.
 
-use super::Replica;
-use crate::api::PeerPort;
+use super::{Replica, Work};
 use crate::endpoints::Lists;
 use crate::io::Output;
 use crate::leader;
+use crate::notice::Notice;
 use crate::state::State;
 use alloc::vec::Vec;
 use zab_core::{LinkId, Zab};
-use zk_types::{Membership, ServerId, mutant};
+use zab_node::links::{Effect, PeerPort};
+use zk_types::{ServerId, mutant};
 
 pub(super) fn lists<'l>(zab: &'l Zab, state: &'l State) -> Lists<'l> {
     Lists {
@@ -24,31 +25,39 @@ impl Replica {
     #[inline]
     pub(super) fn update_endpoints(&mut self) {
         if self.endpoints.on_lists(lists(&self.zab, &self.state)) {
-            self.peers.set_addresses(self.endpoints.address_book());
+            self.links.set_addresses(self.endpoints.address_book());
         }
         while let Some(output) = self.endpoints.poll_output() {
             self.outputs.push_back(output);
         }
     }
 
-    /// A peer has sent newer voters, or its list has expired.
-    pub(super) fn on_hint(&mut self, voters: Option<&Membership>) {
-        self.endpoints.on_hint(voters);
-        self.peers.set_addresses(self.endpoints.address_book());
+    pub(super) fn on_links(&mut self, effect: Effect) {
+        match effect {
+            Effect::Dial { link, to, port } => self.dial(link, to, port),
+            Effect::Send { link, bytes } => {
+                self.outputs.push_back(Output::PeerSend { link, bytes });
+            }
+            Effect::Close { link } => {
+                self.endpoints.dials().on_abandoned(self.now, link);
+                self.outputs.push_back(Output::PeerClose { link });
+            }
+            Effect::Zab(input) => self.work.push_back(Work::Zab(input)),
+            Effect::Hint(voters) => {
+                self.endpoints.on_hint(voters.as_ref());
+                self.links.set_addresses(self.endpoints.address_book());
+            }
+            Effect::Rejected { link, why } => self.notify(Notice::of_rejection(link, &why)),
+            Effect::MembersDiffer { server } => self.notify(Notice::MembersDiffer { server }),
+            _ => unreachable!("every effect of the links is handled"),
+        }
     }
 
-    pub(super) fn dial(&mut self, link: LinkId, to: ServerId, port: PeerPort) {
+    fn dial(&mut self, link: LinkId, to: ServerId, port: PeerPort) {
         self.update_endpoints();
-        let votes_on = self.peers.election_link_from(to);
+        let votes_on = self.links.election_link_from(to);
         let dial = self.endpoints.dial(self.now, link, (to, port), votes_on);
         self.outputs.push_back(dial);
-    }
-
-    pub(super) fn on_peer_output(&mut self, output: Output) {
-        if let Output::PeerClose { link } = output {
-            self.endpoints.dials().on_abandoned(self.now, link);
-        }
-        self.outputs.push_back(output);
     }
 
     /// A leader puts the operator's edits into the log. Otherwise new members, and clients that follow

@@ -67,21 +67,21 @@ impl Replica {
         }
         let needs_members = self.migrator.as_ref().is_some_and(Migrator::needs_members);
         if let ZabInput::Connected { link, .. } = input {
-            if !self.peers.asks_on(link) {
-                return self.peers.close_quorum(link);
+            if !self.links.asks_on(link) {
+                return self.links.close_quorum(link);
             }
             let question = Message::FollowerInfo {
                 accepted: self.zab.summary().accepted,
                 standing: Standing::Fresh,
             };
-            self.peers.send(link, question);
+            self.links.send(link, question);
         } else if let ZabInput::Message {
             link,
             message: Message::LeaderInfo { .. },
         } = input
         {
             // An observer hears of the cutover from a leader alone.
-            if needs_members && self.peers.asks_on(link) {
+            if needs_members && self.links.asks_on(link) {
                 self.join_members();
             }
         } else if let ZabInput::Notification { notification, .. } = input {
@@ -225,7 +225,7 @@ impl Replica {
             self.state.forget_old_members();
         }
         self.state.found(self.now, accepted, CUTOVER_ZNODE);
-        self.peers.on_service_ended(self.now);
+        self.links.on_service_ended(self.now);
     }
 
     /// The disk has the beginning: this server takes part in elections.
@@ -242,7 +242,7 @@ impl Replica {
     /// The cutover is over, and this server missed it: it takes part without data, and is sent the data by
     /// a leader.
     fn join_members(&mut self) {
-        self.peers.end_asking();
+        self.links.end_asking();
         if let Some(migrator) = self.migrator.take()
             && let Some(link) = migrator.into_link()
         {

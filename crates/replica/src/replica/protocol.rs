@@ -25,14 +25,14 @@ impl Replica {
         }
         match output {
             ZabOutput::Members { members, pending } => {
-                self.peers.set_members(&members, pending.as_ref());
+                self.links.set_members(&members, pending.as_ref());
             }
             ZabOutput::Notify { to, notification } => {
-                self.peers.notify(self.now, to, notification);
+                self.links.notify(self.now, to, notification);
             }
-            ZabOutput::Dial { link, peer } => self.peers.dial_quorum(link, peer),
-            ZabOutput::Close { link, why: _ } => self.peers.close_quorum(link),
-            ZabOutput::Send { link, message } => self.peers.send(link, message),
+            ZabOutput::Dial { link, peer } => self.links.dial_quorum(link, peer),
+            ZabOutput::Close { link, why: _ } => self.links.close_quorum(link),
+            ZabOutput::Send { link, message } => self.links.send(link, message),
             ZabOutput::Deliver(record) => self.deliver(&record),
             ZabOutput::Role(role) => self.on_role(role),
             ZabOutput::SyncDone { tag } => {
@@ -158,7 +158,7 @@ impl Replica {
             self.carry();
         }
         if self.clients.mode() == Mode::Open {
-            self.peers.on_service_ended(self.now);
+            self.links.on_service_ended(self.now);
         }
     }
 

@@ -14,11 +14,10 @@ use crate::leader::Leader;
 use crate::migration::Migrator;
 use crate::notice::{Migration, Notice};
 use crate::order::Order;
-use crate::peers::Peers;
 use crate::report::Report;
 use crate::rules::ReconfigRules;
 use crate::settings::Settings;
-use crate::state::{self, Found, Purpose, State};
+use crate::state::{self, Found, Purpose, State, StateConfig};
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use auth::AuthRules;
@@ -28,6 +27,8 @@ use rand_chacha::rand_core::{Rng, SeedableRng};
 use session::IdGenerator;
 use wal::{Disk, RecoveryError, WalConfig};
 use zab_core::{DiskMark, Ensemble, QuorumRule, Role, Zab};
+use zab_node::links::Links;
+use zab_node::store::SnapshotPolicy;
 use zk_types::{Instant, Membership, ServerId, Standing, WallTime};
 use znode_tree::TreeConfig;
 
@@ -91,18 +92,23 @@ impl Replica {
         let recovery = rng.next_u64();
         let ids = IdGenerator::new(config.me, wall, rng.next_u64());
         let first = RequestTag(rng.next_u64());
+        let jitter = rng.next_u32();
         let chance = state::Chance {
             recovery,
-            jitter: rng.next_u32(),
             watches: hash_key(&mut rng),
         };
-        let configs = (
-            wal_config(&config),
-            TreeConfig {
+        // The store and the links take their timeouts and limits from the protocol's settings.
+        let mut limits = zab_settings(&config, Ensemble::Members(members.clone()), has_peers);
+        limits.mark = mark;
+        limits.reconfigurable = config.reconfig != ReconfigRules::Disabled;
+        let parts = StateConfig {
+            wal: wal_config(&config),
+            snapshots: snapshot_policy(&config, &limits, jitter),
+            tree: TreeConfig {
                 x509: certificates.offered,
                 ..tree_config(&config, tree_key)
             },
-        );
+        };
         let purpose = Purpose {
             listed: &members,
             migrates: !migrate_from.is_empty(),
@@ -111,7 +117,7 @@ impl Replica {
             mut state,
             recovered,
             ran_standalone,
-        } = State::recover(&config, configs, purpose, disk, &chance)
+        } = State::recover(&config, &parts, purpose, disk, &chance)
             .map_err(StartError::Recovery)?;
         if root_age != 0 && recovered.base.is_none() {
             state.age_root(root_age);
@@ -162,13 +168,7 @@ impl Replica {
         let chance = clients::Chance { ids, nonces };
         let mut replica = Replica {
             endpoints: Endpoints::new(&settings, &listed, lists(&zab, &state)),
-            peers: Peers::new(
-                &config,
-                (storage_id, mark),
-                &members,
-                (peer_auth, peer_nonces),
-                now,
-            ),
+            links: Links::new(&limits, storage_id, &members, (peer_auth, peer_nonces), now),
             clients: Clients::new(
                 Arc::clone(&config),
                 (certificates, kerberos),
@@ -289,6 +289,15 @@ fn tree_config(config: &Config, hash_key: [u64; 2]) -> TreeConfig {
 fn anybody_of_sasl(rules: &AuthRules) -> Option<Arc<str>> {
     let anybody = rules.sasl.as_ref()?.anybody.as_deref()?;
     Some(Arc::from(anybody))
+}
+
+fn snapshot_policy(config: &Config, protocol: &zab_core::Settings, jitter: u32) -> SnapshotPolicy {
+    let mut policy = SnapshotPolicy::new(protocol);
+    policy.records = config.snapshot_txns;
+    policy.jitter = jitter;
+    policy.entries_per_record = config.snapshot_nodes_per_txn;
+    policy.log_bytes = config.snapshot_log_bytes;
+    policy
 }
 
 fn wal_config(config: &Config) -> WalConfig {

@@ -29,14 +29,14 @@ pub(crate) struct WatchEvent {
 impl State {
     /// The next record is committed; its transaction is to be given to [`State::apply`].
     pub(crate) fn on_record(&mut self, record: &Record) {
-        self.replicated.advance(record);
+        self.store.on_applied(record);
+        self.replicated.applied = record.zxid;
         match record.body {
             RecordBody::Txn(_) => {}
             RecordBody::Marker | RecordBody::Config(_) => {
                 self.replicated.tree.advance(record.zxid);
             }
         }
-        self.storage.count_record();
         if let Some(kept) = &mut self.applied_records {
             kept.push(record.clone());
         }
@@ -105,7 +105,7 @@ impl State {
             replicated,
             watches,
             watch_history_bytes,
-            storage,
+            loader,
             events,
             counts,
             ..
@@ -113,7 +113,7 @@ impl State {
         change(&mut replicated.tree, &mut |change| {
             let history = &mut replicated.history;
             history.record(replicated.applied, &change, *watch_history_bytes);
-            let config = storage.tree_config();
+            let config = loader.tree_config();
             let event = event_of(watches, &identities, zxid, &change, config);
             if !event.watchers.is_empty() {
                 counts.fired.record(change.kind, event.watchers.len());

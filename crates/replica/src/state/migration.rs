@@ -1,17 +1,25 @@
 //! The state while it is that of another ensemble: it is kept in memory, and written down when a history of ours
 //! begins with it.
 
-use super::history::{BASE, Migration, PROMISE};
-use super::replicated::{Replicated, note_session};
-use super::storage::Taking;
+use super::replicated::{Replicated, beginning, note_session};
 use super::{Effect, State};
 use crate::api::ConnId;
-use wal::Ticket;
 use zk_types::{
     Epoch, Identity, Instant, Promise, SnapshotId, SnapshotMeta, Standing, Txn, TxnHeader,
     WallTime, Zxid,
 };
 use znode_tree::{Applied, Misfit};
+
+/// Whose history the state is of.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Migration {
+    /// Of this ensemble: the log has it.
+    No,
+    /// Of another ensemble, which has it on its disks.
+    Following,
+    /// Of another ensemble, and becomes the beginning of ours.
+    Founding(Promise),
+}
 
 /// A durable beginning.
 #[derive(Clone, Debug)]
@@ -25,13 +33,13 @@ pub(crate) struct Foundation {
 impl State {
     /// This server follows another ensemble from now on.
     pub(crate) fn begin_migration(&mut self) {
-        self.storage.migration = Migration::Following;
+        self.migration = Migration::Following;
     }
 
     /// Gives up the state of the other ensemble: a leader of ours will send its own.
     pub(crate) fn drop_old_state(&mut self) {
-        self.storage.migration = Migration::No;
-        let config = self.storage.tree_config().clone();
+        self.migration = Migration::No;
+        let config = self.tree_config().clone();
         self.replicated = Replicated::new(config);
         self.effects.push_back(Effect::Replaced);
     }
@@ -44,7 +52,7 @@ impl State {
 
     /// Notes a request that the other ensemble refused: it has a place in the history, and changes nothing.
     pub(crate) fn pass_over(&mut self, header: &TxnHeader) {
-        self.replicated.follow(header.zxid);
+        self.replicated.applied = header.zxid;
         self.replicated.tree.advance(header.zxid);
     }
 
@@ -58,7 +66,7 @@ impl State {
         txn: &'t Txn,
         identities: impl Fn(ConnId) -> &'i [Identity],
     ) -> Result<Applied<'t>, Misfit> {
-        self.replicated.follow(header.zxid);
+        self.replicated.applied = header.zxid;
         self.counts.committed += 1;
         self.counts.committed_as_follower += 1;
         let applied = self.change(header.zxid, identities, |tree, changed| {
@@ -79,46 +87,21 @@ impl State {
     /// `accepted` will be ours. [`Effect::Founded`] says when the disk has it.
     pub(crate) fn found(&mut self, now: Instant, accepted: Epoch, cutover: &str) {
         self.replicated.tree.retract(cutover);
-        self.replicated.begin_history();
         let standing = Standing::Fresh;
         let promise = Promise { accepted, standing };
-        self.storage.migration = Migration::Founding {
-            promise,
-            base: None,
-        };
-        self.storage.wal.write_promise(PROMISE, promise);
-        self.storage.taking = Taking::Writing { since: now };
-        self.replicated.tree.begin_snapshot();
-        self.storage.wal.begin_base(self.replicated.meta());
-        let table = self.replicated.table_bytes();
-        self.storage.wal.snapshot_chunk(&table);
+        self.migration = Migration::Founding(promise);
+        let meta = beginning(&self.replicated.tree, self.replicated.applied);
+        self.store
+            .begin_base(now, promise, meta, &mut self.replicated);
     }
 
-    /// The whole tree is on its way to the disk.
-    pub(super) fn finish_foundation(&mut self) {
-        let id = self.storage.wal.finish_base(BASE);
-        if let Migration::Founding { base, .. } = &mut self.storage.migration {
-            *base = Some(id);
-        }
-    }
-
-    /// The disk has a part of the foundation; the base comes last.
-    pub(super) fn on_foundation_settled(&mut self, ticket: Ticket) {
-        if ticket != BASE {
-            return;
-        }
-        let Migration::Founding {
-            promise,
-            base: Some(id),
-        } = self.storage.migration
-        else {
-            unreachable!("the base was written");
+    /// The disk has the promise and the base.
+    pub(super) fn on_founded(&mut self, base: (SnapshotId, SnapshotMeta)) {
+        let Migration::Founding(promise) = self.migration else {
+            unreachable!("only a migration writes a base");
         };
-        self.storage.taking = Taking::No;
-        self.storage.migration = Migration::No;
-        self.effects.push_back(Effect::Founded(Foundation {
-            promise,
-            base: (id, self.replicated.meta()),
-        }));
+        self.migration = Migration::No;
+        self.effects
+            .push_back(Effect::Founded(Foundation { promise, base }));
     }
 }

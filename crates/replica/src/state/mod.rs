@@ -1,12 +1,10 @@
 //! The replicated state, the watches on it, and its storage.
 //!
 //! `replicated.rs` is the state and its form in a snapshot, `apply.rs` changes it by committed
-//! transactions, and `storage.rs` stands between the protocol, the log and the snapshots. `migration.rs` has what
+//! transactions, and `storage.rs` connects it to the log and the snapshots. `migration.rs` has what
 //! is different as long as the state is that of another ensemble.
 
 mod apply;
-mod copies;
-mod history;
 mod migration;
 mod replicated;
 mod standalone;
@@ -15,6 +13,7 @@ mod stored;
 
 pub(crate) use migration::Foundation;
 pub(crate) use standalone::{Found, Purpose};
+pub(crate) use storage::StateConfig;
 pub use stored::{ReadStateError, StoredState, transaction_of};
 
 use crate::api::{Config, ConnId};
@@ -25,13 +24,13 @@ use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use apply::WatchEvent;
-use history::Migration;
-use replicated::Replicated;
+use migration::Migration;
+use replicated::{Replicated, StateLoader};
 use session::Sessions;
-use storage::Storage;
 use watch::WatchTable;
 use zab_core::Role;
 use zab_core::io::Input as ZabInput;
+use zab_node::store::Store;
 use zk_types::{Instant, Membership, Record, WallTime, Zxid};
 use znode_tree::{Tree, TreeConfig};
 
@@ -44,7 +43,10 @@ pub(crate) struct State {
     watches: WatchTable<ConnId>,
     /// See [`crate::Settings::watch_history_bytes`].
     watch_history_bytes: usize,
-    storage: Storage,
+    store: Store,
+    /// Builds the state from a leader's snapshot.
+    loader: StateLoader,
+    migration: Migration,
     /// What `hash` shows.
     digests: VecDeque<(Zxid, u64)>,
     /// Events of the last transaction.
@@ -71,8 +73,6 @@ pub(crate) enum Effect {
 /// Hash keys and other randomness of a state.
 pub(crate) struct Chance {
     pub(crate) recovery: u64,
-    /// See [`Storage`].
-    pub(crate) jitter: u32,
     pub(crate) watches: [u64; 2],
 }
 
@@ -97,7 +97,7 @@ impl State {
             history: &self.replicated.history,
             applied: self.replicated.applied,
             takes_writes,
-            is_migrating: self.storage.migration == Migration::Following,
+            is_migrating: self.migration == Migration::Following,
         }
     }
 
@@ -108,7 +108,7 @@ impl State {
 
     /// How its tree behaves.
     pub(crate) fn tree_config(&self) -> &TreeConfig {
-        self.storage.tree_config()
+        self.loader.tree_config()
     }
 
     pub(crate) fn tree(&self) -> &Tree {
@@ -178,7 +178,7 @@ impl State {
             watches: &self.watches,
             applied: self.replicated.applied,
             digests: &self.digests,
-            disk_bytes: self.storage.disk_bytes(),
+            disk_bytes: self.store.wal().directory_bytes(),
         }
     }
 
@@ -189,16 +189,8 @@ impl State {
 
     /// What must be balanced when no request waits for anything, and is not.
     pub(crate) fn left_over(&self) -> impl Iterator<Item = &'static str> {
-        let measures = self.storage.measures_syncs();
-        let measured = measures.then_some("syncs of the disk");
+        let measured = self.store.is_syncing().then_some("syncs of the disk");
         let tree = self.replicated.tree.out_of_balance();
         measured.into_iter().chain(tree)
-    }
-
-    fn serves(&self) -> bool {
-        match self.role {
-            Role::Leading { .. } | Role::Following { .. } => true,
-            Role::Looking | Role::LeadingPrepare { .. } | Role::FollowingPrepare { .. } => false,
-        }
     }
 }

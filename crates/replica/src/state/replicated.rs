@@ -4,17 +4,14 @@
 //! then the tree as the tree itself writes it. Members that the log names stand behind the sessions in
 //! the table.
 
-use super::copies::whole_log_names_another_voter;
 use crate::watch_history::WatchHistory;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use session::Sessions;
 use wal::{Refused, SnapshotSink};
-use zk_types::{
-    Chain, EpochSegments, Membership, Record, ServerId, SessionId, SnapshotMeta, Txn, TxnHeader,
-    Zxid,
-};
+use zab_node::store::{self, SnapshotSource};
+use zk_types::{Chain, EpochSegments, Membership, SessionId, SnapshotMeta, Txn, TxnHeader, Zxid};
 use znode_tree::{Loader, Tree, TreeConfig};
 
 /// Bytes of the session table that a snapshot may hold; a server with more sessions than fit
@@ -32,8 +29,6 @@ pub(super) struct Replicated {
     pub(super) applied: Zxid,
     /// The changes of `tree` since it was loaded. Unlike the rest, it differs between servers.
     pub(super) history: WatchHistory,
-    chain: Chain,
-    segments: EpochSegments,
 }
 
 impl Replicated {
@@ -45,8 +40,6 @@ impl Replicated {
             members: None,
             applied: Zxid::ZERO,
             history: WatchHistory::new(Zxid::ZERO),
-            chain: Chain::default(),
-            segments: EpochSegments::new(),
         }
     }
 
@@ -58,57 +51,11 @@ impl Replicated {
             members: None,
             applied,
             history: WatchHistory::new(applied),
-            chain: Chain::default(),
-            segments: EpochSegments::new(),
         }
-    }
-
-    /// Notes that a transaction of another ensemble is about to be applied.
-    pub(super) fn follow(&mut self, zxid: Zxid) {
-        self.applied = zxid;
-    }
-
-    /// Makes the present state the beginning of a history of ours.
-    pub(super) fn begin_history(&mut self) {
-        let SnapshotMeta {
-            chain, segments, ..
-        } = beginning(&self.tree, self.applied);
-        (self.chain, self.segments) = (chain, segments);
-    }
-
-    /// Notes that a record is about to be applied. The log has checked the chain of the record.
-    ///
-    /// # Panics
-    /// When it does not follow the last one: records are applied in order, each once.
-    pub(super) fn advance(&mut self, record: &Record) {
-        self.segments.push(record.zxid);
-        self.chain = record.chain;
-        self.applied = record.zxid;
-    }
-
-    /// What a snapshot of the state as it is now stands for.
-    pub(super) fn meta(&self) -> SnapshotMeta {
-        SnapshotMeta {
-            zxid: self.applied,
-            chain: self.chain,
-            segments: self.segments.clone(),
-        }
-    }
-
-    /// What a snapshot of this takes, at most, if it is written in chunks of so many bytes.
-    pub(crate) fn snapshot_bytes_max(&self, chunk_bytes: u32) -> u64 {
-        let sessions = u64::try_from(self.sessions.len()).unwrap_or(u64::MAX);
-        let members = self.members.as_ref().map_or(0, Membership::len);
-        let members = u64::try_from(members).unwrap_or(u64::MAX);
-        let body = self.tree.snapshot_bytes_max()
-            + SESSION_BYTES_MAX * sessions
-            + MEMBER_BYTES_MAX * members;
-        let chunks = (body >> chunk_bytes.max(1).ilog2()) + 1;
-        body + CHUNK_HEAD_BYTES * chunks + HEAD_BYTES
     }
 
     /// The part of a snapshot's body that precedes the tree.
-    pub(super) fn table_bytes(&self) -> Vec<u8> {
+    fn table_bytes(&self) -> Vec<u8> {
         let table = Table {
             sessions: self
                 .sessions
@@ -129,6 +76,36 @@ impl Replicated {
     }
 }
 
+impl SnapshotSource for Replicated {
+    fn begin_snapshot(&mut self) -> Vec<u8> {
+        self.tree.begin_snapshot();
+        self.table_bytes()
+    }
+
+    fn snapshot_chunk(&mut self, bytes_max: usize) -> Option<Vec<u8>> {
+        self.tree.snapshot_chunk(bytes_max)
+    }
+
+    fn abandon_snapshot(&mut self) {
+        self.tree.abandon_snapshot();
+    }
+
+    fn snapshot_bytes_max(&self) -> u64 {
+        let sessions = u64::try_from(self.sessions.len()).unwrap_or(u64::MAX);
+        let members = self.members.as_ref().map_or(0, Membership::len);
+        let members = u64::try_from(members).unwrap_or(u64::MAX);
+        self.tree.snapshot_bytes_max() + SESSION_BYTES_MAX * sessions + MEMBER_BYTES_MAX * members
+    }
+
+    fn data_bytes(&self) -> u64 {
+        self.tree.approximate_data_size()
+    }
+
+    fn entries(&self) -> usize {
+        self.tree.node_count()
+    }
+}
+
 /// What a snapshot stands for that has a tree from elsewhere, behind the transaction `zxid`: no log of ours leads
 /// there. The digest tells different beginnings apart.
 pub(super) fn beginning(tree: &Tree, zxid: Zxid) -> SnapshotMeta {
@@ -143,9 +120,6 @@ pub(super) fn beginning(tree: &Tree, zxid: Zxid) -> SnapshotMeta {
 const SESSION_BYTES_MAX: u64 = 16;
 /// What a member takes behind the sessions, unless its host has a longer name than hosts have.
 const MEMBER_BYTES_MAX: u64 = 1024;
-/// What the file of a snapshot has beside its body: for each chunk, and around all.
-const CHUNK_HEAD_BYTES: u64 = 8;
-const HEAD_BYTES: u64 = 1024;
 
 #[derive(Clone, Serialize, Deserialize)]
 struct Table {
@@ -158,13 +132,11 @@ pub(super) struct StateLoader {
     config: TreeConfig,
     loading: Option<Loading>,
     state: Option<Replicated>,
-    /// This server, if its log may name voters that its configuration file does not list.
-    asks_log_for: Option<ServerId>,
 }
 
 #[derive(Clone)]
 struct Loading {
-    meta: SnapshotMeta,
+    applied: Zxid,
     /// Bytes of the session table, until it is whole.
     head: Vec<u8>,
     sessions: Option<Sessions>,
@@ -200,21 +172,22 @@ impl StateLoader {
             config,
             loading: None,
             state: None,
-            asks_log_for: None,
         }
     }
 
-    /// For the server `me`, whose configuration file names no other voter.
-    pub(super) fn asks_log_for(self, me: ServerId) -> Self {
-        StateLoader {
-            asks_log_for: Some(me),
-            ..self
-        }
+    pub(super) fn tree_config(&self) -> &TreeConfig {
+        &self.config
     }
 
     /// The state of the last snapshot that was whole and right.
-    pub(super) fn into_state(self) -> Option<Replicated> {
-        self.state
+    pub(super) fn take_state(&mut self) -> Option<Replicated> {
+        self.state.take()
+    }
+}
+
+impl store::Loader for StateLoader {
+    fn members(&self) -> Option<&Membership> {
+        self.state.as_ref()?.members.as_ref()
     }
 }
 
@@ -222,7 +195,7 @@ impl SnapshotSink for StateLoader {
     fn begin(&mut self, meta: &SnapshotMeta) {
         self.state = None;
         self.loading = Some(Loading {
-            meta: meta.clone(),
+            applied: meta.zxid,
             head: Vec::new(),
             sessions: None,
             members: None,
@@ -249,10 +222,8 @@ impl SnapshotSink for StateLoader {
                 .map_err(|error| refused(&error.to_string()))?,
             sessions,
             members: loading.members,
-            applied: loading.meta.zxid,
-            history: WatchHistory::new(loading.meta.zxid),
-            chain: loading.meta.chain,
-            segments: loading.meta.segments,
+            applied: loading.applied,
+            history: WatchHistory::new(loading.applied),
         });
         Ok(())
     }
@@ -260,12 +231,6 @@ impl SnapshotSink for StateLoader {
     fn discard(&mut self) {
         self.loading = None;
         self.state = None;
-    }
-
-    fn has_other_voters(&self, log: &[Record]) -> bool {
-        let stated = self.state.as_ref().and_then(|state| state.members.clone());
-        self.asks_log_for
-            .is_some_and(|me| whole_log_names_another_voter(stated, log, me))
     }
 }
 

@@ -3,15 +3,14 @@
 //! No other server relies on such data, so it may change its server id, and it may bootstrap an ensemble. If it never
 //! had a write, it counts as empty.
 
-use super::copies::Copies;
 use super::stored::transaction_of;
-use super::{Chance, State};
+use super::{Chance, State, StateConfig};
 use crate::api::Config;
 use crate::rules::ReconfigRules;
 use alloc::sync::Arc;
-use wal::{Disk, Recovered, RecoveryError, Wal, WalConfig};
+use wal::{Disk, Recovered, RecoveryError, Wal};
+use zab_node::store::Copies;
 use zk_types::{Membership, Record, RecordBody, Standing, Txn, Zxid, mutant};
-use znode_tree::TreeConfig;
 
 /// What a server is configured to be.
 #[derive(Clone, Copy)]
@@ -37,7 +36,7 @@ impl State {
     /// When the disk fails, or holds data that this server must not start from.
     pub(crate) fn recover<D: Disk>(
         config: &Arc<Config>,
-        (wal_config, tree_config): (WalConfig, TreeConfig),
+        parts: &StateConfig,
         Purpose { listed, migrates }: Purpose<'_>,
         disk: &mut D,
         chance: &Chance,
@@ -48,10 +47,7 @@ impl State {
         } else {
             Copies::of(listed, config.me)
         };
-        let open = |disk: &mut D| {
-            let configs = (wal_config.clone(), tree_config.clone(), copies);
-            State::open(Arc::clone(config), configs, disk, chance)
-        };
+        let open = |disk: &mut D| State::open(Arc::clone(config), (parts, copies), disk, chance);
         let (mut state, mut recovered) = open(disk)?;
         let is_alone = listed.is_empty() || is_only_member(config, listed, &state, &recovered);
         let joins = mutant!(
@@ -67,7 +63,7 @@ impl State {
             recovered.promise.standing = Standing::Fresh;
         }
         if mutant!("members-pass-for-standalone", is_alone, true) {
-            state.storage.wal.run_standalone();
+            state.store.run_standalone();
         }
         let ran_standalone = mutant!("standalone-log-counts-as-memory", joins, false);
         Ok(Found {

@@ -10,6 +10,7 @@ use wal::{
     Wal, WalConfig,
 };
 use zab_core::ConfigRecord;
+use zab_node::store::SnapshotSource;
 use zk_types::{Epoch, Record, RecordBody, Txn, TxnHeader, WallTime, Zxid};
 use znode_tree::{Tree, TreeConfig};
 
@@ -68,7 +69,7 @@ impl StoredState {
         };
         let mut loader = StateLoader::new(config.clone());
         let (_, recovered) = Wal::recover(wal_config, disk, identity.storage_id, &mut loader)?;
-        let state = loader.into_state();
+        let state = loader.take_state();
         let Replicated { tree, sessions, .. } = state.unwrap_or_else(|| Replicated::new(config));
         let mut stored = StoredState { tree, sessions };
         for record in &recovered.records {
@@ -86,7 +87,7 @@ impl StoredState {
         let mut reader = SnapshotReader::new();
         reader.push(file, &mut loader)?;
         let is_whole = reader.finished().is_some();
-        match loader.into_state() {
+        match loader.take_state() {
             Some(Replicated { tree, sessions, .. }) if is_whole => {
                 Ok(StoredState { tree, sessions })
             }
@@ -101,17 +102,16 @@ impl StoredState {
     /// # Errors
     /// When the directories hold data, or the disk fails.
     pub fn found<D: Disk>(
-        mut self,
+        self,
         disk: &mut D,
         identity: DataIdentity,
         accepted: Epoch,
     ) -> Result<(), FoundError<D::Error>> {
-        let meta = beginning(&self.tree, self.tree.last_zxid());
-        let mut state = Replicated::new(TreeConfig::new([0; 2]));
-        state.sessions = self.sessions;
-        let table = state.table_bytes();
-        self.tree.begin_snapshot();
-        let chunks = core::iter::from_fn(|| self.tree.snapshot_chunk(CHUNK_BYTES));
+        let last = self.tree.last_zxid();
+        let meta = beginning(&self.tree, last);
+        let mut state = Replicated::from_elsewhere(self.tree, self.sessions, last);
+        let table = state.begin_snapshot();
+        let chunks = core::iter::from_fn(|| state.snapshot_chunk(CHUNK_BYTES));
         let mut body = core::iter::once(table).chain(chunks);
         Wal::found(disk, identity, accepted, &meta, &mut body)
     }

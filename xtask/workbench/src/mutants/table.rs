@@ -8,10 +8,10 @@ pub(super) const TABLE: &str = "sim/mutants.md";
 
 /// What killed a mutant when the table was written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Killer {
+pub(super) enum Killer<'t> {
     Seed(u64),
-    /// The tests of its crate, because worlds seldom reach the mutant.
-    Tests,
+    /// The tests of this crate, because simulated runs seldom reach the mutant.
+    Tests(&'t str),
 }
 
 /// The lines of the page. A row begins with the name of a mutant, and ends with a seed and a rule.
@@ -33,11 +33,11 @@ impl Table {
         self.0.iter().filter_map(|line| name_in(line))
     }
 
-    pub(super) fn killer(&self, name: &str) -> Option<Killer> {
+    pub(super) fn killer(&self, name: &str) -> Option<Killer<'_>> {
         let row = self.0.iter().find(|line| name_in(line) == Some(name))?;
         let (_, seed, rule) = cells(row)?;
-        if rule.starts_with("tests of ") {
-            return Some(Killer::Tests);
+        if let Some(rest) = rule.strip_prefix("tests of `") {
+            return rest.split('`').next().map(Killer::Tests);
         }
         seed.parse().ok().map(Killer::Seed)
     }
@@ -74,7 +74,7 @@ mod tests {
         ];
         let mut table = Table(rows.map(str::to_owned).into());
         assert_eq!(table.killer("a"), Some(Killer::Seed(7)));
-        assert_eq!(table.killer("ab"), Some(Killer::Tests));
+        assert_eq!(table.killer("ab"), Some(Killer::Tests("wal")));
         assert_eq!(table.killer("b"), None);
         table.note("a", 9, "S2 new");
         assert_eq!(table.0, ["| `a` | x | | 9 | S2 new |", rows[1]]);

@@ -4,9 +4,8 @@
 //! Such a list is only a hint. It says whom to ask for the leader, and where. It changes no quorum and no file: the
 //! leader's log does that. See ADR 0015.
 
-use super::{Effect, Peers, Purpose};
+use super::{Effect, Links, Purpose, Rejection};
 use alloc::format;
-use alloc::string::String;
 use core::time::Duration;
 use quorum_proto::{Handshake, PeerFrame, PortKind};
 use zab_core::LinkId;
@@ -37,7 +36,7 @@ pub(super) enum Exchange {
     Closed,
 }
 
-impl Peers {
+impl Links {
     /// The voters that another server reported, while they are newer than the members in the log.
     pub(super) fn hint(&self) -> Option<&Membership> {
         self.hint.as_ref().map(|hint| &hint.voters)
@@ -46,7 +45,8 @@ impl Peers {
     /// Whether an unknown server may keep its link until it has sent its members: it may have joined while this server
     /// was away, and be the only other voter that runs.
     pub(super) fn may_introduce_itself(&self, handshake: &Handshake) -> bool {
-        let may = self.admits_strangers && handshake.members_version > Some(self.newest.version());
+        let may =
+            self.admits_non_members && handshake.members_version > Some(self.newest.version());
         mutant!("unknown-voters-never-heard", may, false)
     }
 
@@ -70,7 +70,7 @@ impl Peers {
         }
     }
 
-    pub(super) fn on_members_wanted(&mut self, id: LinkId) -> Result<(), String> {
+    pub(super) fn on_members_wanted(&mut self, id: LinkId) -> Result<(), Rejection> {
         if self.end_exchange(id) != Exchange::Open {
             return Err("an unexpected request for the members".into());
         }
@@ -83,7 +83,7 @@ impl Peers {
         now: Instant,
         id: LinkId,
         voters: Membership,
-    ) -> Result<(), String> {
+    ) -> Result<(), Rejection> {
         let is_dialled = match self.end_exchange(id) {
             Exchange::Open => true,
             Exchange::Asked => false,
@@ -95,15 +95,15 @@ impl Peers {
             false
         );
         if let Purpose::ElectionIn { from: Some(sender) } = self.links[&id].purpose
-            && self.strangers.iter().any(|(_, stranger)| *stranger == id)
+            && self.unadmitted.iter().any(|(_, link)| *link == id)
         {
             let names_both = [sender, self.me].iter().all(|id| voters.get(*id).is_some());
             if mutant!("any-introduction-believed", !names_both || !is_newer, false) {
-                return Err(format!(
+                return Err(Rejection::Other(format!(
                     "server {sender} is not a member of this ensemble, and has no newer members that include both servers"
-                ));
+                )));
             }
-            self.strangers.retain(|(_, stranger)| *stranger != id);
+            self.unadmitted.retain(|(_, link)| *link != id);
         }
         let replaces = |held: &Hint| {
             voters.version() >= held.voters.version() || is_dialled && !held.is_dialled

@@ -1,7 +1,6 @@
 //! The mesh of election links: one to every other voter, dialled when there is a notification to send.
 
-use super::{LinkState, Peers, Purpose};
-use crate::api::PeerPort;
+use super::{LinkState, Links, PeerPort, Purpose};
 use alloc::vec::Vec;
 use core::time::Duration;
 use quorum_proto::PeerFrame;
@@ -39,7 +38,7 @@ impl MeshPeer {
     }
 }
 
-impl Peers {
+impl Links {
     /// A quorum link to a voter is up, or could not be dialled.
     pub(super) fn note_reached(&mut self, voter: ServerId, is_reached: bool) {
         if self.observes()
@@ -79,7 +78,7 @@ impl Peers {
     }
 
     /// Asks the other voters for their leader, as a server without data and without a vote.
-    pub(crate) fn ask_voters(&mut self, now: Instant) {
+    pub fn ask_voters(&mut self, now: Instant) {
         let voters: Vec<ServerId> = self.mesh.keys().copied().collect();
         if self.observes() {
             return self.ask_as_observer(&voters);
@@ -107,19 +106,19 @@ impl Peers {
     }
 
     /// Whether this server asks for a leader on a link.
-    pub(crate) fn asks_on(&self, link: LinkId) -> bool {
+    pub fn asks_on(&self, link: LinkId) -> bool {
         self.asking.contains(&link)
     }
 
     /// Closes the links on which this server asks for a leader.
-    pub(crate) fn end_asking(&mut self) {
+    pub fn end_asking(&mut self) {
         for link in core::mem::take(&mut self.asking) {
             self.close_quorum(link);
         }
     }
 
     /// Sends a notification, or keeps it as the newest until a link is up.
-    pub(crate) fn notify(&mut self, now: Instant, to: ServerId, notification: Notification) {
+    pub fn notify(&mut self, now: Instant, to: ServerId, notification: Notification) {
         let Some(peer) = self.mesh.get_mut(&to) else {
             return;
         };
@@ -140,7 +139,7 @@ impl Peers {
         }
     }
 
-    /// A server dials anew when it no longer trusts its old link: that one is done with.
+    /// A server dials again when it no longer trusts its old link: that one is done with.
     pub(super) fn replace_election_link(&mut self, sender: ServerId) {
         if let Some(old) = self.election_link_from(sender) {
             self.close(old);
@@ -148,7 +147,7 @@ impl Peers {
     }
 
     /// The link over which a server sends its notifications here.
-    pub(crate) fn election_link_from(&self, sender: ServerId) -> Option<LinkId> {
+    pub fn election_link_from(&self, sender: ServerId) -> Option<LinkId> {
         self.links
             .iter()
             .find_map(|(&id, link)| match link.purpose {
@@ -167,7 +166,7 @@ impl Peers {
         peer.redial_at = None;
     }
 
-    /// Whoever greets is there: pending notifications are sent at once.
+    /// A server that sent a handshake is running, so pending notifications are sent at once.
     pub(super) fn redial_at_once(&mut self, to: ServerId) {
         if let Some(peer) = self.mesh.get_mut(&to)
             && peer.redial_at.is_some()

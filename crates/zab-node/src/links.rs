@@ -1,35 +1,34 @@
-//! Links to the other servers: who is at the other end, which bytes wait to leave, and the mesh of
-//! election links.
+//! The connections between servers: handshakes, framing, and the mesh of election links.
 //!
 //! A server sends on the election links that it dialled, and receives on the links from its peers. So peers need not
-//! agree on a direction, and the sender replaces a link that died silently: it dials anew after a long silence.
+//! agree on a direction, and the sender replaces a link that died silently: it dials again after a long silence.
 
+mod authentication;
+mod effect;
 mod handshake;
 mod hints;
 mod mesh;
-mod proofs;
-mod waits;
+mod waiting;
 
-use crate::addresses::AddressBook;
-use crate::api::{Config, PeerPort};
-use crate::io::Output;
-use crate::kerberos::PeerKerberosToken;
-use crate::notice::Notice;
-use crate::rules::ReconfigRules;
+pub use authentication::PeerKerberosToken;
+pub use effect::{Effect, PeerPort, Rejection, accepted_link};
+pub use handshake::AddressBook;
+pub use waiting::{Need, Waiting};
+
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
-use alloc::string::{String, ToString};
+use alloc::string::ToString;
 use alloc::vec::Vec;
 use auth::{PeerAuthRules, PeerKerberosAnswer};
+use authentication::{Authentication, Received};
 use core::time::Duration;
 use handshake::Admission;
 use hints::{Exchange, Hint};
 use mesh::MeshPeer;
-use proofs::{Heard, Proofs};
 use quorum_proto::{Decoder, MembersSum, PeerFrame, PortKind};
 use rand_chacha::ChaCha8Rng;
-use waits::Waits;
+use waiting::Wait;
 use zab_core::io::{Input as ZabInput, Message};
-use zab_core::{DiskMark, LinkId};
+use zab_core::{DiskMark, LinkId, Settings};
 use zk_types::{Instant, Membership, PeerRole, ServerId};
 
 /// Bytes of one frame between servers. The largest is the close of a session with very many
@@ -42,29 +41,14 @@ const LEARNER_FRAME_BYTES_MAX: usize = 1 << 20;
 
 /// Bytes and time for the handshake of a dialling peer. Notifications are shorter.
 const HANDSHAKE_BYTES_MAX: usize = 1_024;
-const HANDSHAKE_WITHIN: Duration = Duration::from_secs(5);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Open links without a handshake.
-const STRANGERS_MAX: usize = 64;
+/// The most links that may wait for their handshake.
+const UNADMITTED_MAX: usize = 64;
 
-/// What a change among the links asks for.
-#[derive(Clone, Debug)]
-pub(crate) enum Effect {
-    /// Of the world.
-    World(Output),
-    /// Connect to a port of a server.
-    Dial(LinkId, ServerId, PeerPort),
-    /// Newer voters than those in the log, with their addresses; none when the hint ends.
-    Hint(Option<Membership>),
-    /// Of the protocol.
-    Zab(ZabInput),
-    /// Of the operator.
-    Notice(Notice),
-}
-
-/// All links of one server.
+/// All links of one server. After each call, drain [`Links::poll_effect`].
 #[derive(Clone)]
-pub(crate) struct Peers {
+pub struct Links {
     me: ServerId,
     storage: u64,
     mark: DiskMark,
@@ -76,7 +60,7 @@ pub(crate) struct Peers {
     /// Whether other members are proposed.
     is_changing: bool,
     /// Whether servers outside the members may learn: new servers join before they become members.
-    admits_strangers: bool,
+    admits_non_members: bool,
     /// Members with other lines in their handshakes, and the sums of these lines.
     differing: BTreeMap<ServerId, MembersSum>,
     /// A link older than this is not trusted to have stayed alive in silence.
@@ -84,15 +68,15 @@ pub(crate) struct Peers {
     dialled_count: u64,
     links: BTreeMap<LinkId, Link>,
     mesh: BTreeMap<ServerId, MeshPeer>,
-    /// The protocol's names for links it dialled, to the world's.
+    /// The protocol's names for links it dialled, to the shell's.
     by_protocol: BTreeMap<LinkId, LinkId>,
     /// Links on which this server asks for a leader while its protocol rests, by the same names.
     asking: Vec<LinkId>,
     waiting: BTreeSet<LinkId>,
     /// Accepted links whose sender is not admitted yet, by their deadline.
-    strangers: BTreeSet<(Instant, LinkId)>,
-    proofs: Proofs,
-    waits: Waits,
+    unadmitted: BTreeSet<(Instant, LinkId)>,
+    auth: Authentication,
+    wait: Wait,
     effects: VecDeque<Effect>,
 }
 
@@ -131,7 +115,7 @@ enum LinkState {
 
 impl Link {
     /// Whether an accepted link lacks its handshake.
-    fn is_of_a_stranger(&self) -> bool {
+    fn awaits_handshake(&self) -> bool {
         match self.purpose {
             Purpose::ElectionIn { from } | Purpose::QuorumIn { from, .. } => from.is_none(),
             Purpose::ElectionOut { .. } | Purpose::QuorumOut { .. } => false,
@@ -139,71 +123,71 @@ impl Link {
     }
 }
 
-impl Peers {
-    /// No links yet.
-    pub(crate) fn new(
-        config: &Config,
-        (storage, mark): (u64, DiskMark),
+impl Links {
+    /// No links yet. `storage_id` identifies this server's data, and `nonces` is used for authentication.
+    pub fn new(
+        settings: &Settings,
+        storage_id: u64,
         members: &Membership,
-        proofs: (PeerAuthRules, ChaCha8Rng),
+        (auth, nonces): (PeerAuthRules, ChaCha8Rng),
         now: Instant,
     ) -> Self {
-        let (me, tick) = (config.me, config.tick);
-        let mut peers = Peers {
-            me,
-            storage,
-            mark,
+        let mut links = Links {
+            me: settings.me,
+            storage: storage_id,
+            mark: settings.mark,
             members: Membership::default(),
             newest: Membership::default(),
             hint: None,
             addresses: AddressBook::default(),
             is_changing: false,
-            admits_strangers: config.reconfig != ReconfigRules::Disabled,
+            admits_non_members: settings.reconfigurable,
             differing: BTreeMap::new(),
-            trusted_for: tick * 2,
+            trusted_for: settings.tick * 2,
             dialled_count: 0,
             links: BTreeMap::new(),
             mesh: BTreeMap::new(),
             by_protocol: BTreeMap::new(),
             asking: Vec::new(),
             waiting: BTreeSet::new(),
-            strangers: BTreeSet::new(),
-            proofs: Proofs::new(proofs.0, proofs.1),
-            waits: Waits::begin(tick, now),
+            unadmitted: BTreeSet::new(),
+            auth: Authentication::new(auth, nonces),
+            wait: Wait::new(settings, now),
             effects: VecDeque::new(),
         };
-        peers.set_members(members, None);
-        peers
+        links.set_members(members, None);
+        links
     }
 
     /// Votes go to the voters of both lists from now on.
-    pub(crate) fn set_members(&mut self, members: &Membership, pending: Option<&Membership>) {
+    pub fn set_members(&mut self, members: &Membership, pending: Option<&Membership>) {
         self.is_changing = pending.is_some();
         let proposed = pending.into_iter().flat_map(Membership::voters);
         let voters = members.voters().chain(proposed).map(|(id, _)| id);
         let voters: BTreeSet<ServerId> = voters.filter(|id| *id != self.me).collect();
-        let is_of_no_use = |link: &Link| match link.purpose {
+        let is_unused = |link: &Link| match link.purpose {
             Purpose::ElectionOut { to } => !voters.contains(&to),
             Purpose::ElectionIn { .. } | Purpose::QuorumOut { .. } | Purpose::QuorumIn { .. } => {
                 false
             }
         };
-        let useless = self.links.iter().filter(|(_, link)| is_of_no_use(link));
-        let useless: Vec<LinkId> = useless.map(|(id, _)| *id).collect();
-        for link in useless {
+        let unused = self.links.iter().filter(|(_, link)| is_unused(link));
+        let unused: Vec<LinkId> = unused.map(|(id, _)| *id).collect();
+        for link in unused {
             self.close(link);
         }
         self.mesh.retain(|id, _| voters.contains(id));
         for voter in voters {
             self.mesh.entry(voter).or_insert_with(MeshPeer::new);
         }
-        self.proofs.set_members(members, pending);
+        self.auth.set_members(members, pending);
         self.members = members.clone();
         self.newest = pending.unwrap_or(members).clone();
         self.drop_overtaken_hint();
     }
 
-    pub(crate) fn set_addresses(&mut self, addresses: AddressBook) {
+    /// Sets the addresses that handshakes state and check.
+    pub fn set_addresses(&mut self, addresses: AddressBook) {
         self.addresses = addresses;
     }
 
@@ -214,42 +198,42 @@ impl Peers {
     }
 
     /// What the last call asks for, in order.
-    pub(crate) fn poll_effect(&mut self) -> Option<Effect> {
+    pub fn poll_effect(&mut self) -> Option<Effect> {
         self.effects.pop_front()
     }
 
-    /// When an election link is to be dialled again, or a stranger's time is up.
-    pub(crate) fn next_deadline(&self) -> Option<Instant> {
+    /// When an election link is to be dialled again, or a handshake times out.
+    pub fn next_deadline(&self) -> Option<Instant> {
         let redial = self.mesh.values().filter_map(|peer| peer.redial_at);
-        let handshake = self.strangers.first().map(|(until, _)| *until);
+        let handshake = self.unadmitted.first().map(|(until, _)| *until);
         redial
             .chain(handshake)
-            .chain(self.proofs.next_deadline())
+            .chain(self.auth.next_deadline())
             .min()
     }
 
     /// Dials election links after their pause, and closes links without a handshake.
-    pub(crate) fn on_timeout(&mut self, now: Instant) {
-        while let Some(&(until, id)) = self.strangers.first()
+    pub fn on_timeout(&mut self, now: Instant) {
+        while let Some(&(until, id)) = self.unadmitted.first()
             && until <= now
         {
             self.close(id);
         }
-        while let Some((id, why)) = self.proofs.late(now) {
-            self.refuse(id, why.into());
+        while let Some((id, why)) = self.auth.late(now) {
+            self.reject(id, why.into());
         }
         self.drop_expired_hint(now);
         self.redial_due(now);
     }
 
     /// Opens a quorum link that the protocol names `protocol`.
-    pub(crate) fn dial_quorum(&mut self, protocol: LinkId, to: ServerId) {
+    pub fn dial_quorum(&mut self, protocol: LinkId, to: ServerId) {
         let link = self.dial(Purpose::QuorumOut { to, protocol }, to, PeerPort::Quorum);
         self.by_protocol.insert(protocol, link);
     }
 
-    /// Sends over a quorum link; a link that is gone takes nothing.
-    pub(crate) fn send(&mut self, protocol: LinkId, message: Message) {
+    /// Sends over a quorum link; the message is dropped if the link is gone.
+    pub fn send(&mut self, protocol: LinkId, message: Message) {
         let Some(&id) = self.by_protocol.get(&protocol) else {
             return;
         };
@@ -262,21 +246,21 @@ impl Peers {
         self.waiting.insert(id);
     }
 
-    /// Closes a quorum link on the protocol's word.
-    pub(crate) fn close_quorum(&mut self, protocol: LinkId) {
+    /// Closes a quorum link that the protocol has ended.
+    pub fn close_quorum(&mut self, protocol: LinkId) {
         if let Some(&link) = self.by_protocol.get(&protocol) {
             self.close(link);
         }
     }
 
     /// A peer dialled this server.
-    pub(crate) fn on_accepted(&mut self, now: Instant, id: LinkId, port: PeerPort) {
-        if self.strangers.len() >= STRANGERS_MAX {
-            let (_, oldest) = *self.strangers.first().expect("there are many");
+    pub fn on_accepted(&mut self, now: Instant, id: LinkId, port: PeerPort) {
+        if self.unadmitted.len() >= UNADMITTED_MAX {
+            let (_, oldest) = *self.unadmitted.first().expect("there are many");
             self.close(oldest);
         }
-        self.strangers.insert((now + HANDSHAKE_WITHIN, id));
-        self.proofs.on_accepted(id);
+        self.unadmitted.insert((now + HANDSHAKE_TIMEOUT, id));
+        self.auth.on_accepted(id);
         let purpose = match port {
             PeerPort::Election => Purpose::ElectionIn { from: None },
             PeerPort::Quorum => Purpose::QuorumIn {
@@ -298,21 +282,21 @@ impl Peers {
     }
 
     /// A link this server dialled is up.
-    pub(crate) fn on_connected(&mut self, now: Instant, id: LinkId) {
+    pub fn on_connected(&mut self, now: Instant, id: LinkId) {
         let to = match self.links.get(&id).map(|link| link.purpose) {
             Some(Purpose::ElectionOut { to } | Purpose::QuorumOut { to, .. }) => to,
             Some(Purpose::ElectionIn { .. } | Purpose::QuorumIn { .. }) | None => return,
         };
         let hinted = self.hint().and_then(|hint| hint.get(to)?.addresses.first());
         let hinted = hinted.map(|address| address.host.clone());
-        match self.proofs.on_connected(now, id, to, hinted.as_ref()) {
+        match self.auth.on_connected(now, id, to, hinted.as_ref()) {
             Some(bytes) => self.send_at_once(id, bytes),
-            None => self.greet(now, id),
+            None => self.send_handshake(now, id),
         }
     }
 
     /// A link is gone, or could not be dialled.
-    pub(crate) fn on_closed(&mut self, now: Instant, id: LinkId) {
+    pub fn on_closed(&mut self, now: Instant, id: LinkId) {
         let Some(link) = self.forget(id) else {
             return;
         };
@@ -336,47 +320,47 @@ impl Peers {
     }
 
     /// Bytes came over a link.
-    pub(crate) fn on_bytes(&mut self, now: Instant, id: LinkId, bytes: &[u8]) {
-        let heard = self.proofs.on_bytes(id, bytes);
-        self.follow_proof(now, id, heard);
+    pub fn on_bytes(&mut self, now: Instant, id: LinkId, bytes: &[u8]) {
+        let received = self.auth.on_bytes(id, bytes);
+        self.on_received(now, id, received);
     }
 
-    /// The next token for the library of Kerberos.
-    pub(crate) fn poll_kerberos(&mut self) -> Option<PeerKerberosToken> {
-        self.proofs.poll_token()
+    /// The next token for the Kerberos library.
+    pub fn poll_kerberos(&mut self) -> Option<PeerKerberosToken> {
+        self.auth.poll_token()
     }
 
-    /// Keeps an answer of the library of Kerberos until [`Peers::take_answers`].
-    pub(crate) fn on_kerberos(&mut self, link: LinkId, answer: PeerKerberosAnswer) {
-        self.proofs.on_answer(link, answer);
+    /// Keeps an answer of the Kerberos library until [`Links::resume_authentication`].
+    pub fn on_kerberos(&mut self, link: LinkId, answer: PeerKerberosAnswer) {
+        self.auth.on_answer(link, answer);
     }
 
-    /// Goes on with the exchanges that the library of Kerberos has answered.
-    pub(crate) fn take_answers(&mut self, now: Instant) {
-        while let Some((id, heard)) = self.proofs.next_answered() {
-            self.follow_proof(now, id, heard);
+    /// Continues the exchanges that the Kerberos library has answered.
+    pub fn resume_authentication(&mut self, now: Instant) {
+        while let Some((id, received)) = self.auth.next_answered() {
+            self.on_received(now, id, received);
         }
     }
 
-    fn follow_proof(&mut self, now: Instant, id: LinkId, heard: Heard<'_>) {
-        match heard {
-            Heard::Frames(bytes) => self.take_frames(now, id, &bytes),
-            Heard::Exchange(send) => self.send_at_once(id, send),
-            Heard::Proven { send, rest } => {
+    fn on_received(&mut self, now: Instant, id: LinkId, received: Received<'_>) {
+        match received {
+            Received::Frames(bytes) => self.on_frame_bytes(now, id, &bytes),
+            Received::Exchange(send) => self.send_at_once(id, send),
+            Received::Authenticated { send, rest } => {
                 self.send_at_once(id, send);
-                self.greet(now, id);
-                self.take_frames(now, id, &rest);
+                self.send_handshake(now, id);
+                self.on_frame_bytes(now, id, &rest);
             }
-            Heard::Refused { send, why } => {
+            Received::Rejected { send, why } => {
                 self.send_at_once(id, send);
-                self.refuse(id, why);
+                self.reject(id, Rejection::Other(why));
             }
         }
     }
 
-    fn take_frames(&mut self, now: Instant, id: LinkId, bytes: &[u8]) {
-        let is_stranger = self.links.get(&id).is_some_and(Link::is_of_a_stranger);
-        let (head, rest) = bytes.split_at(if is_stranger {
+    fn on_frame_bytes(&mut self, now: Instant, id: LinkId, bytes: &[u8]) {
+        let awaits_handshake = self.links.get(&id).is_some_and(Link::awaits_handshake);
+        let (head, rest) = bytes.split_at(if awaits_handshake {
             bytes.len().min(HANDSHAKE_BYTES_MAX)
         } else {
             0
@@ -385,8 +369,8 @@ impl Peers {
         if rest.is_empty() {
             return;
         }
-        if self.links.get(&id).is_some_and(Link::is_of_a_stranger) {
-            return self.refuse(id, "its handshake is too long".into());
+        if self.links.get(&id).is_some_and(Link::awaits_handshake) {
+            return self.reject(id, "its handshake is too long".into());
         }
         self.decode(now, id, rest);
     }
@@ -401,12 +385,12 @@ impl Peers {
             };
             match link.decoder.next_frame() {
                 Ok(Some(frame)) => {
-                    if let Err(what) = self.on_frame(now, id, frame) {
-                        return self.refuse(id, what);
+                    if let Err(why) = self.on_frame(now, id, frame) {
+                        return self.reject(id, why);
                     }
                 }
                 Ok(None) => return,
-                Err(error) => return self.refuse(id, error.to_string()),
+                Err(error) => return self.reject(id, Rejection::Other(error.to_string())),
             }
         }
     }
@@ -414,25 +398,23 @@ impl Peers {
     /// Sends bytes of an exchange, ahead of all frames.
     fn send_at_once(&mut self, link: LinkId, bytes: Vec<u8>) {
         if !bytes.is_empty() {
-            self.effects
-                .push_back(Effect::World(Output::PeerSend { link, bytes }));
+            self.effects.push_back(Effect::Send { link, bytes });
         }
     }
 
-    /// Hands everything gathered for the links to the world.
-    pub(crate) fn flush(&mut self) {
+    /// Hands everything gathered for the links to the shell.
+    pub fn flush(&mut self) {
         while let Some(id) = self.waiting.pop_first() {
             let link = self.links.get_mut(&id).expect("a waiting link exists");
             if link.state == LinkState::Dialling {
                 continue;
             }
             let bytes = core::mem::take(&mut link.out);
-            self.effects
-                .push_back(Effect::World(Output::PeerSend { link: id, bytes }));
+            self.effects.push_back(Effect::Send { link: id, bytes });
         }
     }
 
-    fn on_frame(&mut self, now: Instant, id: LinkId, frame: PeerFrame) -> Result<(), String> {
+    fn on_frame(&mut self, now: Instant, id: LinkId, frame: PeerFrame) -> Result<(), Rejection> {
         let link = self
             .links
             .get_mut(&id)
@@ -442,7 +424,7 @@ impl Peers {
                 let hello = handshake.hello;
                 if self.admit(&handshake)? == Admission::Known {
                     self.compare_members(&handshake);
-                    self.strangers.retain(|(_, stranger)| *stranger != id);
+                    self.unadmitted.retain(|(_, link)| *link != id);
                 }
                 self.compare_versions(id, &handshake);
                 self.replace_election_link(hello.sender);
@@ -469,7 +451,7 @@ impl Peers {
                     protocol,
                 };
                 link.decoder.set_frame_bytes_max(LEARNER_FRAME_BYTES_MAX);
-                self.strangers.retain(|(_, stranger)| *stranger != id);
+                self.unadmitted.retain(|(_, link)| *link != id);
                 self.by_protocol.insert(protocol, id);
                 let (server, mark) = (hello.sender, handshake.mark);
                 self.effects
@@ -481,7 +463,7 @@ impl Peers {
             }
             (Purpose::ElectionIn { from: Some(from) }, PeerFrame::Notification(notification)) => {
                 if self.mesh.contains_key(&from) {
-                    self.waits.on_notification(now, from, &notification);
+                    self.wait.on_notification(now, from, &notification);
                 }
                 self.effects
                     .push_back(Effect::Zab(ZabInput::Notification { from, notification }));
@@ -511,15 +493,10 @@ impl Peers {
         Ok(())
     }
 
-    fn refuse(&mut self, id: LinkId, what: String) {
-        self.effects
-            .push_back(Effect::World(Output::Notice(Notice::PeerRejected {
-                link: id,
-                why: what,
-            })));
-        let link = self.forget(id).expect("the link that is refused exists");
-        self.effects
-            .push_back(Effect::World(Output::PeerClose { link: id }));
+    fn reject(&mut self, id: LinkId, why: Rejection) {
+        self.effects.push_back(Effect::Rejected { link: id, why });
+        let link = self.forget(id).expect("a rejected link exists");
+        self.effects.push_back(Effect::Close { link: id });
         match link.purpose {
             Purpose::ElectionOut { to } => {
                 self.mesh.get_mut(&to).expect("a member").link = None;
@@ -547,7 +524,7 @@ impl Peers {
             out: Vec::new(),
         };
         self.links.insert(id, link);
-        self.effects.push_back(Effect::Dial(id, to, port));
+        self.effects.push_back(Effect::Dial { link: id, to, port });
         id
     }
 
@@ -555,13 +532,12 @@ impl Peers {
     fn close(&mut self, id: LinkId) {
         if let Some(link) = self.forget(id) {
             if link.state != LinkState::Dialling && !link.out.is_empty() {
-                self.effects.push_back(Effect::World(Output::PeerSend {
+                self.effects.push_back(Effect::Send {
                     link: id,
                     bytes: link.out,
-                }));
+                });
             }
-            self.effects
-                .push_back(Effect::World(Output::PeerClose { link: id }));
+            self.effects.push_back(Effect::Close { link: id });
             if let Purpose::ElectionOut { to } = link.purpose {
                 self.mesh.get_mut(&to).expect("a member").link = None;
             }
@@ -570,9 +546,9 @@ impl Peers {
 
     fn forget(&mut self, id: LinkId) -> Option<Link> {
         let link = self.links.remove(&id)?;
-        self.proofs.forget(id);
+        self.auth.forget(id);
         self.waiting.remove(&id);
-        self.strangers.retain(|(_, stranger)| *stranger != id);
+        self.unadmitted.retain(|(_, link)| *link != id);
         match link.purpose {
             Purpose::QuorumOut { protocol, .. } | Purpose::QuorumIn { protocol, .. } => {
                 self.by_protocol.remove(&protocol);

@@ -1,7 +1,7 @@
 //! The handshake: what a server says about itself on a new link, and whether the receiver accepts it.
 
-use super::{Effect, LinkState, Peers, Purpose};
-use crate::notice::Notice;
+use super::{Effect, LinkState, Links, Purpose, Rejection};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -9,6 +9,18 @@ use quorum_proto::{Handshake, Hello, MembersSum, PeerFrame, PortKind};
 use zab_core::LinkId;
 use zab_core::io::Input as ZabInput;
 use zk_types::{Instant, Member, Membership, ServerId, mutant};
+
+/// Where servers are, with the operator's edits. Addresses are in the canonical form of a `server.N` line.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct AddressBook {
+    /// Where this server believes each server to be.
+    pub current: BTreeMap<ServerId, String>,
+    /// For each peer that may still know this server at an address that it has left, that address.
+    pub former: BTreeMap<ServerId, String>,
+    /// The newest member list in the log.
+    pub newest: Option<Membership>,
+}
 
 /// On what terms a server that dialled may keep its link.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -19,9 +31,9 @@ pub(super) enum Admission {
     Provisional,
 }
 
-impl Peers {
+impl Links {
     /// Sends the handshake on a link that this server dialled.
-    pub(super) fn greet(&mut self, now: Instant, id: LinkId) {
+    pub(super) fn send_handshake(&mut self, now: Instant, id: LinkId) {
         let Some(link) = self.links.get_mut(&id) else {
             return;
         };
@@ -68,26 +80,26 @@ impl Peers {
         if theirs == members_sum(&self.members, [self.me, sender]) {
             self.differing.remove(&sender);
         } else if self.differing.insert(sender, theirs) != Some(theirs) {
-            let notice = Notice::MembersDiffer { server: sender };
-            self.effects.push_back(Effect::Notice(notice));
+            self.effects
+                .push_back(Effect::MembersDiffer { server: sender });
         }
     }
 
     /// Checks the handshake of a server that dialled. The error says why it is rejected.
-    pub(super) fn admit(&self, handshake: &Handshake) -> Result<Admission, String> {
+    pub(super) fn admit(&self, handshake: &Handshake) -> Result<Admission, Rejection> {
         let hello = &handshake.hello;
         if hello.recipient != self.me {
-            return Err(format!(
+            return Err(Rejection::Other(format!(
                 "server {} expects server {} at this address, and this is server {}",
                 hello.sender, hello.recipient, self.me
-            ));
+            )));
         }
-        self.check_move(handshake)?;
+        self.check_move(handshake).map_err(Rejection::Other)?;
         let is_known = match hello.port {
             PortKind::Election => {
                 self.mesh.contains_key(&hello.sender) || self.may_have_a_vote(hello.sender)
             }
-            PortKind::Quorum => self.admits_strangers || self.members.get(hello.sender).is_some(),
+            PortKind::Quorum => self.admits_non_members || self.members.get(hello.sender).is_some(),
         };
         let sender = hello.sender;
         if sender != self.me && is_known {
@@ -96,21 +108,11 @@ impl Peers {
         if sender != self.me && self.may_introduce_itself(handshake) {
             return Ok(Admission::Provisional);
         }
-        let is_observer = sender != self.me && self.members.get(sender).is_some();
-        // Members that the log names differ from the configuration files.
-        Err(match (is_observer, self.members.version() > 0) {
-            (true, true) => {
-                format!("server {sender} asks for votes, and is an observer until it is promoted")
-            }
-            (true, false) => format!(
-                "server {sender} asks for votes, and is an observer here: give all servers the same `server.N` lines"
-            ),
-            (false, true) => format!(
-                "server {sender} is not a member of this ensemble: `vivarium members add` makes it one"
-            ),
-            (false, false) => format!(
-                "server {sender} is not a member of this ensemble: no line `server.{sender}` names it here"
-            ),
+        let (server, is_logged) = (sender, self.members.version() > 0);
+        Err(if sender != self.me && self.members.get(sender).is_some() {
+            Rejection::NotAVoter { server, is_logged }
+        } else {
+            Rejection::NotAMember { server, is_logged }
         })
     }
 

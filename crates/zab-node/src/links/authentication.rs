@@ -1,9 +1,8 @@
-//! Proofs between servers: the exchange on a link before the greeting. The shell asks the library of Kerberos, if a
-//! server shows a ticket in the place of a password.
+//! Authentication between servers: the exchange on a link before the handshake. If a server presents a Kerberos ticket
+//! instead of a password, the shell asks the Kerberos library.
 //!
 //! Source: `operations.md` §10.3.
 
-use crate::kerberos::PeerKerberosToken;
 use alloc::borrow::Cow;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::String;
@@ -15,9 +14,25 @@ use rand_chacha::rand_core::Rng;
 use zab_core::LinkId;
 use zk_types::{Instant, Membership, ServerId};
 
+/// How long an exchange may take.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A token for the Kerberos library.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PeerKerberosToken {
+    /// The link to the other server.
+    pub link: LinkId,
+    /// The service for which this server needs a ticket. Only the first token of a link that this server dialled names
+    /// one.
+    pub service: Option<String>,
+    /// What the other server sent; empty where this server begins.
+    pub token: Vec<u8>,
+}
+
 /// The exchanges that are under way.
 #[derive(Clone)]
-pub(super) struct Proofs {
+pub(super) struct Authentication {
     rules: PeerAuthRules,
     nonces: ChaCha8Rng,
     open: BTreeMap<LinkId, PeerProof>,
@@ -32,20 +47,20 @@ pub(super) struct Proofs {
 }
 
 /// The meaning of bytes that came over a link.
-pub(super) enum Heard<'a> {
+pub(super) enum Received<'a> {
     /// The bytes are frames, or the beginning of frames.
     Frames(Cow<'a, [u8]>),
     /// The bytes belong to an exchange. The contained bytes are the answer for the other server.
     Exchange(Vec<u8>),
     /// The bytes ended the exchange.
-    Proven {
+    Authenticated {
         /// The last bytes for the other server.
         send: Vec<u8>,
-        /// The frames behind the exchange.
+        /// The frames after the exchange.
         rest: Vec<u8>,
     },
-    /// The other server has proved nothing.
-    Refused {
+    /// The other server failed to authenticate.
+    Rejected {
         /// The last bytes for the other server.
         send: Vec<u8>,
         /// Why, as a sentence.
@@ -53,9 +68,9 @@ pub(super) enum Heard<'a> {
     },
 }
 
-impl Proofs {
-    pub(super) fn new(rules: PeerAuthRules, nonces: ChaCha8Rng) -> Proofs {
-        Proofs {
+impl Authentication {
+    pub(super) fn new(rules: PeerAuthRules, nonces: ChaCha8Rng) -> Authentication {
+        Authentication {
             rules,
             nonces,
             open: BTreeMap::new(),
@@ -66,7 +81,7 @@ impl Proofs {
         }
     }
 
-    /// The hosts of these members are those of servers.
+    /// Only principals on the hosts of these members count as servers.
     pub(super) fn set_members(&mut self, members: &Membership, pending: Option<&Membership>) {
         self.hosts.clear();
         for (id, member) in pending
@@ -107,30 +122,30 @@ impl Proofs {
             PeerProof::dialled(self.nonce())
         };
         self.open.insert(link, proof);
-        self.deadlines.insert((now + PATIENCE, link));
+        self.deadlines.insert((now + TIMEOUT, link));
         Some(bytes)
     }
 
-    pub(super) fn on_bytes<'a>(&mut self, link: LinkId, bytes: &'a [u8]) -> Heard<'a> {
+    pub(super) fn on_bytes<'a>(&mut self, link: LinkId, bytes: &'a [u8]) -> Received<'a> {
         let Some(proof) = self.open.get_mut(&link) else {
-            return Heard::Frames(Cow::Borrowed(bytes));
+            return Received::Frames(Cow::Borrowed(bytes));
         };
         let step = proof.step(&self.rules, bytes);
         self.follow(link, step)
     }
 
-    fn follow(&mut self, link: LinkId, step: PeerStep) -> Heard<'static> {
+    fn follow(&mut self, link: LinkId, step: PeerStep) -> Received<'static> {
         match step {
-            PeerStep::GoOn(send) => Heard::Exchange(send),
+            PeerStep::GoOn(send) => Received::Exchange(send),
             PeerStep::Ask(token) => {
                 self.ask(link, None, token);
-                Heard::Exchange(Vec::new())
+                Received::Exchange(Vec::new())
             }
             PeerStep::Over { send, rest } => {
                 self.forget(link);
-                Heard::Proven { send, rest }
+                Received::Authenticated { send, rest }
             }
-            PeerStep::Refused { send, why } => Heard::Refused { send, why },
+            PeerStep::Refused { send, why } => Received::Rejected { send, why },
         }
     }
 
@@ -142,18 +157,16 @@ impl Proofs {
         });
     }
 
-    /// See [`crate::Replica::poll_peer_kerberos`].
     pub(super) fn poll_token(&mut self) -> Option<PeerKerberosToken> {
         self.tokens.pop_front()
     }
 
-    /// See [`crate::Replica::peer_kerberos_answered`].
     pub(super) fn on_answer(&mut self, link: LinkId, answer: PeerKerberosAnswer) {
         self.answers.push_back((link, answer));
     }
 
     /// What follows from the next answer of the shell, and on which link.
-    pub(super) fn next_answered(&mut self) -> Option<(LinkId, Heard<'static>)> {
+    pub(super) fn next_answered(&mut self) -> Option<(LinkId, Received<'static>)> {
         while let Some((link, answer)) = self.answers.pop_front() {
             // The link may have gone in the meantime.
             if let Some(proof) = self.open.get_mut(&link) {
@@ -166,7 +179,7 @@ impl Proofs {
         None
     }
 
-    /// When [`Proofs::late`] has something to say.
+    /// When [`Authentication::late`] has something to say.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.deadlines.first().map(|(until, _)| *until)
     }
@@ -194,6 +207,3 @@ impl Proofs {
         nonce
     }
 }
-
-/// How long an exchange may take.
-const PATIENCE: Duration = Duration::from_secs(5);

@@ -1,0 +1,95 @@
+//! What the links ask of their owner, and the values that name links and ports.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use zab_core::LinkId;
+use zab_core::io::Input as ZabInput;
+use zk_types::{Membership, ServerId};
+
+/// An action from [`super::Links::poll_effect`]. Carry them out in order.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Effect {
+    /// Connect to another server.
+    Dial {
+        /// The new link.
+        link: LinkId,
+        /// The server.
+        to: ServerId,
+        /// Which of its ports.
+        port: PeerPort,
+    },
+    /// Send bytes.
+    Send {
+        /// The link.
+        link: LinkId,
+        /// The bytes.
+        bytes: Vec<u8>,
+    },
+    /// Close a link after one attempt to send its remaining bytes.
+    Close {
+        /// The link.
+        link: LinkId,
+    },
+    /// Pass an input to the protocol.
+    Zab(ZabInput),
+    /// A peer knows newer voters than those in the log; dial them at these addresses. `None` ends the hint.
+    Hint(Option<Membership>),
+    /// A link is about to be closed because of what its peer sent.
+    Rejected {
+        /// The link.
+        link: LinkId,
+        /// The reason.
+        why: Rejection,
+    },
+    /// Another member was started with a different member list. Reported once per list.
+    MembersDiffer {
+        /// The member.
+        server: ServerId,
+    },
+}
+
+/// Why a peer's link was closed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum Rejection {
+    /// The peer is not among the members.
+    #[error("server {server} is not a member of this ensemble")]
+    NotAMember {
+        /// The peer.
+        server: ServerId,
+        /// Whether the members come from the log, and no longer from this server's settings.
+        is_logged: bool,
+    },
+    /// An observer connected to the election port.
+    #[error("server {server} asks for votes, and is an observer")]
+    NotAVoter {
+        /// The peer.
+        server: ServerId,
+        /// Whether the members come from the log, and no longer from this server's settings.
+        is_logged: bool,
+    },
+    /// The peer failed to authenticate or violated the protocol, as the sentence says.
+    #[error("{0}")]
+    Other(String),
+}
+
+impl From<&str> for Rejection {
+    fn from(why: &str) -> Rejection {
+        Rejection::Other(why.into())
+    }
+}
+
+/// Which of a server's two peer ports a link belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum PeerPort {
+    /// Notifications of elections; each server sends on the links it dialled itself.
+    Election,
+    /// From a learner to its leader.
+    Quorum,
+}
+
+/// The link id for the `n`th link that a shell accepted since the server started.
+pub fn accepted_link(n: u64) -> LinkId {
+    LinkId(n << 1 | 1)
+}

@@ -1,0 +1,277 @@
+//! The log and the snapshots around a state: the protocol's writes, snapshots taken while records are applied, and
+//! snapshots that a leader sends.
+//!
+//! The caller owns the state, and lends it as a [`SnapshotSource`] and a [`Loader`].
+
+mod copies;
+mod installing;
+mod snapshots;
+
+pub use copies::Copies;
+pub use installing::Loader;
+pub use snapshots::{SnapshotPolicy, SnapshotSource};
+
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::vec::Vec;
+use core::time::Duration;
+use installing::Staged;
+use snapshots::{BASE, PROMISE, Taking};
+use wal::{
+    Disk, DiskOp, DiskTask, FreeSpace, Recovered, RecoveryError, Settled, TaskId,
+    Ticket as WalTicket, Wal, WalConfig,
+};
+use zab_core::io::{Input as ZabInput, Output as ZabOutput};
+use zab_core::{Role, Ticket};
+use zk_types::{Bytes, Chain, EpochSegments, Instant, Record, SnapshotId, SnapshotMeta, Zxid};
+
+/// The log and the snapshots of one server.
+///
+/// After each input, call [`Store::settle`] and [`Store::pump_snapshot`], then drain [`Store::poll_effect`] and
+/// [`Store::poll_task`].
+#[derive(Clone)]
+pub struct Store {
+    wal: Wal,
+    policy: SnapshotPolicy,
+    /// The history that the state has applied.
+    applied: SnapshotMeta,
+    is_serving: bool,
+    records_since_snapshot: u32,
+    taking: Taking,
+    /// When a learner was last sent part of a snapshot.
+    sent_at: Option<Instant>,
+    staged: Option<Staged>,
+    /// The history that replaces `applied` once the disk has its snapshot.
+    installing: Option<(WalTicket, SnapshotMeta)>,
+    /// When each sync under way began.
+    syncs: BTreeMap<TaskId, Instant>,
+    effects: VecDeque<Effect>,
+}
+
+/// An action from [`Store::poll_effect`]. Carry them out in order.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Effect {
+    /// Pass an input to the protocol.
+    Zab(ZabInput),
+    /// A leader's snapshot is durable: replace the state with the one in the [`Loader`].
+    Installed,
+    /// A snapshot of the state is durable.
+    SnapshotTaken {
+        /// The last record in it.
+        zxid: Zxid,
+        /// How long it took; unknown if it completed after it was abandoned.
+        took: Option<Duration>,
+    },
+    /// What [`Store::begin_base`] began is durable.
+    BaseWritten {
+        /// The snapshot file.
+        id: SnapshotId,
+        /// The history that it stands for.
+        meta: SnapshotMeta,
+    },
+}
+
+impl Store {
+    /// Recovers from `disk`, and leaves the state at the newest snapshot in `loader`. `copies` takes the place of
+    /// `config.repair`. `new_storage_id` should be random; it is used if the disk is empty.
+    ///
+    /// # Errors
+    /// When the disk fails, or holds data that this server must not start from.
+    pub fn open<D: Disk>(
+        (config, copies): (&WalConfig, Copies),
+        policy: SnapshotPolicy,
+        disk: &mut D,
+        new_storage_id: u64,
+        loader: &mut dyn Loader,
+    ) -> Result<(Store, Recovered), RecoveryError<D::Error>> {
+        let (wal, recovered) = copies::recover((config, copies), disk, new_storage_id, loader)?;
+        let applied = match &recovered.base {
+            Some((_, meta)) => meta.clone(),
+            None => SnapshotMeta {
+                zxid: Zxid::ZERO,
+                chain: Chain::default(),
+                segments: EpochSegments::new(),
+            },
+        };
+        let store = Store {
+            wal,
+            policy,
+            applied,
+            is_serving: false,
+            records_since_snapshot: 0,
+            taking: Taking::No,
+            sent_at: None,
+            staged: None,
+            installing: None,
+            syncs: BTreeMap::new(),
+            effects: VecDeque::new(),
+        };
+        Ok((store, recovered))
+    }
+
+    /// The log, for queries.
+    pub fn wal(&self) -> &Wal {
+        &self.wal
+    }
+
+    /// See [`Wal::run_standalone`].
+    pub fn run_standalone(&mut self) {
+        self.wal.run_standalone();
+    }
+
+    /// The last record that the state has applied.
+    pub fn applied(&self) -> Zxid {
+        self.applied.zxid
+    }
+
+    /// The state applies this record.
+    ///
+    /// # Panics
+    /// When it does not follow the previous one.
+    #[inline]
+    pub fn on_applied(&mut self, record: &Record) {
+        self.applied.segments.push(record.zxid);
+        self.applied.chain = record.chain;
+        self.applied.zxid = record.zxid;
+        self.records_since_snapshot = self.records_since_snapshot.saturating_add(1);
+    }
+
+    /// The server's role changed.
+    pub fn on_role(&mut self, role: Role, loader: &mut dyn Loader) {
+        self.is_serving = matches!(role, Role::Leading { .. } | Role::Following { .. });
+        if self.is_serving {
+            // The server caught up from its leader's log, without the rest of a snapshot.
+            self.abandon_staged(loader);
+        }
+    }
+
+    /// Carries out what the protocol asks of the disk.
+    ///
+    /// # Panics
+    /// When the output is not for the disk.
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the caller sorts the outputs"
+    )]
+    pub fn on_zab_output(
+        &mut self,
+        now: Instant,
+        output: ZabOutput,
+        source: &mut dyn SnapshotSource,
+        loader: &mut dyn Loader,
+    ) {
+        match output {
+            ZabOutput::WritePromise { ticket, promise } => {
+                self.wal.write_promise(WalTicket(ticket.0), promise);
+            }
+            ZabOutput::Append { ticket, record } => self.wal.append(WalTicket(ticket.0), record),
+            ZabOutput::Truncate { ticket, to } => self.wal.truncate(WalTicket(ticket.0), to),
+            ZabOutput::TakeSnapshot => {
+                if self.taking == Taking::No {
+                    self.taking = Taking::Wanted;
+                }
+            }
+            ZabOutput::ReadSnapshot {
+                ticket,
+                id,
+                offset,
+                bytes_max,
+            } => {
+                self.sent_at = Some(now);
+                self.wal
+                    .read_snapshot(WalTicket(ticket.0), id, offset, bytes_max);
+            }
+            ZabOutput::StageSnapshot { id, offset, bytes } => {
+                if offset == 0 && self.wal.lacks_room_for(id.bytes) {
+                    self.abandon_snapshot(source);
+                }
+                self.stage(id, offset, &bytes, loader);
+            }
+            ZabOutput::Install { ticket, id, meta } => {
+                self.install(ticket, (id, meta), source, loader);
+            }
+            _ => unreachable!("only disk work is passed here"),
+        }
+    }
+
+    /// A disk task completed. If it was a sync, returns how long it took.
+    pub fn on_disk_done(&mut self, now: Instant, id: TaskId, bytes: Vec<u8>) -> Option<Duration> {
+        self.wal.on_done(id, bytes);
+        self.syncs.remove(&id).map(|began| now.since(began))
+    }
+
+    /// A write failed for lack of space, and will be retried.
+    pub fn on_free_space(&mut self, free: FreeSpace) {
+        self.wal.on_free_space(free);
+    }
+
+    /// The age of the oldest sync that has not completed.
+    pub fn sync_age(&self, now: Instant) -> Option<Duration> {
+        let began = self.syncs.values().min()?;
+        Some(now.since(*began))
+    }
+
+    /// Whether any sync has not completed.
+    pub fn is_syncing(&self) -> bool {
+        !self.syncs.is_empty()
+    }
+
+    /// Turns completed writes and reads into effects.
+    pub fn settle(&mut self, now: Instant, loader: &dyn Loader) {
+        while let Some(settled) = self.wal.poll_settled() {
+            let input = match settled {
+                Settled::Written(PROMISE) => continue,
+                Settled::Installed(BASE) => {
+                    self.on_base_written();
+                    continue;
+                }
+                Settled::Written(ticket) => ZabInput::Persisted {
+                    ticket: Ticket(ticket.0),
+                },
+                Settled::Read { ticket, bytes } => ZabInput::SnapshotRead {
+                    ticket: Ticket(ticket.0),
+                    bytes: Bytes::from(bytes),
+                },
+                Settled::SnapshotTaken { id, meta } => {
+                    self.on_snapshot_taken(now, meta.zxid);
+                    ZabInput::SnapshotTaken { id, meta }
+                }
+                Settled::Staged => ZabInput::Staged,
+                Settled::Installed(ticket) => {
+                    self.on_installed(ticket);
+                    ZabInput::Installed {
+                        ticket: Ticket(ticket.0),
+                        members: loader.members().cloned(),
+                    }
+                }
+                Settled::InstallFailed(ticket) => {
+                    self.installing = None;
+                    ZabInput::InstallFailed {
+                        ticket: Ticket(ticket.0),
+                    }
+                }
+            };
+            self.effects.push_back(Effect::Zab(input));
+        }
+    }
+
+    /// The next effect.
+    #[inline]
+    pub fn poll_effect(&mut self) -> Option<Effect> {
+        self.effects.pop_front()
+    }
+
+    /// Ends a batch: the records that were gathered go to the disk.
+    pub fn flush(&mut self) {
+        self.wal.flush();
+    }
+
+    /// The next task for the disk.
+    pub fn poll_task(&mut self, now: Instant) -> Option<DiskTask> {
+        let task = self.wal.poll_task()?;
+        if let (DiskOp::Sync { .. }, Some(id)) = (&task.op, task.id) {
+            self.syncs.insert(id, now);
+        }
+        Some(task)
+    }
+}

@@ -1,0 +1,145 @@
+//! Whether another server may have what this one's disk has lost. If so, a corrupt log is truncated at the corruption,
+//! and a leader supplies the rest. Otherwise it is left as it is, for a person to repair.
+
+use super::Loader;
+use wal::{
+    Directory, Disk, DiskOp, Recovered, RecoveryError, Refused, Repair, SegmentReader,
+    SnapshotSink, Wal, WalConfig,
+};
+use zab_core::ConfigRecord;
+use zk_types::{Membership, Record, RecordBody, ServerId, SnapshotMeta};
+
+/// Where there may be copies of the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Copies {
+    /// Nowhere: the server stands alone.
+    Nowhere,
+    /// On the voters that the log names: the configuration file names no other voter.
+    WhereTheLogSays,
+    /// On other voters.
+    Elsewhere,
+}
+
+impl Copies {
+    /// For the server `me`, whose configuration file lists these members.
+    pub fn of(listed: &Membership, me: ServerId) -> Copies {
+        if listed.is_empty() {
+            Copies::Nowhere
+        } else if has_another_voter(listed, me) {
+            Copies::Elsewhere
+        } else {
+            Copies::WhereTheLogSays
+        }
+    }
+}
+
+/// Recovers the log, and gives up corrupt records only if another server may have them. Ignores `config.repair`.
+pub(super) fn recover<D: Disk>(
+    (config, copies): (&WalConfig, Copies),
+    disk: &mut D,
+    new_storage_id: u64,
+    loader: &mut dyn Loader,
+) -> Result<(Wal, Recovered), RecoveryError<D::Error>> {
+    let asks_log_for = (copies == Copies::WhereTheLogSays).then_some(config.me);
+    let recover = |disk: &mut D, loader: &mut dyn Loader, repair| {
+        loader.discard();
+        let config = WalConfig {
+            repair,
+            ..config.clone()
+        };
+        let mut sink = Sink {
+            loader,
+            asks_log_for,
+        };
+        Wal::recover(config, disk, new_storage_id, &mut sink)
+    };
+    let repair = match copies {
+        Copies::Nowhere | Copies::WhereTheLogSays => Repair::Nobody,
+        Copies::Elsewhere => Repair::Peers,
+    };
+    let recovered = recover(disk, loader, repair);
+    if matches!(recovered, Err(RecoveryError::Damaged { .. }))
+        && asks_log_for.is_some_and(|me| names_another_voter(disk, loader.members().cloned(), me))
+    {
+        return recover(disk, loader, Repair::Peers);
+    }
+    recovered
+}
+
+/// A loader that also looks for other voters in the log.
+struct Sink<'l> {
+    loader: &'l mut dyn Loader,
+    /// This server, if its log may name voters that its configuration does not list.
+    asks_log_for: Option<ServerId>,
+}
+
+impl SnapshotSink for Sink<'_> {
+    fn begin(&mut self, meta: &SnapshotMeta) {
+        self.loader.begin(meta);
+    }
+
+    fn body(&mut self, bytes: &[u8]) -> Result<(), Refused> {
+        self.loader.body(bytes)
+    }
+
+    fn end(&mut self) -> Result<(), Refused> {
+        self.loader.end()
+    }
+
+    fn discard(&mut self) {
+        self.loader.discard();
+    }
+
+    fn has_other_voters(&self, log: &[Record]) -> bool {
+        self.asks_log_for.is_some_and(|me| {
+            let mut newest = self.loader.members().cloned().unwrap_or_default();
+            for record in log {
+                learn(&mut newest, record);
+            }
+            has_another_voter(&newest, me)
+        })
+    }
+}
+
+/// Whether what is left of a damaged log names another voter than `me`: without the name, this server would never find
+/// the other one. `stated` are the members that the snapshot names. Files that cannot be read name nobody.
+fn names_another_voter<D: Disk>(disk: &mut D, stated: Option<Membership>, me: ServerId) -> bool {
+    let mut newest = stated.unwrap_or_default();
+    let mut last = None;
+    // The segments come by their age, which is in their names.
+    for (file, length) in disk.list().unwrap_or_default() {
+        if file.directory != Directory::Log || !file.name.starts_with("log.") {
+            continue;
+        }
+        let read = DiskOp::Read {
+            file,
+            offset: 0,
+            bytes_max: u32::try_from(length).unwrap_or(u32::MAX),
+        };
+        let bytes = disk.run(&read).unwrap_or_default();
+        for record in SegmentReader::new(&bytes).into_iter().flatten() {
+            if last.is_some_and(|last| !record.continues(last)) {
+                // The damage lies between.
+                return has_another_voter(&newest, me);
+            }
+            last = Some(record.chain);
+            learn(&mut newest, &record);
+        }
+    }
+    has_another_voter(&newest, me)
+}
+
+/// Keeps the members that a record names, if they are newer.
+fn learn(newest: &mut Membership, record: &Record) {
+    if let RecordBody::Config(body) = &record.body
+        && let Some(ConfigRecord { members, .. }) = ConfigRecord::decode(body)
+        && members.version() > newest.version()
+    {
+        *newest = members;
+    }
+}
+
+fn has_another_voter(members: &Membership, me: ServerId) -> bool {
+    members.voters().any(|(id, _)| id != me)
+}

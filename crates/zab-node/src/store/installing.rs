@@ -1,0 +1,94 @@
+//! A leader's snapshot: its chunks go to the disk and into a new state at once, which replaces the old one when the
+//! snapshot is durable.
+
+use super::{Effect, SnapshotSource, Store};
+use wal::{SnapshotReader, SnapshotSink, Ticket as WalTicket};
+use zab_core::Ticket;
+use zab_core::io::Input as ZabInput;
+use zk_types::{Membership, SnapshotId, SnapshotMeta};
+
+/// Builds a state from a snapshot, next to the state in use, and keeps it until the caller takes it.
+pub trait Loader: SnapshotSink {
+    /// The members in the loaded state, if it has applied a configuration record.
+    fn members(&self) -> Option<&Membership>;
+}
+
+/// A snapshot that is being received.
+#[derive(Clone)]
+pub(super) struct Staged {
+    id: SnapshotId,
+    /// `None` once a chunk was missing or invalid.
+    reader: Option<SnapshotReader>,
+}
+
+impl Store {
+    pub(super) fn stage(
+        &mut self,
+        id: SnapshotId,
+        offset: u64,
+        bytes: &[u8],
+        loader: &mut dyn Loader,
+    ) {
+        if offset == 0 {
+            assert!(
+                self.installing.is_none(),
+                "one snapshot is installed at a time"
+            );
+            loader.discard();
+            let reader = Some(SnapshotReader::new());
+            self.staged = Some(Staged { id, reader });
+        }
+        // If the earlier chunks were abandoned, the install fails and the leader starts again.
+        let staged = self.staged.get_or_insert(Staged { id, reader: None });
+        assert_eq!(staged.id, id, "chunks belong to one snapshot");
+        if let Some(reader) = &mut staged.reader
+            && reader.push(bytes, loader).is_err()
+        {
+            loader.discard();
+            staged.reader = None;
+        }
+        self.wal.stage(id, offset, bytes);
+    }
+
+    pub(super) fn abandon_staged(&mut self, loader: &mut dyn Loader) {
+        if self.staged.take().is_some() {
+            loader.discard();
+        }
+        self.wal.abandon_staged();
+    }
+
+    pub(super) fn install(
+        &mut self,
+        ticket: Ticket,
+        (id, meta): (SnapshotId, SnapshotMeta),
+        source: &mut dyn SnapshotSource,
+        loader: &mut dyn Loader,
+    ) {
+        let staged = self.staged.take().expect("what is installed was staged");
+        assert_eq!(staged.id, id, "what is installed is what was staged");
+        let is_complete = staged
+            .reader
+            .is_some_and(|reader| reader.finished() == Some(id) && reader.meta() == Some(&meta));
+        if is_complete {
+            self.abandon_snapshot(source);
+            self.wal.install(WalTicket(ticket.0), id, &meta);
+            self.installing = Some((WalTicket(ticket.0), meta));
+        } else {
+            loader.discard();
+            let failed = ZabInput::InstallFailed { ticket };
+            self.effects.push_back(Effect::Zab(failed));
+        }
+    }
+
+    pub(super) fn on_installed(&mut self, ticket: WalTicket) {
+        let (expected, meta) = self.installing.take().expect("an install was under way");
+        assert_eq!(expected, ticket, "installs settle one at a time");
+        assert!(
+            meta.zxid >= self.applied.zxid,
+            "an install never takes the state back"
+        );
+        self.applied = meta;
+        self.records_since_snapshot = 0;
+        self.effects.push_back(Effect::Installed);
+    }
+}

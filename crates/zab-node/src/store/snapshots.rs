@@ -1,0 +1,212 @@
+//! Snapshots of this server's own state: when they are due, and how they are written while records are applied.
+
+use super::{Effect, Store};
+use alloc::vec::Vec;
+use core::time::Duration;
+use wal::Ticket;
+use zk_types::{Instant, Promise, SnapshotMeta, Zxid};
+
+/// How many chunks may be on their way to the disk.
+const CHUNKS_AHEAD: u64 = 4;
+
+/// A snapshot is due once the log is this many times as large as the state, and at least this large.
+const LOG_FACTOR: u64 = 4;
+const LOG_BYTES_MIN: u64 = 64 << 20;
+
+/// What a snapshot file holds besides its body: for each chunk, and once.
+const CHUNK_HEAD_BYTES: u64 = 8;
+const HEAD_BYTES: u64 = 1024;
+
+/// The tickets of [`Store::begin_base`], which the protocol never reaches.
+pub(super) const PROMISE: Ticket = Ticket(u64::MAX - 1);
+pub(super) const BASE: Ticket = Ticket(u64::MAX);
+
+/// A state that writes a snapshot of itself in chunks, while it goes on applying records.
+pub trait SnapshotSource {
+    /// Begins a snapshot of the state as it is now, and returns its first bytes.
+    fn begin_snapshot(&mut self) -> Vec<u8>;
+
+    /// The next bytes, about `bytes_max` of them, or `None` at the end.
+    fn snapshot_chunk(&mut self, bytes_max: usize) -> Option<Vec<u8>>;
+
+    /// Cancels the snapshot, if it has not ended.
+    fn abandon_snapshot(&mut self);
+
+    /// An upper bound on the size of a snapshot. The log keeps that much disk space free.
+    fn snapshot_bytes_max(&self) -> u64;
+
+    /// The approximate size of the state.
+    fn data_bytes(&self) -> u64;
+
+    /// The number of entries in the state; see [`SnapshotPolicy::entries_per_record`].
+    fn entries(&self) -> usize {
+        0
+    }
+}
+
+/// When snapshots are taken. Start from [`SnapshotPolicy::new`] and assign the fields that differ.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct SnapshotPolicy {
+    /// The most records between snapshots. A snapshot is due in the second half of this interval.
+    pub records: u32,
+    /// Where in that half, as a fraction of 2^32, so that servers do not all take their snapshots at once.
+    pub jitter: u32,
+    /// Lengthens the interval to one record for this many entries of the state, unless it is 0.
+    pub entries_per_record: u32,
+    /// The most log bytes between snapshots, or 0 for no limit.
+    pub log_bytes: u64,
+    chunk_bytes: u32,
+    /// A learner that has not read a chunk for this long has given up.
+    transfer_timeout: Duration,
+}
+
+impl SnapshotPolicy {
+    /// A snapshot at least every 100,000 records, with the protocol's chunk size and timeouts.
+    pub fn new(protocol: &zab_core::Settings) -> SnapshotPolicy {
+        SnapshotPolicy {
+            records: 100_000,
+            jitter: 0,
+            entries_per_record: 0,
+            log_bytes: 0,
+            chunk_bytes: protocol.chunk_bytes,
+            transfer_timeout: protocol.tick * protocol.sync_limit,
+        }
+    }
+}
+
+/// The progress of this server's own snapshot.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Taking {
+    No,
+    /// One begins as soon as possible.
+    Wanted,
+    /// The state is still being written.
+    Writing {
+        since: Instant,
+    },
+    /// The whole state is on its way to the disk.
+    Finishing {
+        since: Instant,
+    },
+}
+
+impl Store {
+    /// Takes a snapshot as soon as possible, unless one is being written or sent to a learner.
+    pub fn want_snapshot(&mut self, now: Instant) {
+        if self.taking == Taking::No && !self.is_sending(now) {
+            self.taking = Taking::Wanted;
+        }
+    }
+
+    /// Begins a snapshot if one is due, and writes as much of it as the disk can accept now.
+    ///
+    /// A server that does not serve begins one only if it was asked to or its log needs the space: a leader's snapshot
+    /// may be about to replace its state.
+    pub fn pump_snapshot(&mut self, now: Instant, source: &mut dyn SnapshotSource) {
+        let chunk_bytes = self.policy.chunk_bytes;
+        let body = source.snapshot_bytes_max();
+        let chunks = (body >> chunk_bytes.max(1).ilog2()) + 1;
+        let file_bytes = body + CHUNK_HEAD_BYTES * chunks + HEAD_BYTES;
+        let makes_room = self.wal.make_room(self.applied.zxid, file_bytes);
+        let begins = match self.taking {
+            Taking::Wanted => true,
+            Taking::No => makes_room || self.is_serving && self.is_due(now, source),
+            Taking::Writing { .. } | Taking::Finishing { .. } => false,
+        };
+        // The log of a state that a leader's snapshot is about to replace may be gone already.
+        if begins && self.installing.is_none() {
+            self.records_since_snapshot = 0;
+            self.wal.begin_snapshot(self.applied.clone());
+            self.begin_writing(now, source);
+        }
+        while let Taking::Writing { since } = self.taking
+            && self.wal.snapshot_backlog_bytes() < CHUNKS_AHEAD * u64::from(chunk_bytes)
+        {
+            match source.snapshot_chunk(usize::try_from(chunk_bytes).expect("a u32 fits")) {
+                Some(chunk) => self.wal.snapshot_chunk(&chunk),
+                None => {
+                    if matches!(self.installing, Some((BASE, _))) {
+                        self.wal.finish_base(BASE);
+                    } else {
+                        self.wal.finish_snapshot();
+                    }
+                    self.taking = Taking::Finishing { since };
+                }
+            }
+        }
+    }
+
+    /// Makes a state from elsewhere the base of an empty log, and stores `promise` first. [`Effect::BaseWritten`]
+    /// follows when both are durable.
+    ///
+    /// # Panics
+    /// When the log is not empty, or a snapshot is being written.
+    pub fn begin_base(
+        &mut self,
+        now: Instant,
+        promise: Promise,
+        meta: SnapshotMeta,
+        source: &mut dyn SnapshotSource,
+    ) {
+        self.wal.write_promise(PROMISE, promise);
+        self.wal.begin_base(meta.clone());
+        self.installing = Some((BASE, meta));
+        self.begin_writing(now, source);
+    }
+
+    pub(super) fn on_base_written(&mut self) {
+        let (_, meta) = self.installing.take().expect("a base was being written");
+        let (id, _) = self.wal.newest_snapshot().expect("the base is a snapshot");
+        self.applied = meta.clone();
+        self.taking = Taking::No;
+        self.effects.push_back(Effect::BaseWritten { id, meta });
+    }
+
+    pub(super) fn on_snapshot_taken(&mut self, now: Instant, zxid: Zxid) {
+        let took = match self.taking {
+            Taking::Writing { since } | Taking::Finishing { since } => Some(now.since(since)),
+            Taking::No | Taking::Wanted => None,
+        };
+        self.taking = Taking::No;
+        self.effects.push_back(Effect::SnapshotTaken { zxid, took });
+    }
+
+    /// Gives up this server's own snapshot, because its state is about to be replaced.
+    pub(super) fn abandon_snapshot(&mut self, source: &mut dyn SnapshotSource) {
+        if let Taking::Writing { .. } | Taking::Finishing { .. } = self.taking {
+            source.abandon_snapshot();
+            self.wal.abandon_snapshot();
+        }
+        self.taking = Taking::No;
+    }
+
+    fn begin_writing(&mut self, now: Instant, source: &mut dyn SnapshotSource) {
+        self.taking = Taking::Writing { since: now };
+        self.wal.snapshot_chunk(&source.begin_snapshot());
+    }
+
+    /// The interval grows with the state, so that the cost of a record does not. While a learner receives a snapshot,
+    /// only [`SnapshotPolicy::log_bytes`] counts: a third new snapshot would remove the one being sent.
+    fn is_due(&self, now: Instant, source: &dyn SnapshotSource) -> bool {
+        if self.records_since_snapshot == 0 {
+            return false;
+        }
+        let policy = &self.policy;
+        let entries = u32::try_from(source.entries()).unwrap_or(u32::MAX);
+        let paid_for = entries.checked_div(policy.entries_per_record).unwrap_or(0);
+        let half = u64::from(policy.records.max(paid_for) / 2);
+        let records = half + ((half * u64::from(policy.jitter)) >> 32);
+        // A start reads the whole log into memory.
+        let log_bytes = self.wal.log_bytes_since_snapshot();
+        let is_large = log_bytes > LOG_BYTES_MIN.max(LOG_FACTOR * source.data_bytes());
+        !self.is_sending(now) && (u64::from(self.records_since_snapshot) > records || is_large)
+            || policy.log_bytes > 0 && log_bytes > policy.log_bytes
+    }
+
+    /// Whether a learner is being sent a snapshot.
+    fn is_sending(&self, now: Instant) -> bool {
+        let timeout = self.policy.transfer_timeout;
+        self.sent_at.is_some_and(|at| now.since(at) < timeout)
+    }
+}
