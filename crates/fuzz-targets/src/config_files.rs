@@ -1,7 +1,7 @@
 //! `zoo.cfg` and the files that it names.
 
 use std::path::Path;
-use vivarium::config::{
+use zoo_cfg::{
     AdminPort, AuditSettings, EncryptionSettings, MetricsPort, ServerConfig, Settings,
     parse_properties,
 };

@@ -4,9 +4,7 @@
 mod file;
 mod line;
 
-use crate::config::AuditSettings;
 use crate::facts;
-use crate::log::Log;
 use file::RotatingFile;
 use line::Formatter;
 use replica::{AuditEntry, Notice};
@@ -17,7 +15,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{self, Receiver, Sender, SyncSender};
 use std::thread;
 use std::time::Duration;
+use vivarium_log::Log;
 use zk_types::WallTime;
+use zoo_cfg::AuditSettings;
 
 #[expect(deprecated, reason = "released names stay")]
 pub use crate::compat::audited;

@@ -1,18 +1,18 @@
 //! `vivarium backup` and `vivarium restore`: a running ensemble, and a file.
 
 use crate::cli::{AdminArguments, BackupArguments, RestoreArguments};
-use crate::client_tls::TlsFlags;
-use crate::config::read_password;
-use crate::http::client::{Answer, ask};
-use crate::log::Log;
 use serde_json::Value;
 use shell_std::tls::Connector;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use vivarium_admin::client::{Answer, ask};
+use vivarium_log::Log;
+use vivarium_shell::TlsFlags;
 use wal::{SnapshotReader, Unread};
 use zk_types::SnapshotId;
+use zoo_cfg::read_password;
 
 /// Why there is no backup, or why it was not restored.
 #[derive(Debug, thiserror::Error)]
@@ -213,12 +213,11 @@ fn request(
 
 /// The certificates for HTTPS; `None` for plain text.
 fn connector(admin: &AdminArguments) -> Result<Option<Connector>, String> {
-    let flags = TlsFlags {
-        on: admin.tls,
-        cert: admin.cert.clone(),
-        key: admin.key.clone(),
-        ca: admin.ca.clone(),
-    };
+    let mut flags = TlsFlags::default();
+    flags.on = admin.tls;
+    flags.cert.clone_from(&admin.cert);
+    flags.key.clone_from(&admin.key);
+    flags.ca.clone_from(&admin.ca);
     let options = flags.options(|_| None)?;
     let connector = options.map(|options| Connector::new(&options)).transpose();
     connector.map_err(|error| error.to_string())

@@ -1,9 +1,13 @@
 //! The command line.
 
-use crate::log::Format;
 use clap::{ArgAction, Args, Parser, Subcommand};
 use std::env;
 use std::path::PathBuf;
+use vivarium_log::Format;
+use vivarium_shell::SERVERS_HELP;
+
+pub use apache_convert::{ExportArguments, ImportArguments, InspectArguments};
+pub use vivarium_shell::{ShellArguments, StatusArguments};
 
 /// A ZooKeeper server and its command-line tools.
 #[derive(Debug, Parser)]
@@ -267,48 +271,6 @@ pub struct RefoundArguments {
     pub defines: Vec<String>,
 }
 
-/// Arguments of `import`.
-#[derive(Debug, Args)]
-pub struct ImportArguments {
-    /// The Apache server's dataDir
-    #[arg(value_name = "DIR")]
-    pub from: PathBuf,
-    /// The new dataDir; must be empty or not exist
-    #[arg(long, value_name = "NEWDIR")]
-    pub to: PathBuf,
-    /// The Apache server's dataLogDir, if it has one
-    #[arg(long, value_name = "DIR")]
-    pub log_dir: Option<PathBuf>,
-    /// The new dataLogDir, to keep the transaction log on its own disk
-    #[arg(long, value_name = "NEWDIR")]
-    pub to_log_dir: Option<PathBuf>,
-    /// ID of the new server [default: from DIR/myid, or 1]
-    #[arg(long, value_name = "N")]
-    pub myid: Option<u64>,
-}
-
-/// Arguments of `export`.
-#[derive(Debug, Args)]
-pub struct ExportArguments {
-    /// The Vivarium server's dataDir
-    #[arg(value_name = "DIR")]
-    pub from: PathBuf,
-    /// The new dataDir for Apache; must be empty or not exist
-    #[arg(long, value_name = "NEWDIR")]
-    pub to: PathBuf,
-    /// The Vivarium server's dataLogDir, if it has one
-    #[arg(long, value_name = "DIR")]
-    pub log_dir: Option<PathBuf>,
-}
-
-/// Arguments of `inspect`.
-#[derive(Debug, Args)]
-pub struct InspectArguments {
-    /// A transaction log or snapshot file
-    #[arg(value_name = "FILE")]
-    pub file: PathBuf,
-}
-
 /// Arguments of `certs`.
 #[derive(Debug, Args)]
 #[non_exhaustive]
@@ -403,41 +365,6 @@ pub struct DevArguments {
     pub tick_ms: u32,
 }
 
-/// Arguments of `shell`.
-#[derive(Clone, Debug, Args)]
-pub struct ShellArguments {
-    /// Addresses of servers, and the root of all paths.
-    #[arg(help = CONNECT_HELP, short, long, value_name = "LIST", default_value = "127.0.0.1:2181")]
-    pub server: String,
-    /// Print each result as a line of JSON
-    #[arg(long)]
-    pub json: bool,
-    /// Connection, request and session timeout in milliseconds
-    #[arg(long, value_name = "MS", default_value_t = 30_000)]
-    pub timeout: u32,
-    /// Command to run; omit it for an interactive shell
-    #[arg(
-        trailing_var_arg = true,
-        allow_hyphen_values = true,
-        value_name = "COMMAND"
-    )]
-    pub command: Vec<String>,
-}
-
-/// Arguments of `status`.
-#[derive(Clone, Debug, Args)]
-pub struct StatusArguments {
-    /// Addresses of servers.
-    #[arg(help = SERVERS_HELP, short, long, value_name = "LIST", default_value = "127.0.0.1:2181")]
-    pub server: String,
-    /// Print a JSON array with one object per server
-    #[arg(long)]
-    pub json: bool,
-    /// Timeout per server in milliseconds
-    #[arg(long, value_name = "MS", default_value_t = 3_000)]
-    pub timeout: u32,
-}
-
 /// The user's application data directory, or a temporary one if there is no home directory.
 pub(crate) fn default_data_dir() -> PathBuf {
     let variable = |name| {
@@ -468,9 +395,6 @@ fn data_dir_help() -> String {
 // Brackets would be links in the documentation of a field.
 const FILE_HELP: &str =
     "The config file, or PORT DATADIR [TICKTIME] [MAXCNXNS] for a standalone server";
-const CONNECT_HELP: &str =
-    "Connect string, with an optional chroot: HOST:PORT[,HOST:PORT...][/PATH]";
-const SERVERS_HELP: &str = "Client addresses of the servers: HOST:PORT[,HOST:PORT...]";
 
 // clap wraps these texts to the terminal's width, so each paragraph is a single line, and indented lines fit in 80
 // columns.

@@ -2,23 +2,24 @@
 #![expect(deprecated, reason = "this module defines the deprecated API")]
 
 use crate::audit::audit_log;
-use crate::config::{AuditSettings, ServerConfig};
-use crate::dynamic_config::write_members;
-use crate::log::Log;
 use crate::member_files::remove;
 use crate::new_disk::Mark;
 use crate::notices::log_events;
 use crate::outcome::ServeError;
 use crate::running::{basic_settings, server_settings};
-use crate::sources::Configured;
+use crate::version;
 use shell_std::{
     EventSink, Notice, NoticeSink, PeerAddress, Report, ReportSink, ServerEvent, ServerOptions,
     ServerSettings, serves,
 };
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 use std::{io, mem};
+use vivarium_log::Log;
+use vivarium_shell::{SessionOptions, ShellArguments, StatusArguments, zkcli};
 use zk_types::{Membership, ServerId, ServerLine};
+use zoo_cfg::{AuditSettings, ServerConfig};
+use zoo_cfg::{Configured, DynamicConfig};
 
 fn report_sink(mut events: EventSink) -> ReportSink {
     Box::new(move |report| events(&report.into()))
@@ -167,33 +168,26 @@ impl Mark {
     }
 }
 
-/// The config file of a server in an ensemble.
-#[derive(Clone, Debug)]
-#[deprecated(note = "a server from `running::server_settings` writes its config files")]
-pub struct DynamicConfig {
-    file: PathBuf,
-    me: ServerId,
-    listed: Membership,
+/// Runs one shell command, or commands until the input ends.
+#[deprecated(note = "run `vivarium shell`, or use `vivarium-client`")]
+pub fn shell(arguments: &ShellArguments) -> ExitCode {
+    shell_with(arguments, &SessionOptions::default())
 }
 
-impl DynamicConfig {
-    /// The files of server `me`, whose config file is `file` and lists these members.
-    pub fn new(file: &Path, me: ServerId, listed: Membership) -> Self {
-        DynamicConfig {
-            file: file.to_path_buf(),
-            me,
-            listed,
-        }
-    }
+/// As [`shell`], with connection options.
+#[deprecated(note = "run `vivarium shell`, or use `vivarium-client`")]
+pub fn shell_with(arguments: &ShellArguments, options: &SessionOptions) -> ExitCode {
+    zkcli::run(arguments, options, &version::apache_form())
+}
 
-    /// Writes the dynamic file and the config file.
-    ///
-    /// # Errors
-    /// If a file cannot be read or written.
-    pub fn write(&mut self, members: &Membership) -> io::Result<()> {
-        let listed = members.for_file_of(self.me, &self.listed);
-        write_members(&self.file, self.me, &listed, members.get(self.me).is_some())?;
-        self.listed = listed;
-        Ok(())
-    }
+/// Prints the status of the given servers.
+#[deprecated(note = "run `vivarium status`")]
+pub fn status(arguments: &StatusArguments) -> ExitCode {
+    status_with(arguments, &SessionOptions::default())
+}
+
+/// As [`status`], with connection options.
+#[deprecated(note = "run `vivarium status`")]
+pub fn status_with(arguments: &StatusArguments, options: &SessionOptions) -> ExitCode {
+    vivarium_shell::status::run(arguments, options)
 }

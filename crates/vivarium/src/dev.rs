@@ -3,7 +3,6 @@
 use crate::certs::{Authority, CertsError};
 use crate::cli::{DevArguments, default_data_dir};
 use crate::facts;
-use crate::log::Log;
 use crate::notices;
 use crate::outcome::ServeError;
 use crate::running::{self, StopSignals};
@@ -14,6 +13,7 @@ use std::env;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use vivarium_log::Log;
 use vivarium_server::{Builder, Ensemble, EnsembleError};
 
 /// Runs the ensemble until it is asked to stop.

@@ -1,12 +1,12 @@
 //! Authentication by Kerberos: the open exchanges with clients and with other servers.
 
-use crate::config::{KerberosSettings, PeerKerberosSettings, TicketSource};
-use crate::log::Log;
 use kerberos::{Exchange, KerberosError, Keytab, Login, ServiceExchange, ServiceStep, Step};
 use replica::{ConnId, KerberosAnswer, KerberosToken, PeerKerberosAnswer, PeerKerberosToken};
 use shell_std::{KerberosDesk, PeerKerberosDesk};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use vivarium_log::Log;
+use zoo_cfg::{KerberosSettings, PeerKerberosSettings, TicketSource};
 
 /// Opens the key table, and answers clients with it.
 ///
@@ -47,6 +47,7 @@ pub fn peer_desk(settings: &PeerKerberosSettings) -> Result<PeerKerberosDesk, Ke
         TicketSource::Cache { file, principal } => {
             Login::from_ticket_cache(file.as_deref(), principal.as_deref())
         }
+        _ => unreachable!("the binary is built with its version of zoo-cfg"),
     });
     let login = login.transpose()?;
     let exchanges = Mutex::new(BTreeMap::new());

@@ -1,5 +1,6 @@
 //! The program: runs the subcommand of the command line and returns its exit code.
 
+use apache_convert::{MoveError, export, import, inspect};
 use clap::error::ErrorKind;
 use clap::{CommandFactory, Parser};
 use mimalloc::MiMalloc;
@@ -8,16 +9,12 @@ use std::ffi::OsString;
 use std::fmt::Display;
 use std::io::{self, Write};
 use std::process::ExitCode;
-use vivarium::apache::inspect::inspect;
-use vivarium::apache::{self, MoveError};
 use vivarium::certs::certs;
 use vivarium::cli::{AnyCommand, Command, CommandLine};
-use vivarium::log::{Level, Log};
 use vivarium::outcome::ServeError;
-use vivarium::shell::options::SessionOptions;
-use vivarium::{
-    backup, dev, members, migrate, new_disk, refound, serve, shell, status, testbed, version,
-};
+use vivarium::{backup, dev, members, migrate, new_disk, refound, serve, testbed, version};
+use vivarium_log::{Level, Log};
+use vivarium_shell::{SessionOptions, status, zkcli};
 
 /// A write allocates and frees a handful of small blocks; mimalloc makes it a third cheaper.
 #[global_allocator]
@@ -37,10 +34,10 @@ fn main() -> ExitCode {
     match cli.command {
         AnyCommand::First(command) => run(command, &session, log),
         AnyCommand::Import(arguments) => {
-            end_with(log, apache::import(&arguments, log), MoveError::exit_code)
+            end_with(log, import(&arguments, log), MoveError::exit_code)
         }
         AnyCommand::Export(arguments) => {
-            end_with(log, apache::export(&arguments, log), MoveError::exit_code)
+            end_with(log, export(&arguments, log), MoveError::exit_code)
         }
         AnyCommand::Inspect(arguments) => end_with(log, inspect(&arguments), |_| 10),
         AnyCommand::Certs(arguments) => end_with(log, certs(&arguments), |_| 1),
@@ -59,8 +56,8 @@ fn run(command: Command, session: &SessionOptions, log: Log) -> ExitCode {
         Command::Serve(arguments) => end(log, serve::serve(&arguments, log)),
         Command::Refound(arguments) => end(log, refound::refound(&arguments, log)),
         Command::Dev(arguments) => end(log, dev::dev_with(&arguments, session.tls.on, log)),
-        Command::Shell(arguments) => shell::shell_with(&arguments, session),
-        Command::Status(arguments) => status::status_with(&arguments, session),
+        Command::Shell(arguments) => zkcli::run(&arguments, session, &version::apache_form()),
+        Command::Status(arguments) => status::run(&arguments, session),
         Command::Version => {
             let version = version::VERSION;
             let apache = version::apache_form();

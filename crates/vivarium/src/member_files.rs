@@ -1,6 +1,5 @@
 //! The files beside the log that a server keeps up to date: its config files, its address history, and `initialize`.
 
-use crate::dynamic_config::{replace, sync_directory_of, write_members};
 use crate::new_disk::Mark;
 use replica::FileUpdate;
 use shell_std::ServerSettings;
@@ -10,6 +9,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use zk_types::ServerId;
+use zoo_cfg::dynamic_config::{replace, sync_directory_of, write_members};
 
 /// The name of the address history in `dataDir`.
 const ADDRESS_HISTORY: &str = "vivarium-addresses";

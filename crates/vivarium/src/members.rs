@@ -6,9 +6,6 @@
 )]
 
 use crate::cli::{MembersArguments, MembersCommand};
-use crate::log::Log;
-use crate::shell::options::SessionOptions;
-use crate::way::Way;
 use ops_core::members::{CONFIG_PATH, Command, Input, Members, Output};
 use shell_std::Clock;
 use std::io::{self, Write as _};
@@ -16,6 +13,9 @@ use std::process::ExitCode;
 use std::thread;
 use std::time::Duration;
 use vivarium_client::{BlockingClient, Error, Node};
+use vivarium_log::Log;
+use vivarium_shell::SessionOptions;
+use vivarium_shell::Transport;
 
 /// Lists the members, or changes them. The options say whether to connect with TLS.
 pub fn members(arguments: &MembersArguments, options: &SessionOptions, log: Log) -> ExitCode {
@@ -37,13 +37,14 @@ fn run(arguments: &MembersArguments, options: &SessionOptions, log: Log) -> Resu
     let timeout = Duration::from_secs(arguments.patience);
     let command = command(arguments.command.clone());
     let mut machine = Members::new(clock.now(), &command, &arguments.server, timeout)?;
-    let way = Way::of(options)?;
+    let transport = Transport::of(options)?;
     let mut session: Option<BlockingClient> = None;
     loop {
         let input = match machine.poll_output() {
             Some(Output::Connect(servers)) => {
                 session = None;
-                way.connect(&servers, &arguments.auth)
+                transport
+                    .connect(&servers, &arguments.auth)
                     .map_or_else(Input::Failed, |client| {
                         session = Some(client);
                         Input::Answered(String::new())
@@ -65,7 +66,7 @@ fn run(arguments: &MembersArguments, options: &SessionOptions, log: Log) -> Resu
                 let request = client.reconfig(joining.as_deref(), leaving.as_deref(), version);
                 input_of(client.wait(request))
             }
-            Some(Output::AskStatus(address)) => match way.ask(&address, "srvr") {
+            Some(Output::AskStatus(address)) => match transport.ask(&address, "srvr") {
                 Ok(text) => Input::Answered(text),
                 Err(error) => Input::Failed(format!("{address}: {error}")),
             },

@@ -3,15 +3,14 @@
 //! `zkServer-initialize.sh` does, and it is gone once the server serves.
 
 use crate::cli::InitArguments;
-use crate::dynamic_config::sync_directory_of;
-use crate::log::Log;
 use crate::outcome::ServeError;
-use crate::sources::configure;
 use shell_std::{DataDirectories, FileDisk, WhenMissing};
 use std::fs::{self, File};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
+use vivarium_log::Log;
 use wal::{RefoundError, Wal};
+use zoo_cfg::dynamic_config::sync_directory_of;
 
 /// The mark of one data directory.
 #[derive(Clone, Debug)]
@@ -38,8 +37,9 @@ impl Mark {
 /// # Errors
 /// When the directory has data, or cannot be written.
 pub fn init(arguments: &InitArguments, log: Log) -> Result<(), ServeError> {
-    let (config, warnings) = configure(std::slice::from_ref(&arguments.file), &arguments.defines)?;
-    for warning in warnings {
+    let configured = zoo_cfg::load(std::slice::from_ref(&arguments.file), &arguments.defines)?;
+    let config = configured.server;
+    for warning in configured.warnings {
         log.line(warning.level(), warning.text);
     }
     let me = config.replica.me;

@@ -1,6 +1,5 @@
 //! Reports of servers as lines of the log.
 
-use crate::log::{Level, Log};
 use replica::{
     FileUpdate, Limit, Measure, Migration, Need, Notice, PeerPort, QuotaPassed, Unproven, Unserved,
     is_old_server,
@@ -8,6 +7,7 @@ use replica::{
 use shell_std::{EventSink, ServerEvent, serves};
 use std::collections::BTreeMap;
 use std::io;
+use vivarium_log::{Level, Log};
 use wal::Finding;
 use zab_core::Role;
 use zab_core::io::Note;

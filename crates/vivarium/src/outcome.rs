@@ -1,6 +1,5 @@
 //! Why a server stops, and its exit code.
 
-use crate::config::{ConfigError, PropertiesError};
 use replica::PeerPort;
 use shell_std::tls::TlsError;
 use shell_std::{BindError, DirectoryError, DiskError, Listener, ServerFailure, SpawnError};
@@ -8,6 +7,7 @@ use std::io;
 use std::path::PathBuf;
 use vivarium_server::EnsembleError;
 use wal::RefoundError;
+use zoo_cfg::{ConfigError, LoadError, PropertiesError};
 
 /// Why a server failed to start, or stopped.
 #[derive(Debug, thiserror::Error)]
@@ -62,6 +62,17 @@ pub enum ServeError {
     /// Any other operating system error.
     #[error(transparent)]
     System(#[from] io::Error),
+}
+
+impl From<LoadError> for ServeError {
+    fn from(error: LoadError) -> ServeError {
+        match error {
+            LoadError::Unreadable(path, source) => ServeError::Unreadable { path, source },
+            LoadError::Properties(path, source) => ServeError::Properties { path, source },
+            LoadError::Config(path, source) => ServeError::Config { path, source },
+            LoadError::Arguments(why) => ServeError::Arguments(why),
+        }
+    }
 }
 
 /// Certificates belong to the configuration.

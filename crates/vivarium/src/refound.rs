@@ -1,10 +1,10 @@
 //! `vivarium refound`: the data of one server becomes the beginning of a new ensemble.
 
 use crate::cli::RefoundArguments;
-use crate::log::Log;
 use crate::outcome::ServeError;
 use crate::serve::configure;
 use shell_std::{DataDirectories, FileDisk, WhenMissing};
+use vivarium_log::Log;
 use wal::Wal;
 
 /// Prepares the data of a stopped server.

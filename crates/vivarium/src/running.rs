@@ -9,7 +9,6 @@ use crate::log::Log;
 use crate::member_files::MemberFiles;
 use crate::notices;
 use crate::outcome::ServeError;
-use crate::sources::Configured;
 use crate::version;
 use ::kerberos::KerberosError;
 use replica::Facts;
@@ -22,6 +21,7 @@ use std::thread;
 use std::time::Duration;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use zk_types::Membership;
+use zoo_cfg::Configured;
 
 #[expect(deprecated, reason = "released names stay")]
 pub use crate::compat::{all_settings, options, settings};

@@ -1,18 +1,38 @@
 //! `vivarium serve`: one server, from its configuration to its exit code.
 
-use crate::admin;
 use crate::cli::ServeArguments;
-use crate::log::Log;
-use crate::metrics;
 use crate::outcome::ServeError;
 use crate::running::{self, StopSignals};
-pub use crate::sources::{Configured, configure, configure_all};
-use crate::subject::Subject;
-use shell_std::{DataDirectories, RecordTo};
+use shell_std::RecordTo;
 use std::io::{self, Write};
 use std::thread;
 use tokio::sync::oneshot;
+use vivarium_admin::HttpPorts;
+use vivarium_log::Log;
 use vivarium_server::Hosted;
+use zoo_cfg::{ServerConfig, Warning};
+
+pub use zoo_cfg::Configured;
+
+/// Loads the configuration from the arguments, the `-D` flags and the environment.
+///
+/// # Errors
+/// If a file cannot be read, or the settings are invalid.
+pub fn configure_all(arguments: &[String], given: &[String]) -> Result<Configured, ServeError> {
+    Ok(zoo_cfg::load(arguments, given)?)
+}
+
+/// As [`configure_all`], but returns only the basic settings and the warnings.
+///
+/// # Errors
+/// As [`configure_all`].
+pub fn configure(
+    arguments: &[String],
+    given: &[String],
+) -> Result<(ServerConfig, Vec<Warning>), ServeError> {
+    let configured = configure_all(arguments, given)?;
+    Ok((configured.server, configured.warnings))
+}
 
 /// Runs a server until it is asked to stop.
 ///
@@ -29,21 +49,7 @@ pub fn serve(arguments: &ServeArguments, log: Log) -> Result<(), ServeError> {
     }
     running::raise_limits(log);
     let any_port = configured.server.client_port == 0;
-    let (scraped, administered) = (configured.metrics.clone(), configured.admin.clone());
-    let certificates = metrics::Certificates::of(&configured);
-    let known = admin::Known {
-        file: configured
-            .file
-            .iter()
-            .map(|(key, value)| format!("{key}={value}\n"))
-            .collect(),
-        properties: configured.system_properties.clone(),
-        directory: configured
-            .server
-            .data_dir
-            .join(DataDirectories::SUBDIRECTORY),
-        client_host: configured.server.client_host.clone(),
-    };
+    let ports = HttpPorts::new(&configured);
     let record = arguments.record.clone().map(|directory| RecordTo {
         directory,
         bytes_max: arguments.record_mib_max << 20,
@@ -59,18 +65,7 @@ pub fn serve(arguments: &ServeArguments, log: Log) -> Result<(), ServeError> {
     runtime.block_on(async {
         let mut signals = StopSignals::listen()?;
         running::outlive_quit(log)?;
-        let subject = Subject::new();
-        for at in scraped {
-            tokio::spawn(metrics::serve(
-                at,
-                subject.clone(),
-                certificates.clone(),
-                log,
-            ));
-        }
-        if let Some(at) = administered {
-            tokio::spawn(admin::serve(at, known, subject.clone(), log));
-        }
+        let handle = ports.open(log);
         // Names and recovery may take long, and that may end anywhere.
         let (started, on_started) = oneshot::channel();
         thread::Builder::new()
@@ -83,7 +78,7 @@ pub fn serve(arguments: &ServeArguments, log: Log) -> Result<(), ServeError> {
                 return Ok(());
             }
         };
-        subject.started(server.inspector());
+        handle.started(server.inspector());
         let address = server.client_address();
         log.info(format_args!(
             "listens for clients on port {}",

@@ -1,12 +1,12 @@
 //! `vivarium testbed`: an ensemble for the tests of a program in any language.
 
 use crate::cli::TestbedArguments;
-use crate::log::Log;
 use crate::outcome::ServeError;
 use crate::running::{self, StopSignals};
 use std::io::{self, BufRead, Write};
 use std::thread;
 use tokio::sync::mpsc;
+use vivarium_log::Log;
 use vivarium_server::{Ensemble, EnsembleError};
 
 /// Runs an ensemble until the standard input ends, so that the ensemble ends with the program that started it. A line

@@ -1,6 +1,6 @@
 //! What this program calls itself.
 
-use crate::calendar::Date;
+use vivarium_log::Date;
 use zk_types::WallTime;
 
 /// Our own version.

@@ -28,7 +28,28 @@ impl Perms {
     pub fn intersects(self, other: Perms) -> bool {
         self.0 & other.0 != 0
     }
+
+    /// The permissions as zkCli prints them, such as `cdrwa`.
+    pub fn letters(self) -> String {
+        let granted = LETTERS.iter().filter(|(_, perm)| self.intersects(*perm));
+        granted.map(|(letter, _)| *letter).collect()
+    }
+
+    /// Parses zkCli's letters, in any order. Returns `None` for an unknown letter.
+    pub fn from_letters(letters: &str) -> Option<Perms> {
+        letters.chars().try_fold(Perms(0), |perms, wanted| {
+            Some(perms | LETTERS.iter().find(|(letter, _)| *letter == wanted)?.1)
+        })
+    }
 }
+
+const LETTERS: [(char, Perms); 5] = [
+    ('c', Perms::CREATE),
+    ('d', Perms::DELETE),
+    ('r', Perms::READ),
+    ('w', Perms::WRITE),
+    ('a', Perms::ADMIN),
+];
 
 impl BitOr for Perms {
     type Output = Perms;

@@ -11,7 +11,7 @@ use std::fs;
 use xtask::root;
 
 /// Crates whose modules are checked.
-const ORDERED: [&str; 8] = [
+const ORDERED: [&str; 12] = [
     "replica",
     "znode-tree",
     "zab-core",
@@ -20,6 +20,10 @@ const ORDERED: [&str; 8] = [
     "watch",
     "wal",
     "vivarium",
+    "vivarium-admin",
+    "vivarium-shell",
+    "apache-convert",
+    "zoo-cfg",
 ];
 
 /// The machines of a server: folders of `replica`, and the struct of each with its state. Only

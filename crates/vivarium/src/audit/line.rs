@@ -1,12 +1,12 @@
 //! The lines of the audit log: Apache's, or JSON.
 
 use super::{Entry, What};
-use crate::calendar::Date;
-use crate::config::AuditFormat;
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::fmt::Write;
+use vivarium_log::Date;
 use zk_types::WallTime;
+use zoo_cfg::AuditFormat;
 
 pub(super) struct Formatter {
     format: AuditFormat,
@@ -55,7 +55,7 @@ impl Formatter {
                 let (date, fields) = (date.replace('.', ","), fields.join("\t"));
                 writeln!(out, "{date} {level} audit.Slf4jAuditLogger: {fields}")
             }
-            AuditFormat::Json => {
+            AuditFormat::Json | _ => {
                 let time = Value::from(date.replace(' ', "T") + "Z");
                 let fields = fields.map(|(name, value)| (name.to_owned(), Value::from(value)));
                 let fields: Map<_, _> = [("time".to_owned(), time)]

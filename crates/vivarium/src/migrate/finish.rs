@@ -7,18 +7,22 @@
 
 use super::{ask, concurrently, status};
 use crate::cli::MigrateArguments;
-use crate::four_letter::servers;
-use crate::log::Log;
-use crate::way::Way;
 use ops_core::finish::{
     CUTOVER_ZNODE, Error, Finish, Identity, Input, Options, Output, Write, WriteError,
 };
 use std::time::Duration;
 use std::{iter, thread};
 use vivarium_client::{Acl, CreateMode, ErrorCode};
+use vivarium_log::Log;
+use vivarium_shell::Transport;
+use vivarium_shell::four_letter::servers;
 use zk_types::Instant;
 
-pub(super) fn run(arguments: &MigrateArguments, way: &Way, log: Log) -> Result<(), String> {
+pub(super) fn run(
+    arguments: &MigrateArguments,
+    transport: &Transport,
+    log: Log,
+) -> Result<(), String> {
     let old = servers(arguments.old.as_deref().unwrap_or_default());
     let timeout = Duration::from_secs(arguments.patience);
     let mut options = Options::new(servers(&arguments.server), old, timeout);
@@ -30,7 +34,7 @@ pub(super) fn run(arguments: &MigrateArguments, way: &Way, log: Log) -> Result<(
         let mut requests = Vec::new();
         for output in iter::from_fn(|| finish.poll_output()) {
             if let Output::Finished(result) = output {
-                return report(result, arguments, way, log);
+                return report(result, arguments, transport, log);
             } else if let Output::Progress(text) = output {
                 log.info(text);
             } else {
@@ -42,7 +46,9 @@ pub(super) fn run(arguments: &MigrateArguments, way: &Way, log: Log) -> Result<(
             thread::sleep(Duration::from_micros(micros));
             finish.handle(now(), Input::Timeout);
         }
-        for input in concurrently(requests, |request| execute(request, way, &arguments.auth)) {
+        for input in concurrently(requests, |request| {
+            execute(request, transport, &arguments.auth)
+        }) {
             finish.handle(now(), input);
         }
     }
@@ -51,7 +57,7 @@ pub(super) fn run(arguments: &MigrateArguments, way: &Way, log: Log) -> Result<(
 fn report(
     result: Result<(), Error>,
     arguments: &MigrateArguments,
-    way: &Way,
+    transport: &Transport,
     log: Log,
 ) -> Result<(), String> {
     match result {
@@ -62,36 +68,36 @@ fn report(
             Ok(())
         }
         Err(error @ Error::TimedOut(_)) => {
-            Err(format!("{error}\n{}", status::table(arguments, way)))
+            Err(format!("{error}\n{}", status::table(arguments, transport)))
         }
         Err(error) => Err(error.to_string()),
     }
 }
 
-fn execute(request: Output, way: &Way, auth: &[String]) -> Input {
+fn execute(request: Output, transport: &Transport, auth: &[String]) -> Input {
     match request {
         Output::Ask { server, word } => {
-            let response = ask(way, &server, word);
+            let response = ask(transport, &server, word);
             Input::Response((server, response))
         }
         Output::Identify { server } => {
-            let identity = identify(way, &server, auth);
+            let identity = identify(transport, &server, auth);
             Input::Identified((server, identity))
         }
-        Output::Write { servers, write } => Input::Written(send(way, &servers, auth, write)),
+        Output::Write { servers, write } => Input::Written(send(transport, &servers, auth, write)),
         Output::Progress(_) | Output::Finished(_) | _ => {
             unreachable!("this output is not a request")
         }
     }
 }
 
-fn identify(way: &Way, server: &str, auth: &[String]) -> Result<Identity, String> {
+fn identify(transport: &Transport, server: &str, auth: &[String]) -> Result<Identity, String> {
     // Credentials are never sent in plain text if TLS was requested, and reading the members rarely needs them.
-    let client = way
+    let client = transport
         .connect_to_either(server, auth)
         .or_else(|why| match auth {
             [] => Err(why),
-            _ => way.connect_to_either(server, &[]).map_err(|_| why),
+            _ => transport.connect_to_either(server, &[]).map_err(|_| why),
         })?;
     let session = client.session().id;
     let config = client.wait(client.get_data("/zookeeper/config"));
@@ -99,8 +105,13 @@ fn identify(way: &Way, server: &str, auth: &[String]) -> Result<Identity, String
     Ok(Identity::new(session, &config))
 }
 
-fn send(way: &Way, servers: &[String], auth: &[String], write: Write) -> Result<(), WriteError> {
-    let client = way.connect_to_either(&servers.join(","), auth);
+fn send(
+    transport: &Transport,
+    servers: &[String],
+    auth: &[String],
+    write: Write,
+) -> Result<(), WriteError> {
+    let client = transport.connect_to_either(&servers.join(","), auth);
     let client = client.map_err(WriteError::NoSession)?;
     let result = client.wait(async {
         match write {

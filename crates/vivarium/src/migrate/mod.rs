@@ -4,22 +4,22 @@ mod finish;
 mod status;
 
 use crate::cli::{MigrateArguments, MigrateCommand};
-use crate::log::Log;
-use crate::shell::options::SessionOptions;
-use crate::way::Way;
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::thread;
+use vivarium_log::Log;
+use vivarium_shell::SessionOptions;
+use vivarium_shell::Transport;
 
 /// Prints the state of the migration, or finishes it. The options say whether to connect with TLS.
 pub fn migrate(arguments: &MigrateArguments, options: &SessionOptions, log: Log) -> ExitCode {
-    let outcome = Way::of(options).and_then(|way| match arguments.command {
+    let outcome = Transport::of(options).and_then(|transport| match arguments.command {
         MigrateCommand::Status => {
             // A closed pipe has no reader for the error either.
-            let _ = write!(io::stdout(), "{}", status::table(arguments, &way));
+            let _ = write!(io::stdout(), "{}", status::table(arguments, &transport));
             Ok(())
         }
-        MigrateCommand::Finish => finish::run(arguments, &way, log),
+        MigrateCommand::Finish => finish::run(arguments, &transport, log),
     });
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
@@ -42,6 +42,8 @@ fn concurrently<T: Send, R: Send>(items: Vec<T>, request: impl Fn(T) -> R + Sync
     })
 }
 
-fn ask(way: &Way, server: &str, word: &str) -> Result<String, String> {
-    way.ask(server, word).map_err(|error| error.to_string())
+fn ask(transport: &Transport, server: &str, word: &str) -> Result<String, String> {
+    transport
+        .ask(server, word)
+        .map_err(|error| error.to_string())
 }

@@ -2,14 +2,14 @@
 
 use super::{ask, concurrently};
 use crate::cli::MigrateArguments;
-use crate::four_letter::servers;
-use crate::way::Way;
 use ops_core::finish::{NewServer, OldServer, Stage};
+use vivarium_shell::Transport;
+use vivarium_shell::four_letter::servers;
 
-pub(super) fn table(arguments: &MigrateArguments, way: &Way) -> String {
+pub(super) fn table(arguments: &MigrateArguments, transport: &Transport) -> String {
     let mut text = format!("{:<28}STAGE\n", "NEW SERVER");
     text.extend(concurrently(servers(&arguments.server), |server| {
-        let stage = match ask(way, &server, "srvr").and_then(|srvr| NewServer::parse(&srvr)) {
+        let stage = match ask(transport, &server, "srvr").and_then(|srvr| NewServer::parse(&srvr)) {
             Ok(new) => describe(new.stage),
             Err(why) => format!("does not serve: {why}"),
         };
@@ -20,8 +20,9 @@ pub(super) fn table(arguments: &MigrateArguments, way: &Way) -> String {
     };
     text.push_str(&format!("\n{:<28}{:<16}CLIENTS\n", "OLD SERVER", "ZXID"));
     text.extend(concurrently(servers(old), |server| {
-        let old = ask(way, &server, "srvr")
-            .and_then(|srvr| OldServer::parse(&srvr, ask(way, &server, "cons").ok().as_deref()));
+        let old = ask(transport, &server, "srvr").and_then(|srvr| {
+            OldServer::parse(&srvr, ask(transport, &server, "cons").ok().as_deref())
+        });
         match old {
             Ok(old) => {
                 let (zxid, addresses) = (format!("{:#x}", old.zxid), old.addresses.join(" "));

@@ -1,0 +1,46 @@
+//! The command-line arguments.
+
+use clap::Args;
+use std::path::PathBuf;
+
+/// Arguments of `import`.
+#[derive(Debug, Args)]
+pub struct ImportArguments {
+    /// The Apache server's dataDir
+    #[arg(value_name = "DIR")]
+    pub from: PathBuf,
+    /// The new dataDir; must be empty or not exist
+    #[arg(long, value_name = "NEWDIR")]
+    pub to: PathBuf,
+    /// The Apache server's dataLogDir, if it has one
+    #[arg(long, value_name = "DIR")]
+    pub log_dir: Option<PathBuf>,
+    /// The new dataLogDir, to keep the transaction log on its own disk
+    #[arg(long, value_name = "NEWDIR")]
+    pub to_log_dir: Option<PathBuf>,
+    /// ID of the new server [default: from DIR/myid, or 1]
+    #[arg(long, value_name = "N")]
+    pub myid: Option<u64>,
+}
+
+/// Arguments of `export`.
+#[derive(Debug, Args)]
+pub struct ExportArguments {
+    /// The Vivarium server's dataDir
+    #[arg(value_name = "DIR")]
+    pub from: PathBuf,
+    /// The new dataDir for Apache; must be empty or not exist
+    #[arg(long, value_name = "NEWDIR")]
+    pub to: PathBuf,
+    /// The Vivarium server's dataLogDir, if it has one
+    #[arg(long, value_name = "DIR")]
+    pub log_dir: Option<PathBuf>,
+}
+
+/// Arguments of `inspect`.
+#[derive(Debug, Args)]
+pub struct InspectArguments {
+    /// A transaction log or snapshot file
+    #[arg(value_name = "FILE")]
+    pub file: PathBuf,
+}

@@ -1,0 +1,165 @@
+//! `vivarium export`: the data of a server becomes a `dataDir` of Apache ZooKeeper.
+
+use super::MoveError;
+use super::new_directory::{NewDirectory, create_directory, create_file, sync_directory};
+use crate::arguments::ExportArguments;
+use apache_files::{Compression, FileName, OPEN_ACCESS, SnapshotWriter};
+use replica::StoredState;
+use shell_std::{DataDirectories, DiskError, FileDisk, WhenMissing};
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{self, Write};
+use std::path::Path;
+use vivarium_log::Log;
+use wal::{Disk, DiskOp};
+use zk_types::{Acl, WallTime, Zxid};
+use znode_tree::{AccessList, Tree, TreeConfig};
+
+/// Writes a snapshot, from which Apache's servers start without a log.
+///
+/// # Errors
+/// When the data is not whole, a server runs on it, or the new directory cannot be written.
+pub fn export(arguments: &ExportArguments, log: Log) -> Result<(), MoveError> {
+    let log_dir = arguments.log_dir.as_ref().unwrap_or(&arguments.from);
+    let directories = DataDirectories::open(&arguments.from, log_dir, WhenMissing::Refuse)?;
+    let mut disk = ReadOnly(FileDisk::new(directories));
+    let state = StoredState::read(&mut disk, TreeConfig::new(rand::random()));
+    let mut state = state.map_err(|source| MoveError::Ours {
+        path: arguments.from.clone(),
+        source: source.with_paths(&|file| disk.0.display(file)),
+    })?;
+    let last = state.tree.last_zxid();
+    if last == Zxid::ZERO {
+        return Err(MoveError::NothingToExport(arguments.from.clone()));
+    }
+    // A standalone Apache server would show the stored members, and clients would try to connect to them.
+    let tree = &mut state.tree;
+    tree.set_config(b"", Zxid::ZERO, WallTime(0), &mut |_| {});
+
+    let data = NewDirectory::take(&arguments.to)?;
+    let inner = data.path().join("version-2");
+    create_directory(&inner)?;
+    let epoch = last.epoch().0.to_string();
+    data.write("version-2/currentEpoch", &epoch)?;
+    data.write("version-2/acceptedEpoch", &epoch)?;
+    if let Ok(myid) = fs::read_to_string(arguments.from.join("myid")) {
+        data.write("myid", &myid)?;
+    }
+    let path = inner.join(FileName::Snapshot(last, Compression::None).text());
+    write_snapshot(&state, last, &path).map_err(MoveError::file("write", &path))?;
+    sync_directory(&inner)?;
+    data.keep()?;
+    log.info(format_args!(
+        "{} nodes and {} sessions up to zxid {last} are in {}",
+        state.tree.node_count(),
+        state.sessions.len(),
+        arguments.to.display()
+    ));
+    warn_of_settings(&state.tree, log);
+    Ok(())
+}
+
+/// Says what Apache's servers need to keep the data, or to start with it.
+fn warn_of_settings(tree: &Tree, log: Log) {
+    if tree.has_ttl_nodes() {
+        log.warn(
+            "there are TTL znodes; start Apache with \
+             -Dzookeeper.extendedTypesEnabled=true, or it deletes them",
+        );
+    }
+    let (mut longest, mut has_quota_of_root) = (0_usize, false);
+    tree.each_stored(&mut |node| {
+        longest = longest.max(node.data.map_or(0, <[u8]>::len));
+        has_quota_of_root |= is_quota_of_root(node.path);
+    });
+    if longest > DATA_BYTES_MAX {
+        log.warn(format_args!(
+            "a znode has {longest} bytes of data; start Apache with -Djute.maxbuffer={longest} \
+             or more, or it may refuse the snapshot"
+        ));
+    }
+    if has_quota_of_root {
+        log.warn(format_args!(
+            "{QUOTA_OF_ROOT} was left out, because Apache ZooKeeper does not start with a quota on /"
+        ));
+    }
+}
+
+/// Apache takes the limits of a quota here for those of a path without a name, and ends its start.
+const QUOTA_OF_ROOT: &str = "/zookeeper/quota/zookeeper_limits";
+
+fn is_quota_of_root(path: &str) -> bool {
+    path.starts_with(QUOTA_OF_ROOT)
+}
+
+/// The default of `jute.maxbuffer`.
+const DATA_BYTES_MAX: usize = 0xf_ffff;
+
+fn write_snapshot(state: &StoredState, last: Zxid, path: &Path) -> io::Result<()> {
+    let tree = &state.tree;
+    let lists = access_lists(tree);
+    let mut listed: Vec<(i64, &[Acl])> = lists.iter().map(|(list, at)| (*at, &**list)).collect();
+    listed.retain(|(number, _)| *number != OPEN_ACCESS);
+    let sessions: Vec<_> = state.sessions.iter().collect();
+    let mut writer = SnapshotWriter::new(sessions.into_iter(), listed.into_iter());
+    let mut file = create_file(path)?;
+    let mut outcome = Ok(());
+    let mut waiting = 0;
+    tree.each_stored(&mut |node| {
+        if is_quota_of_root(node.path) {
+            return;
+        }
+        writer.node(node.path, node.data, lists[node.acl], &node.stat);
+        waiting += node.path.len() + node.data.map_or(0, <[u8]>::len) + NODE_BYTES;
+        if waiting >= PIECE_BYTES && outcome.is_ok() {
+            outcome = file.write_all(&writer.take());
+            waiting = 0;
+        }
+    });
+    outcome?;
+    file.write_all(&writer.finish(last, tree.digest()))?;
+    file.sync_all()
+}
+
+/// The access lists of the tree, with their numbers in the snapshot.
+fn access_lists(tree: &Tree) -> BTreeMap<AccessList, i64> {
+    let mut lists = BTreeMap::new();
+    tree.each_stored(&mut |node| {
+        if !lists.contains_key(node.acl) {
+            let number = i64::try_from(lists.len()).expect("a tree is smaller") + 1;
+            let is_open = **node.acl == Acl::open();
+            lists.insert(node.acl.clone(), if is_open { OPEN_ACCESS } else { number });
+        }
+    });
+    lists
+}
+
+/// How much is written at once.
+const PIECE_BYTES: usize = 1 << 20;
+/// Length of a node without path and data.
+const NODE_BYTES: usize = 76;
+
+/// A disk that ignores writes: recovery rewrites the end of the log, and an export changes no data of the server.
+struct ReadOnly(FileDisk);
+
+impl Disk for ReadOnly {
+    type Error = DiskError;
+
+    fn list(&mut self) -> Result<Vec<(wal::File, u64)>, DiskError> {
+        self.0.list()
+    }
+
+    fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, DiskError> {
+        match op {
+            DiskOp::Read { .. } => self.0.run(op),
+            DiskOp::Allocate { .. }
+            | DiskOp::Write { .. }
+            | DiskOp::Sync { .. }
+            | DiskOp::Truncate { .. }
+            | DiskOp::Rename { .. }
+            | DiskOp::Recycle { .. }
+            | DiskOp::Remove { .. }
+            | DiskOp::SyncDirectory { .. } => Ok(Vec::new()),
+        }
+    }
+}

@@ -1,0 +1,199 @@
+//! From the files of Apache's to a tree and its sessions.
+
+use super::compressed::decompress;
+use super::directory::ApacheFiles;
+use super::{MoveError, Unusable};
+use apache_files::{LogReader, Order, logs_behind, read_snapshot};
+use replica::StoredState;
+use session::Sessions;
+use std::fs;
+use std::path::{Path, PathBuf};
+use vivarium_log::Log;
+use zk_types::{SessionId, Txn, TxnHeader, Zxid};
+use znode_tree::{Adoption, Misfit, TreeConfig};
+
+/// The state while it is read.
+struct Reading {
+    tree: Adoption,
+    sessions: Sessions,
+    /// The last digest in Apache's files, with its zxid.
+    digest: Option<(Zxid, u64)>,
+    /// The last transaction in the logs that were read, whether or not the snapshot has it.
+    logged: Zxid,
+    /// The last file that was read, and where its last record begins.
+    place: (PathBuf, u64),
+}
+
+/// Reads a snapshot by itself.
+pub(crate) fn read_alone(path: &Path, file: &[u8], log: Log) -> Result<StoredState, MoveError> {
+    let (reading, last) = Reading::begin(path, file).map_err(Unusable::of(path))?;
+    reading.finish(last, log)
+}
+
+/// Reads the newest valid snapshot and the log behind it.
+pub(crate) fn read(files: &ApacheFiles, log: Log) -> Result<StoredState, MoveError> {
+    let Some((newest, newest_path)) = files.snapshots.last() else {
+        return read_logs_alone(files, log);
+    };
+    let (snapshot, mut reading) = newest_valid(files, log)?;
+    if files.logs.is_empty() {
+        log.info(
+            "there is no log, only a snapshot: if the old server has a dataLogDir, name it with --log-dir",
+        );
+    }
+    let mut order = Order::behind(snapshot);
+    let starts: Vec<Zxid> = files.logs.iter().map(|(first, _)| *first).collect();
+    let unneeded = starts.len() - logs_behind(snapshot, &starts).len();
+    for (_, path) in &files.logs[unneeded..] {
+        reading.follow(path, &mut order, log)?;
+    }
+    if files.lacks_logs_behind(reading.logged) {
+        return Err(MoveError::NoLog(files.directory.clone()));
+    }
+    if !order.reaches(*newest) {
+        let why = Unusable::NotReached(order.last());
+        return Err(Unusable::of(newest_path)(why));
+    }
+    reading.finish(order.last(), log)
+}
+
+/// Reads the logs of a server without a snapshot. Servers of 3.4 write the first one after tens of thousands of
+/// transactions, and remove no log before.
+fn read_logs_alone(files: &ApacheFiles, log: Log) -> Result<StoredState, MoveError> {
+    // A dataLogDir by itself says nothing of epochs, and its oldest logs are often removed. A server that never was in
+    // an ensemble stays in epoch 0: there the number of the first transaction tells whether logs are missing.
+    let first = files.logs.first().map(|(first, _)| first.epoch());
+    if first.is_none_or(|first| first > files.accepted) {
+        return Err(MoveError::NoSnapshot(files.directory.clone()));
+    }
+    log.info("there is no snapshot yet: reads the logs from the first transaction on");
+    let mut reading = Reading {
+        tree: Adoption::without_snapshot(TreeConfig::new(rand::random())),
+        sessions: Sessions::new(),
+        digest: None,
+        logged: Zxid::ZERO,
+        place: (files.directory.clone(), 0),
+    };
+    let mut order = Order::behind(Zxid::ZERO);
+    for (_, path) in &files.logs {
+        reading.follow(path, &mut order, log)?;
+    }
+    reading.finish(order.last(), log)
+}
+
+/// The newest valid snapshot. Apache writes snapshots in place, so a crash leaves incomplete files.
+fn newest_valid(files: &ApacheFiles, log: Log) -> Result<(Zxid, Reading), MoveError> {
+    let mut first_failure = None;
+    for (zxid, path) in files.snapshots.iter().rev() {
+        let file = fs::read(path).map_err(MoveError::file("read", path))?;
+        match Reading::begin(path, &file) {
+            Ok((reading, _)) => return Ok((*zxid, reading)),
+            Err(why) => {
+                let path = path.display();
+                log.warn(format_args!("{path}: {why}; trying an older snapshot"));
+                first_failure.get_or_insert(why);
+            }
+        }
+    }
+    Err(match (first_failure, files.snapshots.last()) {
+        (Some(why), Some((_, newest))) => Unusable::of(newest)(why),
+        _ => MoveError::NoSnapshot(files.directory.clone()),
+    })
+}
+
+impl Reading {
+    /// Reads a snapshot, and returns the last transaction in it, too.
+    fn begin(path: &Path, file: &[u8]) -> Result<(Reading, Zxid), Unusable> {
+        let contents = decompress(file)?;
+        let (head, mut nodes) = read_snapshot(&contents)?;
+        let mut tree = Adoption::new(TreeConfig::new(rand::random()));
+        let (mut offset, mut latest) = (nodes.offset(), Zxid::ZERO);
+        while let Some(node) = nodes.next() {
+            let node = node?;
+            let acl = head.access.get(node.access);
+            latest = latest.max(node.stat.mzxid).max(node.stat.pzxid);
+            tree.add(&node.path, node.data, acl.as_deref(), &node.stat)
+                .map_err(|misfit| Unusable::Misfit { offset, misfit })?;
+            offset = nodes.offset();
+        }
+        let seals = nodes.finish()?;
+        let reading = Reading {
+            tree,
+            sessions: Sessions::from_entries(head.sessions),
+            digest: seals.digest,
+            logged: Zxid::ZERO,
+            place: (path.to_path_buf(), offset),
+        };
+        // Older releases do not write the last transaction.
+        Ok((reading, seals.last_zxid.unwrap_or(latest)))
+    }
+
+    /// Replays the transactions of a log behind the snapshot.
+    fn follow(&mut self, path: &Path, order: &mut Order, log: Log) -> Result<(), MoveError> {
+        let file = fs::read(path).map_err(MoveError::file("read", path))?;
+        self.replay(path, &file, order, log)
+            .map_err(Unusable::of(path))
+    }
+
+    fn replay(
+        &mut self,
+        path: &Path,
+        file: &[u8],
+        order: &mut Order,
+        log: Log,
+    ) -> Result<(), Unusable> {
+        let mut entries = LogReader::new(file)?;
+        for entry in &mut entries {
+            let entry = entry?;
+            let (zxid, offset) = (entry.header.zxid, entry.offset);
+            self.logged = self.logged.max(zxid);
+            if order.admit(zxid)? {
+                self.apply(&entry.header, &entry.txn)
+                    .map_err(|misfit| Unusable::Misfit { offset, misfit })?;
+                self.place = (path.to_path_buf(), offset);
+                self.digest = entry.digest.map(|digest| (zxid, digest)).or(self.digest);
+            }
+        }
+        if let Some(torn) = entries.torn() {
+            log.warn(format_args!(
+                "{}: {torn}, as after a crash: it was never acknowledged, and is left out",
+                path.display()
+            ));
+        }
+        Ok(())
+    }
+
+    fn apply(&mut self, header: &TxnHeader, txn: &Txn) -> Result<(), Misfit> {
+        if let Txn::CreateSession { timeout_ms } = txn {
+            self.sessions.open(header.session, *timeout_ms);
+        }
+        self.tree.replay(header, txn)?;
+        if let Txn::CloseSession { .. } = txn {
+            self.sessions.close(header.session);
+        }
+        Ok(())
+    }
+
+    fn finish(self, last: Zxid, log: Log) -> Result<StoredState, MoveError> {
+        let digest = self.tree.digest();
+        match self.digest {
+            Some((zxid, noted)) if zxid == last && noted != digest => log.warn(format_args!(
+                "the tree's digest behind {last} is {digest:x} here and {noted:x} in Apache's files. Apache's leader \
+                 notes wrong digests for a while behind a multi that failed. To be sure, start all old servers again, \
+                 stop them, and import the data of the one that led: it began with a snapshot, whose digest is right"
+            )),
+            Some(_) | None => {}
+        }
+        let Reading {
+            tree,
+            sessions,
+            place: (path, offset),
+            ..
+        } = self;
+        let is_session = |session: SessionId| sessions.contains(session);
+        let tree = tree
+            .finish(last, is_session)
+            .map_err(|misfit| Unusable::of(&path)(Unusable::Misfit { offset, misfit }))?;
+        Ok(StoredState::new(tree, sessions))
+    }
+}

@@ -1,0 +1,62 @@
+//! `vivarium import`: data of Apache ZooKeeper becomes a `dataDir` of this program.
+
+use super::directory::{ApacheFiles, outer};
+use super::new_directory::NewDirectory;
+use super::{MoveError, history};
+use crate::arguments::ImportArguments;
+use shell_std::{DataDirectories, FileDisk, WhenMissing};
+use std::fs;
+use std::path::Path;
+use vivarium_log::Log;
+use wal::DataIdentity;
+use zk_types::{ServerId, Zxid};
+
+/// Reads the old files to the end before it writes the first new file.
+///
+/// # Errors
+/// When the old data is not whole, or the new directory cannot be written.
+pub fn import(arguments: &ImportArguments, log: Log) -> Result<(), MoveError> {
+    let files = ApacheFiles::list(&arguments.from, arguments.log_dir.as_deref())?;
+    if files.lacks_logs() {
+        return Err(MoveError::NoLog(files.directory));
+    }
+    let server = match arguments.myid {
+        Some(number) => ServerId(number),
+        None => number_in(outer(&arguments.from))?,
+    };
+    let state = history::read(&files, log)?;
+    let last = state.tree.last_zxid();
+    if last == Zxid::ZERO {
+        return Err(MoveError::NoTransaction(files.directory));
+    }
+    let (nodes, sessions) = (state.tree.node_count(), state.sessions.len());
+
+    let data = NewDirectory::take(&arguments.to)?;
+    let logs = arguments.to_log_dir.as_deref();
+    let logs = logs.map(NewDirectory::take).transpose()?;
+    data.write("myid", &format!("{server}\n"))?;
+    let log_path = logs.as_ref().map_or(data.path(), NewDirectory::path);
+    let directories = DataDirectories::open(data.path(), log_path, WhenMissing::Create)?;
+    let identity = DataIdentity {
+        server,
+        storage_id: rand::random(),
+    };
+    state.found(&mut FileDisk::new(directories), identity, files.accepted)?;
+    data.keep()?;
+    logs.map(NewDirectory::keep).transpose()?;
+    log.info(format_args!(
+        "{nodes} nodes and {sessions} sessions up to zxid {last} are in {}, for server {server}",
+        arguments.to.display()
+    ));
+    Ok(())
+}
+
+/// The number in `myid`, or 1: a standalone server of Apache's needs no `myid`.
+fn number_in(directory: &Path) -> Result<ServerId, MoveError> {
+    let path = directory.join("myid");
+    let Ok(text) = fs::read_to_string(&path) else {
+        return Ok(ServerId(1));
+    };
+    let number = text.trim().parse().ok();
+    number.map(ServerId).ok_or(MoveError::MyId(path))
+}

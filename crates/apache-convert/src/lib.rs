@@ -1,0 +1,72 @@
+#![forbid(unsafe_code)]
+#![doc = include_str!("../README.md")]
+
+mod arguments;
+mod backup;
+mod compressed;
+mod directory;
+mod export;
+mod failure;
+mod history;
+mod import;
+mod inspect;
+mod new_directory;
+
+pub use arguments::{ExportArguments, ImportArguments, InspectArguments};
+pub use backup::{NO_BACKUP, may_be_backup, read_backup};
+pub use export::export;
+pub use failure::{MoveError, Unusable};
+pub use import::import;
+pub use inspect::{InspectError, inspect};
+
+use std::path::Path;
+
+/// The command that moves the data of the two directories to new directories beside them.
+pub fn how_to_import(data_dir: &Path, log_dir: &Path) -> String {
+    let beside = |directory: &Path| {
+        let name = directory.display().to_string();
+        word(Path::new(&format!(
+            "{}-vivarium",
+            name.trim_end_matches('/')
+        )))
+    };
+    let (data, new) = (word(data_dir), beside(data_dir));
+    let mut command = format!("vivarium import {data} --to {new}");
+    let mut settings = format!("dataDir={new}");
+    if log_dir != data_dir {
+        let (log, new) = (word(log_dir), beside(log_dir));
+        command += &format!(" --log-dir {log} --to-log-dir {new}");
+        settings += &format!(" and dataLogDir={new}");
+    }
+    format!("to go on with that data, run `{command}`, set {settings}, and start this server again")
+}
+
+/// A path as one word of a shell.
+fn word(path: &Path) -> String {
+    let path = path.display().to_string();
+    let is_plain = |character: char| character.is_alphanumeric() || "/._-+:".contains(character);
+    if path.chars().all(is_plain) {
+        path
+    } else {
+        format!("'{}'", path.replace('\'', "'\\''"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_command_to_import_can_be_pasted() {
+        let (data, log) = (Path::new("/var/lib/zk/"), Path::new("/it's here"));
+        assert!(
+            how_to_import(data, data)
+                .contains("`vivarium import /var/lib/zk/ --to /var/lib/zk-vivarium`")
+        );
+        let both = how_to_import(data, log);
+        assert!(
+            both.contains(r"--log-dir '/it'\''s here' --to-log-dir '/it'\''s here-vivarium'`"),
+            "{both}"
+        );
+    }
+}

@@ -1,0 +1,146 @@
+//! The HTTP port for operators: Apache's admin commands, and probes.
+//!
+//! Source: `operations.md` §7.
+
+mod addresses;
+mod commands;
+mod console;
+mod json;
+mod monitor;
+mod origin;
+mod probes;
+mod restore;
+mod snapshot;
+mod super_user;
+
+use crate::http::{Body, Method, Port, Request, Response, Site};
+use crate::server_handle::ServerHandle;
+use console::Console;
+use json::{Json, Members, member};
+use snapshot::Snapshots;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use tokio::sync::{Mutex, Semaphore};
+use vivarium_log::Log;
+use zoo_cfg::{AdminPort, SuperCertificate};
+
+/// Facts of the process that the port shows, beside the state of the server.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Known {
+    /// The lines of the configuration file, without secrets.
+    pub(crate) file: String,
+    /// System properties as Java would have them, without secrets.
+    pub(crate) properties: BTreeMap<String, String>,
+    /// Where the server's snapshots are.
+    pub(crate) directory: PathBuf,
+    /// The host of the port for clients; none for all addresses.
+    pub(crate) client_host: Option<String>,
+}
+
+/// Answers operators until the runtime ends.
+pub(crate) async fn serve(at: AdminPort, known: Known, subject: ServerHandle, log: Log) {
+    let port = Port {
+        name: "admin server",
+        page: at.command_url.clone(),
+        host: at.host.clone(),
+        port: at.port,
+        idle: at.idle,
+        tls: at.tls.clone(),
+    };
+    let admin = Admin {
+        is_local: origin::is_loopback(at.host.as_deref()),
+        command_url: at.command_url.clone(),
+        snapshots: Snapshots::new(known.directory.clone(), at.sends_snapshots),
+        known,
+        restores: at.restores,
+        super_certificate: at.super_certificate,
+        restoring: Arc::default(),
+        long_answers: Arc::new(Semaphore::new(LONG_ANSWERS)),
+        console: Console::default(),
+        subject,
+    };
+    port.open(admin, log).await;
+}
+
+struct Admin {
+    /// Whether only this machine reaches the port.
+    is_local: bool,
+    /// The path above the commands (`admin.commandURL`).
+    command_url: String,
+    known: Known,
+    snapshots: Snapshots,
+    /// Whether the super user may restore a backup (`admin.restore.enabled`).
+    restores: bool,
+    /// The certificate that identifies the super user, if there is one.
+    super_certificate: Option<SuperCertificate>,
+    /// Locked while a backup is being restored.
+    restoring: Arc<Mutex<()>>,
+    /// Turns for answers that grow with what clients do. A program may take such an answer slowly, and many programs
+    /// must not fill the memory with them.
+    long_answers: Arc<Semaphore>,
+    console: Console,
+    subject: ServerHandle,
+}
+
+impl Site for Admin {
+    async fn answer(&self, request: &Request, body: &mut Body<'_>) -> Response {
+        if self.is_local && !origin::is_this_machine(request.header("host")) {
+            return Response::sentence(
+                403,
+                "this port is bound to loopback; use localhost or an IP address in the Host header",
+            );
+        }
+        match request.method {
+            Method::Get | Method::Head | Method::Post => {}
+            Method::Other => return Response::sentence(405, "only GET and POST are supported"),
+        }
+        match request.path.as_str() {
+            "/livez" => return probes::live(&self.subject).await,
+            "/readyz" => return probes::ready(&self.subject).await,
+            _ => {}
+        }
+        if let Some(response) = console::serve(self, request, body).await {
+            return response;
+        }
+        let command = request.path.strip_prefix(&self.command_url);
+        match command {
+            Some("" | "/") => Response::new(200, "text/html; charset=utf-8", self.list()),
+            Some(name) if name.starts_with('/') => {
+                commands::run(self, &name[1..], request, body).await
+            }
+            _ => Response::sentence(404, &format!("the commands are at {}", self.command_url)),
+        }
+    }
+}
+
+impl Admin {
+    /// Links to the commands, in the format of Apache's page.
+    fn list(&self) -> String {
+        let mut names: Vec<&str> = commands::ALL.iter().map(|command| command.name).collect();
+        names.sort_unstable();
+        let link = |name| {
+            format!(
+                "<a href=\"{0}/{name}\">{name}</a>\n<br/>\n",
+                self.command_url
+            )
+        };
+        names.into_iter().map(link).collect()
+    }
+}
+
+fn answer(status: u16, members: Members) -> Response {
+    Response::new(
+        status,
+        "application/json",
+        Json::Object(members).to_string(),
+    )
+}
+
+/// The answer to a command that failed.
+fn failed(status: u16, name: &str, why: &str) -> Response {
+    answer(status, vec![member("command", name), member("error", why)])
+}
+
+/// Long answers in memory at a time.
+const LONG_ANSWERS: usize = 4;

@@ -1,0 +1,505 @@
+//! Apache's admin commands, with its members and types.
+
+use super::addresses::{self, Port, address, described};
+use super::json::{Json, Members, member};
+use super::super_user::{self, Refusal};
+use super::{Admin, answer, failed, monitor, restore, snapshot};
+use crate::http::{Body, Method, Request, Response};
+use crate::server_handle::Silence;
+use replica::{ClientConnection, Command as Order, Reading, Replica};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use zab_core::{LearnerState, LearnerSummary, Phase, Role};
+use zk_types::{PeerRole, SessionId};
+
+/// A command.
+pub(super) struct Command {
+    pub(super) name: &'static str,
+    aliases: &'static [&'static str],
+}
+
+const fn named(name: &'static str, aliases: &'static [&'static str]) -> Command {
+    Command { name, aliases }
+}
+
+/// Every command.
+pub(super) const ALL: [Command; 28] = [
+    named("configuration", &["conf", "config"]),
+    named("connection_stat_reset", &["crst"]),
+    named("connections", &["cons"]),
+    named("dirs", &[]),
+    named("dump", &[]),
+    named("environment", &["env", "envi"]),
+    named("get_trace_mask", &["gtmk"]),
+    named("hash", &[]),
+    named("initial_configuration", &["icfg"]),
+    named("is_read_only", &["isro"]),
+    named("last_snapshot", &["lsnp"]),
+    named("leader", &["lead"]),
+    named("monitor", &["mntr"]),
+    named("observer_connection_stat_reset", &["orst"]),
+    named("observers", &["obsr"]),
+    named("restore", &["rest"]),
+    named("ruok", &[]),
+    named("server_stats", &["srvr"]),
+    named("set_trace_mask", &["stmk"]),
+    named("snapshot", &["snap"]),
+    named("stat_reset", &["srst"]),
+    named("stats", &["stat"]),
+    named("system_properties", &["sysp"]),
+    named("voting_view", &[]),
+    named("watch_summary", &["wchs"]),
+    named("watches", &["wchc"]),
+    named("watches_by_path", &["wchp"]),
+    named("zabstate", &[]),
+];
+
+/// Answers a command under any of its names.
+pub(super) async fn run(
+    admin: &Admin,
+    name: &str,
+    request: &Request,
+    body: &mut Body<'_>,
+) -> Response {
+    let mut commands = ALL.iter();
+    let command = commands.find(|known| known.name == name || known.aliases.contains(&name));
+    let Some(command) = command else {
+        return failed(200, name, &format!("Unknown command: {name}"));
+    };
+    let name = command.name;
+    let call = Call {
+        admin,
+        name,
+        request,
+    };
+    let turn = match name {
+        "connections" | "dump" | "stats" | "watches" | "watches_by_path" => {
+            let turn = Arc::clone(&admin.long_answers).acquire_owned();
+            turn.await.ok()
+        }
+        _ => None,
+    };
+    let members = match name {
+        "configuration" => call.look(configuration).await,
+        "connection_stat_reset" => call.order(Order::ResetConnections).await,
+        "connections" => call
+            .look(Replica::client_connections)
+            .await
+            .map(|all| by_encryption(&all, connection)),
+        "dirs" => call
+            .look(Replica::disk_bytes)
+            .await
+            .map(|(log, data)| vec![member("datadir_size", data), member("logdir_size", log)]),
+        "dump" => call.look(dump).await,
+        "environment" => call.environment().await,
+        "get_trace_mask" => call.trace_mask().await,
+        "hash" => call.look(Replica::digests).await.map(|digests| {
+            let digest = |(zxid, digest): &(zk_types::Zxid, u64)| {
+                vec![
+                    member("zxid", zxid.0),
+                    member("digest", digest.cast_signed()),
+                    member("digest_version", 2),
+                ]
+            };
+            vec![member(
+                "digests",
+                Json::from_iter(digests.iter().map(digest)),
+            )]
+        }),
+        "initial_configuration" => call
+            .look(|_| ())
+            .await
+            .map(|()| vec![member("initial_configuration", admin.known.file.as_str())]),
+        "is_read_only" => call
+            .look(Replica::is_read_only)
+            .await
+            .map(|read_only| vec![member("read_only", read_only)]),
+        "last_snapshot" => call.look(Replica::newest_snapshot).await.map(|newest| {
+            let zxid = newest.map_or(0, |newest| newest.zxid.0);
+            let written = newest.and_then(|newest| admin.snapshots.written_at(newest));
+            vec![
+                member("zxid", format!("{zxid:x}")),
+                member("timestamp", written.unwrap_or(-1)),
+            ]
+        }),
+        "leader" => call.leader().await,
+        "monitor" => call
+            .look(Replica::metrics)
+            .await
+            .map(|metrics| monitor::members(&metrics)),
+        "observer_connection_stat_reset" | "ruok" => call.look(|_| Members::new()).await,
+        "observers" => call.look(observers).await,
+        "restore" => match call.super_user().await {
+            Ok(()) if request.method == Method::Post => {
+                return restore::answer(admin, request, body).await;
+            }
+            Ok(()) => Err(failed(405, name, "restore requires POST")),
+            Err(refusal) => Err(refusal),
+        },
+        "server_stats" => call.server_stats().await,
+        "set_trace_mask" => call.set_trace_mask().await,
+        "snapshot" => match call.super_user().await {
+            Ok(()) => return snapshot::answer(admin, request).await,
+            Err(refusal) => Err(refusal),
+        },
+        "stat_reset" => call.order(Order::ResetCounts).await,
+        "stats" => call.stats().await,
+        "system_properties" => {
+            let properties = admin.known.properties.iter();
+            Ok(properties
+                .map(|(name, value)| member(name, value.as_str()))
+                .collect())
+        }
+        "voting_view" => {
+            let host = admin.known.client_host.clone();
+            let voters = move |replica: &Replica| {
+                let own = client_address(replica, host.as_deref());
+                addresses::voters(replica.members(), (replica.config().me, own.as_str()))
+            };
+            let voters = call.look(voters).await;
+            voters.map(|voters| vec![member("current_config", voters)])
+        }
+        "watch_summary" => call.look(Replica::data_watches).await.map(|watches| {
+            let [connections, paths, all] = watches;
+            vec![
+                member("num_connections", connections),
+                member("num_paths", paths),
+                member("num_total_watches", all),
+            ]
+        }),
+        "watches" => call.look(Replica::watches_by_session).await.map(|watches| {
+            let paths = |(session, paths): (SessionId, Vec<String>)| {
+                member(&session.0.to_string(), Json::from_iter(paths))
+            };
+            let watches: Members = watches.into_iter().map(paths).collect();
+            vec![member("session_id_to_watched_paths", watches)]
+        }),
+        "watches_by_path" => call.look(Replica::watches_by_path).await.map(|watches| {
+            let sessions =
+                |(path, sessions): (String, Vec<SessionId>)| member(&path, ids(&sessions));
+            let watches: Members = watches.into_iter().map(sessions).collect();
+            vec![member("path_to_session_ids", watches)]
+        }),
+        "zabstate" => {
+            let host = admin.known.client_host.clone();
+            let state = move |replica: &Replica| zab_state(replica, host.as_deref());
+            call.look_anyway(state).await
+        }
+        _ => unreachable!("every command stands above"),
+    };
+    match members {
+        Ok(mut members) => {
+            members.push(member("command", name));
+            members.push(member("error", Json::Null));
+            answer(200, members).holding(turn)
+        }
+        Err(refusal) => refusal,
+    }
+}
+
+/// One request for a command.
+struct Call<'c> {
+    admin: &'c Admin,
+    name: &'static str,
+    request: &'c Request,
+}
+
+type Answered<T> = Result<T, Response>;
+
+impl Call<'_> {
+    /// Asks a server that serves clients.
+    async fn look<T: Send + 'static>(
+        &self,
+        look: impl FnOnce(&Replica) -> T + Send + 'static,
+    ) -> Answered<T> {
+        let look = move |replica: &Replica| replica.is_serving().then(|| look(replica));
+        match self.admin.subject.ask(look).await {
+            Ok(Some(found)) => Ok(found),
+            Ok(None) | Err(Silence::Starting) => {
+                // Apache answers 200. Commands that answer with a file say 503, so that no client saves the error as a
+                // snapshot.
+                let has_file = matches!(self.name, "snapshot" | "restore");
+                let status = if has_file { 503 } else { 200 };
+                Err(failed(status, self.name, NOT_SERVING))
+            }
+            Err(Silence::Late) => Err(failed(503, self.name, "the server is not responding")),
+        }
+    }
+
+    /// Asks a server whether or not it serves clients.
+    async fn look_anyway<T: Send + 'static>(
+        &self,
+        look: impl FnOnce(&Replica) -> T + Send + 'static,
+    ) -> Answered<T> {
+        let found = self.admin.subject.ask(look).await;
+        found.map_err(|silence| failed(503, self.name, silence.sentence()))
+    }
+
+    async fn order(&self, order: Order) -> Answered<Members> {
+        self.look(|_| ()).await?;
+        self.admin.subject.command(order);
+        Ok(Members::new())
+    }
+
+    /// Lets nobody but the super user go on.
+    async fn super_user(&self) -> Answered<()> {
+        let rules = self.look(|replica| replica.config().auth.clone()).await?;
+        if super_user::has_certificate(self.request, self.admin.super_certificate.as_ref()).await {
+            return Ok(());
+        }
+        let header = self.request.header("authorization");
+        super_user::check(header, &rules)
+            .map(drop)
+            .map_err(|refusal| {
+                let (status, why) = match refusal {
+                    Refusal::Missing => (401, "Auth info is missing for the command"),
+                    Refusal::Nobody => (401, "Not authenticated"),
+                    Refusal::SomebodyElse => (403, "Not authorized"),
+                };
+                failed(status, self.name, why)
+            })
+    }
+
+    async fn environment(&self) -> Answered<Members> {
+        let facts = |replica: &Replica| replica.config().facts.environment.clone();
+        let facts = self.look_anyway(facts).await?.into_iter();
+        Ok(facts.map(|(name, value)| member(&name, value)).collect())
+    }
+
+    async fn trace_mask(&self) -> Answered<Members> {
+        let mask = self.look_anyway(Replica::trace_mask).await?;
+        Ok(vec![member("tracemask", mask)])
+    }
+
+    async fn set_trace_mask(&self) -> Answered<Members> {
+        let mut query = self.request.query.iter();
+        let wanted = query.find(|(key, _)| key == "traceMask");
+        let why = match wanted.map(|(_, value)| (value, value.parse())) {
+            Some((_, Ok(mask))) => {
+                self.look_anyway(|_| ()).await?;
+                self.admin.subject.command(Order::SetTraceMask(mask));
+                return Ok(vec![member("tracemask", mask)]);
+            }
+            Some((value, Err(_))) => format!(", got {value}"),
+            None => String::new(),
+        };
+        let why = format!("setTraceMask requires long traceMask argument{why}");
+        Err(failed(200, self.name, &why))
+    }
+
+    async fn leader(&self) -> Answered<Members> {
+        let leader = self.look(|replica| {
+            let me = replica.config().me;
+            let leader = match replica.role() {
+                Role::Leading { .. } | Role::LeadingPrepare { .. } => me,
+                Role::Following { leader, .. } | Role::FollowingPrepare { leader } => leader,
+                Role::Looking => return None,
+            };
+            let member = replica.members().get(leader)?;
+            let host = member.addresses.first().map(|address| address.host.clone());
+            Some((leader, leader == me, host.unwrap_or_default()))
+        });
+        let Some((leader, is_leader, host)) = leader.await? else {
+            return Err(failed(200, self.name, "server is not initialized"));
+        };
+        Ok(vec![
+            member("is_leader", is_leader),
+            member("leader_id", leader.0),
+            member("leader_ip", ip_of(host).await),
+        ])
+    }
+
+    async fn server_stats(&self) -> Answered<Members> {
+        let figures = self.look(|replica| {
+            let (metrics, durations) = (replica.metrics(), replica.durations());
+            (metrics, durations, replica.disk_bytes())
+        });
+        let (metrics, durations, disk_bytes) = figures.await?;
+        let slow_syncs = monitor::slow_syncs(&durations);
+        Ok(monitor::server_stats(&metrics, slow_syncs, disk_bytes))
+    }
+
+    async fn stats(&self) -> Answered<Members> {
+        let mut members = self.server_stats().await?;
+        let connections = self.look(Replica::client_connections).await?;
+        members.extend(by_encryption(&connections, brief));
+        Ok(members)
+    }
+}
+
+fn configuration(replica: &Replica) -> Members {
+    let config = replica.config();
+    let facts = &config.facts;
+    let millis = |duration: Duration| i128::try_from(duration.as_millis()).unwrap_or(i128::MAX);
+    // A server that stands alone has no number in Apache's view.
+    let is_alone = replica.members().is_empty();
+    vec![
+        member("client_port", facts.client_port),
+        member("data_dir", facts.data_dir.as_str()),
+        member("data_log_dir", facts.data_log_dir.as_str()),
+        member("tick_time", millis(config.tick)),
+        member("max_client_cnxns", config.connections_per_ip_max),
+        member("min_session_timeout", millis(config.session_timeout_min)),
+        member("max_session_timeout", millis(config.session_timeout_max)),
+        member("server_id", if is_alone { 0 } else { config.me.0 }),
+        member("client_port_listen_backlog", -1),
+    ]
+}
+
+fn dump(replica: &Replica) -> Members {
+    let deadlines = replica.deadlines().into_iter();
+    let deadlines: Members = deadlines
+        .map(|(at, sessions)| member(&at.as_millis().to_string(), ids(&sessions)))
+        .collect();
+    let tree = replica.tree();
+    let owners = tree.sessions_with_ephemerals();
+    let ephemerals: Members = owners
+        .map(|session| {
+            let mut paths = Vec::new();
+            tree.ephemerals_of(session, "", &mut |path| paths.push(Json::from(path)));
+            member(&session.0.to_string(), Json::List(paths))
+        })
+        .collect();
+    vec![
+        member("expiry_time_to_session_ids", deadlines),
+        member("session_id_to_ephemeral_paths", ephemerals),
+    ]
+}
+
+/// The observers that follow this server and have caught up. Nobody counts their packets.
+fn observers(replica: &Replica) -> Members {
+    let members = replica.members();
+    let describe = |learner: &LearnerSummary| {
+        let observer = members.get(learner.server)?;
+        if observer.role != PeerRole::Observer || learner.state != LearnerState::Synced {
+            return None;
+        }
+        let at = observer.addresses.first();
+        let at = at.map(|at| address(&at.host, at.quorum_port));
+        Some(vec![
+            member("remote_socket_address", at),
+            member("sid", learner.server.0),
+            member("last_zxid", learner.acked.0),
+        ])
+    };
+    let observers: Vec<Members> = replica
+        .summary()
+        .learners
+        .iter()
+        .filter_map(describe)
+        .collect();
+    vec![
+        member("synced_observers", observers.len()),
+        member("observers", Json::from_iter(observers)),
+    ]
+}
+
+/// The state of a server whose port for clients is on `host`; on all addresses without one.
+fn zab_state(replica: &Replica, host: Option<&str>) -> Members {
+    let summary = replica.summary();
+    let Some(own) = replica.members().get(summary.me) else {
+        return vec![member("voting", false), member("zabstate", "")];
+    };
+    let leads = matches!(
+        summary.role,
+        Role::Leading { .. } | Role::LeadingPrepare { .. }
+    );
+    let phase = match summary.phase {
+        Phase::Election => "election",
+        Phase::Discovery => "discovery",
+        Phase::Synchronisation => "synchronization",
+        Phase::Broadcast => "broadcast",
+    };
+    let last = replica.applied();
+    vec![
+        member("myid", summary.me.0),
+        member("is_leader", leads),
+        member("quorum_address", described(own, Port::Quorum)),
+        member("election_address", described(own, Port::Election)),
+        member("client_address", client_address(replica, host)),
+        member("voting", own.role != PeerRole::Observer),
+        member("last_zxid", last.to_string()),
+        member("zab_epoch", last.epoch().0),
+        member("zab_counter", last.0 & u64::from(u32::MAX)),
+        member("zabstate", phase),
+    ]
+}
+
+/// The address and port for clients: from the `server.N` line of this server, or else `host` and `clientPort`.
+fn client_address(replica: &Replica, host: Option<&str>) -> String {
+    let config = replica.config();
+    let own = replica.members().get(config.me);
+    match own.and_then(|own| own.client.as_ref()) {
+        Some(client) => address(&client.host, client.port),
+        None => {
+            let port = u16::try_from(config.facts.client_port).unwrap_or_default();
+            address(host.unwrap_or("0.0.0.0"), port)
+        }
+    }
+}
+
+/// The connections in plain text, and those by TLS.
+fn by_encryption(
+    connections: &[ClientConnection],
+    describe: fn(&ClientConnection) -> Members,
+) -> Members {
+    let list = |is_encrypted| {
+        let connections = connections.iter();
+        let alike = connections.filter(|one| one.is_encrypted == is_encrypted);
+        Json::from_iter(alike.map(describe))
+    };
+    vec![
+        member("connections", list(false)),
+        member("secure_connections", list(true)),
+    ]
+}
+
+/// The members of a connection that `stats` has, too.
+fn brief(of: &ClientConnection) -> Members {
+    vec![
+        member(
+            "remote_socket_address",
+            address(&of.ip.to_string(), of.port),
+        ),
+        member("interest_ops", i32::from(of.reading == Reading::Resumed)),
+        member("outstanding_requests", of.queued),
+        member("packets_received", of.received),
+        member("packets_sent", of.sent),
+    ]
+}
+
+fn connection(of: &ClientConnection) -> Members {
+    let [last, min, mean, max] = of.latency_ms;
+    let mut members = brief(of);
+    members.extend([
+        member("session_id", of.session.map_or(0, |session| session.0)),
+        member("last_operation", of.last_operation),
+        member("established", of.accepted.0),
+        member("session_timeout", of.timeout_ms),
+        member("last_cxid", of.last_cxid),
+        member("last_zxid", of.last_zxid),
+        member("last_response_time", of.last_answer_ms),
+        member("last_latency", last),
+        member("min_latency", min),
+        member("avg_latency", mean),
+        member("max_latency", max),
+    ]);
+    members
+}
+
+fn ids(sessions: &[SessionId]) -> Json {
+    Json::from_iter(sessions.iter().map(|session| session.0))
+}
+
+/// The address of a name, or the name while nobody knows its address.
+async fn ip_of(host: String) -> String {
+    if host.parse::<IpAddr>().is_ok() {
+        return host;
+    }
+    let found = tokio::net::lookup_host((host.as_str(), 0)).await;
+    let ip = found.ok().and_then(|mut found| found.next());
+    ip.map_or(host, |address| address.ip().to_string())
+}
+
+const NOT_SERVING: &str = "This ZooKeeper instance is not currently serving requests";

@@ -1,0 +1,180 @@
+//! `snapshot`: the state of the server at one moment, as a file.
+//!
+//! The server writes a snapshot while it goes on, as it does now and then anyway. A second name keeps that
+//! file from being removed or written over until it is sent.
+
+use super::json::{Json, member};
+use super::{Admin, failed};
+use crate::http::{Request, Response};
+use crate::server_handle::Silence;
+use replica::{Command, Replica, is_old_server};
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+use tokio::sync::{Mutex, mpsc};
+use tokio::time::sleep;
+use zab_core::Role;
+use zk_types::SnapshotId;
+
+/// The snapshots of a server.
+#[derive(Debug)]
+pub(super) struct Snapshots {
+    directory: PathBuf,
+    /// Whether they may be taken away (`admin.snapshot.enabled`).
+    is_offered: bool,
+    /// Locked while a snapshot is being sent.
+    turn: Arc<Mutex<()>>,
+}
+
+impl Snapshots {
+    pub(super) fn new(directory: PathBuf, is_offered: bool) -> Snapshots {
+        Snapshots {
+            directory,
+            is_offered,
+            turn: Arc::default(),
+        }
+    }
+
+    /// When a snapshot was written, in seconds since 1970.
+    pub(super) fn written_at(&self, id: SnapshotId) -> Option<i64> {
+        let metadata = fs::metadata(self.path(id)).ok()?;
+        let age = metadata.modified().ok()?.duration_since(UNIX_EPOCH).ok()?;
+        i64::try_from(age.as_secs()).ok()
+    }
+
+    fn path(&self, id: SnapshotId) -> PathBuf {
+        self.directory.join(wal::snapshot_file(id).name)
+    }
+
+    /// Gives the file a second name for as long as it is read.
+    fn keep(&self, id: SnapshotId) -> io::Result<Kept> {
+        let kept = self.directory.join(wal::kept_snapshot_file().name);
+        match fs::remove_file(&kept) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+            _ => fs::hard_link(self.path(id), &kept)?,
+        }
+        Ok(Kept(kept))
+    }
+}
+
+/// The second name of a snapshot.
+struct Kept(PathBuf);
+
+impl Drop for Kept {
+    fn drop(&mut self) {
+        // A start of the server removes the name, too.
+        let _ = fs::remove_file(&self.0);
+    }
+}
+
+/// Sends a snapshot that has everything the server has applied when it is asked.
+pub(super) async fn answer(admin: &Admin, request: &Request) -> Response {
+    let snapshots = &admin.snapshots;
+    if !snapshots.is_offered {
+        return failed(503, "snapshot", "Snapshot command is disabled");
+    }
+    let Ok(turn) = Arc::clone(&snapshots.turn).try_lock_owned() else {
+        return failed(429, "snapshot", "another snapshot download is in progress");
+    };
+    let id = match fresh(admin).await {
+        Ok(id) => id,
+        Err(why) => return failed(503, "snapshot", why),
+    };
+    let opened = snapshots
+        .keep(id)
+        .and_then(|kept| Ok((File::open(&kept.0)?, kept)));
+    let (file, kept) = match opened {
+        Ok(opened) => opened,
+        Err(error) => {
+            let why = format!("the snapshot cannot be read: {error}");
+            return failed(500, "snapshot", &why);
+        }
+    };
+    let response = if wants_file(request) {
+        let (parts, on_parts) = mpsc::channel(PARTS_AHEAD);
+        tokio::task::spawn_blocking(move || {
+            send(file, &parts);
+            drop((kept, turn));
+        });
+        Response::stream("application/octet-stream", id.bytes, on_parts)
+    } else {
+        let members = vec![member("command", "snapshot"), member("error", Json::Null)];
+        super::answer(200, members)
+    };
+    response
+        .with("last_zxid", id.zxid.to_string())
+        .with("snapshot_size", id.bytes.to_string())
+}
+
+/// Whether the answer is the file itself. Apache reads `streaming` as Java reads a boolean: whatever is not `true` is
+/// false.
+fn wants_file(request: &Request) -> bool {
+    let streaming = request.query.iter().find(|(key, _)| key == "streaming");
+    streaming.is_none_or(|(_, value)| value.eq_ignore_ascii_case("true"))
+}
+
+/// A snapshot with everything that is applied now, or why there is none.
+async fn fresh(admin: &Admin) -> Result<SnapshotId, &'static str> {
+    let state = |replica: &Replica| (replica.applied(), is_only_in_memory(replica.role()));
+    let state = admin.subject.ask(state).await;
+    let (wanted, has_none) = state.map_err(Silence::sentence)?;
+    if has_none {
+        return Err(
+            "cannot take a snapshot during a migration, because the data is only in memory; run `vivarium migrate \
+             finish` first, or back up the old ensemble",
+        );
+    }
+    loop {
+        let newest = admin.subject.ask(Replica::newest_snapshot).await;
+        let newest = newest.map_err(Silence::sentence)?;
+        if let Some(newest) = newest.filter(|newest| newest.zxid >= wanted) {
+            return Ok(newest);
+        }
+        // The server does not take one while another is under way.
+        admin.subject.command(Command::TakeSnapshot);
+        sleep(AGAIN).await;
+    }
+}
+
+/// Whether a server in this role writes no snapshots: its data is that of an ensemble of Apache's, which it follows.
+fn is_only_in_memory(role: Role) -> bool {
+    matches!(role, Role::Following { leader, .. } if is_old_server(leader))
+}
+
+/// Reads a file until nobody takes the parts any more.
+fn send(mut file: File, parts: &mpsc::Sender<io::Result<Vec<u8>>>) {
+    loop {
+        let mut part = vec![0; PART_BYTES];
+        let read = file.read(&mut part);
+        let is_over = !matches!(read, Ok(1..));
+        let part = read.map(|length| {
+            part.truncate(length);
+            part
+        });
+        if parts.blocking_send(part).is_err() || is_over {
+            return;
+        }
+    }
+}
+
+const AGAIN: Duration = Duration::from_millis(20);
+const PART_BYTES: usize = 256 * 1024;
+/// Parts that are read before the client has taken the earlier ones.
+const PARTS_AHEAD: usize = 2;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use zk_types::{Epoch, ServerId};
+
+    #[test]
+    fn only_a_server_that_follows_an_ensemble_of_apache_has_no_snapshots() {
+        let epoch = Epoch(1);
+        let following = |leader| Role::Following { leader, epoch };
+        assert!(is_only_in_memory(following(ServerId(u64::MAX))));
+        assert!(!is_only_in_memory(following(ServerId(2))));
+        assert!(!is_only_in_memory(Role::Leading { epoch }));
+    }
+}

@@ -1,0 +1,73 @@
+//! TLS of a port for HTTP.
+
+use super::request::CertifiedClient;
+use shell_std::Accepts;
+use shell_std::tls::{Acceptor, Stores, TlsError, is_tls};
+use std::io;
+use std::sync::{Mutex, PoisonError};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsAcceptor;
+use vivarium_log::Log;
+use zoo_cfg::PortTls;
+
+/// A connection, encrypted or not.
+pub(super) trait Duplex: AsyncRead + AsyncWrite + Unpin + Send {}
+
+impl<S: AsyncRead + AsyncWrite + Unpin + Send> Duplex for S {}
+
+/// What a new connection turned out to be.
+pub(super) enum Entered {
+    Speaks(Box<dyn Duplex>, Option<CertifiedClient>),
+    /// Plain text, where the port takes nothing but TLS.
+    Refused(TcpStream),
+}
+
+/// The certificates of a port, as the files hold them now.
+pub(super) struct Https {
+    accepts: Accepts,
+    certificates: Mutex<(Stores, Acceptor)>,
+    log: Log,
+}
+
+impl Https {
+    pub(super) fn new(tls: &PortTls, log: Log) -> Result<Https, TlsError> {
+        let acceptor = Acceptor::new(&tls.options)?;
+        Ok(Https {
+            accepts: tls.accepts,
+            certificates: Mutex::new((Stores::new(tls.options.clone()), acceptor)),
+            log,
+        })
+    }
+
+    /// Shakes hands, if the client speaks TLS.
+    pub(super) async fn enter(&self, socket: TcpStream) -> io::Result<Entered> {
+        let mut first = [0];
+        socket.peek(&mut first).await?;
+        if !is_tls(first[0]) {
+            return Ok(match self.accepts {
+                Accepts::Tls => Entered::Refused(socket),
+                Accepts::Plain | Accepts::Both => Entered::Speaks(Box::new(socket), None),
+            });
+        }
+        let address = socket.peer_addr()?.ip();
+        let stream = self.acceptor().accept(socket).await?;
+        let chain = stream.get_ref().1.peer_certificates().map(<[_]>::to_vec);
+        let client = chain.map(|chain| CertifiedClient { chain, address });
+        Ok(Entered::Speaks(Box::new(stream), client))
+    }
+
+    fn acceptor(&self) -> TlsAcceptor {
+        let mut certificates = self
+            .certificates
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let (stores, acceptor) = &mut *certificates;
+        if let Some(Err(error)) = stores.changed(|_| acceptor.reload()) {
+            self.log.error(format_args!(
+                "cannot reload a TLS store of an HTTPS port, so its previous content stays in use: {error}"
+            ));
+        }
+        acceptor.config().into()
+    }
+}

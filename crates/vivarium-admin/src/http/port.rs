@@ -1,0 +1,145 @@
+//! A port for HTTP.
+
+use super::connection::{refuse, serve};
+use super::guests::Guests;
+use super::https::{Entered, Https};
+use super::{Response, Site};
+use std::io;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time;
+use vivarium_log::Log;
+use zoo_cfg::PortTls;
+
+/// Where a port for HTTP is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Port {
+    /// What the port is for, in the log.
+    pub(crate) name: &'static str,
+    /// The page for whoever reads the log.
+    pub(crate) page: String,
+    /// The host name or address to listen on; `None` for all addresses.
+    pub(crate) host: Option<String>,
+    /// The number, 0 for any free port.
+    pub(crate) port: u16,
+    /// How long a connection may be silent between requests.
+    pub(crate) idle: Duration,
+    /// Certificates; `None` for plain text.
+    pub(crate) tls: Option<PortTls>,
+}
+
+impl Port {
+    /// Answers requests until the runtime ends. The server does not depend on this port: while the port
+    /// cannot be had, it is tried again.
+    pub(crate) async fn open(self, site: impl Site, log: Log) {
+        let (site, mut guests) = (Arc::new(site), Guests::default());
+        let https = Arc::new(self.https(log).await);
+        let listener = self.listen(log).await;
+        loop {
+            match listener.accept().await {
+                Ok((stream, from)) => {
+                    let (site, https, idle) = (site.clone(), https.clone(), self.idle);
+                    guests.admit(from.ip(), async move {
+                        // The client notices a failed connection, and nobody else has to.
+                        let _ = enter(stream, &*site, (*https).as_ref(), idle).await;
+                    });
+                }
+                // Most likely no descriptor is left.
+                Err(_) => time::sleep(AGAIN).await,
+            }
+        }
+    }
+
+    /// The certificates, if the port has TLS. Reads them again and again until they are usable.
+    async fn https(&self, log: Log) -> Option<Https> {
+        let tls = self.tls.as_ref()?;
+        let mut said = false;
+        loop {
+            match Https::new(tls, log) {
+                Ok(https) => return Some(https),
+                Err(error) if !said => {
+                    said = true;
+                    let name = self.name;
+                    log.warn(format_args!(
+                        "{name}: the port is closed until its certificate can be used: {error}"
+                    ));
+                }
+                Err(_) => {}
+            }
+            time::sleep(AGAIN).await;
+        }
+    }
+
+    async fn listen(&self, log: Log) -> TcpListener {
+        let Port {
+            name, page, port, ..
+        } = self;
+        let mut said = false;
+        loop {
+            match self.try_listen().await {
+                Ok(listener) => {
+                    let address = listener.local_addr();
+                    let address = address.map_or_else(|_| port.to_string(), |at| at.to_string());
+                    let only_tls = self.tls.as_ref().is_some_and(PortTls::is_only_tls);
+                    let scheme = if only_tls { "https" } else { "http" };
+                    log.info(format_args!("{name}: {scheme}://{address}{page}"));
+                    return listener;
+                }
+                Err(error) if !said => {
+                    said = true;
+                    let host = self.host.as_deref().unwrap_or("all addresses");
+                    log.warn(format_args!(
+                        "{name}: cannot listen on port {port} of {host} ({error}); retrying every second"
+                    ));
+                }
+                Err(_) => {}
+            }
+            time::sleep(AGAIN).await;
+        }
+    }
+
+    async fn try_listen(&self) -> io::Result<TcpListener> {
+        let Some(host) = self.host.clone() else {
+            let every = SocketAddr::from((Ipv6Addr::UNSPECIFIED, self.port));
+            return match TcpListener::bind(every).await {
+                Err(error) if error.kind() != io::ErrorKind::AddrInUse => {
+                    // The machine has no IPv6.
+                    TcpListener::bind((Ipv4Addr::UNSPECIFIED, self.port)).await
+                }
+                bound => bound,
+            };
+        };
+        let port = self.port;
+        // Looking up a name may take long.
+        let found = tokio::task::spawn_blocking(move || {
+            let found = (host.as_str(), port).to_socket_addrs()?;
+            Ok::<_, io::Error>(found.min_by_key(SocketAddr::is_ipv6))
+        });
+        let found = found.await.map_err(io::Error::other)??;
+        let address = found
+            .ok_or_else(|| io::Error::other("the host name does not resolve to any address"))?;
+        TcpListener::bind(address).await
+    }
+}
+
+async fn enter(
+    socket: TcpStream,
+    site: &impl Site,
+    https: Option<&Https>,
+    idle: Duration,
+) -> io::Result<()> {
+    let Some(https) = https else {
+        return serve(Box::new(socket), None, site, idle).await;
+    };
+    match time::timeout(idle, https.enter(socket)).await?? {
+        Entered::Speaks(stream, client) => serve(stream, client.map(Arc::new), site, idle).await,
+        Entered::Refused(socket) => {
+            let refusal = Response::sentence(400, "this port requires HTTPS");
+            refuse(Box::new(socket), refusal).await
+        }
+    }
+}
+
+const AGAIN: Duration = Duration::from_secs(1);

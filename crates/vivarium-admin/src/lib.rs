@@ -1,0 +1,60 @@
+#![forbid(unsafe_code)]
+#![doc = include_str!("../README.md")]
+
+mod admin;
+mod http;
+mod metrics;
+mod server_handle;
+
+pub use http::client;
+pub use server_handle::ServerHandle;
+
+use admin::Known;
+use metrics::Certificates;
+use shell_std::DataDirectories;
+use vivarium_log::Log;
+use zoo_cfg::{AdminPort, Configured, MetricsPort};
+
+/// The admin and metrics ports of one server, before they are opened.
+#[derive(Debug)]
+pub struct HttpPorts {
+    admin: Option<AdminPort>,
+    known: Known,
+    metrics: Vec<MetricsPort>,
+    certificates: Certificates,
+}
+
+impl HttpPorts {
+    /// The ports that the configuration enables.
+    pub fn new(configured: &Configured) -> HttpPorts {
+        let lines = configured.file.iter();
+        let server = &configured.server;
+        HttpPorts {
+            admin: configured.admin.clone(),
+            known: Known {
+                file: lines
+                    .map(|(key, value)| format!("{key}={value}\n"))
+                    .collect(),
+                properties: configured.system_properties.clone(),
+                directory: server.data_dir.join(DataDirectories::SUBDIRECTORY),
+                client_host: server.client_host.clone(),
+            },
+            metrics: configured.metrics.clone(),
+            certificates: Certificates::of(configured),
+        }
+    }
+
+    /// Serves the ports on the current tokio runtime until it ends. They report that the server is starting until
+    /// [`ServerHandle::started`] is called.
+    pub fn open(self, log: Log) -> ServerHandle {
+        let server = ServerHandle::new();
+        for port in self.metrics {
+            let certificates = self.certificates.clone();
+            tokio::spawn(metrics::serve(port, server.clone(), certificates, log));
+        }
+        if let Some(port) = self.admin {
+            tokio::spawn(admin::serve(port, self.known, server.clone(), log));
+        }
+        server
+    }
+}

@@ -1,0 +1,90 @@
+//! The port for Prometheus: `GET /metrics`.
+
+mod certificates;
+mod exposition;
+mod process;
+
+use crate::http::{Body, Method, Port, Request, Response, Site};
+use crate::server_handle::ServerHandle;
+pub(crate) use certificates::Certificates;
+pub(crate) use exposition::decimal;
+use exposition::{Format, Page};
+use replica::Replica;
+use std::time::Duration;
+use vivarium_log::Log;
+use zoo_cfg::MetricsPort;
+
+/// Answers scrapes of a server until the runtime ends.
+pub(crate) async fn serve(
+    at: MetricsPort,
+    subject: ServerHandle,
+    certificates: Certificates,
+    log: Log,
+) {
+    let port = Port {
+        name: "metrics",
+        page: "/metrics".to_owned(),
+        host: at.host,
+        port: at.port,
+        idle: IDLE_MAX,
+        tls: at.tls,
+    };
+    let metrics = Metrics {
+        subject,
+        certificates,
+        with_process: at.with_process,
+    };
+    port.open(metrics, log).await;
+}
+
+struct Metrics {
+    subject: ServerHandle,
+    certificates: Certificates,
+    with_process: bool,
+}
+
+impl Metrics {
+    async fn page(&self, request: &Request) -> Result<Response, Response> {
+        let look = |replica: &Replica| {
+            let (metrics, durations) = (replica.metrics(), replica.durations());
+            // A server without a quorum may still serve readers. Alarms are for those who write.
+            let takes_writes = replica.is_serving() && !replica.is_read_only();
+            (metrics, durations, takes_writes)
+        };
+        let (metrics, durations, takes_writes) = self.subject.ask_briefly(look).await?;
+        let names = request.query.iter().filter(|(key, _)| key == "name[]");
+        let names: Vec<&str> = names.map(|(_, name)| name.as_str()).collect();
+        let format = Format::wanted(request.header("accept").unwrap_or_default());
+        let mut page = Page::new(format, &names);
+        for metric in metrics.iter().chain(&durations) {
+            page.metric(metric);
+        }
+        page.gauge(
+            "vivarium_serving",
+            "1 while the server is serving reads and writes.",
+            f64::from(u8::from(takes_writes)),
+        );
+        self.certificates.describe(&mut page);
+        if self.with_process {
+            process::describe(&metrics, &mut page);
+        }
+        Ok(Response::new(200, format.media_type(), page.finish()))
+    }
+}
+
+impl Site for Metrics {
+    async fn answer(&self, request: &Request, _: &mut Body<'_>) -> Response {
+        match (request.method, request.path.as_str()) {
+            (Method::Get | Method::Head, "/metrics") => {
+                self.page(request).await.unwrap_or_else(|refusal| refusal)
+            }
+            (Method::Get | Method::Head, _) => {
+                Response::sentence(404, "the metrics are at /metrics")
+            }
+            _ => Response::sentence(405, "only GET is supported"),
+        }
+    }
+}
+
+/// Longer than the usual scrape intervals of Prometheus, 15 seconds and a minute.
+const IDLE_MAX: Duration = Duration::from_secs(90);

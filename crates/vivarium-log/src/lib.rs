@@ -1,0 +1,183 @@
+#![forbid(unsafe_code)]
+#![doc = include_str!("../README.md")]
+
+mod date;
+
+pub use date::Date;
+
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use serde_json::json;
+use shell_std::Clock;
+use std::fmt;
+use std::io::{self, Write};
+use std::os::fd::AsFd;
+
+/// How much a line matters.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Level {
+    /// Details for the search for a fault.
+    Debug,
+    /// What goes on.
+    Info,
+    /// What should not be.
+    Warn,
+    /// What ends the program.
+    Error,
+}
+
+/// The form of a line.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+pub enum Format {
+    /// Plain text
+    #[default]
+    Text,
+    /// One JSON object per line
+    Json,
+}
+
+/// Writes the lines that are wanted.
+#[derive(Clone, Copy, Debug)]
+pub struct Log {
+    from: Level,
+    clock: Clock,
+    format: Format,
+}
+
+impl Log {
+    /// Lines of level `from` and above.
+    pub fn new(from: Level) -> Log {
+        Log {
+            from,
+            clock: Clock::start(),
+            format: Format::Text,
+        }
+    }
+
+    /// The same with lines in another form.
+    #[must_use]
+    pub fn with_format(self, format: Format) -> Log {
+        Log { format, ..self }
+    }
+
+    /// Writes one line, with the time and the level in front.
+    pub fn line(&self, level: Level, text: impl fmt::Display) {
+        if level < self.from {
+            return;
+        }
+        let date = Date::of(self.clock.wall());
+        let line = match self.format {
+            Format::Text => text_line(&date, level, &text),
+            Format::Json => json_line(&date, level, &text.to_string()),
+        };
+        // A server must not wait for whoever reads its lines, and there is nobody to tell when standard
+        // error is gone.
+        if is_read() {
+            let _ = io::stderr().write_all(line.as_bytes());
+        }
+    }
+
+    /// What goes on.
+    pub fn info(&self, text: impl fmt::Display) {
+        self.line(Level::Info, text);
+    }
+
+    /// What should not be.
+    pub fn warn(&self, text: impl fmt::Display) {
+        self.line(Level::Warn, text);
+    }
+
+    /// What ends the program.
+    pub fn error(&self, text: impl fmt::Display) {
+        self.line(Level::Error, text);
+    }
+}
+
+/// Whether standard error takes a line at once. A pipe that is ready takes a page.
+fn is_read() -> bool {
+    let stderr = io::stderr();
+    let mut ready = [PollFd::new(stderr.as_fd(), PollFlags::POLLOUT)];
+    poll(&mut ready, PollTimeout::ZERO) != Ok(0)
+}
+
+fn text_line(date: &Date, level: Level, text: &dyn fmt::Display) -> String {
+    let mut line = format!("{} {:<5} {text}", date.log(), level.to_string());
+    line.truncate(line.floor_char_boundary(LINE_BYTES_MAX));
+    line.push('\n');
+    line
+}
+
+/// An object with the members `time`, `level`, `message` and, where the text begins with `server N: `,
+/// `server`.
+fn json_line(date: &Date, level: Level, text: &str) -> String {
+    let about = text.strip_prefix("server ").and_then(|rest| {
+        let (number, message) = rest.split_once(": ")?;
+        Some((number.parse::<u64>().ok()?, message))
+    });
+    let server = about.map(|(server, _)| server);
+    let mut message = about.map_or(text, |(_, message)| message).to_owned();
+    loop {
+        let mut line = json!({
+            "time": date.iso().to_string(),
+            "level": level.to_string(),
+            "message": message,
+        });
+        if let Some(server) = server {
+            line["server"] = server.into();
+        }
+        let line = format!("{line}\n");
+        if line.len() <= LINE_BYTES_MAX {
+            return line;
+        }
+        // A line that is cut has to stay an object.
+        message.truncate(message.floor_char_boundary(message.len() * 3 / 4));
+    }
+}
+
+/// What a pipe takes at once.
+const LINE_BYTES_MAX: usize = 4_000;
+
+impl fmt::Display for Level {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Level::Debug => "DEBUG",
+            Level::Info => "INFO",
+            Level::Warn => "WARN",
+            Level::Error => "ERROR",
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::Value;
+    use zk_types::WallTime;
+
+    #[test]
+    fn a_line_of_json_is_one_object_whatever_it_says() {
+        let date = Date::of(WallTime(1_795_321_609_007));
+        for message in [
+            "a \"b\"\n{",
+            &"\u{1}".repeat(9_000),
+            &"\u{e9}".repeat(9_000),
+        ] {
+            let line = json_line(&date, Level::Warn, &format!("server 3: {message}"));
+            assert!(line.len() <= LINE_BYTES_MAX && line.matches('\n').count() == 1);
+            let object: Value = serde_json::from_str(&line).unwrap();
+            assert_eq!(object["time"], "2026-11-22T04:26:49.007Z");
+            assert_eq!(
+                (&object["level"], &object["server"]),
+                (&"WARN".into(), &3.into())
+            );
+            let said = object["message"].as_str().unwrap();
+            assert!(message.starts_with(said) && !said.is_empty());
+        }
+    }
+
+    #[test]
+    fn a_line_for_people_has_time_and_level_in_front() {
+        let date = Date::of(WallTime(1_795_321_609_007));
+        let line = text_line(&date, Level::Info, &"server 3: serves");
+        assert_eq!(line, "2026-11-22 04:26:49.007 INFO  server 3: serves\n");
+    }
+}

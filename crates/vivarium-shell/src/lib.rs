@@ -1,0 +1,19 @@
+#![forbid(unsafe_code)]
+#![doc = include_str!("../README.md")]
+
+pub mod acl;
+mod arguments;
+mod client;
+mod connection;
+pub mod four_letter;
+mod options;
+pub mod status;
+mod tls_flags;
+mod transport;
+pub mod zkcli;
+
+pub use arguments::{SERVERS_HELP, ShellArguments, StatusArguments};
+pub use connection::Connection;
+pub use options::SessionOptions;
+pub use tls_flags::TlsFlags;
+pub use transport::Transport;

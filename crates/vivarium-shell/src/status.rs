@@ -1,0 +1,290 @@
+//! `vivarium status`: the state of servers by the four-letter word `srvr`.
+
+use crate::arguments::StatusArguments;
+use crate::four_letter;
+use crate::options::SessionOptions;
+use serde_json::{Value, json};
+use std::io::{self, Write};
+use std::process::ExitCode;
+use std::thread;
+use std::time::Duration;
+use vivarium_client::tls::Connector;
+use zoo_cfg::client_port_of;
+
+/// Prints the status of the given servers.
+pub fn run(arguments: &StatusArguments, options: &SessionOptions) -> ExitCode {
+    let (servers, tls) = match targets(arguments, options) {
+        Ok(targets) => targets,
+        Err(why) => {
+            // Without standard error, the reason has no reader.
+            let _ = writeln!(io::stderr(), "{why}");
+            return ExitCode::FAILURE;
+        }
+    };
+    let timeout = Duration::from_millis(u64::from(arguments.timeout.max(1)));
+    let ask = |server: String| {
+        let tls = tls.clone();
+        thread::spawn(move || {
+            let (is_alive, status) = query(tls.as_ref(), &server, timeout);
+            (is_alive, (server, status))
+        })
+    };
+    let asked: Vec<_> = servers.into_iter().map(ask).collect();
+    let (alive, answers): (Vec<bool>, Vec<Answer>) = asked
+        .into_iter()
+        .map(|thread| thread.join().expect("asking does not panic"))
+        .unzip();
+    let text = if arguments.json {
+        as_json(&answers, tls.is_some())
+    } else {
+        as_table(&answers)
+    };
+    // A closed pipe has no reader for the error either.
+    let _ = writeln!(io::stdout(), "{text}");
+    let passes = if options.live {
+        !alive.contains(&false)
+    } else {
+        answers.iter().all(|(_, status)| status.is_ok())
+    };
+    if passes && !answers.is_empty() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    }
+}
+
+/// The servers to query, and how. TLS options on the command line override those of the config file.
+fn targets(
+    arguments: &StatusArguments,
+    options: &SessionOptions,
+) -> Result<(Vec<String>, Option<Connector>), String> {
+    let given = options.tls_options()?;
+    let (servers, tls) = match &options.server_config {
+        None => (four_letter::servers(&arguments.server), given),
+        Some(file) => {
+            let (server, own) = client_port_of(file).map_err(|error| error.to_string())?;
+            (vec![server], own.map(|own| given.unwrap_or(own)))
+        }
+    };
+    let connector = tls.as_ref().map(Connector::new).transpose();
+    Ok((servers, connector.map_err(|error| error.to_string())?))
+}
+
+/// Whether the process answers at all, and its status or the reason why it has none.
+fn query(
+    tls: Option<&Connector>,
+    server: &str,
+    timeout: Duration,
+) -> (bool, Result<Status, String>) {
+    match four_letter::ask_by(tls, server, "srvr", timeout) {
+        Ok(answer) => (true, read(&answer)),
+        Err(error) if error.kind() == io::ErrorKind::TimedOut => (false, Err(error.to_string())),
+        // A server that rejects our certificate, or whose certificate we reject, is running.
+        Err(error) => (
+            four_letter::answers(server, timeout),
+            Err(error.to_string()),
+        ),
+    }
+}
+
+type Answer = (String, Result<Status, String>);
+
+/// What a server says of itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Status {
+    /// The mode, such as `leader`.
+    pub role: String,
+    /// The last applied zxid.
+    pub zxid: u64,
+    /// Minimum, mean and maximum latency in milliseconds, separated by slashes.
+    pub latency: String,
+    /// The number of client connections.
+    pub connections: String,
+    /// The number of unanswered requests.
+    pub outstanding: String,
+    /// The number of znodes.
+    pub nodes: String,
+    /// The server's version.
+    pub version: String,
+}
+
+/// Reads the answer to `srvr`.
+pub fn read(answer: &str) -> Result<Status, String> {
+    let field = |name: &str| {
+        let mut lines = answer.lines();
+        lines
+            .find_map(|line| line.strip_prefix(name))
+            .map(|value| value.trim().to_owned())
+    };
+    let Some(role) = field("Mode:") else {
+        return Err(answer
+            .lines()
+            .next()
+            .unwrap_or("empty response")
+            .trim()
+            .to_owned());
+    };
+    if let Some(why) = refuses_sessions(&role, field("Migration:").as_deref()) {
+        return Err(format!("{NOT_SERVING}: {why}"));
+    }
+    let zxid = field("Zxid:").unwrap_or_default();
+    let zxid = u64::from_str_radix(zxid.trim_start_matches("0x"), 16);
+    Ok(Status {
+        role,
+        zxid: zxid.map_err(|_| "the response has no zxid".to_owned())?,
+        latency: field("Latency min/avg/max:").unwrap_or_default(),
+        connections: field("Connections:").unwrap_or_default(),
+        outstanding: field("Outstanding:").unwrap_or_default(),
+        nodes: field("Node count:").unwrap_or_default(),
+        version: field("Zookeeper version:").unwrap_or_default(),
+    })
+}
+
+/// Why a server that reports a mode serves nobody. During and after a migration, `srvr` answers in every state.
+fn refuses_sessions(role: &str, migration: Option<&str>) -> Option<&'static str> {
+    let stage = migration.and_then(|text| text.split([' ', ',']).next());
+    match stage {
+        None | Some("following" | "over") => (role == "looking").then_some("it has no leader"),
+        Some("beginning") => {
+            Some("it is waiting for the other new servers to finish the migration")
+        }
+        Some("late") => {
+            Some("it missed the migration's cutover and is waiting for the other new servers")
+        }
+        Some(_) => Some("it is migrating and cannot reach the old ensemble's leader"),
+    }
+}
+
+const NOT_SERVING: &str = "This ZooKeeper instance is not currently serving requests";
+
+fn as_table(answers: &[Answer]) -> String {
+    let header = [
+        "SERVER",
+        "ROLE",
+        "EPOCH",
+        "ZXID",
+        "LATENCY MIN/AVG/MAX MS",
+        "CONNECTIONS",
+    ];
+    let mut rows = vec![header.map(str::to_owned)];
+    for (server, status) in answers {
+        let empty = String::new;
+        rows.push(match status {
+            Ok(status) => [
+                server.clone(),
+                status.role.clone(),
+                (status.zxid >> 32).to_string(),
+                format!("{:#x}", status.zxid),
+                status.latency.clone(),
+                status.connections.clone(),
+            ],
+            Err(why) => [
+                server.clone(),
+                format!("DOWN: {why}"),
+                empty(),
+                empty(),
+                empty(),
+                empty(),
+            ],
+        });
+    }
+    // The reason of a failure may be longer than its column.
+    let counts = |row: &&[String; 6]| !row[1].starts_with("DOWN");
+    let width = |column: usize| {
+        let cells = rows.iter().filter(|row| column == 0 || counts(row));
+        cells.map(|row| row[column].len()).max().unwrap_or(0)
+    };
+    let widths = [0, 1, 2, 3, 4, 5].map(width);
+    let line = |row: &[String; 6]| {
+        let cells = row
+            .iter()
+            .zip(widths)
+            .map(|(cell, width)| format!("{cell:<width$}"));
+        cells.collect::<Vec<_>>().join("  ").trim_end().to_owned()
+    };
+    rows.iter().map(line).collect::<Vec<_>>().join("\n")
+}
+
+fn as_json(answers: &[Answer], tls: bool) -> String {
+    let values = answers.iter().map(|(server, status)| match status {
+        Ok(status) => json!({
+            "server": server,
+            "tls": tls,
+            "serving": true,
+            "role": status.role,
+            "epoch": status.zxid >> 32,
+            "zxid": format!("{:#x}", status.zxid),
+            "latency_ms": latency(&status.latency),
+            "connections": number(&status.connections),
+            "outstanding": number(&status.outstanding),
+            "nodes": number(&status.nodes),
+            "version": status.version,
+        }),
+        Err(why) => json!({ "server": server, "tls": tls, "serving": false, "error": why }),
+    });
+    Value::Array(values.collect()).to_string()
+}
+
+fn latency(text: &str) -> Value {
+    let mut parts = text.split('/').map(|part| part.parse::<f64>().ok());
+    let mut next = || parts.next().flatten();
+    json!({ "min": next(), "avg": next(), "max": next() })
+}
+
+fn number(text: &str) -> Value {
+    text.parse::<u64>().map_or(Value::Null, Value::from)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SRVR: &str = "Zookeeper version: 3.9.5-x, built on 11/22/2026 04:26 UTC\n\
+        Latency min/avg/max: 0/0.5/3\nReceived: 4\nSent: 3\nConnections: 1\nOutstanding: 0\n\
+        Zxid: 0x200000007\nMode: follower\nNode count: 5\n";
+
+    #[test]
+    fn an_answer_becomes_a_row_and_silence_becomes_one_too() {
+        let answers = [
+            ("a:2181".to_owned(), read(SRVR)),
+            ("b:2181".to_owned(), Err("refused".to_owned())),
+        ];
+        assert_eq!(
+            as_table(&answers),
+            "SERVER  ROLE      EPOCH  ZXID         LATENCY MIN/AVG/MAX MS  CONNECTIONS\n\
+             a:2181  follower  2      0x200000007  0/0.5/3                 1\n\
+             b:2181  DOWN: refused"
+        );
+    }
+
+    #[test]
+    fn json_has_numbers_where_there_are_numbers() {
+        let value: Value =
+            serde_json::from_str(&as_json(&[("a:2181".to_owned(), read(SRVR))], false)).unwrap();
+        assert_eq!(value[0]["epoch"], 2);
+        assert_eq!(value[0]["latency_ms"]["avg"], 0.5);
+        assert_eq!(value[0]["connections"], 1);
+    }
+
+    #[test]
+    fn a_migrating_server_is_up_only_while_it_accepts_sessions() {
+        for (stage, mode, is_up) in [
+            ("following 0x5, 3 servers", "observer", true),
+            ("over, 0 left behind", "leader", true),
+            ("over, 0 left behind", "looking", false),
+            ("apart", "looking", false),
+            ("apart", "standalone", false),
+            ("late 2, 3 servers", "looking", false),
+            ("beginning", "follower", false),
+        ] {
+            let status = read(&format!("Zxid: 0x5\nMigration: {stage}\nMode: {mode}\n"));
+            assert_eq!(status.is_ok(), is_up, "{stage}, {mode}");
+        }
+    }
+
+    #[test]
+    fn a_server_that_does_not_serve_says_why() {
+        let answer = "This ZooKeeper instance is not currently serving requests\n";
+        assert_eq!(read(answer).unwrap_err(), answer.trim());
+    }
+}

@@ -1,0 +1,198 @@
+//! `vivarium shell`: the commands of zkCli, once or interactively.
+
+pub mod answer;
+pub mod commands;
+mod completion;
+mod deletion;
+mod ensemble;
+pub mod failure;
+mod handles;
+mod interactive;
+mod misplaced;
+mod quota;
+mod run;
+mod session;
+mod watches;
+pub mod words;
+
+use crate::arguments::ShellArguments;
+use crate::options::SessionOptions;
+use answer::Answer;
+use commands::{COMMANDS, Call, CallError, Verb, find};
+use failure::Failure;
+use serde_json::{Value, json};
+use session::Sessions;
+use std::cell::RefCell;
+use std::io::{self, Write};
+use std::process::{self, ExitCode};
+use std::rc::Rc;
+
+/// Runs one command, or commands until the input ends. The `version` command prints `version`.
+pub fn run(arguments: &ShellArguments, options: &SessionOptions, version: &str) -> ExitCode {
+    let printer = Printer {
+        style: if arguments.json {
+            Style::Json
+        } else {
+            Style::Text
+        },
+    };
+    let sessions = match Sessions::new(arguments, options) {
+        Ok(sessions) => Rc::new(RefCell::new(sessions)),
+        Err(failure) => {
+            printer.failure(&failure);
+            return ExitCode::from(failure.exit_code());
+        }
+    };
+    let code = if arguments.command.is_empty() {
+        interactive::run(&sessions, printer, version)
+    } else {
+        once(
+            &mut sessions.borrow_mut(),
+            printer,
+            &arguments.command,
+            version,
+        )
+    };
+    sessions.borrow_mut().end_session();
+    ExitCode::from(code)
+}
+
+fn once(sessions: &mut Sessions, printer: Printer, words: &[String], version: &str) -> u8 {
+    // A single word with spaces is a whole command in quotes.
+    let split = match words {
+        [one] => words::split(one),
+        several => several.to_vec(),
+    };
+    match perform(sessions, &split, version) {
+        Ok(answer) => {
+            printer.answer(&answer);
+            0
+        }
+        Err(failure) => {
+            printer.failure(&failure);
+            failure.exit_code()
+        }
+    }
+}
+
+fn perform(sessions: &mut Sessions, words: &[String], version: &str) -> Result<Answer, Failure> {
+    misplaced::check(words)?;
+    let Some(call) = Call::parse(words)? else {
+        return Ok(Answer::default());
+    };
+    if let Some(hint) = call.hint() {
+        err(hint);
+    }
+    if let Some(answer) = without_session(&call, version)? {
+        return Ok(answer);
+    }
+    deletion::confirm(sessions.servers(), &call)?;
+    sessions.connect()?;
+    sessions.run(&call)
+}
+
+/// The answers that need no server.
+fn without_session(call: &Call, version: &str) -> Result<Option<Answer>, CallError> {
+    Ok(match call.spec.verb {
+        Verb::Help => Some(help(call.argument(0))?),
+        Verb::Version => {
+            let text = format!("ZooKeeper CLI version: {version}");
+            Some(Answer::of(text, json!({ "version": version })))
+        }
+        Verb::AddWatch
+        | Verb::AddAuth
+        | Verb::Close
+        | Verb::Config
+        | Verb::Connect
+        | Verb::Create
+        | Verb::Delete
+        | Verb::DeleteAll
+        | Verb::DelQuota
+        | Verb::Get
+        | Verb::GetAcl
+        | Verb::GetAllChildrenNumber
+        | Verb::GetEphemerals
+        | Verb::History
+        | Verb::ListQuota
+        | Verb::Ls
+        | Verb::PrintWatches
+        | Verb::Quit
+        | Verb::Reconfig
+        | Verb::Redo
+        | Verb::RemoveWatches
+        | Verb::Set
+        | Verb::SetAcl
+        | Verb::SetQuota
+        | Verb::Stat
+        | Verb::Sync
+        | Verb::WhoAmI => None,
+    })
+}
+
+fn help(about: &str) -> Result<Answer, CallError> {
+    let line = |spec: &commands::Spec| {
+        let usage = format!("{} {}", spec.name, spec.usage);
+        format!("\t{}\n\t\t{}", usage.trim_end(), spec.about)
+    };
+    let text = match find(about) {
+        Some(spec) => line(spec),
+        None if !about.is_empty() => return Err(CallError::unknown(about)),
+        None => COMMANDS.iter().map(line).collect::<Vec<_>>().join("\n"),
+    };
+    let commands = COMMANDS
+        .iter()
+        .map(|spec| json!({ "name": spec.name, "usage": spec.usage, "about": spec.about }));
+    Ok(Answer::of(text, Value::Array(commands.collect())))
+}
+
+/// How results are shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Style {
+    Text,
+    Json,
+}
+
+/// Shows results and failures.
+#[derive(Clone, Copy, Debug)]
+struct Printer {
+    style: Style,
+}
+
+impl Printer {
+    fn answer(self, answer: &Answer) {
+        match self.style {
+            Style::Json => out(&answer.json.to_string()),
+            Style::Text => {
+                if !answer.remark.is_empty() {
+                    err(&answer.remark);
+                }
+                if !answer.out.is_empty() {
+                    out(answer.out.strip_suffix('\n').unwrap_or(&answer.out));
+                }
+            }
+        }
+    }
+
+    fn failure(self, failure: &Failure) {
+        match self.style {
+            Style::Json => err(&failure.json().to_string()),
+            Style::Text => err(&failure.to_string()),
+        }
+    }
+}
+
+/// Prints a result. A reader who closed the pipe has read enough; a file that cannot be written is a failure.
+fn out(text: &str) {
+    match writeln!(io::stdout().lock(), "{text}") {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+            err(&format!("cannot write the result: {error}"));
+            process::exit(1);
+        }
+        Ok(()) | Err(_) => {}
+    }
+}
+
+/// Prints to standard error, the last place for messages.
+fn err(text: &str) {
+    let _ = writeln!(io::stderr().lock(), "{text}");
+}

@@ -1,0 +1,652 @@
+//! The commands of zkCli: their names, flags and arguments.
+//!
+//! Source: `operations.md` §13.1.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use zoo_cfg::nearest;
+
+/// What a command does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verb {
+    /// Sets a watch that stays.
+    AddWatch,
+    /// Proves an identity.
+    AddAuth,
+    /// Ends the session, keeps the shell.
+    Close,
+    /// Shows the members.
+    Config,
+    /// Begins a session elsewhere.
+    Connect,
+    /// Creates a node.
+    Create,
+    /// Deletes a node.
+    Delete,
+    /// Deletes a node and everything below it.
+    DeleteAll,
+    /// Removes limits.
+    DelQuota,
+    /// Reads data.
+    Get,
+    /// Reads an access list.
+    GetAcl,
+    /// Counts descendants.
+    GetAllChildrenNumber,
+    /// Lists the session's ephemeral nodes.
+    GetEphemerals,
+    /// Lists the commands.
+    Help,
+    /// Lists what was entered.
+    History,
+    /// Shows limits and usage.
+    ListQuota,
+    /// Lists children.
+    Ls,
+    /// Shows events, or does not.
+    PrintWatches,
+    /// Ends the shell.
+    Quit,
+    /// Changes the members.
+    Reconfig,
+    /// Runs an earlier command again.
+    Redo,
+    /// Removes watches.
+    RemoveWatches,
+    /// Sets data.
+    Set,
+    /// Sets an access list.
+    SetAcl,
+    /// Sets limits.
+    SetQuota,
+    /// Shows a Stat.
+    Stat,
+    /// Catches the server up.
+    Sync,
+    /// Shows the version.
+    Version,
+    /// Lists identities.
+    WhoAmI,
+}
+
+/// The description of a command.
+#[derive(Debug)]
+pub struct Spec {
+    /// The action.
+    pub verb: Verb,
+    /// The name, in the right case.
+    pub name: &'static str,
+    /// Flags without a value. The dash is left out.
+    pub switches: &'static [&'static str],
+    /// Flags with a value. The dash is left out.
+    pub options: &'static [&'static str],
+    /// The number of arguments.
+    pub arguments: RangeInclusive<usize>,
+    /// The flags and arguments for the help.
+    pub usage: &'static str,
+    /// The purpose, in a few words.
+    pub about: &'static str,
+}
+
+/// A command as it was entered.
+#[derive(Clone, Debug)]
+pub struct Call {
+    /// The description of the command.
+    pub spec: &'static Spec,
+    /// The switches that were given.
+    switches: Vec<&'static str>,
+    /// The given options. A repeated option has its last value.
+    options: BTreeMap<&'static str, String>,
+    /// The words that are no flags, in order.
+    pub arguments: Vec<String>,
+    /// The form of today, where an old one was entered.
+    hint: Option<&'static str>,
+}
+
+/// Why a line is no command.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum CallError {
+    /// The command is unknown.
+    #[error("Command not found: {name}{}", suggestion(*nearest))]
+    Unknown {
+        /// The word that was entered.
+        name: String,
+        /// The command that was probably meant.
+        nearest: Option<&'static str>,
+    },
+    /// The command has no such flag.
+    #[error("{name} has no flag {flag}; usage: {name} {usage}")]
+    Flag {
+        /// The command.
+        name: &'static str,
+        /// The flag.
+        flag: String,
+        /// How the command is used.
+        usage: &'static str,
+    },
+    /// A flag without its value, or too few or too many arguments.
+    #[error("usage: {name} {usage}")]
+    Usage {
+        /// The command.
+        name: &'static str,
+        /// How the command is used.
+        usage: &'static str,
+    },
+}
+
+impl Call {
+    /// Reads the words of a command; `None` for an empty line.
+    ///
+    /// # Errors
+    /// For an unknown command, an unknown flag, and too few or too many arguments.
+    pub fn parse(words: &[String]) -> Result<Option<Call>, CallError> {
+        let Some((name, words)) = words.split_first() else {
+            return Ok(None);
+        };
+        let spec = find(name).ok_or_else(|| CallError::unknown(name))?;
+        let mut call = Call {
+            spec,
+            switches: Vec::new(),
+            options: BTreeMap::new(),
+            arguments: Vec::new(),
+            hint: None,
+        };
+        let mut words = words.iter();
+        let mut flags_may_come = true;
+        while let Some(word) = words.next() {
+            match word.strip_prefix('-').filter(|_| flags_may_come) {
+                Some("-") => flags_may_come = false,
+                Some(flag) if !flag.is_empty() && flag.parse::<f64>().is_err() => {
+                    call.take_flag(flag, &mut words)?;
+                }
+                Some(_) | None => call.arguments.push(word.clone()),
+            }
+        }
+        call.renew(name);
+        if spec.arguments.contains(&call.arguments.len()) {
+            Ok(Some(call))
+        } else {
+            Err(spec.misuse())
+        }
+    }
+
+    /// Turns forms of older versions of zkCli into those of today.
+    fn renew(&mut self, name: &str) {
+        let is_version = |text: &String| text.parse::<i32>().is_ok();
+        let is_watch = |text: &String| !text.starts_with('/');
+        let hint = match (self.spec.verb, name, &self.arguments[..]) {
+            (_, "rmr", _) => "'rmr path' has been deprecated. Please use 'deleteall path' instead.",
+            (_, "ls2", _) => {
+                self.switches.push("s");
+                "'ls2 path' has been deprecated. Please use 'ls [-s] path' instead."
+            }
+            (Verb::Get, _, [_, watch]) if is_watch(watch) => {
+                self.watch();
+                "'get path [watch]' has been deprecated. Please use 'get [-s] [-w] path' instead."
+            }
+            (Verb::Ls, _, [_, watch]) if is_watch(watch) => {
+                self.watch();
+                "'ls path [watch]' has been deprecated. Please use 'ls [-w] path' instead."
+            }
+            (Verb::Stat, _, [_, watch]) if is_watch(watch) => {
+                self.watch();
+                "'stat path [watch]' has been deprecated. Please use 'stat [-w] path' instead."
+            }
+            (Verb::Delete, _, [_, version]) if is_version(version) => {
+                self.options
+                    .extend(self.arguments.pop().map(|version| ("v", version)));
+                "'delete path [version]' has been deprecated. Please use 'delete [-v version] path' \
+                 instead."
+            }
+            (Verb::Set, _, [_, _, version]) if is_version(version) => {
+                self.options
+                    .extend(self.arguments.pop().map(|version| ("v", version)));
+                "'set path data [version]' has been deprecated. Please use 'set path data [-v version]' \
+                 instead."
+            }
+            _ => return,
+        };
+        self.hint = Some(hint);
+    }
+
+    /// Turns the second argument into the switch for a watch.
+    fn watch(&mut self) {
+        self.arguments.truncate(1);
+        self.switches.push("w");
+    }
+
+    /// The form of today, where an old one was entered.
+    pub fn hint(&self) -> Option<&'static str> {
+        self.hint
+    }
+
+    fn take_flag<'a>(
+        &mut self,
+        flag: &str,
+        words: &mut impl Iterator<Item = &'a String>,
+    ) -> Result<(), CallError> {
+        let spec = self.spec;
+        let known = |names: &'static [&'static str], flag: &str| {
+            names.iter().copied().find(|name| *name == flag)
+        };
+        if let Some(name) = known(spec.options, flag) {
+            let value = words.next().ok_or_else(|| spec.misuse())?;
+            self.options.insert(name, value.clone());
+            return Ok(());
+        }
+        if let Some(name) = known(spec.switches, flag) {
+            self.switches.push(name);
+            return Ok(());
+        }
+        // A word may hold several switches, as `-es` does.
+        let letters = flag
+            .char_indices()
+            .map(|(at, letter)| &flag[at..at + letter.len_utf8()]);
+        let switches: Option<Vec<_>> = letters.map(|letter| known(spec.switches, letter)).collect();
+        let unknown = || CallError::Flag {
+            name: spec.name,
+            flag: format!("-{flag}"),
+            usage: spec.usage,
+        };
+        self.switches.extend(switches.ok_or_else(unknown)?);
+        Ok(())
+    }
+
+    /// Whether a switch was given.
+    pub fn has(&self, switch: &str) -> bool {
+        self.switches.contains(&switch)
+    }
+
+    /// Whether there are requests for each node of a subtree, which may take long together.
+    pub(crate) fn is_of_subtree(&self) -> bool {
+        self.spec.verb == Verb::DeleteAll || self.has("R")
+    }
+
+    /// The value of an option, if it was given.
+    pub fn option(&self, name: &str) -> Option<&str> {
+        self.options.get(name).map(String::as_str)
+    }
+
+    /// The argument at a place, empty if it was left out.
+    pub fn argument(&self, index: usize) -> &str {
+        self.arguments.get(index).map_or("", String::as_str)
+    }
+}
+
+impl CallError {
+    /// The error for a command that does not exist.
+    pub fn unknown(name: &str) -> CallError {
+        CallError::Unknown {
+            name: name.to_owned(),
+            nearest: nearest(name, COMMANDS.iter().map(|spec| spec.name)),
+        }
+    }
+}
+
+impl Spec {
+    /// The error that shows how the command is used.
+    pub fn misuse(&self) -> CallError {
+        CallError::Usage {
+            name: self.name,
+            usage: self.usage,
+        }
+    }
+}
+
+/// Finds a command by its name or by an older name.
+pub fn find(name: &str) -> Option<&'static Spec> {
+    let name = match name {
+        "exit" => "quit",
+        "?" => "help",
+        "rmr" => "deleteall",
+        "ls2" => "ls",
+        other => other,
+    };
+    COMMANDS.iter().find(|spec| spec.name == name)
+}
+
+fn suggestion(nearest: Option<&'static str>) -> String {
+    nearest.map_or_else(String::new, |nearest| format!("; did you mean {nearest}?"))
+}
+
+const fn spec(
+    verb: Verb,
+    name: &'static str,
+    flags: (&'static [&'static str], &'static [&'static str]),
+    arguments: RangeInclusive<usize>,
+    usage: &'static str,
+    about: &'static str,
+) -> Spec {
+    let (switches, options) = flags;
+    Spec {
+        verb,
+        name,
+        switches,
+        options,
+        arguments,
+        usage,
+        about,
+    }
+}
+
+/// The commands, sorted by name.
+pub const COMMANDS: &[Spec] = &[
+    spec(
+        Verb::AddWatch,
+        "addWatch",
+        (&[], &["m"]),
+        1..=1,
+        "[-m PERSISTENT|PERSISTENT_RECURSIVE] path",
+        "set a persistent watch",
+    ),
+    spec(
+        Verb::AddAuth,
+        "addauth",
+        (&[], &[]),
+        1..=2,
+        "scheme auth",
+        "add credentials to the session",
+    ),
+    spec(
+        Verb::Close,
+        "close",
+        (&[], &[]),
+        0..=0,
+        "",
+        "close the session",
+    ),
+    spec(
+        Verb::Config,
+        "config",
+        (&["c", "w", "s"], &[]),
+        0..=0,
+        "[-c] [-w] [-s]",
+        "show the members of the ensemble; -c as a connect string",
+    ),
+    spec(
+        Verb::Connect,
+        "connect",
+        (&[], &[]),
+        0..=1,
+        "host:port",
+        "open a session on another server",
+    ),
+    spec(
+        Verb::Create,
+        "create",
+        (&["s", "e", "c"], &["t"]),
+        1..=3,
+        "[-s] [-e] [-c] [-t ttl] path [data] [acl]",
+        "create a node; -s sequential, -e ephemeral, -c container, -t TTL in ms",
+    ),
+    spec(
+        Verb::Delete,
+        "delete",
+        (&[], &["v"]),
+        1..=1,
+        "[-v version] path",
+        "delete a node",
+    ),
+    spec(
+        Verb::DeleteAll,
+        "deleteall",
+        (&["-yes"], &["b"]),
+        1..=1,
+        "path [-b batch size] [--yes]",
+        "delete a subtree; --yes deletes / without confirmation",
+    ),
+    spec(
+        Verb::DelQuota,
+        "delquota",
+        (&["n", "b", "N", "B"], &[]),
+        1..=1,
+        "[-n|-b|-N|-B] path",
+        "remove a node's quota",
+    ),
+    spec(
+        Verb::Get,
+        "get",
+        (&["s", "w", "b", "x"], &[]),
+        1..=1,
+        "[-s] [-w] [-b] [-x] path",
+        "show data; -s with Stat, -w set a watch, -b base64, -x hexadecimal",
+    ),
+    spec(
+        Verb::GetAcl,
+        "getAcl",
+        (&["s"], &[]),
+        1..=1,
+        "[-s] path",
+        "show a node's ACL",
+    ),
+    spec(
+        Verb::GetAllChildrenNumber,
+        "getAllChildrenNumber",
+        (&[], &[]),
+        1..=1,
+        "path",
+        "count a node's descendants",
+    ),
+    spec(
+        Verb::GetEphemerals,
+        "getEphemerals",
+        (&[], &[]),
+        0..=1,
+        "path",
+        "list the session's ephemeral nodes",
+    ),
+    spec(
+        Verb::Help,
+        "help",
+        (&[], &[]),
+        0..=1,
+        "[command]",
+        "show this help",
+    ),
+    spec(
+        Verb::History,
+        "history",
+        (&[], &[]),
+        0..=0,
+        "",
+        "list recent commands",
+    ),
+    spec(
+        Verb::ListQuota,
+        "listquota",
+        (&[], &[]),
+        1..=1,
+        "path",
+        "show a node's quota and usage",
+    ),
+    spec(
+        Verb::Ls,
+        "ls",
+        (&["s", "w", "R"], &[]),
+        1..=1,
+        "[-s] [-w] [-R] path",
+        "list children; -R recursively",
+    ),
+    spec(
+        Verb::PrintWatches,
+        "printwatches",
+        (&[], &[]),
+        0..=1,
+        "on|off",
+        "turn the display of watch events on or off",
+    ),
+    spec(
+        Verb::Quit,
+        "quit",
+        (&[], &[]),
+        0..=0,
+        "",
+        "close the session and exit",
+    ),
+    spec(
+        Verb::Reconfig,
+        "reconfig",
+        (&["s"], &["v", "file", "members", "add", "remove"]),
+        0..=0,
+        "[-s] [-v version] [[-file path] | [-members serverID=host:port1:port2;port3[,...]*]] | \
+         [-add serverId=host:port1:port2;port3[,...]]* [-remove serverId[,...]*]",
+        "reconfigure the ensemble",
+    ),
+    spec(
+        Verb::Redo,
+        "redo",
+        (&[], &[]),
+        1..=1,
+        "number",
+        "run an earlier command again",
+    ),
+    spec(
+        Verb::RemoveWatches,
+        "removewatches",
+        (&["c", "d", "p", "r", "a", "l"], &[]),
+        1..=1,
+        "path [-c|-d|-p|-r|-a] [-l]",
+        "remove watches from a node",
+    ),
+    spec(
+        Verb::Set,
+        "set",
+        (&["s", "b"], &["v"]),
+        2..=2,
+        "path data [-s] [-v version] [-b]",
+        "set data; -b if the data is base64",
+    ),
+    spec(
+        Verb::SetAcl,
+        "setAcl",
+        (&["s", "R"], &["v"]),
+        2..=2,
+        "[-s] [-v version] [-R] path acl",
+        "set a node's ACL; -R recursively",
+    ),
+    spec(
+        Verb::SetQuota,
+        "setquota",
+        (&[], &["n", "b", "N", "B"]),
+        1..=1,
+        "-n|-b|-N|-B val path",
+        "set a quota on nodes (-n, hard -N) or bytes (-b, hard -B)",
+    ),
+    spec(
+        Verb::Stat,
+        "stat",
+        (&["w"], &[]),
+        1..=1,
+        "[-w] path",
+        "show a node's Stat",
+    ),
+    spec(
+        Verb::Sync,
+        "sync",
+        (&[], &[]),
+        1..=1,
+        "path",
+        "wait until this server has caught up with the leader",
+    ),
+    spec(
+        Verb::Version,
+        "version",
+        (&[], &[]),
+        0..=0,
+        "",
+        "show the version of this shell",
+    ),
+    spec(
+        Verb::WhoAmI,
+        "whoami",
+        (&[], &[]),
+        0..=0,
+        "",
+        "list the session's identities",
+    ),
+];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::zkcli::words;
+
+    fn parse(line: &str) -> Result<Call, CallError> {
+        Call::parse(&words::split(line)).map(|call| call.unwrap())
+    }
+
+    #[test]
+    fn flags_may_stand_anywhere_and_together() {
+        for line in ["create -s -e /a x", "create /a -s x -e", "create -se /a x"] {
+            let call = parse(line).unwrap();
+            assert!(call.has("s") && call.has("e") && !call.has("c"), "{line}");
+            assert_eq!(call.arguments, ["/a", "x"], "{line}");
+        }
+        let call = parse("set /a x -v 3").unwrap();
+        assert_eq!(call.option("v"), Some("3"));
+    }
+
+    #[test]
+    fn numbers_below_zero_and_what_follows_two_dashes_are_no_flags() {
+        assert_eq!(parse("set /a -1").unwrap().arguments, ["/a", "-1"]);
+        assert_eq!(parse("set -- /a -s").unwrap().arguments, ["/a", "-s"]);
+        assert_eq!(parse("set /a -").unwrap().arguments, ["/a", "-"]);
+    }
+
+    #[test]
+    fn misuse_shows_the_usage() {
+        for line in ["ls", "ls / /", "set /a", "delete -v", "create -t"] {
+            let error = parse(line).unwrap_err();
+            assert!(matches!(error, CallError::Usage { .. }), "{line}: {error}");
+        }
+        assert_eq!(
+            parse("stat -x /").unwrap_err().to_string(),
+            "stat has no flag -x; usage: stat [-w] path"
+        );
+    }
+
+    #[test]
+    fn old_forms_do_the_same_and_name_the_new_form() {
+        for (old, new) in [
+            ("rmr /a", "deleteall /a"),
+            ("ls2 /a", "ls -s /a"),
+            ("get /a watch", "get -w /a"),
+            ("ls /a true", "ls -w /a"),
+            ("stat /a 1", "stat -w /a"),
+            ("delete /a 3", "delete -v 3 /a"),
+            ("set /a x 3", "set -v 3 /a x"),
+        ] {
+            let (old, new) = (parse(old).unwrap(), parse(new).unwrap());
+            assert_eq!(old.spec.name, new.spec.name);
+            assert_eq!((&old.switches, &old.options), (&new.switches, &new.options));
+            assert_eq!(old.arguments, new.arguments);
+            assert!(old.hint().is_some() && new.hint().is_none());
+        }
+        parse("set /a two words").unwrap_err();
+    }
+
+    #[test]
+    fn an_unknown_command_is_told_from_misuse() {
+        let error = parse("creat /a").unwrap_err();
+        assert_eq!(
+            error.to_string(),
+            "Command not found: creat; did you mean create?"
+        );
+    }
+
+    #[test]
+    fn commands_are_sorted_and_have_each_flag_once() {
+        for pair in COMMANDS.windows(2) {
+            assert!(pair[0].name < pair[1].name, "{}", pair[1].name);
+        }
+        for spec in COMMANDS {
+            assert!(
+                spec.switches
+                    .iter()
+                    .all(|name| !spec.options.contains(name)),
+                "{}",
+                spec.name
+            );
+        }
+    }
+}

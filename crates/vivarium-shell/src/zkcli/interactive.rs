@@ -1,0 +1,366 @@
+//! Commands from a terminal or a pipe, until it ends.
+
+use crate::zkcli::answer::Answer;
+use crate::zkcli::commands::{Call, Verb};
+use crate::zkcli::completion::Completion;
+use crate::zkcli::failure::Failure;
+use crate::zkcli::session::Sessions;
+use crate::zkcli::{Printer, Style, deletion, err, out, without_session, words};
+use futures::StreamExt;
+use rustyline::error::ReadlineError;
+use rustyline::history::DefaultHistory;
+use rustyline::{CompletionType, Config, Editor, ExternalPrinter};
+use serde_json::{Value, json};
+use std::cell::RefCell;
+use std::env;
+use std::fs;
+use std::io::{self, BufRead, IsTerminal};
+use std::path::PathBuf;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use vivarium_client::{KeeperState, WatchedEvent};
+
+/// Runs commands until the input ends. Returns the exit code of the last failure for commands from a pipe, and
+/// 0 for commands from a terminal.
+pub(crate) fn run(sessions: &Rc<RefCell<Sessions>>, printer: Printer, version: &str) -> u8 {
+    let shown = Arc::new(AtomicBool::new(true));
+    let shell = Interactive {
+        sessions: Rc::clone(sessions),
+        printer,
+        shown,
+        entered: Vec::new(),
+        version: version.to_owned(),
+    };
+    if io::stdin().is_terminal() {
+        shell.run_terminal()
+    } else {
+        shell.run_pipe()
+    }
+}
+
+struct Interactive {
+    sessions: Rc<RefCell<Sessions>>,
+    printer: Printer,
+    /// Whether events are shown.
+    shown: Arc<AtomicBool>,
+    entered: Vec<String>,
+    version: String,
+}
+
+/// Whether the shell goes on after a command.
+enum Next {
+    GoOn,
+    Quit,
+}
+
+type Terminal = Editor<Completion, DefaultHistory>;
+
+impl Interactive {
+    fn run_pipe(mut self) -> u8 {
+        let mut code = 0;
+        let style = self.printer.style;
+        if let Err(failure) = self.connect(events_of_a_pipe(style)) {
+            self.printer.failure(&failure);
+            return failure.exit_code();
+        }
+        for line in io::stdin().lock().lines() {
+            let line = match line {
+                Ok(line) => line,
+                Err(error) => {
+                    let why = format!("cannot read a line of input: {error}");
+                    let failure = Failure::Sentence(why);
+                    self.printer.failure(&failure);
+                    code = failure.exit_code();
+                    if error.kind() == io::ErrorKind::InvalidData {
+                        continue;
+                    }
+                    break;
+                }
+            };
+            match self.enter(&line, &mut || events_of_a_pipe(style)) {
+                Ok(Next::GoOn) => {}
+                Ok(Next::Quit) => break,
+                Err(failure) => {
+                    self.printer.failure(&failure);
+                    code = failure.exit_code();
+                }
+            }
+        }
+        code
+    }
+
+    fn run_terminal(mut self) -> u8 {
+        let config = Config::builder()
+            .completion_type(CompletionType::List)
+            .build();
+        let terminal = Terminal::with_config(config);
+        let mut terminal = match terminal {
+            Ok(terminal) => terminal,
+            Err(error) => {
+                err(&format!("the terminal cannot be used ({error})"));
+                return self.run_pipe();
+            }
+        };
+        terminal.set_helper(Some(Completion::new(Rc::clone(&self.sessions))));
+        let history = history_file();
+        if let Some(file) = &history {
+            // The first shell of a user finds no history.
+            let _ = terminal.load_history(file);
+        }
+        out(&format!(
+            "Connecting to {}",
+            self.sessions.borrow().servers()
+        ));
+        out("Welcome to ZooKeeper!");
+        if let Err(failure) = self.connect(sink(&mut terminal)) {
+            self.printer.failure(&failure);
+        }
+        self.read_lines(&mut terminal);
+        if let Some(file) = &history {
+            // A history that cannot be kept is no loss worth a word.
+            let _ = terminal.save_history(file);
+        }
+        0
+    }
+
+    fn read_lines(&mut self, terminal: &mut Terminal) {
+        loop {
+            let line = match terminal.readline(&self.prompt()) {
+                Ok(line) => line,
+                Err(ReadlineError::Interrupted) => continue,
+                Err(ReadlineError::Eof) => return,
+                Err(error) => {
+                    err(&format!("the terminal cannot be read: {error}"));
+                    return;
+                }
+            };
+            if !line.trim().is_empty() && !holds_proof(&line) {
+                // A repeated line is refused.
+                let _ = terminal.add_history_entry(&line);
+            }
+            match self.enter(&line, &mut || sink(terminal)) {
+                Ok(Next::GoOn) => {}
+                Ok(Next::Quit) => return,
+                Err(failure) => self.printer.failure(&failure),
+            }
+        }
+    }
+
+    fn prompt(&self) -> String {
+        let sessions = self.sessions.borrow();
+        format!(
+            "[zk: {}({}) {}] ",
+            sessions.servers(),
+            sessions.state(),
+            self.entered.len()
+        )
+    }
+
+    /// Runs a line, or the earlier line that `redo` names.
+    fn enter(&mut self, line: &str, sink: &mut dyn FnMut() -> Sink) -> Result<Next, Failure> {
+        let words = words::split(line);
+        if words.is_empty() || words[0].starts_with('#') {
+            return Ok(Next::GoOn);
+        }
+        self.entered.push(line.to_owned());
+        let Some(call) = Call::parse(&words)? else {
+            return Ok(Next::GoOn);
+        };
+        if let Some(hint) = call.hint() {
+            err(hint);
+        }
+        if call.spec.verb == Verb::Redo {
+            let number = call.argument(0).parse::<usize>().ok();
+            let earlier = number.and_then(|number| self.entered.get(number)).cloned();
+            let earlier = earlier
+                .filter(|line| !line.trim_start().starts_with("redo"))
+                .ok_or_else(|| Failure::Sentence("Command index out of range".to_owned()))?;
+            return self.enter(&earlier, sink);
+        }
+        self.perform(&call, sink)
+    }
+
+    fn perform(&mut self, call: &Call, sink: &mut dyn FnMut() -> Sink) -> Result<Next, Failure> {
+        match call.spec.verb {
+            Verb::Quit => return Ok(Next::Quit),
+            Verb::Close => self.sessions.borrow_mut().end_session(),
+            Verb::Connect => {
+                if !call.arguments.is_empty() {
+                    self.sessions.borrow_mut().set_servers(call.argument(0));
+                }
+                self.connect(sink())?;
+            }
+            Verb::History => self.show_history(),
+            Verb::PrintWatches => self.print_watches(call)?,
+            Verb::AddWatch
+            | Verb::AddAuth
+            | Verb::Config
+            | Verb::Create
+            | Verb::Delete
+            | Verb::DeleteAll
+            | Verb::DelQuota
+            | Verb::Get
+            | Verb::GetAcl
+            | Verb::GetAllChildrenNumber
+            | Verb::GetEphemerals
+            | Verb::Help
+            | Verb::ListQuota
+            | Verb::Ls
+            | Verb::Reconfig
+            | Verb::Redo
+            | Verb::RemoveWatches
+            | Verb::Set
+            | Verb::SetAcl
+            | Verb::SetQuota
+            | Verb::Stat
+            | Verb::Sync
+            | Verb::Version
+            | Verb::WhoAmI => {
+                let answer = match without_session(call, &self.version)? {
+                    Some(answer) => answer,
+                    None => self.run(call)?,
+                };
+                self.printer.answer(&answer);
+            }
+        }
+        Ok(Next::GoOn)
+    }
+
+    /// Says at once that no server serves: a user at a terminal can look after the server and enter the command
+    /// again.
+    fn run(&self, call: &Call) -> Result<Answer, Failure> {
+        let sessions = self.sessions.borrow();
+        if io::stdin().is_terminal() {
+            sessions.connected()?;
+        }
+        deletion::confirm(sessions.servers(), call)?;
+        sessions.run(call)
+    }
+
+    fn show_history(&self) {
+        let first = self.entered.len().saturating_sub(HISTORY_LINES);
+        let lines = self.entered.iter().enumerate().skip(first);
+        let text = lines.map(|(number, line)| format!("{number} - {line}\n"));
+        self.printer.answer(&Answer {
+            out: text.collect(),
+            json: json!(self.entered[first..]),
+            ..Answer::default()
+        });
+    }
+
+    fn print_watches(&self, call: &Call) -> Result<(), Failure> {
+        match call.argument(0) {
+            "" => {
+                let shown = self.shown.load(Ordering::Relaxed);
+                let state = if shown { "on" } else { "off" };
+                self.printer.answer(&Answer {
+                    out: format!("printwatches is {state}"),
+                    json: json!({ "printwatches": shown }),
+                    ..Answer::default()
+                });
+            }
+            "on" => self.shown.store(true, Ordering::Relaxed),
+            "off" => self.shown.store(false, Ordering::Relaxed),
+            _ => return Err(call.spec.misuse().into()),
+        }
+        Ok(())
+    }
+
+    /// Begins a session and shows its events. The events of a session that no server serves yet tell when a
+    /// server does.
+    fn connect(&mut self, mut sink: Sink) -> Result<(), Failure> {
+        let mut sessions = self.sessions.borrow_mut();
+        let connected = sessions.connect();
+        let Some(mut events) = sessions.events() else {
+            return connected;
+        };
+        let shown = Arc::clone(&self.shown);
+        let style = self.printer.style;
+        sessions.show(async move {
+            while let Some(event) = events.next().await {
+                // The user knows of the end that he asked for.
+                let is_news = event.state != KeeperState::Closed;
+                if is_news && shown.load(Ordering::Relaxed) {
+                    sink(show(&event, style));
+                }
+            }
+        });
+        connected
+    }
+}
+
+/// Whether a line holds a password, which the history file must not keep.
+fn holds_proof(line: &str) -> bool {
+    words::split(line)
+        .first()
+        .is_some_and(|word| word == "addauth")
+}
+
+/// Shows events apart from the results that a script reads. JSON values name themselves events.
+fn events_of_a_pipe(style: Style) -> Sink {
+    if style == Style::Json || io::stdout().is_terminal() {
+        Box::new(|text| out(&text))
+    } else {
+        Box::new(|text| err(&text))
+    }
+}
+
+/// Takes the texts of events.
+type Sink = Box<dyn FnMut(String) + Send>;
+
+/// Shows events above the line that the user is entering.
+fn sink(terminal: &mut Terminal) -> Sink {
+    match terminal.create_external_printer() {
+        Ok(mut printer) => Box::new(move |text| {
+            // A closed terminal shows nothing.
+            let _ = printer.print(format!("{text}\n"));
+        }),
+        Err(_) => Box::new(|text| out(&text)),
+    }
+}
+
+fn show(event: &WatchedEvent, style: Style) -> String {
+    let zxid = event.zxid.map(|zxid| zxid.0);
+    match style {
+        Style::Text => {
+            let path = if event.path.is_empty() {
+                "null"
+            } else {
+                &event.path
+            };
+            let zxid = zxid.map_or_else(|| "-1".to_owned(), |zxid| zxid.to_string());
+            format!(
+                "\nWATCHER::\n\nWatchedEvent state:{:?} type:{:?} path:{path} zxid: {zxid}",
+                event.state, event.kind
+            )
+        }
+        Style::Json => {
+            let path = if event.path.is_empty() {
+                Value::Null
+            } else {
+                json!(event.path)
+            };
+            let zxid = zxid.map(|zxid| format!("{zxid:#x}"));
+            let (state, kind) = (format!("{:?}", event.state), format!("{:?}", event.kind));
+            json!({ "event": { "state": state, "type": kind, "path": path, "zxid": zxid } })
+                .to_string()
+        }
+    }
+}
+
+/// The file that keeps lines between runs.
+fn history_file() -> Option<PathBuf> {
+    let variable = |name| {
+        env::var_os(name)
+            .filter(|value| !value.is_empty())
+            .map(PathBuf::from)
+    };
+    let state = variable("XDG_STATE_HOME")
+        .or_else(|| variable("HOME").map(|home| home.join(".local/state")))?;
+    let directory = state.join("vivarium");
+    fs::create_dir_all(&directory).ok()?;
+    Some(directory.join("shell_history"))
+}
+
+const HISTORY_LINES: usize = 11;

@@ -1,0 +1,249 @@
+//! The settings of TLS: ports, certificates and trust.
+//!
+//! Source: `operations.md` §9.
+
+use super::secure_port::{has_client_tls, has_secure_port, secure_address};
+use super::server_config::ServerConfig;
+use super::settings::{ConfigError, Settings, Warning};
+use super::values::{rule, strict_boolean};
+use replica::{CertificateRules, ServerLine};
+use shell_std::tls::{ClientAuth, TlsOptions};
+use shell_std::{Accepts, ClientEncryption, Encryption, PeerEncryption};
+use std::net::SocketAddr;
+
+/// What the settings say of TLS. No file has been read.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct EncryptionSettings {
+    /// For clients; `None` without TLS.
+    pub clients: Option<ClientTls>,
+    /// Between servers; `None` without TLS.
+    pub peers: Option<PeerTls>,
+    /// What the certificates of clients prove.
+    pub certificates: CertificateRules,
+}
+
+/// TLS for clients.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ClientTls {
+    /// Certificates and trust (`ssl.*`).
+    pub options: TlsOptions,
+    /// What `clientPort` takes.
+    pub client_port: Accepts,
+    /// `secureClientPort`, with `secureClientPortAddress` if that is set.
+    pub secure_port: Option<(Option<String>, u16)>,
+}
+
+/// TLS between servers.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct PeerTls {
+    /// Certificates and trust (`ssl.quorum.*`).
+    pub options: TlsOptions,
+    /// Dial other servers by TLS (`sslQuorum`).
+    pub dials: bool,
+    /// What the ports for servers take (`portUnification`).
+    pub accepts: Accepts,
+}
+
+/// TLS of a port that speaks HTTP.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PortTls {
+    /// Certificates and trust.
+    pub options: TlsOptions,
+    /// What the port takes.
+    pub accepts: Accepts,
+}
+
+impl PortTls {
+    /// Whether plain text is refused.
+    pub fn is_only_tls(&self) -> bool {
+        self.accepts == Accepts::Tls
+    }
+
+    /// With the certificates of the settings that begin with `prefix`.
+    pub(super) fn build(
+        settings: &Settings,
+        prefix: &str,
+        needs_certificates: bool,
+        accepts: Accepts,
+    ) -> Result<PortTls, ConfigError> {
+        let mut options = options(settings, prefix)?;
+        if needs_certificates && options.trust_store.is_none() {
+            return Err(rule(format!(
+                "client certificates are required, but no trust store is configured; set \
+                 {prefix}trustStore.location"
+            )));
+        }
+        options.client_auth = if needs_certificates {
+            ClientAuth::Need
+        } else {
+            ClientAuth::None
+        };
+        Ok(PortTls { options, accepts })
+    }
+}
+
+impl EncryptionSettings {
+    /// Checks the settings of `server`.
+    ///
+    /// # Errors
+    /// For a value that cannot be kept: no port that should be encrypted ends in plain text.
+    pub fn build(
+        settings: &Settings,
+        server: &ServerConfig,
+    ) -> Result<EncryptionSettings, ConfigError> {
+        // Without `clientPort` the port may come from a `server.N` line, also where the server stands alone. Otherwise
+        // the only port is `secureClientPort`.
+        let address = (server.client_host.clone(), server.client_port);
+        let has_plain_port =
+            settings.get("clientPort").is_some() || secure_address(settings)? != Some(address);
+        let clients = client_tls(settings, has_plain_port)?;
+        let offered = clients
+            .as_ref()
+            .is_some_and(|clients| clients.options.client_auth != ClientAuth::None);
+        let super_user = settings.get("X509AuthenticationProvider.superUser");
+        let mut certificates = CertificateRules::default();
+        certificates.offered = offered;
+        // Many certificates have no subject, only alternative names: an empty value must not name all of them.
+        certificates.supers = super_user
+            .into_iter()
+            .filter(|(name, _)| !name.is_empty())
+            .map(|(name, _)| name.to_owned())
+            .collect();
+        Ok(EncryptionSettings {
+            clients,
+            peers: peer_tls(settings, server.own_line())?,
+            certificates,
+        })
+    }
+
+    /// The warning about a port that asks clients for certificates and trusts none.
+    pub(crate) fn trusts_no_client(&self) -> Option<Warning> {
+        let options = &self.clients.as_ref()?.options;
+        let is_asked = options.client_auth != ClientAuth::None;
+        (is_asked && options.trust_store.is_none()).then(|| {
+            Warning::act(
+                "no certificate of a client is trusted, because ssl.trustStore.location is not set: name \
+                 the authority of your clients there, or set ssl.clientAuth=none",
+            )
+        })
+    }
+
+    /// The warning about an ensemble whose certificates cannot tell its servers from other holders, unless the operator
+    /// has turned that check off.
+    pub fn trusts_any_peer(&self, loaded: &Encryption, server: &ServerConfig) -> Option<Warning> {
+        let hosts: Vec<String> = server
+            .servers
+            .iter()
+            .map(|line| line.host.clone())
+            .collect();
+        let options = &self.peers.as_ref()?.options;
+        let is_wanted = options.check_peer_host && options.client_auth != ClientAuth::None;
+        (is_wanted && !loaded.peers.as_ref()?.verifies_hosts(&hosts)).then(|| {
+            Warning::act(
+                "any server certificate from a CA in ssl.quorum.trustStore can join this ensemble, because this \
+                 server's certificate names no host of a server.N line; use certificates for those hosts and set \
+                 ssl.quorum.hostnameVerification=true, or set it to false if that CA signs for this ensemble alone",
+            )
+        })
+    }
+
+    /// Reads the certificates. `resolve` finds the address of `secureClientPort`.
+    ///
+    /// # Errors
+    /// When a store cannot be used, or the address is not known.
+    pub fn load<E: From<shell_std::tls::TlsError>>(
+        &self,
+        resolve: impl Fn(Option<&str>, u16) -> Result<SocketAddr, E>,
+    ) -> Result<Encryption, E> {
+        let mut encryption = Encryption::default();
+        if let Some(clients) = &self.clients {
+            let mut loaded = ClientEncryption::new(clients.options.clone())?;
+            loaded.client_port = clients.client_port;
+            if let Some((host, port)) = &clients.secure_port {
+                loaded.secure_port = Some(resolve(host.as_deref(), *port)?);
+            }
+            encryption.clients = Some(loaded);
+        }
+        if let Some(peers) = &self.peers {
+            let mut loaded = PeerEncryption::new(peers.options.clone())?;
+            loaded.dials = peers.dials;
+            loaded.accepts = peers.accepts;
+            encryption.peers = Some(loaded);
+        }
+        Ok(encryption)
+    }
+}
+
+fn client_tls(settings: &Settings, has_plain_port: bool) -> Result<Option<ClientTls>, ConfigError> {
+    if !has_client_tls(settings, has_plain_port) {
+        return Ok(None);
+    }
+    let secure_port = if has_secure_port(settings, has_plain_port) {
+        secure_address(settings)?
+    } else {
+        None
+    };
+    let client_port = if settings.is_on("client.portUnification") == Some(true) {
+        Accepts::Both
+    } else if has_plain_port {
+        Accepts::Plain
+    } else {
+        Accepts::Tls
+    };
+    let mut options = options(settings, "ssl.")?;
+    options.trusts_system = false;
+    Ok(Some(ClientTls {
+        options,
+        client_port,
+        secure_port: secure_port.filter(|_| has_plain_port),
+    }))
+}
+
+fn peer_tls(settings: &Settings, own: Option<&ServerLine>) -> Result<Option<PeerTls>, ConfigError> {
+    if own.is_none() {
+        // A standalone server has no connections to others.
+        return Ok(None);
+    }
+    let dials = strict_boolean(settings, "sslQuorum")? == Some(true);
+    let is_unified = strict_boolean(settings, "portUnification")? == Some(true);
+    if !dials && !is_unified {
+        return Ok(None);
+    }
+    let mut options = options(settings, "ssl.quorum.")?;
+    let asked = settings.get("ssl.quorum.hostnameVerification");
+    if asked.is_none_or(|(value, _)| value.is_empty()) {
+        // As in Apache ZooKeeper, whose default mode leaves out this check between servers.
+        options.check_server_name = settings.is_on("fips-mode") == Some(false);
+    }
+    // Only a reconfiguration brings a server that no line names. Where the check is asked for in this direction alone,
+    // certificates may be for the addresses that servers dial from, and not for the hosts in their lines.
+    options.admits_new_peers = strict_boolean(settings, "reconfigEnabled")? == Some(true)
+        || (options.check_client_address && !options.check_server_name);
+    Ok(Some(PeerTls {
+        options,
+        dials,
+        accepts: if is_unified {
+            Accepts::Both
+        } else {
+            Accepts::Tls
+        },
+    }))
+}
+
+fn options(settings: &Settings, prefix: &str) -> Result<TlsOptions, ConfigError> {
+    let get = |key: &str| {
+        let value = settings.get(&format!("{prefix}{key}"));
+        value.map(|(value, _)| value.to_owned())
+    };
+    let options = TlsOptions::read(get).map_err(|error| rule(format!("{prefix}{error}")))?;
+    if options.key_store.is_none() {
+        return Err(rule(format!(
+            "TLS needs a certificate: set {prefix}keyStore.location"
+        )));
+    }
+    Ok(options)
+}

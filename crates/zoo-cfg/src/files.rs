@@ -1,0 +1,107 @@
+//! Files that settings name, as text.
+
+use super::jaas::parse_jaas;
+use super::settings::{ConfigError, Settings};
+use super::text::{decode, hint, trim, visible};
+use super::values::{ReadFile, rule};
+use std::fs;
+use std::path::Path;
+
+/// The name and the text of the JAAS file, if there is one.
+pub(super) fn jaas_text(
+    settings: &Settings,
+    read: ReadFile<'_>,
+) -> Result<Option<(String, String)>, ConfigError> {
+    let Some((file, _)) = settings.get("java.security.auth.login.config") else {
+        return Ok(None);
+    };
+    let file = file.trim_start_matches('=');
+    let file = file.strip_prefix("file:").unwrap_or(file);
+    // Java reads this file as UTF-8 whatever it holds, so comments may be in any encoding.
+    let lenient = |path: &Path| {
+        let bytes = read(path)?;
+        let lossy = String::from_utf8_lossy(&bytes).into_owned();
+        let is_usable = decode(&bytes).is_none() && has_intact_values(&lossy);
+        Ok(if is_usable { lossy.into_bytes() } else { bytes })
+    };
+    Ok(Some((file.to_owned(), text(file, &lenient)?)))
+}
+
+fn has_intact_values(jaas: &str) -> bool {
+    parse_jaas(jaas).is_ok_and(|sections| {
+        let modules = sections.iter().flat_map(|section| &section.modules);
+        let mut words = modules
+            .flat_map(|module| &module.options)
+            .flat_map(|(key, value)| [key, value]);
+        !words.any(|word| word.contains(char::REPLACEMENT_CHARACTER))
+    })
+}
+
+/// A file as text.
+pub(super) fn text(file: &str, read: ReadFile<'_>) -> Result<String, ConfigError> {
+    let bytes = read(Path::new(file)).map_err(|error| {
+        let name = visible(file);
+        rule(format!("{name} cannot be read: {error}{}", hint(file)))
+    })?;
+    decode(&bytes).ok_or_else(|| rule(format!("{file} is not UTF-8 text; save it as UTF-8")))
+}
+
+/// The password in a password file: its only line that is not blank.
+///
+/// # Errors
+/// A message that names the file and the cause.
+pub fn read_password(file: &Path) -> Result<String, String> {
+    let name = file.display();
+    let bytes = fs::read(file).map_err(|error| format!("{name} cannot be read: {error}"))?;
+    password(&bytes).map_err(|why| format!("the password file {name} {why}"))
+}
+
+fn password(bytes: &[u8]) -> Result<String, &'static str> {
+    let text = decode(bytes).ok_or("is not UTF-8 text; save it as UTF-8")?;
+    let mut lines = text.lines().filter(|line| !trim(line).is_empty());
+    match (lines.next(), lines.next()) {
+        (Some(line), None) => Ok(line.to_owned()),
+        (None, _) => Err("is empty"),
+        (Some(_), Some(_)) => Err("has more than one line; it must contain only the password"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Place;
+
+    #[test]
+    fn only_the_comments_of_a_jaas_file_may_be_in_another_encoding() {
+        let mut settings = Settings::default();
+        settings.set("java.security.auth.login.config", "/jaas", Place::Define);
+        let read = |bytes: &[u8]| jaas_text(&settings, &|_| Ok(bytes.to_vec()));
+        let (_, text) = read(b"// donn\xe9es\nA { B required c=d; };")
+            .unwrap()
+            .unwrap();
+        assert!(text.ends_with("c=d; };"));
+        let error = read(b"A { B required c=\"\xe9\"; };").unwrap_err();
+        assert!(error.to_string().contains("UTF-8"), "{error}");
+    }
+
+    #[test]
+    fn a_password_is_the_only_line_that_is_not_blank() {
+        for file in [
+            "p w",
+            "p w\n",
+            "p w\r\n\r\n",
+            "\np w\n \n",
+            "\u{feff}p w\n\t",
+        ] {
+            assert_eq!(password(file.as_bytes()).as_deref(), Ok("p w"), "{file:?}");
+        }
+        assert_eq!(password(b" p \n").as_deref(), Ok(" p "));
+        assert_eq!(password(b"\n"), Err("is empty"));
+        assert!(
+            password(b"a\nb")
+                .unwrap_err()
+                .contains("more than one line")
+        );
+        assert!(password(b"p\xe9w").unwrap_err().contains("UTF-8"));
+    }
+}

@@ -1,0 +1,60 @@
+#![forbid(unsafe_code)]
+#![doc = include_str!("../README.md")]
+
+mod admin_port;
+mod audit;
+mod auth;
+mod client_login;
+mod compat;
+pub mod dynamic_config;
+mod encryption;
+mod files;
+mod jaas;
+mod kerberos;
+mod keys;
+mod limits;
+mod local_client;
+mod members;
+mod metrics_port;
+mod migration;
+mod nearest;
+mod observer_port;
+mod peer_auth;
+mod peer_kerberos;
+mod properties;
+mod secure_port;
+mod server_config;
+mod settings;
+mod sources;
+mod spelling;
+mod storage;
+mod text;
+mod values;
+
+pub use admin_port::{AdminPort, SuperCertificate};
+pub use audit::{AuditFormat, AuditSettings};
+pub use client_login::{client_login, lacks_section};
+#[expect(deprecated, reason = "released names stay")]
+pub use compat::DynamicConfig;
+pub use encryption::{ClientTls, EncryptionSettings, PeerTls, PortTls};
+pub use files::read_password;
+pub use kerberos::KerberosSettings;
+pub use keys::{Class, KEYS, Key, KeyGroup, Origin, Reads, TOPICS, Topic, find_key};
+pub use metrics_port::MetricsPort;
+pub use nearest::nearest;
+pub use peer_kerberos::{PeerKerberosSettings, TicketSource};
+pub use properties::{PropertiesError, Property, parse_properties};
+pub use server_config::{BACKLOG, PeerListenOn, ServerConfig};
+pub use settings::{ConfigError, Define, Place, Settings, Warning};
+pub use sources::{Configured, LoadError, client_port_of, load};
+pub use text::decode;
+pub use values::ReadFile;
+
+#[cfg(test)]
+mod client_rules_tests;
+#[cfg(test)]
+mod page;
+#[cfg(test)]
+mod real_files;
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,177 @@
+//! The ports for Prometheus.
+//!
+//! Source: `operations.md` §8.
+
+use super::encryption::PortTls;
+use super::settings::{ConfigError, Settings, Warning};
+use super::values::{number, strict_boolean};
+use shell_std::Accepts;
+
+/// A port for Prometheus (`metricsProvider.*`).
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct MetricsPort {
+    /// The host name or address to listen on; `None` for all addresses.
+    pub host: Option<String>,
+    /// The number, 0 for any free port.
+    pub port: u16,
+    /// Whether facts of the process are among the metrics.
+    pub with_process: bool,
+    /// Certificates; `None` for plain text.
+    pub tls: Option<PortTls>,
+}
+
+impl MetricsPort {
+    /// The ports that the settings ask for.
+    ///
+    /// # Errors
+    /// For an invalid port, and for TLS without a certificate.
+    pub fn build(
+        settings: &Settings,
+        warnings: &mut Vec<Warning>,
+    ) -> Result<Vec<MetricsPort>, ConfigError> {
+        let class = settings.get("metricsProvider.className");
+        let class = class.map_or("", |(class, _)| class);
+        match class {
+            PROMETHEUS => {}
+            "" | DEFAULT | NULL => {
+                if settings.get("metricsProvider.httpPort").is_some() {
+                    warnings.push(Warning::act(format!(
+                        "metricsProvider.httpPort has no effect without \
+                         metricsProvider.className={PROMETHEUS}"
+                    )));
+                }
+                return Ok(Vec::new());
+            }
+            class => {
+                warnings.push(Warning::act(format!(
+                    "metricsProvider.className={class} has no effect: this server cannot load Java classes; \
+                     for Prometheus, use {PROMETHEUS}"
+                )));
+                return Ok(Vec::new());
+            }
+        }
+        let port = number(settings, "metricsProvider.httpPort", 0..=65_535)?;
+        let https = number(settings, "metricsProvider.httpsPort", 0..=65_535)?;
+        let http = match port {
+            // With only a TLS port configured, the plain port stays closed.
+            None if https.is_some() => None,
+            port => Some(port.unwrap_or(7_000)),
+        };
+        let host = settings.get("metricsProvider.httpHost");
+        let host = host.map(|(host, _)| host.trim_matches(['[', ']']));
+        let host = host.filter(|host| !["", "0.0.0.0", "::"].contains(host));
+        let port = |number, tls| MetricsPort {
+            host: host.map(str::to_owned),
+            port: u16::try_from(number).expect("it is at most 65535"),
+            with_process: settings.is_on("metricsProvider.exportJvmInfo") != Some(false),
+            tls,
+        };
+        let mut ports: Vec<MetricsPort> =
+            http.map(|number| port(number, None)).into_iter().collect();
+        if let Some(number) = https {
+            let needs = strict_boolean(settings, "metricsProvider.ssl.need.client.auth")?;
+            let needs = needs != Some(false);
+            let tls = PortTls::build(settings, "metricsProvider.ssl.", needs, Accepts::Tls)?;
+            ports.push(port(number, Some(tls)));
+        }
+        Ok(ports)
+    }
+}
+
+const PROMETHEUS: &str = "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider";
+const DEFAULT: &str = "org.apache.zookeeper.metrics.impl.DefaultMetricsProvider";
+const NULL: &str = "org.apache.zookeeper.metrics.impl.NullMetricsProvider";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::parse_properties;
+    use shell_std::tls::ClientAuth;
+
+    fn build(file: &str) -> Result<(Vec<MetricsPort>, Vec<Warning>), ConfigError> {
+        let properties = parse_properties(file.as_bytes()).unwrap();
+        let (settings, mut warnings) = Settings::resolve(&properties, &[])?;
+        let port = MetricsPort::build(&settings, &mut warnings)?;
+        Ok((port, warnings))
+    }
+
+    #[test]
+    fn the_port_is_there_for_whoever_names_the_provider() {
+        let class = format!("metricsProvider.className={PROMETHEUS}\n");
+        let port = |host: Option<&str>, port, with_process| {
+            let host = host.map(str::to_owned);
+            let port = MetricsPort {
+                host,
+                port,
+                with_process,
+                tls: None,
+            };
+            Ok((vec![port], Vec::new()))
+        };
+        assert_eq!(build(&class), port(None, 7_000, true));
+        let more = "metricsProvider.httpHost=[::1]\nmetricsProvider.httpPort=9\n\
+            metricsProvider.exportJvmInfo=false\n";
+        assert_eq!(
+            build(&format!("{class}{more}")),
+            port(Some("::1"), 9, false)
+        );
+        assert_eq!(build(""), Ok((Vec::new(), Vec::new())));
+        let (none, warnings) = build("metricsProvider.httpPort=7000").unwrap();
+        assert_eq!((none.len(), warnings.len()), (0, 1));
+    }
+
+    #[test]
+    fn no_port_in_plain_text_takes_the_place_of_one_with_tls() {
+        let file =
+            format!("metricsProvider.className={PROMETHEUS}\nmetricsProvider.httpsPort=7443\n");
+        let error = build(&file).unwrap_err().to_string();
+        assert!(
+            error.contains("metricsProvider.ssl.keyStore.location"),
+            "{error}"
+        );
+        let own = format!("{file}metricsProvider.ssl.keyStore.location=/a/own.pem\n");
+        let error = build(&own).unwrap_err().to_string();
+        assert!(
+            error.contains("metricsProvider.ssl.trustStore.location"),
+            "{error}"
+        );
+        let file = format!("{own}metricsProvider.ssl.trustStore.location=/a/authority.pem\n");
+        let (ports, _) = build(&file).unwrap();
+        assert_eq!((ports.len(), ports[0].port), (1, 7_443));
+        assert!(ports[0].tls.as_ref().unwrap().is_only_tls());
+        let (both, _) = build(&format!("{file}metricsProvider.httpPort=7000\n")).unwrap();
+        assert_eq!(both.len(), 2);
+    }
+
+    #[test]
+    fn prometheus_needs_a_certificate_unless_that_is_switched_off() {
+        let client_auth = |value: &str| {
+            let file = format!(
+                "metricsProvider.className={PROMETHEUS}\nmetricsProvider.httpsPort=7443\n\
+                 metricsProvider.ssl.keyStore.location=/a/own.pem\n\
+                 metricsProvider.ssl.trustStore.location=/a/authority.pem\n\
+                 metricsProvider.ssl.need.client.auth={value}\n"
+            );
+            let ports = build(&file).map(|(ports, _)| ports);
+            ports.map(|ports| ports[0].tls.as_ref().unwrap().options.client_auth)
+        };
+        for on in ["true", "True", "TRUE"] {
+            assert_eq!(client_auth(on), Ok(ClientAuth::Need), "{on}");
+        }
+        assert_eq!(client_auth("False"), Ok(ClientAuth::None));
+        assert!(client_auth("yes").is_err());
+    }
+
+    #[test]
+    fn an_unknown_class_is_a_warning_and_an_invalid_port_an_error() {
+        let (ports, warnings) = build("metricsProvider.className=a.B").unwrap();
+        assert_eq!((ports.len(), warnings.len()), (0, 1));
+        for file in [
+            format!("metricsProvider.className={PROMETHEUS}\nmetricsProvider.httpPort=x"),
+            format!("metricsProvider.className={PROMETHEUS}\nmetricsProvider.httpPort=65536"),
+        ] {
+            build(&file).unwrap_err();
+        }
+    }
+}

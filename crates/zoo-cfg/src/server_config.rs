@@ -1,0 +1,349 @@
+//! A server that can be run, built from the settings.
+
+use crate::auth::auth_rules;
+use crate::limits::limits;
+use crate::members::{ensemble_or_none, my_id, server_lines};
+use crate::secure_port::secure_address;
+use crate::settings::{ConfigError, Settings, Warning};
+use crate::storage::{segment_bytes, snapshot_log_bytes, snapshots_kept};
+use crate::values::{INT, ReadFile, bound, millis, number, rule, strict_boolean};
+use replica::{
+    Config, FourLetterWords, LocalSessions, PeerRole, ReadOnlyMode, ReaperRules, ReconfigRules,
+    ServerLine, SessionRules,
+};
+use shell_std::WhenMissing;
+use std::io;
+use std::net::ToSocketAddrs;
+use std::path::PathBuf;
+use std::time::Duration;
+use zk_types::ServerId;
+
+/// The configuration of a server.
+#[derive(Clone, Debug)]
+pub struct ServerConfig {
+    /// The configuration of the replica; its facts and its seed are still empty.
+    pub replica: Config,
+    /// The servers of the ensemble, observers included, each with its first address; empty for a standalone server.
+    pub servers: Vec<ServerLine>,
+    /// `dataDir`.
+    pub data_dir: PathBuf,
+    /// `dataLogDir`, or `dataDir` again.
+    pub data_log_dir: PathBuf,
+    /// Name or address for client connections; `None` for any address.
+    pub client_host: Option<String>,
+    /// The port for clients, 0 for any free one.
+    pub client_port: u16,
+    /// Addresses for connections of other servers.
+    pub peer_listen: PeerListenOn,
+    /// Client connections that may wait to be accepted.
+    pub backlog: i32,
+    /// Whether missing directories are created.
+    pub when_missing: WhenMissing,
+}
+
+/// Addresses on which the other servers of an ensemble connect (`quorumListenOnAllIPs`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PeerListenOn {
+    /// The address in the server's own line.
+    OwnAddress,
+    /// All addresses of the machine.
+    AllAddresses,
+}
+
+impl ServerConfig {
+    /// Checks the settings and adds the defaults.
+    ///
+    /// # Errors
+    /// For the first broken rule, as a sentence with the remedy.
+    pub fn build(
+        settings: &Settings,
+        read: ReadFile<'_>,
+    ) -> Result<(ServerConfig, Vec<Warning>), ConfigError> {
+        let mut warnings = Vec::new();
+        let data_dir = settings
+            .get("dataDir")
+            .map(|(value, _)| PathBuf::from(value));
+        let data_dir = data_dir
+            .filter(|path| !path.as_os_str().is_empty())
+            .ok_or_else(|| {
+                rule("dataDir is not set; set it to the directory for this server's data")
+            })?;
+        let data_log_dir = settings
+            .get("dataLogDir")
+            .map(|(value, _)| PathBuf::from(value))
+            .filter(|path| !path.as_os_str().is_empty());
+        let data_log_dir = data_log_dir.unwrap_or_else(|| data_dir.clone());
+        let whole = server_lines(settings, read)?;
+        let listed: Vec<ServerLine> = whole.iter().map(|listed| listed.line.clone()).collect();
+        let standalone = strict_boolean(settings, "standaloneEnabled")?;
+        let reconfigures = strict_boolean(settings, "reconfigEnabled")? == Some(true);
+        let grows = (standalone, reconfigures);
+        let servers = ensemble_or_none(listed.clone(), grows, &mut warnings)?;
+        let has_number = || match read(&data_dir.join("myid")) {
+            Ok(_) => true,
+            Err(error) => error.kind() != io::ErrorKind::NotFound,
+        };
+        // Where others may join the only server that is listed, one with another number would begin an ensemble of its
+        // own in the name of that server, and serve clients.
+        let me = if listed.len() < 2 && (servers.is_empty() || !has_number()) {
+            // The data of a standalone server carries its number, too.
+            listed.first().map_or(ServerId(1), |line| line.id)
+        } else {
+            my_id(&data_dir, &listed, read)?
+        };
+        let own = listed.iter().find(|line| line.id == me);
+        let (client_host, client_port) = client_address(settings, own)?;
+        let mut replica = replica_config(settings, read, me, &servers, &mut warnings)?;
+        let voters = servers
+            .iter()
+            .filter(|line| line.role == PeerRole::Participant);
+        let voters = voters.filter_map(|voter| whole.iter().find(|one| one.line.id == voter.id));
+        replica.members = voters
+            .map(|voter| (voter.line.id, voter.member.to_string()))
+            .collect();
+        let when_missing = match settings.is_on("datadir.autocreate") {
+            Some(false) => WhenMissing::Refuse,
+            Some(true) | None => WhenMissing::Create,
+        };
+        let peer_listen = match strict_boolean(settings, "quorumListenOnAllIPs")? {
+            Some(true) => PeerListenOn::AllAddresses,
+            Some(false) | None => PeerListenOn::OwnAddress,
+        };
+        let backlog = number(settings, "clientPortListenBacklog", INT)?;
+        let backlog = backlog.filter(|backlog| *backlog > 0).unwrap_or(BACKLOG);
+        let config = ServerConfig {
+            replica,
+            servers,
+            data_dir,
+            data_log_dir,
+            client_host,
+            client_port,
+            peer_listen,
+            backlog: i32::try_from(backlog).expect("it is in range"),
+            when_missing,
+        };
+        Ok((config, warnings))
+    }
+
+    /// The server's own line; `None` for a standalone server.
+    pub fn own_line(&self) -> Option<&ServerLine> {
+        self.servers.iter().find(|line| line.id == self.replica.me)
+    }
+}
+
+pub(super) fn client_address(
+    settings: &Settings,
+    own: Option<&ServerLine>,
+) -> Result<(Option<String>, u16), ConfigError> {
+    let port = number(settings, "clientPort", 0..=65_535)?;
+    let port = port.map(|port| u16::try_from(port).expect("it is at most 65535"));
+    let host = settings
+        .get("clientPortAddress")
+        .map(|(host, _)| host.trim_matches(['[', ']']));
+    let is_any = |host: &str| ["", "0.0.0.0", "::"].contains(&host);
+    let host = host.filter(|host| !is_any(host)).map(str::to_owned);
+    let from_line = own.and_then(|line| line.client.as_ref());
+    match (port, from_line) {
+        (None, _) if host.is_some() => Err(rule(
+            "clientPortAddress is set but clientPort is not; set both or neither",
+        )),
+        (None, None) => secure_address(settings)?
+            .ok_or_else(|| rule("clientPort is not set; set it to the client port, usually 2181")),
+        // A member that joins needs a port in its line, also where TLS has the only one: no second port may open for it.
+        (None, Some(line)) => Ok(secure_address(settings)?
+            .filter(|(_, port)| *port == line.port)
+            .unwrap_or_else(|| (Some(line.host.clone()), line.port))),
+        (Some(port), None) => Ok((host, port)),
+        (Some(port), Some(line)) => {
+            let agrees = line.port == port
+                && host
+                    .as_ref()
+                    .is_none_or(|host| is_same_host(host, &line.host));
+            if agrees {
+                Ok((Some(line.host.clone()), port))
+            } else {
+                Err(rule(format!(
+                    "the client address is {} in clientPort but {}:{} in this server's server.N line; \
+                     remove one of them",
+                    host.map_or_else(|| port.to_string(), |host| format!("{host}:{port}")),
+                    line.host,
+                    line.port
+                )))
+            }
+        }
+    }
+}
+
+/// Whether two names or addresses belong to one machine. Equal texts need no look-up.
+fn is_same_host(one: &str, two: &str) -> bool {
+    let addresses = |host: &str| {
+        let found = (host, 0).to_socket_addrs().into_iter().flatten();
+        found.map(|address| address.ip()).collect::<Vec<_>>()
+    };
+    one.eq_ignore_ascii_case(two) || {
+        let known = addresses(two);
+        addresses(one).iter().any(|ip| known.contains(ip))
+    }
+}
+
+fn replica_config(
+    settings: &Settings,
+    read: ReadFile<'_>,
+    me: ServerId,
+    servers: &[ServerLine],
+    warnings: &mut Vec<Warning>,
+) -> Result<Config, ConfigError> {
+    let tick_ms = number(settings, "tickTime", 1..=3_600_000)?.unwrap_or(3_000);
+    let (session_timeout_min, session_timeout_max) = session_timeouts(settings, tick_ms)?;
+    if number(settings, "electionAlg", 0..=3)?.is_some_and(|algorithm| algorithm != 3) {
+        return Err(rule(
+            "electionAlg must be 3, the only supported algorithm; remove the line",
+        ));
+    }
+    let is_listed_here = servers.len() > 1 && settings.get("dynamicConfigFile").is_none();
+    let limit = |key: &str| match (number(settings, key, INT)?, is_listed_here) {
+        (Some(..=0) | None, true) => Err(rule(format!(
+            "{key} is not set to a positive number, which an ensemble requires; 10 is a typical value"
+        ))),
+        (ticks, _) => {
+            let ticks = ticks.filter(|ticks| *ticks > 0).unwrap_or(10);
+            Ok(u32::try_from(ticks.min(1_000_000)).expect("it is at most a million"))
+        }
+    };
+    let snap_count = settings.count("snapCount");
+    let extended_types = settings.is_on("extendedTypesEnabled") == Some(true);
+    if extended_types && me.0 > 254 {
+        return Err(rule(format!(
+            "extendedTypesEnabled=true requires a server ID of at most 254, but this server's is {me}; \
+             change the ID, or remove the line"
+        )));
+    }
+    let usual = Config::new(me);
+    Ok(Config {
+        tick: millis(tick_ms),
+        init_limit: limit("initLimit")?,
+        sync_limit: limit("syncLimit")?,
+        session_timeout_min,
+        session_timeout_max,
+        connections_per_ip_max: bound(settings, "maxClientCnxns")?
+            .unwrap_or(usual.connections_per_ip_max),
+        connections_max: settings.count("maxCnxns").unwrap_or(usual.connections_max),
+        outstanding_max: settings
+            .count("globalOutstandingLimit")
+            .unwrap_or(usual.outstanding_max)
+            .max(1),
+        frame_bytes_max: frame_bytes_max(settings, warnings),
+        snapshot_txns: snap_count.unwrap_or(usual.snapshot_txns).max(2),
+        snapshot_nodes_per_txn: if snap_count.is_some() {
+            0
+        } else {
+            usual.snapshot_nodes_per_txn
+        },
+        snapshot_log_bytes: snapshot_log_bytes(settings, warnings),
+        snapshots_kept: snapshots_kept(settings, warnings)?,
+        segment_bytes: segment_bytes(settings),
+        four_letter_words: four_letter_words(settings),
+        extended_types,
+        enforce_quota: settings.is_on("enforceQuota") == Some(true),
+        skip_acl: settings.is_on("skipACL") == Some(true),
+        sessions: session_rules(settings)?,
+        reaper: reaper_rules(settings),
+        reconfig: reconfig_rules(settings)?,
+        auth: auth_rules(settings, read, warnings)?,
+        limits: limits(settings)?,
+        ..usual
+    })
+}
+
+fn session_timeouts(
+    settings: &Settings,
+    tick_ms: i64,
+) -> Result<(Duration, Duration), ConfigError> {
+    let min = number(settings, "minSessionTimeout", INT)?.filter(|ms| *ms >= 0);
+    let max = number(settings, "maxSessionTimeout", INT)?.filter(|ms| *ms >= 0);
+    let (min, max) = (min.unwrap_or(tick_ms * 2), max.unwrap_or(tick_ms * 20));
+    if min > max {
+        return Err(rule(format!(
+            "minSessionTimeout ({min} ms) must not be larger than maxSessionTimeout ({max} ms)"
+        )));
+    }
+    Ok((millis(min), millis(max)))
+}
+
+fn session_rules(settings: &Settings) -> Result<SessionRules, ConfigError> {
+    let is_on = |key| Ok(strict_boolean(settings, key)?.unwrap_or(false));
+    let local = match (
+        is_on("localSessionsEnabled")?,
+        is_on("localSessionsUpgradingEnabled")?,
+    ) {
+        (false, _) => LocalSessions::Never,
+        (true, false) => LocalSessions::Always,
+        (true, true) => LocalSessions::UntilEphemeral,
+    };
+    let read_only = if settings.is_on("readonlymode.enabled") == Some(true) {
+        ReadOnlyMode::On
+    } else {
+        ReadOnlyMode::Off
+    };
+    Ok(SessionRules { local, read_only })
+}
+
+fn reaper_rules(settings: &Settings) -> ReaperRules {
+    let positive = |key| settings.number(key).filter(|number| *number > 0);
+    let usual = ReaperRules::default();
+    let interval = positive("znode.container.checkIntervalMs");
+    let per_minute = positive("znode.container.maxPerMinute");
+    ReaperRules {
+        interval: interval.map_or(usual.interval, millis),
+        per_minute_max: per_minute
+            .and_then(|nodes| u32::try_from(nodes).ok())
+            .unwrap_or(usual.per_minute_max),
+        never_used: positive("znode.container.maxNeverUsedIntervalMs").map(millis),
+    }
+}
+
+fn reconfig_rules(settings: &Settings) -> Result<ReconfigRules, ConfigError> {
+    if strict_boolean(settings, "reconfigEnabled")? != Some(true) {
+        return Ok(ReconfigRules::Disabled);
+    }
+    let voters_min = match strict_boolean(settings, "standaloneEnabled")? {
+        Some(false) => 1,
+        Some(true) | None => 2,
+    };
+    Ok(ReconfigRules::Checked { voters_min })
+}
+
+fn frame_bytes_max(settings: &Settings, warnings: &mut Vec<Warning>) -> usize {
+    let Some(asked) = settings.number("jute.maxbuffer") else {
+        return 0xf_ffff;
+    };
+    let bytes = if asked > 0 {
+        asked.min(FRAME_BYTES_MAX)
+    } else {
+        0xf_ffff
+    };
+    if bytes != asked {
+        warnings.push(Warning::act(format!(
+            "jute.maxbuffer={asked} is out of range; using {bytes} (the request size limit must be from 1 \
+             to {FRAME_BYTES_MAX} bytes)"
+        )));
+    }
+    usize::try_from(bytes).expect("it is small")
+}
+
+fn four_letter_words(settings: &Settings) -> FourLetterWords {
+    let Some((list, _)) = settings.get("4lw.commands.whitelist") else {
+        return FourLetterWords::Only(Vec::new());
+    };
+    let words: Vec<String> = list.split(',').map(|word| word.trim().to_owned()).collect();
+    if words.iter().any(|word| word == "*") {
+        FourLetterWords::All
+    } else {
+        FourLetterWords::Only(words)
+    }
+}
+
+/// The default of `clientPortListenBacklog`.
+pub const BACKLOG: i64 = 1_024;
+/// The longest request that can be configured: memory has to hold many of them.
+const FRAME_BYTES_MAX: i64 = 256 << 20;

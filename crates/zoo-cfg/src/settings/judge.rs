@@ -1,0 +1,200 @@
+//! Reads each value as Apache ZooKeeper does, and warns where the effect may surprise.
+
+use super::{ConfigError, Place, Warning, shown};
+use crate::keys::{Class, Key, Origin, Reads, find_key, working_key};
+use crate::spelling::{is_restricting_switch, means_off};
+use crate::text::{hint, misunderstanding};
+
+/// Reads values and gathers the warnings. Keys with the same reason share a line.
+#[derive(Default)]
+pub(super) struct Judge {
+    warnings: Vec<Warning>,
+    /// Keys without an effect, by reason.
+    without_effect: Vec<(Reason, Vec<(String, Place)>)>,
+}
+
+/// Why a key has no effect.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Reason {
+    matters: bool,
+    why: &'static str,
+}
+
+impl Judge {
+    /// The value of a key, in its plainest form; `None` where the default applies.
+    ///
+    /// # Errors
+    /// For a value with which the server does not start.
+    pub(super) fn value(
+        &mut self,
+        key: &str,
+        value: String,
+        place: Place,
+    ) -> Result<Option<String>, ConfigError> {
+        let group = find_key(key).expect("only known keys are set");
+        let lower = value.to_lowercase();
+        let holds = |names: &[&str]| names.contains(&lower.as_str());
+        let refused = |why| ConfigError::Refused {
+            place,
+            key: key.to_owned(),
+            value: shown(key, &value),
+            why,
+        };
+        // Java reads every other value as false, which would switch the protection off.
+        if is_restricting_switch(key) && lower != "true" && !means_off(&value) {
+            return Err(ConfigError::BadValue {
+                place,
+                key: key.to_owned(),
+                value: shown(key, &value),
+                expected: format!("true or false{}", hint(&value)),
+            });
+        }
+        match group.class {
+            Class::Works => {
+                let entry = working_key(key).expect("a key that works has an entry");
+                return Ok(self.read(entry, key, value, place));
+            }
+            Class::Ignored => {}
+            Class::NoEffect(why) => self.has_no_effect(key, place, false, why),
+            Class::Missing { off, .. } | Class::OneOf { off, .. } if holds(off) => {}
+            Class::Missing { instead, .. } => self.has_no_effect(key, place, true, instead),
+            Class::OneOf { instead, known, .. } if holds(known) => {
+                self.has_no_effect(key, place, true, instead);
+            }
+            Class::Refused(_) if value.is_empty() => {}
+            Class::OneOf { .. } => return Err(refused("this server has no such provider")),
+            Class::Refused(why) => return Err(refused(why)),
+        }
+        Ok(Some(value))
+    }
+
+    /// The value of a key with an effect, as Java reads it, in its plainest form.
+    fn read(&mut self, entry: &Key, key: &str, value: String, place: Place) -> Option<String> {
+        if entry.origin == Origin::BareProperty && place != Place::Define {
+            self.warnings.push(Warning::note(format!(
+                "{place}: {key} takes effect here; Apache ZooKeeper ignores it in the config file"
+            )));
+        }
+        let key_provider = "org.apache.zookeeper.server.auth.KeyAuthenticationProvider";
+        if key.starts_with("authProvider.") && value == key_provider {
+            self.has_no_effect(key, place, true, "the `key` scheme is not supported");
+        }
+        let hint = misunderstanding(&value);
+        let number = match entry.reads {
+            Reads::Strictly => return Some(value),
+            Reads::Text => {
+                if let Some(hint) = hint {
+                    let shown = shown(key, &value);
+                    let text = format!("{place}: {key} is read literally as `{shown}`: {hint}");
+                    self.warnings.push(Warning::act(text));
+                }
+                return Some(value);
+            }
+            Reads::True | Reads::Yes => return Some(self.read_switch(entry, key, &value, place)),
+            Reads::Integer => decode(&value).filter(|number| i32::try_from(*number).is_ok()),
+            Reads::Long => decode(&value),
+        };
+        if number.is_none() {
+            let fault = decode(&value).map_or("not an integer", |_| "out of range");
+            self.warnings.push(Warning::act(format!(
+                "{place}: {key}={} is {fault}; using the default, as Apache ZooKeeper does: {}{}",
+                shown(key, &value),
+                entry.default,
+                hint.map(|hint| format!(" ({hint})")).unwrap_or_default()
+            )));
+        }
+        number.map(|number| number.to_string())
+    }
+
+    fn read_switch(&mut self, entry: &Key, key: &str, value: &str, place: Place) -> String {
+        let (on, off, is_on) = if entry.reads == Reads::Yes {
+            ("yes", "no", value == "yes")
+        } else {
+            ("true", "false", value.eq_ignore_ascii_case("true"))
+        };
+        let counts = if is_on { on } else { off };
+        let is_plain = is_on || value.eq_ignore_ascii_case(off);
+        let is_default = means_off(value) && entry.default == off;
+        if !is_plain && !is_default {
+            self.warnings.push(Warning::act(format!(
+                "{place}: {key}={} is treated as `{off}`, as in Apache ZooKeeper; write `{on}` or `{off}`",
+                shown(key, value)
+            )));
+        }
+        counts.to_owned()
+    }
+
+    fn has_no_effect(&mut self, key: &str, place: Place, matters: bool, why: &'static str) {
+        let reason = Reason { matters, why };
+        let known = self.without_effect.iter_mut();
+        let entry = (key.to_owned(), place);
+        match known.into_iter().find(|(known, _)| *known == reason) {
+            Some((_, keys)) => keys.push(entry),
+            None => self.without_effect.push((reason, vec![entry])),
+        }
+    }
+
+    /// The warnings, sorted: a request for a change comes first.
+    pub(super) fn into_warnings(self) -> Vec<Warning> {
+        let mut warnings = self.warnings;
+        for (Reason { matters, why }, keys) in self.without_effect {
+            let text = match keys.as_slice() {
+                [(key, place)] => format!("{place}: {key} has no effect: {why}"),
+                keys => {
+                    let names: Vec<&str> = keys.iter().map(|(key, _)| key.as_str()).collect();
+                    format!("{} have no effect: {why}", names.join(", "))
+                }
+            };
+            warnings.push(Warning { matters, text });
+        }
+        warnings.sort_by_key(|warning| !warning.matters);
+        warnings
+    }
+}
+
+/// A number as `Integer.decode` of Java reads it: decimal, or with a prefix for another base.
+fn decode(value: &str) -> Option<i64> {
+    let (sign, digits) = match value.strip_prefix('-') {
+        Some(digits) => ("-", digits),
+        None => ("", value.strip_prefix('+').unwrap_or(value)),
+    };
+    let hexadecimal = ["0x", "0X", "#"]
+        .iter()
+        .find_map(|prefix| digits.strip_prefix(prefix));
+    let (digits, radix) = match (hexadecimal, digits.strip_prefix('0')) {
+        (Some(digits), _) => (digits, 16),
+        (None, Some(digits)) if !digits.is_empty() => (digits, 8),
+        (None, _) => (digits, 10),
+    };
+    if digits.starts_with(['+', '-']) {
+        return None;
+    }
+    i64::from_str_radix(&format!("{sign}{digits}"), radix).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::decode;
+
+    #[test]
+    fn numbers_are_those_of_java() {
+        for (text, number) in [
+            ("10", Some(10)),
+            ("+10", Some(10)),
+            ("-0x10", Some(-16)),
+            ("#ff", Some(255)),
+            ("010", Some(8)),
+            ("0", Some(0)),
+            ("08", None),
+            ("--1", None),
+            ("0x-1", None),
+            ("1_000", None),
+            ("10k", None),
+            ("", None),
+            ("-9223372036854775808", Some(i64::MIN)),
+            ("9223372036854775808", None),
+        ] {
+            assert_eq!(decode(text), number, "{text}");
+        }
+    }
+}

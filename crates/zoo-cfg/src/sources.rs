@@ -1,0 +1,398 @@
+//! Where settings come from: the command line, the environment, and the files of the machine.
+
+use crate::local_client::local_client;
+use crate::members::listed_members;
+use crate::migration::migrate_from;
+use crate::observer_port::observer_port;
+use crate::peer_auth::peer_auth_rules;
+use crate::settings::shown;
+use crate::text::misunderstood_path;
+use crate::{
+    AdminPort, AuditSettings, Class, ConfigError, Define, EncryptionSettings, KerberosSettings,
+    MetricsPort, Origin, PeerKerberosSettings, PropertiesError, Property, ServerConfig, Settings,
+    Warning, find_key, parse_properties,
+};
+use replica::auth::PeerAuthRules;
+use shell_std::DataDirectories;
+use shell_std::tls::TlsOptions;
+use std::collections::{BTreeMap, BTreeSet};
+use std::env;
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use zk_types::Membership;
+
+/// A server as its arguments, its environment and its files describe it.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Configured {
+    /// The settings of the first release.
+    pub server: ServerConfig,
+    /// The members with their roles, groups and weights; empty if a majority of them all decides.
+    pub members: Membership,
+    /// Which ports speak TLS.
+    pub encryption: EncryptionSettings,
+    /// Tries to bind the election port; `None` for as many as it takes (`electionPortBindRetry`).
+    pub election_port_tries: Option<u32>,
+    /// Passwords and Kerberos tickets between servers (`quorum.auth.*`).
+    pub peer_auth: PeerAuthRules,
+    /// The keys for such tickets.
+    pub peer_kerberos: PeerKerberosSettings,
+    /// Where the servers of the ensemble take learners whose data this server begins with (`migrate.from`).
+    pub migrate_from: Vec<(String, u16)>,
+    /// The port at which observers may follow this server; `None` if only leaders have observers (`observerMasterPort`).
+    pub observer_port: Option<u16>,
+    /// How many observers are sent a snapshot at once; `None` for the default (`leader.maxConcurrentSnapSyncs`).
+    pub observer_snapshots_max: Option<u32>,
+    /// The key to which clients prove who they are by Kerberos.
+    pub kerberos: Option<KerberosSettings>,
+    /// Where the audit log goes; `None` without one.
+    pub audit: Option<AuditSettings>,
+    /// Threads for the connections of clients; `None` for what suits the machine (`vivarium.ioThreads`).
+    pub io_threads: Option<u32>,
+    /// The ports for Prometheus.
+    pub metrics: Vec<MetricsPort>,
+    /// The HTTP port for operators.
+    pub admin: Option<AdminPort>,
+    /// The keys and values of the configuration file, in its order and without secrets.
+    pub file: Vec<(String, String)>,
+    /// The system properties of Java with the same effect as the settings, without secrets.
+    pub system_properties: BTreeMap<String, String>,
+    /// The configuration file, if there is one.
+    pub path: Option<PathBuf>,
+    /// Log lines about the settings.
+    pub warnings: Vec<Warning>,
+}
+
+/// Why the configuration cannot be loaded.
+#[derive(Debug, thiserror::Error)]
+pub enum LoadError {
+    /// The config file cannot be read.
+    #[error("cannot read the configuration file {path}: {1}", path = .0.display())]
+    Unreadable(PathBuf, #[source] io::Error),
+    /// The config file is not a valid properties file.
+    #[error("{path}: {1}", path = .0.display())]
+    Properties(PathBuf, #[source] PropertiesError),
+    /// The settings in this file, or in the arguments, break a rule.
+    #[error("{0}: {1}")]
+    Config(String, #[source] ConfigError),
+    /// The arguments are invalid.
+    #[error("{0}")]
+    Arguments(String),
+}
+
+/// The server that the arguments and the environment describe, and the log lines about its settings.
+///
+/// # Errors
+/// For a file that cannot be read, and for settings with which no server starts.
+pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadError> {
+    let (defines, mut warnings) = defines(given)?;
+    let (name, properties) = properties(arguments)?;
+    if let [file] = arguments {
+        warnings.extend(unread_scripts(Path::new(file), &defines));
+    }
+    let wrong = |source| LoadError::Config(name.clone(), source);
+    let (mut settings, more) = Settings::resolve(&properties, &defines).map_err(wrong)?;
+    warnings.extend(more);
+    warnings.extend(check_directories(&mut settings, &holds_data));
+    let read = |path: &Path| fs::read(path);
+    let built = ServerConfig::build(&settings, &read);
+    let (server, more) = built.map_err(|error| wrong(with_misspellings(error, &warnings)))?;
+    warnings.extend(more);
+    let members = if server.servers.is_empty() {
+        Membership::default()
+    } else {
+        listed_members(&settings, &read, &mut warnings).map_err(wrong)?
+    };
+    let encryption = EncryptionSettings::build(&settings, &server).map_err(wrong)?;
+    warnings.extend(encryption.trusts_no_client());
+    let (peer_auth, peer_kerberos) = peer_auth_rules(&settings, &read).map_err(wrong)?;
+    let migrate_from = migrate_from(&settings).map_err(wrong)?;
+    let observer_port = observer_port(&settings).map_err(wrong)?;
+    let kerberos = KerberosSettings::build(&settings, &read).map_err(wrong)?;
+    let audit = AuditSettings::build(&settings).map_err(wrong)?;
+    let tries = settings.count("electionPortBindRetry");
+    let metrics = MetricsPort::build(&settings, &mut warnings).map_err(wrong)?;
+    let admin = AdminPort::build(&settings, &mut warnings).map_err(wrong)?;
+    let file = properties.into_iter().map(|Property { key, value, .. }| {
+        let value = shown(&key, &value);
+        (key, value)
+    });
+    Ok(Configured {
+        server,
+        members,
+        encryption,
+        peer_auth,
+        peer_kerberos,
+        migrate_from,
+        observer_port,
+        observer_snapshots_max: settings.count("leader.maxConcurrentSnapSyncs"),
+        kerberos,
+        audit,
+        path: match arguments {
+            [file] => Some(PathBuf::from(file)),
+            _ => None,
+        },
+        election_port_tries: Some(tries.unwrap_or(3)).filter(|tries| *tries > 0),
+        io_threads: settings.count("vivarium.ioThreads"),
+        metrics,
+        admin,
+        file: file.collect(),
+        system_properties: settings.system_properties(),
+        warnings,
+    })
+}
+
+/// The client port of the server that a config file describes, with TLS settings if it has no plaintext port.
+///
+/// # Errors
+/// When the file cannot be read, or names no client port.
+pub fn client_port_of(file: &str) -> Result<(String, Option<TlsOptions>), LoadError> {
+    let (defines, _) = defines(&[])?;
+    let (path, properties) = properties(&[file.to_owned()])?;
+    let found = Settings::resolve(&properties, &defines)
+        .and_then(|(settings, _)| local_client(&settings, &|path| fs::read(path)));
+    found.map_err(|source| LoadError::Config(path, source))
+}
+
+/// Adds the warnings about misspelt keys that the error names, since a server that fails to start logs no warnings.
+fn with_misspellings(error: ConfigError, warnings: &[Warning]) -> ConfigError {
+    let text = error.to_string();
+    let explains = |warning: &&Warning| {
+        let meant = warning
+            .text
+            .strip_suffix("`?")
+            .and_then(|text| text.rsplit_once('`'));
+        meant.is_some_and(|(_, meant)| text.contains(meant))
+    };
+    match warnings.iter().find(explains) {
+        Some(warning) => ConfigError::Rule(format!("{text} ({})", warning.text)),
+        None => error,
+    }
+}
+
+/// Whether a server has run in the directory.
+fn holds_data(directory: &Path) -> bool {
+    directory.join(DataDirectories::SUBDIRECTORY).exists()
+}
+
+/// Warns about directory names that probably do not mean what their author intended.
+fn check_directories(settings: &mut Settings, holds_data: &dyn Fn(&Path) -> bool) -> Vec<Warning> {
+    let mut warnings = Vec::new();
+    for key in ["dataDir", "dataLogDir"] {
+        let Some((value, place)) = settings.get(key) else {
+            continue;
+        };
+        let value = value.to_owned();
+        let path = Path::new(&value);
+        let name = shown(key, &value);
+        if let Some(why) = misunderstood_path(&value) {
+            warnings.push(Warning::act(format!(
+                "{place}: {key} is read literally as the directory `{name}`: {why}"
+            )));
+        } else if path.is_relative() && !value.is_empty() && !value.starts_with('.') {
+            let whole = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+            warnings.push(Warning::act(format!(
+                "{place}: {key}={name} is relative to the working directory and resolves to {}; use an absolute path",
+                whole.display()
+            )));
+        }
+        let as_latin_1 = value.bytes().map(char::from).collect::<String>();
+        if as_latin_1 != value && !holds_data(path) && holds_data(Path::new(&as_latin_1)) {
+            // Version 0.1 read every file as ISO-8859-1.
+            warnings.push(Warning::act(format!(
+                "{place}: the data is still in {as_latin_1}; stop the server and rename that directory \
+                 to {value}"
+            )));
+            settings.set(key, &as_latin_1, place);
+        }
+    }
+    warnings
+}
+
+/// The properties of the file, or those of the arguments in its place.
+fn properties(arguments: &[String]) -> Result<(String, Vec<Property>), LoadError> {
+    if let [port, data_dir, rest @ ..] = arguments {
+        if port.parse::<u16>().is_err() {
+            return Err(LoadError::Arguments(format!(
+                "`{port}` is not a port number; pass one config file, or PORT DATADIR [TICKTIME] \
+                 [MAXCNXNS]"
+            )));
+        }
+        // Apache ZooKeeper has no limit on connections in this form.
+        let connections_max = rest.get(1).map_or("0", String::as_str);
+        let mut pairs = vec![
+            ("clientPort", port.as_str()),
+            ("dataDir", data_dir),
+            ("maxClientCnxns", connections_max),
+        ];
+        pairs.extend(rest.first().map(|ticks| ("tickTime", ticks.as_str())));
+        let properties = pairs.into_iter().map(|(key, value)| Property {
+            line: 1,
+            key: key.to_owned(),
+            value: value.to_owned(),
+        });
+        return Ok(("the arguments".to_owned(), properties.collect()));
+    }
+    let path = PathBuf::from(arguments.first().expect("clap wants at least one"));
+    let bytes = fs::read(&path).map_err(|source| LoadError::Unreadable(path.clone(), source))?;
+    let properties =
+        parse_properties(&bytes).map_err(|source| LoadError::Properties(path.clone(), source))?;
+    Ok((path.display().to_string(), properties))
+}
+
+/// The `-D` arguments of the environment, and then of the command line: the last value counts.
+fn defines(given: &[String]) -> Result<(Vec<Define>, Vec<Warning>), LoadError> {
+    let mut defines = Vec::new();
+    let mut warnings = Vec::new();
+    for variable in ["SERVER_JVMFLAGS", "JVMFLAGS"] {
+        let flags = env::var_os(variable).unwrap_or_default();
+        let flags = flags.to_string_lossy();
+        let (properties, others): (Vec<&str>, Vec<&str>) = flags
+            .split_whitespace()
+            .partition(|flag| flag.starts_with("-D"));
+        defines.extend(properties.iter().map(|flag| parse_define(&flag[2..])));
+        if !others.is_empty() {
+            warnings.push(Warning::note(format!(
+                "{variable}: ignoring {}; only -D flags have an effect",
+                others.join(" ")
+            )));
+        }
+    }
+    for define in given {
+        if !define.contains('=') {
+            return Err(LoadError::Arguments(format!(
+                "-D{define} must be -D<key>=<value>"
+            )));
+        }
+        defines.push(parse_define(define));
+    }
+    Ok((defines, warnings))
+}
+
+/// Warnings about flags in the scripts beside the configuration file that Apache's `zkServer.sh` runs first. Without
+/// these flags clients may not have to prove who they are.
+fn unread_scripts(configuration: &Path, defines: &[Define]) -> Vec<Warning> {
+    let mut warnings = Vec::new();
+    for name in ["zookeeper-env.sh", "java.env"] {
+        let script = configuration.with_file_name(name);
+        let text = fs::read(&script).unwrap_or_default();
+        let text = String::from_utf8_lossy(&text);
+        let flags: Vec<&str> = unread_flags(&text, defines).into_iter().collect();
+        if !flags.is_empty() {
+            warnings.push(Warning::act(format!(
+                "{} is only read by zkServer.sh, so its flags {} have no effect; set the keys in {}, or put \
+                 the flags in the SERVER_JVMFLAGS environment variable",
+                script.display(),
+                flags.join(", "),
+                configuration.display()
+            )));
+        }
+    }
+    warnings
+}
+
+/// The names of the flags `-D` in a script that have an effect here and are not among `defines`.
+fn unread_flags<'t>(script: &'t str, defines: &[Define]) -> BTreeSet<&'t str> {
+    let has_effect = |name: &str| {
+        let (key, origin) = match name.strip_prefix("zookeeper.") {
+            Some(key) => (key, Origin::Property),
+            None => (name, Origin::BareProperty),
+        };
+        find_key(key).is_some_and(|group| group.class == Class::Works && group.origin == origin)
+    };
+    let lines = script.lines();
+    let lines = lines.filter(|line| !line.trim_start().starts_with('#'));
+    let words = lines.flat_map(|line| line.split([' ', '\t', '"', '\'']));
+    let flags = words.filter_map(|word| word.strip_prefix("-D")?.split_once('='));
+    flags
+        .map(|(name, _)| name)
+        .filter(|name| has_effect(name) && defines.iter().all(|define| define.name != *name))
+        .collect()
+}
+
+fn parse_define(text: &str) -> Define {
+    let (name, value) = text.split_once('=').unwrap_or((text, ""));
+    Define {
+        name: name.to_owned(),
+        value: value.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Place;
+
+    fn check(value: &str, with_data: &[&str]) -> (Settings, Vec<Warning>) {
+        let mut settings = Settings::default();
+        settings.set("dataDir", value, Place::Line(1));
+        let holds_data = |path: &Path| with_data.iter().any(|known| Path::new(known) == path);
+        let warnings = check_directories(&mut settings, &holds_data);
+        (settings, warnings)
+    }
+
+    #[test]
+    fn a_directory_name_that_was_meant_otherwise_is_a_warning() {
+        for value in [
+            "/x/data # the disk",
+            "\"/x/data\"",
+            "'/x/data'",
+            "~/zk",
+            "${HOME}/zk",
+            "$HOME/zk",
+            "C:zk",
+            "C:\\zk",
+        ] {
+            let (settings, warnings) = check(value, &[]);
+            assert_eq!(settings.get("dataDir"), Some((value, Place::Line(1))));
+            assert!(warnings[0].matters && warnings[0].text.contains(value));
+        }
+        for plain in ["/x/data", "./data", "/x/#1", "/x/a b"] {
+            assert_eq!(check(plain, &[]).1, [], "{plain}");
+        }
+        assert!(check("data", &[]).1[0].text.contains("/data;"));
+    }
+
+    #[test]
+    fn flags_that_only_the_script_of_apache_reads_are_named() {
+        let script = "# -Dzookeeper.skipACL=yes\n\
+            export SERVER_JVMFLAGS=\"$SERVER_JVMFLAGS -Xmx1g -Djava.security.auth.login.config=/jaas\n\
+            -Dzookeeper.sessionRequireClientSASLAuth=true\"\n\
+            JVMFLAGS='-Dzookeeper.log.dir=/log -Djute.maxbuffer=9 -Dzookeeper.tickTime=1'\n";
+        let unread = unread_flags(script, &[parse_define("jute.maxbuffer=9")]);
+        let expected = [
+            "java.security.auth.login.config",
+            "zookeeper.sessionRequireClientSASLAuth",
+        ];
+        assert!(unread.into_iter().eq(expected));
+    }
+
+    #[test]
+    fn a_port_and_a_directory_are_a_server_without_a_limit_on_connections() {
+        let connections_max = |arguments: &[&str]| {
+            let arguments: Vec<String> = arguments.iter().map(ToString::to_string).collect();
+            let config = load(&arguments, &[]).unwrap().server;
+            config.replica.connections_per_ip_max
+        };
+        assert_eq!(connections_max(&["2181", "/d"]), 0);
+        assert_eq!(connections_max(&["2181", "/d", "500"]), 0);
+        assert_eq!(connections_max(&["2181", "/d", "500", "7"]), 7);
+    }
+
+    #[test]
+    fn data_of_version_0_1_is_found_under_the_name_that_it_read() {
+        let directory = |with_data: &[&str]| {
+            let (settings, warnings) = check("/donn\u{e9}es", with_data);
+            (
+                settings.get("dataDir").unwrap().0.to_owned(),
+                warnings.len(),
+            )
+        };
+        assert_eq!(directory(&[]), ("/donn\u{e9}es".to_owned(), 0));
+        assert_eq!(
+            directory(&["/donn\u{c3}\u{a9}es"]),
+            ("/donn\u{c3}\u{a9}es".to_owned(), 1)
+        );
+    }
+}
