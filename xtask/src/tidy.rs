@@ -23,7 +23,7 @@ Usage: cargo xtask tidy [--quick]
   --quick   Skip the checks that compile code.";
 
 /// Crates that know no clock, no socket, no file and no thread.
-const PURE: [&str; 17] = [
+const PURE: [&str; 18] = [
     "zk-types",
     "auth",
     "jute",
@@ -39,6 +39,7 @@ const PURE: [&str; 17] = [
     "client-core",
     "recipes",
     "ops-core",
+    "server-metrics",
     "apache-files",
     "apache-peer",
 ];

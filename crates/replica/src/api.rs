@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use auth::AuthRules;
 use core::time::Duration;
 use serde::{Deserialize, Serialize};
+pub use server_metrics::Facts;
 use zk_types::ServerId;
 
 /// One client connection, in one incarnation; given out by the shell and never used again.
@@ -96,25 +97,6 @@ pub enum FourLetterWords {
     All,
     /// These, and `srvr` always.
     Only(Vec<String>),
-}
-
-/// Facts of the process around a server; printed, never decided upon.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Facts {
-    /// Version in Apache's form: `3.9.5-<revision>, built on MM/DD/YYYY HH:MM UTC`.
-    pub version: String,
-    /// The lines of `envi`, in order.
-    pub environment: Vec<(String, String)>,
-    /// Client port as configured, −1 for none.
-    pub client_port: i32,
-    /// `dataDir` as configured.
-    pub data_dir: String,
-    /// `dataLogDir` as configured.
-    pub data_log_dir: String,
-    /// Election port of this server, 0 for a server that stands alone.
-    pub election_port: u16,
-    /// Quorum port of this server, 0 for a server that stands alone.
-    pub quorum_port: u16,
 }
 
 /// Whether a connection is read.

@@ -1,15 +1,13 @@
 //! The port for Prometheus: `GET /metrics`.
 
 mod certificates;
-mod exposition;
 mod process;
 
 use crate::http::{Body, Method, Port, Request, Response, Site};
 use crate::server_handle::ServerHandle;
 pub(crate) use certificates::Certificates;
-pub(crate) use exposition::decimal;
-use exposition::{Format, Page};
 use replica::Replica;
+use server_metrics::prometheus::{Format, Page};
 use std::time::Duration;
 use vivarium_log::Log;
 use zoo_cfg::MetricsPort;
@@ -88,3 +86,6 @@ impl Site for Metrics {
 
 /// Longer than the usual scrape intervals of Prometheus, 15 seconds and a minute.
 const IDLE_MAX: Duration = Duration::from_secs(90);
+
+#[cfg(test)]
+mod tests;

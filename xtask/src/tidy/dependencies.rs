@@ -30,7 +30,7 @@ const LIBRARIES: [&str; 18] = [
 
 /// For each pure crate, the crates of this workspace it may know. Types, then wire beside domain,
 /// then the two machines made of them; a wire crate may know a domain crate, never the reverse.
-const LAYERS: [(&str, &[&str]); 17] = [
+const LAYERS: [(&str, &[&str]); 18] = [
     ("zk-types", &[]),
     ("auth", &["zk-types"]),
     ("jute", &[]),
@@ -52,6 +52,7 @@ const LAYERS: [(&str, &[&str]); 17] = [
             "auth",
             "jute",
             "ops-core",
+            "server-metrics",
             "session",
             "wal",
             "watch",
@@ -65,6 +66,17 @@ const LAYERS: [(&str, &[&str]); 17] = [
     ("client-core", &["auth", "jute", "zk-proto", "zk-types"]),
     ("recipes", &["client-core", "zk-types"]),
     ("ops-core", &["zk-types", "znode-tree"]),
+    (
+        "server-metrics",
+        &[
+            "auth",
+            "session",
+            "zab-core",
+            "zk-proto",
+            "zk-types",
+            "znode-tree",
+        ],
+    ),
     ("apache-files", &["jute", "zk-proto", "zk-types"]),
     (
         "apache-peer",

@@ -27,14 +27,13 @@ const ORDERED: [&str; 12] = [
 ];
 
 /// The machines of a server: folders of `replica`, and the struct of each with its state. Only
-/// `replica.rs` knows every machine. Every machine counts, and `report` defines the counts.
-const MACHINES: [(&str, &str); 6] = [
+/// `replica.rs` knows every machine.
+const MACHINES: [(&str, &str); 5] = [
     ("endpoints", "Endpoints"),
     ("clients", "Clients"),
     ("order", "Order"),
     ("leader", "Leader"),
     ("state", "State"),
-    ("report", "Report"),
 ];
 
 /// The path of a module within its crate; the root is empty.
@@ -231,7 +230,7 @@ fn faults_of_machines(
             continue;
         };
         for other in used.iter().filter_map(machine_of) {
-            if other != own && other != "report" {
+            if other != own {
                 faults.push(format!(
                     "{} imports `{other}`: pass what it needs through replica.rs",
                     module.join("::")

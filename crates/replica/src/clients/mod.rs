@@ -288,14 +288,14 @@ impl Clients {
     /// The connections for four-letter words, without their answers.
     pub(crate) fn show_connections(&self) -> Vec<ConnectionShown> {
         let shown = |connection: &Connection| ConnectionShown {
-            conn: connection.conn,
+            conn: connection.conn.0,
             ip: connection.ip,
             port: connection.port,
             session: connection.session(),
             timeout_ms: connection.timeout_ms,
             accepted: connection.accepted,
             is_encrypted: connection.is_encrypted,
-            reading: connection.reading,
+            is_reading: connection.reading == crate::api::Reading::Resumed,
             received: connection.received,
             queued: 0,
             answers: Default::default(),

@@ -33,7 +33,7 @@ impl Replica {
     /// The connections of clients.
     pub fn client_connections(&self) -> Vec<ClientConnection> {
         let shown = self.show(FourLetterWord::Cons).connections;
-        shown.into_iter().map(ClientConnection::from).collect()
+        shown.iter().map(ClientConnection::new).collect()
     }
 
     /// The deadlines at which this server expires sessions, with the sessions.
@@ -46,24 +46,19 @@ impl Replica {
 
     /// The paths with data watches, by session.
     pub fn watches_by_session(&self) -> Vec<(SessionId, Vec<String>)> {
-        let server = self.show(FourLetterWord::Wchc);
-        let watches = server.state.watches.by_watcher();
-        let watches = watches.filter_map(|(conn, paths)| {
-            let paths = paths.into_iter().map(str::to_owned);
-            Some((server.session_of(conn)?, paths.collect()))
-        });
-        watches.collect()
+        let watches = self.show(FourLetterWord::Wchc).watches.by_session;
+        let owned = |(session, paths): (_, Vec<&str>)| {
+            (session, paths.into_iter().map(str::to_owned).collect())
+        };
+        watches.into_iter().map(owned).collect()
     }
 
     /// The sessions with data watches, by path.
     pub fn watches_by_path(&self) -> Vec<(String, Vec<SessionId>)> {
-        let server = self.show(FourLetterWord::Wchp);
-        let watches = server.state.watches.by_path();
-        let watches = watches.map(|(path, conns)| {
-            let sessions = conns.into_iter().filter_map(|conn| server.session_of(conn));
-            (path.to_owned(), sessions.collect())
-        });
-        watches.collect()
+        let watches = self.show(FourLetterWord::Wchp).watches.by_path.into_iter();
+        watches
+            .map(|(path, sessions)| (path.to_owned(), sessions))
+            .collect()
     }
 
     /// How many connections have data watches, how many paths are watched, and how many watches there are.

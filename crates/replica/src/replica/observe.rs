@@ -1,8 +1,13 @@
 //! What can be seen of a server from outside: by operators, and by oracles.
 
 use super::Replica;
-use crate::report::{ConnectionShown, Metric, Report, Server, lists_connections};
+use crate::api::ConnId;
+use crate::migration::is_old_server;
+use alloc::string::String;
 use alloc::vec::Vec;
+use server_metrics::{
+    ConfigShown, ConnectionShown, Metric, Report, Server, WatchesShown, lists_connections,
+};
 use session::Sessions;
 use wal::Finding;
 use zab_core::{Role, Summary};
@@ -109,7 +114,7 @@ impl Replica {
         let mut connections = Vec::new();
         if lists_connections(word) {
             let with_answers = |shown: ConnectionShown| {
-                let (queued, answers) = self.order.show_connection(shown.conn);
+                let (queued, answers) = self.order.show_connection(ConnId(shown.conn));
                 ConnectionShown {
                     queued,
                     answers,
@@ -130,11 +135,14 @@ impl Replica {
         Server {
             now: self.now,
             wall: self.wall,
-            config: &self.config,
+            config: self.show_config(word),
             membership: &self.members,
             has_observer_masters: self.has_observer_masters,
             mode: self.clients.mode(),
-            migration: self.migration_stage(),
+            migration: self
+                .migration_stage()
+                .map(|stage| stage.srvr_lines(self.config.me)),
+            follows_old_ensemble: matches!(self.role, Role::Following { leader, .. } if is_old_server(leader)),
             zab: Summary {
                 role: self.role,
                 ..self.zab.summary()
@@ -143,7 +151,55 @@ impl Replica {
             order: self.order.show(),
             leader,
             state: self.state.show(),
+            watches: self.show_watches(word, &connections),
             connections,
         }
+    }
+
+    fn show_config(&self, word: FourLetterWord) -> ConfigShown<'_> {
+        let config = &self.config;
+        ConfigShown {
+            me: config.me,
+            facts: &config.facts,
+            tick: config.tick,
+            init_limit: config.init_limit,
+            sync_limit: config.sync_limit,
+            connections_per_ip_max: config.connections_per_ip_max,
+            session_timeout_min: config.session_timeout_min,
+            session_timeout_max: config.session_timeout_max,
+            membership: if word == FourLetterWord::Conf {
+                config.reconfig.text_of(&self.members)
+            } else {
+                String::new()
+            },
+        }
+    }
+
+    /// `connections` are sorted by their IDs.
+    fn show_watches(
+        &self,
+        word: FourLetterWord,
+        connections: &[ConnectionShown],
+    ) -> WatchesShown<'_> {
+        let session_of = |conn: ConnId| {
+            let index = connections.binary_search_by_key(&conn.0, |one| one.conn);
+            connections[index.ok()?].session
+        };
+        let (table, mut watches) = (self.state.watches(), WatchesShown::default());
+        if word == FourLetterWord::Wchs {
+            watches.totals = self.data_watches();
+        } else if word == FourLetterWord::Wchc {
+            let all = table.by_watcher();
+            watches.by_session = all
+                .filter_map(|(conn, paths)| Some((session_of(conn)?, paths)))
+                .collect();
+        } else if word == FourLetterWord::Wchp {
+            let sessions = |conns: Vec<ConnId>| conns.into_iter().filter_map(session_of).collect();
+            watches.by_path = table
+                .by_path()
+                .map(|(path, conns)| (path, sessions(conns)))
+                .collect();
+        }
+        watches
     }
 }

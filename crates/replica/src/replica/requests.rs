@@ -7,7 +7,7 @@ use crate::between::{FromLeader, ToLeader, encode};
 use crate::clients::{Frame, Known, Stream};
 use crate::io::{Output, RestoreError};
 use crate::notice::Unserved;
-use crate::report::{self, Server};
+use crate::report;
 use zab_core::Role;
 use zab_core::io::Input as ZabInput;
 use zk_proto::{FourLetterWord, FrameError, Incoming};
@@ -35,7 +35,7 @@ impl Replica {
                 Ok(Some(Incoming::Frame(frame))) => self.on_frame(conn, frame),
                 Ok(Some(Incoming::Word(word))) => return self.on_word(conn, word),
                 Ok(None) => match stream.word_without_argument() {
-                    Some(word) if !report::is_allowed(word, &self.show(word)) => {
+                    Some(word) if !report::is_allowed(word, &self.config) => {
                         return self.on_word(conn, word);
                     }
                     Some(_) | None => break,
@@ -105,12 +105,17 @@ impl Replica {
     /// Answers a four-letter word, and closes.
     fn on_word(&mut self, conn: ConnId, word: FourLetterWord) {
         self.clients.on_word(conn);
-        let server: Server<'_> = self.show(word);
-        let has_effect = report::has_effect(word, &server);
-        let bytes = self.report.answer(word, &server).into_bytes();
-        if let Some(command) = report::command_of(word).filter(|_| has_effect) {
-            self.on_command(command);
-        }
+        let text = if report::is_allowed(word, &self.config) {
+            let text = self.report.answer(word, &self.show(word));
+            if let Some(command) = report::command_of(word, self.clients.mode()) {
+                self.on_command(command);
+            }
+            text
+        } else {
+            let name = word.name();
+            alloc::format!("{name} is not executed because it is not in the whitelist.\n")
+        };
+        let bytes = text.into_bytes();
         if !bytes.is_empty() {
             self.outputs.push_back(Output::ClientSend { conn, bytes });
         }

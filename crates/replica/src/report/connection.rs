@@ -1,8 +1,8 @@
 //! One connection of a client, for operators.
 
-use super::server::ConnectionShown;
 use crate::api::Reading;
 use core::net::IpAddr;
+use server_metrics::ConnectionShown;
 use zk_types::{SessionId, WallTime};
 
 /// One connection of a client.
@@ -41,8 +41,8 @@ pub struct ClientConnection {
     pub latency_ms: [u64; 4],
 }
 
-impl From<ConnectionShown> for ClientConnection {
-    fn from(shown: ConnectionShown) -> ClientConnection {
+impl ClientConnection {
+    pub(crate) fn new(shown: &ConnectionShown) -> ClientConnection {
         let (answers, latency) = (&shown.answers, &shown.answers.latency);
         ClientConnection {
             ip: shown.ip,
@@ -51,7 +51,11 @@ impl From<ConnectionShown> for ClientConnection {
             timeout_ms: shown.timeout_ms,
             accepted: shown.accepted,
             is_encrypted: shown.is_encrypted,
-            reading: shown.reading,
+            reading: if shown.is_reading {
+                Reading::Resumed
+            } else {
+                Reading::Paused
+            },
             received: shown.received,
             sent: answers.sent,
             queued: shown.queued,

@@ -175,7 +175,7 @@ impl State {
             counts: &self.counts,
             tree: &self.replicated.tree,
             sessions: &self.replicated.sessions,
-            watches: &self.watches,
+            watches: self.watches.watches(),
             applied: self.replicated.applied,
             digests: &self.digests,
             disk_bytes: self.store.wal().directory_bytes(),

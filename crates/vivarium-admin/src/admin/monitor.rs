@@ -135,5 +135,5 @@ pub(super) fn slow_syncs(durations: &[Metric]) -> u64 {
 }
 
 fn decimal(number: u64, digits: u32) -> Json {
-    Json::Decimal(crate::metrics::decimal(number, digits))
+    Json::Decimal(server_metrics::decimal(number, digits))
 }

@@ -1,6 +1,6 @@
 //! When the certificates in use expire.
 
-use super::exposition::Page;
+use server_metrics::prometheus::Page;
 use shell_std::tls::Expiry;
 use zoo_cfg::Configured;
 

@@ -1,8 +1,8 @@
 //! Facts of the process, under the names that Prometheus' own clients use.
 
-use super::exposition::Page;
 use nix::time::{ClockId, clock_gettime};
 use replica::{Metric, MetricValue};
+use server_metrics::prometheus::Page;
 use std::fs;
 
 /// Adds memory, processor time and descriptors. Systems without `/proc` show no memory.

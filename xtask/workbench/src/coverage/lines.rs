@@ -8,12 +8,9 @@ use std::fmt::Write as _;
 const PERCENT_MIN: usize = 90;
 
 /// The printing of reports, which decides nothing. Adapters for old APIs, in `compat.rs`, do not count either.
-const PRINTING: [&str; 5] = [
+const PRINTING: [&str; 2] = [
     "replica/src/audit_entry.rs",
     "replica/src/report/connection.rs",
-    "replica/src/report/words/",
-    "replica/src/report/table.rs",
-    "replica/src/report/metric.rs",
 ];
 
 /// Files that no run has to reach, and why. Their lines still count against their crate.

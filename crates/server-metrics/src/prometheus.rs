@@ -1,19 +1,24 @@
 //! Metrics as Prometheus reads them. Source: Prometheus, "Exposition formats"; OpenMetrics 1.0.0.
 
-use replica::{Distribution, Durations, Metric, MetricValue};
-use std::fmt::{Display, Write};
+use crate::java::decimal;
+use crate::metric::{Distribution, Durations, Metric, MetricValue};
+use alloc::borrow::ToOwned;
+use alloc::format;
+use alloc::string::String;
+use core::fmt::{Display, Write};
 
 /// The form of a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Format {
+pub enum Format {
     /// Version 0.0.4 of Prometheus.
     Text,
+    /// OpenMetrics 1.0.0.
     OpenMetrics,
 }
 
 impl Format {
     /// The form that a header `Accept` prefers.
-    pub(super) fn wanted(accept: &str) -> Format {
+    pub fn wanted(accept: &str) -> Format {
         let weight = |of: &str| {
             let mut ranges = accept.split(',').map(|range| range.split(';'));
             let mut range = ranges.find(|range| {
@@ -30,7 +35,8 @@ impl Format {
         }
     }
 
-    pub(super) fn media_type(self) -> &'static str {
+    /// The value of the `Content-Type` header.
+    pub fn media_type(self) -> &'static str {
         match self {
             Format::Text => "text/plain; version=0.0.4; charset=utf-8",
             Format::OpenMetrics => "application/openmetrics-text; version=1.0.0; charset=utf-8",
@@ -39,7 +45,7 @@ impl Format {
 }
 
 /// The text that a scrape is answered with.
-pub(super) struct Page<'n> {
+pub struct Page<'n> {
     format: Format,
     /// The names of the wanted metrics; empty for all metrics.
     names: &'n [&'n str],
@@ -47,7 +53,8 @@ pub(super) struct Page<'n> {
 }
 
 impl<'n> Page<'n> {
-    pub(super) fn new(format: Format, names: &'n [&'n str]) -> Page<'n> {
+    /// An empty page that accepts only the metrics in `names`, or all if there are none.
+    pub fn new(format: Format, names: &'n [&'n str]) -> Page<'n> {
         Page {
             format,
             names,
@@ -55,7 +62,8 @@ impl<'n> Page<'n> {
         }
     }
 
-    pub(super) fn finish(mut self) -> String {
+    /// Returns the text.
+    pub fn finish(mut self) -> String {
         if self.format == Format::OpenMetrics {
             self.text.push_str("# EOF\n");
         }
@@ -63,7 +71,7 @@ impl<'n> Page<'n> {
     }
 
     /// One metric of a server. A word becomes the label of a metric that is always 1.
-    pub(super) fn metric(&mut self, metric: &Metric) {
+    pub fn metric(&mut self, metric: &Metric) {
         let (kind, name) = match metric.value {
             MetricValue::Text(_) => ("gauge", format!("vivarium_{}", metric.name)),
             MetricValue::Gauge(_) | MetricValue::Decimal(..) | MetricValue::GaugeByNode(_) => {
@@ -74,7 +82,6 @@ impl<'n> Page<'n> {
             }
             MetricValue::Distribution(_) => ("summary", metric.name.to_owned()),
             MetricValue::Durations(_) => ("histogram", metric.name.to_owned()),
-            _ => return,
         };
         let unit = match metric.unit {
             "" | "seconds" => String::new(),
@@ -94,19 +101,18 @@ impl<'n> Page<'n> {
             MetricValue::Durations(of) => self.histogram(&name, of),
             MetricValue::GaugeByNode(numbers) => self.by_node(&name, numbers),
             MetricValue::CounterByNode(counts) => self.by_node(&name, counts),
-            _ => {}
         }
     }
 
     /// A gauge of this program.
-    pub(super) fn gauge(&mut self, name: &str, help: &str, value: f64) {
+    pub fn gauge(&mut self, name: &str, help: &str, value: f64) {
         if self.begin(name, "gauge", help) {
             self.sample(name, "", value);
         }
     }
 
     /// A gauge with one sample for each value of a label. It is left out if there are none.
-    pub(super) fn gauges(&mut self, name: &str, help: &str, by: &str, samples: &[(&str, u64)]) {
+    pub fn gauges(&mut self, name: &str, help: &str, by: &str, samples: &[(&str, u64)]) {
         if !samples.is_empty() && self.begin(name, "gauge", help) {
             for (key, value) in samples {
                 self.sample(name, &label(by, key), value);
@@ -115,7 +121,7 @@ impl<'n> Page<'n> {
     }
 
     /// A counter of Vivarium's own; the name ends in `_total`.
-    pub(super) fn total(&mut self, name: &str, help: &str, value: f64) {
+    pub fn total(&mut self, name: &str, help: &str, value: f64) {
         let family = match self.format {
             Format::Text => name,
             Format::OpenMetrics => name.trim_end_matches("_total"),
@@ -193,16 +199,31 @@ fn label(name: &str, value: &str) -> String {
     format!("{{{name}=\"{value}\"}}")
 }
 
-/// `number` divided by ten to the power of `decimals`.
-pub(crate) fn decimal(number: u64, decimals: u32) -> String {
-    let whole = 10_u64.pow(decimals);
-    let width = usize::try_from(decimals).expect("a few");
-    let mut text = format!("{}.{:0width$}", number / whole, number % whole);
-    while text.ends_with('0') && !text.ends_with(".0") {
-        text.pop();
-    }
-    text
-}
-
 #[cfg(test)]
-mod tests;
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_form_is_the_one_that_a_scraper_prefers() {
+        let prometheus = "application/openmetrics-text;version=1.0.0;q=0.6,\
+        application/openmetrics-text;version=0.0.1;q=0.5,text/plain;version=0.0.4;q=0.2,*/*;q=0.1";
+        for (accept, format) in [
+            (prometheus, Format::OpenMetrics),
+            ("application/openmetrics-text", Format::OpenMetrics),
+            (
+                "text/plain, application/openmetrics-text; q=0.5",
+                Format::Text,
+            ),
+            ("application/openmetrics-text;q=0", Format::Text),
+            ("*/*", Format::Text),
+            ("", Format::Text),
+        ] {
+            assert_eq!(Format::wanted(accept), format, "{accept}");
+        }
+    }
+
+    #[test]
+    fn labels_are_escaped() {
+        assert_eq!(label("key", "a\"b\\c\nd"), "{key=\"a\\\"b\\\\c\\nd\"}");
+    }
+}

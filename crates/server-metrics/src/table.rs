@@ -21,7 +21,7 @@ pub(super) fn metrics(report: &Report, server: &Server<'_>) -> Vec<Metric> {
     let mut rows = about_the_server(server);
     rows.extend(traffic(report, server));
     rows.extend(contents(server));
-    if !server.stands_alone() {
+    if !server.is_standalone() {
         rows.extend(ensemble(report, server));
     }
     rows.extend(quotas(server));
@@ -44,7 +44,7 @@ fn about_the_server(server: &Server<'_>) -> Vec<Metric> {
             server.state(),
         ),
     ]);
-    if !server.stands_alone() {
+    if !server.is_standalone() {
         let phase = match server.zab.role {
             Role::Looking => "looking",
             Role::LeadingPrepare { epoch: None } => "leading - discovery",
@@ -194,7 +194,7 @@ fn contents(server: &Server<'_>) -> [Metric; 8] {
             "watch_count",
             "watches",
             "Watches of this server's clients.",
-            state.watches.watches(),
+            state.watches,
         ),
         gauge(
             "ephemerals_count",

@@ -32,7 +32,8 @@ fn types(page: &str) -> BTreeMap<String, String> {
         } else if !line.starts_with('#') {
             let name = line.split(['{', ' ']).next().unwrap();
             let suffix = name.strip_prefix(current);
-            assert!(suffix.is_some_and(is_suffix), "{line} is below {current}");
+            let known = ["", "_count", "_sum", "_bucket", "_total"].map(Some);
+            assert!(known.contains(&suffix), "{line} is below {current}");
             let (_, value) = line.rsplit_once(' ').unwrap();
             value.parse::<f64>().unwrap();
         }
@@ -97,31 +98,4 @@ fn a_scrape_may_ask_for_single_metrics() {
         types.into_keys().collect::<Vec<_>>(),
         ["fsynctime", "znode_count"]
     );
-}
-
-#[test]
-fn the_form_is_the_one_that_a_scraper_prefers() {
-    let prometheus = "application/openmetrics-text;version=1.0.0;q=0.6,\
-        application/openmetrics-text;version=0.0.1;q=0.5,text/plain;version=0.0.4;q=0.2,*/*;q=0.1";
-    for (accept, format) in [
-        (prometheus, Format::OpenMetrics),
-        ("application/openmetrics-text", Format::OpenMetrics),
-        (
-            "text/plain, application/openmetrics-text; q=0.5",
-            Format::Text,
-        ),
-        ("application/openmetrics-text;q=0", Format::Text),
-        ("*/*", Format::Text),
-        ("", Format::Text),
-    ] {
-        assert_eq!(Format::wanted(accept), format, "{accept}");
-    }
-}
-
-#[test]
-fn labels_are_escaped_and_numbers_keep_their_digits() {
-    assert_eq!(label("key", "a\"b\\c\nd"), "{key=\"a\\\"b\\\\c\\nd\"}");
-    assert_eq!(decimal(50, 6), "0.00005");
-    assert_eq!(decimal(1_000_000, 6), "1.0");
-    assert_eq!(decimal(999, 3), "0.999");
 }

@@ -1,6 +1,6 @@
 //! `conf`, `envi` and `dirs`.
 
-use crate::report::server::{Mode, Server};
+use crate::server::{Mode, Server};
 use alloc::string::String;
 use core::fmt::Write;
 
@@ -11,7 +11,7 @@ pub(super) fn configuration(server: &Server<'_>) -> String {
     let (log_bytes, data_bytes) = server.state.disk_bytes;
     let mut text = String::new();
     // A server that stands alone has no number in Apache's view.
-    let number = if server.stands_alone() {
+    let number = if server.is_standalone() {
         0
     } else {
         config.me.0
@@ -30,7 +30,7 @@ pub(super) fn configuration(server: &Server<'_>) -> String {
         config.session_timeout_max.as_millis(),
         number,
     );
-    if !server.stands_alone() {
+    if !server.is_standalone() {
         let _ = write!(
             text,
             "initLimit={}\nsyncLimit={}\nelectionAlg=3\nelectionPort={}\nquorumPort={}\n\
@@ -42,9 +42,9 @@ pub(super) fn configuration(server: &Server<'_>) -> String {
             u8::from(server.observes()),
         );
     }
-    if !server.stands_alone() && server.mode != Mode::ReadOnly {
+    if !server.is_standalone() && server.mode != Mode::ReadOnly {
         text.push_str("membership: \n");
-        text.push_str(&config.reconfig.text_of(server.membership));
+        text.push_str(&config.membership);
     }
     text
 }

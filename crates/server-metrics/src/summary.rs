@@ -14,7 +14,7 @@ pub(crate) struct Summary {
 }
 
 impl Summary {
-    /// Takes one measurement into account.
+    /// Records one measurement.
     pub(crate) fn record(&mut self, value: u64) {
         self.count += 1;
         self.sum = self.sum.saturating_add(value);
@@ -43,19 +43,19 @@ impl Summary {
     }
 }
 
-/// A [`Summary`] that also knows how the measurements are spread.
+/// The count, sum, range and percentiles of a series of measurements.
 ///
 /// Values below 64 are kept apart; above, 32 buckets share each power of two, so a percentile is
 /// at most one part in 32 too low. The buckets take at most 8 KiB.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Percentiles {
+pub struct Percentiles {
     summary: Summary,
     buckets: Vec<u32>,
 }
 
 impl Percentiles {
-    /// Takes one measurement into account.
-    pub(crate) fn record(&mut self, value: u64) {
+    /// Records one measurement.
+    pub fn record(&mut self, value: u64) {
         self.summary.record(value);
         let bucket = bucket_of(value);
         if bucket >= self.buckets.len() {

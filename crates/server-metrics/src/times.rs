@@ -2,10 +2,9 @@
 
 use super::metric::Durations;
 
-/// How many durations were at most as long as each of [`BOUNDS_MICROS`], and longer than the bound
-/// before.
+/// A histogram of durations, with fixed bounds from 50 microseconds to 10 seconds.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Times {
+pub struct Times {
     buckets: [u64; BOUNDS_MICROS.len()],
     longer: u64,
     sum_micros: u64,
@@ -13,7 +12,7 @@ pub(crate) struct Times {
 
 impl Times {
     /// Counts one duration.
-    pub(crate) fn record(&mut self, micros: u64) {
+    pub fn record(&mut self, micros: u64) {
         self.sum_micros = self.sum_micros.saturating_add(micros);
         let bucket = BOUNDS_MICROS.partition_point(|bound| *bound < micros);
         *self.buckets.get_mut(bucket).unwrap_or(&mut self.longer) += 1;

@@ -4,7 +4,6 @@ mod brief;
 mod metrics;
 mod sessions;
 mod settings;
-mod text;
 
 use super::Report;
 use super::server::{Mode, Server};
@@ -15,7 +14,7 @@ use zk_proto::FourLetterWord;
 const NOT_SERVING: &str = "This ZooKeeper instance is not currently serving requests\n";
 
 /// Whether the answer to a word says something of single connections.
-pub(crate) fn lists_connections(word: FourLetterWord) -> bool {
+pub fn lists_connections(word: FourLetterWord) -> bool {
     matches!(
         word,
         FourLetterWord::Stat
@@ -57,7 +56,7 @@ pub(super) fn text(report: &Report, word: FourLetterWord, server: &Server<'_>) -
         FourLetterWord::Dump => sessions::dump(server),
         FourLetterWord::Mntr => metrics::all(&report.metrics(server)),
         FourLetterWord::Wchs => sessions::watches_in_brief(server),
-        FourLetterWord::Wchc => sessions::watches_by_session(server),
-        FourLetterWord::Wchp => sessions::watches_by_path(server),
+        FourLetterWord::Wchc => sessions::watches(&server.watches.by_session),
+        FourLetterWord::Wchp => sessions::watches(&server.watches.by_path),
     }
 }

@@ -6,7 +6,7 @@ use time::OffsetDateTime;
 use zk_types::WallTime;
 
 /// `number` with so many decimals as a Java double, which has no zeros at its end but the first.
-pub(super) fn decimal(number: u64, decimals: u32) -> String {
+pub fn decimal(number: u64, decimals: u32) -> String {
     let whole = 10_u64.pow(decimals);
     let width = usize::try_from(decimals).expect("a few");
     let mut text = format!("{}.{:0width$}", number / whole, number % whole);
@@ -17,7 +17,7 @@ pub(super) fn decimal(number: u64, decimals: u32) -> String {
 }
 
 /// A stamp as `Sun Nov 22 04:26:49 UTC 2026`.
-pub(super) fn java_date(at: WallTime) -> String {
+pub(crate) fn java_date(at: WallTime) -> String {
     let Ok(date) = OffsetDateTime::from_unix_timestamp(at.0.div_euclid(1_000)) else {
         return String::from("<NA>");
     };
@@ -42,6 +42,7 @@ mod tests {
     #[test]
     fn decimals_are_those_of_java() {
         assert_eq!(decimal(0, 4), "0.0");
+        assert_eq!(decimal(50, 6), "0.00005");
         assert_eq!(decimal(19_895, 4), "1.9895");
         assert_eq!(decimal(25_000, 4), "2.5");
         assert_eq!(decimal(600_000, 6), "0.6");

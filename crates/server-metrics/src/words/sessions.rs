@@ -1,10 +1,11 @@
 //! `dump`, `wchs`, `wchc`, `wchp` and `hash`.
 
-use super::text::java_date;
-use crate::report::server::{Server, SessionSet};
+use crate::java::java_date;
+use crate::server::{Server, SessionSet};
+use alloc::format;
 use alloc::string::String;
-use core::fmt::Write;
-use watch::DataWatches;
+use alloc::vec::Vec;
+use core::fmt::{Display, Write};
 use zk_types::{Instant, WallTime};
 
 /// Sessions, ephemeral nodes and connections.
@@ -47,45 +48,19 @@ fn session_set(server: &Server<'_>, SessionSet(buckets): &SessionSet, text: &mut
     }
 }
 
-/// Watches in brief: those on data alone, as everywhere in these words.
+/// `wchs`.
 pub(super) fn watches_in_brief(server: &Server<'_>) -> String {
-    let DataWatches {
-        watchers: connections,
-        paths,
-        pairs: all,
-    } = server.state.watches.data_watches();
-    let mut text = String::new();
-    let _ = write!(
-        text,
-        "{connections} connections watching {paths} paths\nTotal watches:{all}\n"
-    );
-    text
+    let [connections, paths, all] = server.watches.totals;
+    format!("{connections} connections watching {paths} paths\nTotal watches:{all}\n")
 }
 
-/// Watched paths by session.
-pub(super) fn watches_by_session(server: &Server<'_>) -> String {
+/// `wchc` and `wchp`: each key, followed by its values.
+pub(super) fn watches(groups: &[(impl Display, Vec<impl Display>)]) -> String {
     let mut text = String::new();
-    for (conn, paths) in server.state.watches.by_watcher() {
-        if let Some(session) = server.session_of(conn) {
-            let _ = writeln!(text, "{session}");
-            for path in paths {
-                let _ = writeln!(text, "\t{path}");
-            }
-        }
-    }
-    text.push('\n');
-    text
-}
-
-/// Sessions by watched path.
-pub(super) fn watches_by_path(server: &Server<'_>) -> String {
-    let mut text = String::new();
-    for (path, conns) in server.state.watches.by_path() {
-        let _ = writeln!(text, "{path}");
-        for conn in conns {
-            if let Some(session) = server.session_of(conn) {
-                let _ = writeln!(text, "\t{session}");
-            }
+    for (key, values) in groups {
+        let _ = writeln!(text, "{key}");
+        for value in values {
+            let _ = writeln!(text, "\t{value}");
         }
     }
     text.push('\n');

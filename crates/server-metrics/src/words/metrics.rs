@@ -1,7 +1,7 @@
 //! `mntr`: one line for each number.
 
-use super::text::decimal;
-use crate::report::metric::{Distribution, Metric, MetricValue};
+use crate::java::decimal;
+use crate::metric::{Distribution, Metric, MetricValue};
 use alloc::format;
 use alloc::string::String;
 use core::fmt::{Display, Write};

@@ -1,8 +1,7 @@
 //! `srvr`, `stat` and `cons`.
 
-use super::text::decimal;
-use crate::api::Reading;
-use crate::report::server::{ConnectionShown, Mode, Server};
+use crate::java::decimal;
+use crate::server::{ConnectionShown, Mode, Server};
 use alloc::format;
 use alloc::string::String;
 use core::fmt::Write;
@@ -44,7 +43,7 @@ pub(super) fn server(server: &Server<'_>, clients: Clients) -> String {
     );
     // Whoever reads a mode knows that nothing before it is missing, if the connection broke.
     if let Some(migration) = &server.migration {
-        text.push_str(&migration.srvr_lines(server.config.me));
+        text.push_str(migration);
     }
     let _ = writeln!(
         text,
@@ -92,10 +91,7 @@ pub(super) fn connections(server: &Server<'_>) -> String {
 }
 
 fn head_of_line(connection: &ConnectionShown) -> String {
-    let interest = match connection.reading {
-        Reading::Resumed => 1,
-        Reading::Paused => 0,
-    };
+    let interest = u8::from(connection.is_reading);
     format!(
         " /{}:{}[{interest}](queued={},recved={},sent={}",
         connection.ip,

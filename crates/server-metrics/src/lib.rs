@@ -1,0 +1,166 @@
+#![no_std]
+#![forbid(unsafe_code)]
+#![doc = include_str!("../README.md")]
+
+extern crate alloc;
+
+mod counts;
+mod java;
+mod metric;
+pub mod prometheus;
+mod server;
+mod summary;
+mod table;
+mod times;
+mod words;
+
+pub use counts::{
+    Answers, ClientCounts, EnsembleCounts, Fired, Latency, LeaderCounts, OrderCounts, Sizes,
+    StateCounts, whole_ms,
+};
+pub use java::decimal;
+pub use metric::{Distribution, Durations, Metric, MetricValue};
+pub use server::{
+    ClientsShown, ConfigShown, ConnectionShown, Facts, LeaderShown, Mode, OrderShown, Server,
+    SessionSet, StateShown, WatchesShown,
+};
+pub use summary::Percentiles;
+pub use times::Times;
+pub use words::lists_connections;
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use table::{durations, metrics};
+use zab_core::Role;
+use zab_core::io::Note;
+use zk_proto::FourLetterWord;
+use zk_types::Instant;
+
+/// What no other machine measures: the server's roles and its process.
+#[derive(Clone)]
+pub struct Report {
+    started: Instant,
+    /// Since when this server looks for a leader.
+    looking: Option<Instant>,
+    /// Since when clients are not served.
+    not_serving: Option<Instant>,
+    /// Since when this server leads.
+    leading: Option<Instant>,
+    roles: RoleCounts,
+    /// Open file descriptors, and the limit.
+    descriptors: (u64, u64),
+    /// What `gtmk` shows; nothing is traced.
+    trace_mask: i64,
+}
+
+/// Counts of elections and synchronisations, with times in milliseconds.
+#[derive(Clone, Debug, Default)]
+struct RoleCounts {
+    looked: u64,
+    /// Learners that were brought up by records alone.
+    diffs: u64,
+    /// Learners that were brought up by a snapshot.
+    snapshots: u64,
+    elections: Percentiles,
+    unavailable: Percentiles,
+    leader_unavailable: Percentiles,
+}
+
+impl Report {
+    /// Of a server that starts: it looks for a leader and serves no clients.
+    pub fn new(now: Instant) -> Self {
+        Report {
+            started: now,
+            looking: Some(now),
+            not_serving: Some(now),
+            leading: None,
+            roles: RoleCounts::default(),
+            descriptors: (0, 0),
+            trace_mask: 306,
+        }
+    }
+
+    /// The role is another one from now on.
+    pub fn on_role(&mut self, now: Instant, role: Role) {
+        let since = |began: Instant| whole_ms(now.since(began));
+        self.leading = None;
+        match role {
+            Role::Looking => {
+                self.roles.looked += 1;
+                self.looking.get_or_insert(now);
+                self.not_serving.get_or_insert(now);
+                return;
+            }
+            Role::LeadingPrepare { .. } | Role::FollowingPrepare { .. } => {
+                self.not_serving.get_or_insert(now);
+            }
+            Role::Leading { .. } | Role::Following { .. } => {
+                let began = self.not_serving.take();
+                if let Some(began) = began {
+                    self.roles.unavailable.record(since(began));
+                }
+                if let Role::Leading { .. } = role {
+                    self.leading = Some(now);
+                    if let Some(began) = began {
+                        self.roles.leader_unavailable.record(since(began));
+                    }
+                }
+            }
+        }
+        if let Some(began) = self.looking.take() {
+            self.roles.elections.record(since(began));
+        }
+    }
+
+    /// The protocol said something worth a count.
+    pub fn on_note(&mut self, note: &Note) {
+        match note {
+            Note::Synchronising { plan: "SNAP", .. } => self.roles.snapshots += 1,
+            Note::Synchronising { .. } => self.roles.diffs += 1,
+            Note::Elected { .. }
+            | Note::IllegalMessage { .. }
+            | Note::Contradiction { .. }
+            | Note::QuorumLost
+            | Note::Standing(_)
+            | Note::LockedOut { .. }
+            | Note::CounterExhausted
+            | Note::DiskStalled
+            | _ => {}
+        }
+    }
+
+    /// The shell read how many file descriptors the process has, and may have.
+    pub fn on_descriptors(&mut self, descriptors: (u64, u64)) {
+        self.descriptors = descriptors;
+    }
+
+    /// Counts from 0 again, for `srst`.
+    pub fn reset(&mut self) {
+        self.roles = RoleCounts::default();
+    }
+
+    /// Every metric of the server.
+    pub fn metrics(&self, server: &Server<'_>) -> Vec<Metric> {
+        metrics(self, server)
+    }
+
+    /// Durations in full, which Apache does not measure.
+    pub fn durations(server: &Server<'_>) -> Vec<Metric> {
+        durations(server).into()
+    }
+
+    /// What `gtmk` shows.
+    pub fn trace_mask(&self) -> i64 {
+        self.trace_mask
+    }
+
+    /// Sets what `gtmk` shows.
+    pub fn set_trace_mask(&mut self, mask: i64) {
+        self.trace_mask = mask;
+    }
+
+    /// The text that answers a four-letter word.
+    pub fn answer(&self, word: FourLetterWord, server: &Server<'_>) -> String {
+        words::text(self, word, server)
+    }
+}
