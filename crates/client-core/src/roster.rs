@@ -2,8 +2,7 @@
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use core::net::IpAddr;
-use zk_types::{ClientAddress, Member, Membership};
+use zk_types::{ClientAddress, Member, Membership, is_wildcard_host};
 
 /// The servers that a client may use. A name keeps its number for ever, so several clients can share a roster, and an
 /// attempt at a connection can outlast a change. Names are never resolved here.
@@ -117,11 +116,10 @@ fn address(member: &Member, transport: Transport) -> Option<String> {
         Transport::Plain => member.client.as_ref()?,
         Transport::Tls => member.secure_client.as_ref().or(member.client.as_ref())?,
     };
-    let is_any = |host: &str| host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified());
     let others = member.addresses.iter().map(|address| &address.host);
     let host = core::iter::once(host)
         .chain(others)
-        .find(|host| !is_any(host))?;
+        .find(|host| !is_wildcard_host(host))?;
     let (host, port) = (host.clone(), *port);
     Some(ClientAddress { host, port }.to_string())
 }

@@ -20,7 +20,7 @@ use std::path::{self, Path};
 use std::thread;
 use std::time::Duration;
 use tokio::signal::unix::{Signal, SignalKind, signal};
-use zk_types::Membership;
+use zk_types::{Membership, is_wildcard_host};
 use zoo_cfg::Configured;
 
 #[expect(deprecated, reason = "released names stay")]
@@ -209,7 +209,7 @@ pub(crate) fn basic_settings(config: ServerConfig, log: Log) -> Result<ServerSet
             })?;
     let client_address = match &config.client_host {
         None => BoundPort::wildcard(config.client_port),
-        Some(host) if host == "0.0.0.0" => BoundPort::wildcard(config.client_port),
+        Some(host) if is_wildcard_host(host) => BoundPort::wildcard(config.client_port),
         Some(host) => resolve(host, config.client_port)?,
     };
     let own = config.own_line().cloned();
@@ -345,7 +345,7 @@ fn facts_of(config: &ServerConfig) -> Facts {
 /// they are.
 fn listen_at(listen: PeerListenOn, host: &str, port: u16) -> Result<SocketAddr, ServeError> {
     match listen {
-        PeerListenOn::OwnAddress if host != "0.0.0.0" => resolve(host, port),
+        PeerListenOn::OwnAddress if !is_wildcard_host(host) => resolve(host, port),
         // Java takes `0.0.0.0` for all addresses, those of IPv6 included.
         PeerListenOn::OwnAddress | PeerListenOn::AllAddresses => Ok(BoundPort::wildcard(port)),
     }

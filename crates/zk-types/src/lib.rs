@@ -29,7 +29,9 @@ pub use bytes::Bytes;
 pub use error_code::ErrorCode;
 pub use ids::{Epoch, ServerId, SessionId, Zxid};
 pub use keeper::{KeeperOp, KeeperTxn};
-pub use member::{ClientAddress, Member, MemberAddress, PeerRole, ServerLineError};
+pub use member::{
+    ClientAddress, Member, MemberAddress, PeerRole, ServerLineError, is_wildcard_host,
+};
 pub use membership::{Membership, MembershipError};
 #[cfg(mutants)]
 pub use mutants::{activate_mutant, mutant_is_active};

@@ -7,6 +7,14 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
+use core::net::IpAddr;
+
+/// Whether a host is `0.0.0.0` or `::`, in any spelling. A server can listen on such an address, but nobody can connect
+/// to it.
+pub fn is_wildcard_host(host: &str) -> bool {
+    let ip = host.trim_matches(['[', ']']).parse::<IpAddr>();
+    ip.is_ok_and(|ip| ip.is_unspecified())
+}
 
 /// One server of an ensemble.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -241,5 +249,20 @@ fn bracketed(host: &str) -> String {
         format!("[{host}]")
     } else {
         host.to_owned()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_wildcard_host;
+
+    #[test]
+    fn every_spelling_of_the_wildcard_address_is_recognised() {
+        for host in ["0.0.0.0", "::", "[::]", "::0", "0:0:0:0:0:0:0:0"] {
+            assert!(is_wildcard_host(host), "{host}");
+        }
+        for host in ["", "0", "::1", "127.0.0.1", "0.0.0.0.example", "localhost"] {
+            assert!(!is_wildcard_host(host), "{host}");
+        }
     }
 }

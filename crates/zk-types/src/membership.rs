@@ -211,7 +211,7 @@ impl Membership {
         let mut listed = self.clone();
         let is_wildcard = |member: &Member| {
             let mut hosts = member.addresses.iter().map(|address| &*address.host);
-            hosts.any(|host| ["0.0.0.0", "::"].contains(&host))
+            hosts.any(crate::member::is_wildcard_host)
         };
         for (id, known) in before.iter() {
             if let Some(member) = listed.members.get_mut(&id)

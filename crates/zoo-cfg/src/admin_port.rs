@@ -8,6 +8,7 @@ use super::values::{number, rule};
 use shell_std::Accepts;
 use shell_std::tls::{ClientAuth, TlsOptions};
 use std::time::Duration;
+use zk_types::is_wildcard_host;
 
 /// The HTTP port for operators (`admin.*`).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -111,7 +112,7 @@ impl AdminPort {
         }
         let idle = settings.count("admin.idleTimeout").filter(|ms| *ms > 0);
         Ok(AdminPort {
-            host: (!["0.0.0.0", "::"].contains(&host)).then(|| host.to_owned()),
+            host: (!is_wildcard_host(host)).then(|| host.to_owned()),
             port: u16::try_from(port).expect("it is at most 65535"),
             command_url: url.to_owned(),
             idle: Duration::from_millis(idle.unwrap_or(30_000).into()),

@@ -7,6 +7,7 @@ use super::settings::{ConfigError, Settings};
 use super::values::{ReadFile, rule};
 use shell_std::tls::TlsOptions;
 use std::path::Path;
+use zk_types::is_wildcard_host;
 
 /// The client port as `host:port`, with TLS settings if the server has no plaintext port. The tool then presents the
 /// server's own certificate.
@@ -34,8 +35,8 @@ pub(crate) fn local_client(
     let address = client_address(settings, own)?;
     let is_tls = !has_port && secure_address(settings)?.as_ref() == Some(&address);
     let (host, port) = address;
-    let server = match host.as_deref() {
-        None | Some("0.0.0.0" | "::") => format!("localhost:{port}"),
+    let server = match host.filter(|host| !is_wildcard_host(host)) {
+        None => format!("localhost:{port}"),
         Some(host) if host.contains(':') => format!("[{host}]:{port}"),
         Some(host) => format!("{host}:{port}"),
     };

@@ -6,6 +6,7 @@ use super::encryption::PortTls;
 use super::settings::{ConfigError, Settings, Warning};
 use super::values::{number, strict_boolean};
 use shell_std::Accepts;
+use zk_types::is_wildcard_host;
 
 /// A port for Prometheus (`metricsProvider.*`).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,7 +61,7 @@ impl MetricsPort {
         };
         let host = settings.get("metricsProvider.httpHost");
         let host = host.map(|(host, _)| host.trim_matches(['[', ']']));
-        let host = host.filter(|host| !["", "0.0.0.0", "::"].contains(host));
+        let host = host.filter(|host| !host.is_empty() && !is_wildcard_host(host));
         let port = |number, tls| MetricsPort {
             host: host.map(str::to_owned),
             port: u16::try_from(number).expect("it is at most 65535"),

@@ -2,6 +2,7 @@
 
 use super::settings::{ConfigError, Settings};
 use super::values::rule;
+use zk_types::is_wildcard_host;
 
 /// The address of `secureClientPort`: the host, if one is set, and the port.
 pub(super) fn secure_address(
@@ -12,7 +13,7 @@ pub(super) fn secure_address(
     })?;
     let host = settings.get("secureClientPortAddress");
     let host = host.map(|(host, _)| host.trim_matches(['[', ']']).to_owned());
-    let host = host.filter(|host| !["", "0.0.0.0", "::"].contains(&host.as_str()));
+    let host = host.filter(|host| !host.is_empty() && !is_wildcard_host(host));
     if port.is_none() && host.is_some() {
         return Err(rule(
             "secureClientPortAddress is set but secureClientPort is not; set both or neither",

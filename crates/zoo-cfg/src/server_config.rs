@@ -16,7 +16,7 @@ use std::io;
 use std::net::ToSocketAddrs;
 use std::path::PathBuf;
 use std::time::Duration;
-use zk_types::ServerId;
+use zk_types::{ServerId, is_wildcard_host};
 
 /// The configuration of a server.
 #[derive(Clone, Debug)]
@@ -140,7 +140,7 @@ pub(super) fn client_address(
     let host = settings
         .get("clientPortAddress")
         .map(|(host, _)| host.trim_matches(['[', ']']));
-    let is_any = |host: &str| ["", "0.0.0.0", "::"].contains(&host);
+    let is_any = |host: &str| host.is_empty() || is_wildcard_host(host);
     let host = host.filter(|host| !is_any(host)).map(str::to_owned);
     let from_line = own.and_then(|line| line.client.as_ref());
     match (port, from_line) {

@@ -4,7 +4,7 @@ use alloc::borrow::ToOwned;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
-use zk_types::{Member, Membership, ServerId};
+use zk_types::{Member, Membership, ServerId, is_wildcard_host};
 
 /// The state of a member that serves clients.
 #[derive(Clone, Debug)]
@@ -41,7 +41,7 @@ pub(super) fn client_address(member: &Member) -> Option<String> {
     let client = member.client.as_ref()?;
     let quorum_hosts = member.addresses.iter().map(|address| &address.host);
     let mut hosts = [&client.host].into_iter().chain(quorum_hosts);
-    let host = hosts.find(|host| !["0.0.0.0", "::"].contains(&host.as_str()))?;
+    let host = hosts.find(|host| !is_wildcard_host(host))?;
     let (open, close) = if host.contains(':') {
         ("[", "]")
     } else {

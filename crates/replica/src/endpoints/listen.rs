@@ -4,7 +4,7 @@ use super::dialable;
 use crate::addresses::{ListenAddress, PortRole};
 use alloc::vec::Vec;
 use core::net::{IpAddr, Ipv6Addr, SocketAddr};
-use zk_types::{ClientAddress, Member, mutant};
+use zk_types::{ClientAddress, Member, is_wildcard_host, mutant};
 
 /// The listeners of one server.
 #[derive(Clone)]
@@ -80,7 +80,7 @@ fn move_client_port(listeners: &mut [ListenAddress], client: &ClientAddress) {
     };
     if listener.address.port() != client.port {
         let ip = match client.host.parse::<IpAddr>() {
-            Ok(ip) if ip.is_unspecified() => Ipv6Addr::UNSPECIFIED.into(),
+            _ if is_wildcard_host(&client.host) => Ipv6Addr::UNSPECIFIED.into(),
             Ok(ip) => ip,
             // The next start resolves the name.
             Err(_) => listener.address.ip(),

@@ -23,7 +23,9 @@ use files::Files;
 use listen::Listeners;
 use zab_core::LinkId;
 use zab_node::links::{AddressBook, PeerPort};
-use zk_types::{Instant, Member, MemberAddress, Membership, PeerRole, ServerId, mutant};
+use zk_types::{
+    Instant, Member, MemberAddress, Membership, PeerRole, ServerId, is_wildcard_host, mutant,
+};
 
 /// The member lists that a server knows from its log.
 #[derive(Clone, Copy)]
@@ -359,7 +361,7 @@ impl Endpoints {
 
 /// A wildcard address is only of use to the server that listens on it.
 fn is_wildcard(address: &MemberAddress) -> bool {
-    ["0.0.0.0", "::"].contains(&&*address.host)
+    is_wildcard_host(&address.host)
 }
 
 /// A member's addresses, if other servers can connect to them.

@@ -12,7 +12,6 @@ use base64::engine::general_purpose::STANDARD;
 use futures::future::{join_all, try_join_all};
 use replica::Replica;
 use std::fmt::Display;
-use std::net::IpAddr;
 use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
@@ -22,7 +21,7 @@ use vivarium_client::{
 use vivarium_shell::acl;
 use vivarium_shell::four_letter;
 use vivarium_shell::status::{Status, read};
-use zk_types::Member;
+use zk_types::{Member, is_wildcard_host};
 
 const PAGE: &str = include_str!("console/page.html");
 const SCRIPT: &str = include_str!("console/script.js");
@@ -123,10 +122,7 @@ fn door(server: &Member, own: Option<&Member>, port: u16) -> Option<String> {
     let at = host(server)?;
     match &server.client {
         Some(client) => {
-            let is_any = client
-                .host
-                .parse()
-                .is_ok_and(|ip: IpAddr| ip.is_unspecified());
+            let is_any = is_wildcard_host(&client.host);
             let at = if is_any { &at } else { &client.host };
             Some(address(at, client.port))
         }

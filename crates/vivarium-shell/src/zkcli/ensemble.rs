@@ -7,7 +7,7 @@ use crate::zkcli::watches::keep;
 use serde_json::json;
 use std::fs;
 use vivarium_client::{Client, Node};
-use zk_types::Membership;
+use zk_types::{Membership, is_wildcard_host};
 use zoo_cfg::parse_properties;
 
 pub(crate) async fn config(client: &Client, call: &Call) -> Result<Answer, Failure> {
@@ -109,7 +109,7 @@ fn connect_string(config: &str) -> String {
             .filter(|client| !client.is_empty())?;
         let port = client.rsplit(':').next()?;
         match client.rsplit_once(':') {
-            Some((host, _)) if host != "0.0.0.0" && host != "[::]" => Some(client.to_owned()),
+            Some((host, _)) if !is_wildcard_host(host) => Some(client.to_owned()),
             Some(_) | None => {
                 let (host, _) = peer.split_at(
                     peer.rfind(']')
