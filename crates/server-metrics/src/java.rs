@@ -5,7 +5,7 @@ use alloc::string::String;
 use time::OffsetDateTime;
 use zk_types::WallTime;
 
-/// `number` with so many decimals as a Java double, which has no zeros at its end but the first.
+/// `number` divided by ten to the power of `decimals`, printed as Java prints a double.
 pub fn decimal(number: u64, decimals: u32) -> String {
     let whole = 10_u64.pow(decimals);
     let width = usize::try_from(decimals).expect("a few");
@@ -16,7 +16,7 @@ pub fn decimal(number: u64, decimals: u32) -> String {
     text
 }
 
-/// A stamp as `Sun Nov 22 04:26:49 UTC 2026`.
+/// A time as `Sun Nov 22 04:26:49 UTC 2026`.
 pub(crate) fn java_date(at: WallTime) -> String {
     let Ok(date) = OffsetDateTime::from_unix_timestamp(at.0.div_euclid(1_000)) else {
         return String::from("<NA>");

@@ -19,13 +19,13 @@ pub use counts::{
     StateCounts, whole_ms,
 };
 pub use java::decimal;
-pub use metric::{Distribution, Durations, Metric, MetricValue};
+pub use metric::{Distribution, Metric, MetricValue};
 pub use server::{
     ClientsShown, ConfigShown, ConnectionShown, Facts, LeaderShown, Mode, OrderShown, Server,
     SessionSet, StateShown, WatchesShown,
 };
 pub use summary::Percentiles;
-pub use times::Times;
+pub use times::{Durations, Times};
 pub use words::lists_connections;
 
 use alloc::string::String;
@@ -36,7 +36,7 @@ use zab_core::io::Note;
 use zk_proto::FourLetterWord;
 use zk_types::Instant;
 
-/// What no other machine measures: the server's roles and its process.
+/// Statistics of a server's elections and process, and the entry point for metrics and four-letter words.
 #[derive(Clone)]
 pub struct Report {
     started: Instant,
@@ -57,9 +57,9 @@ pub struct Report {
 #[derive(Clone, Debug, Default)]
 struct RoleCounts {
     looked: u64,
-    /// Learners that were brought up by records alone.
+    /// Learners synchronised from the log.
     diffs: u64,
-    /// Learners that were brought up by a snapshot.
+    /// Learners synchronised from a snapshot.
     snapshots: u64,
     elections: Percentiles,
     unavailable: Percentiles,
@@ -67,7 +67,7 @@ struct RoleCounts {
 }
 
 impl Report {
-    /// Of a server that starts: it looks for a leader and serves no clients.
+    /// For a server that is starting, and so is looking for a leader.
     pub fn new(now: Instant) -> Self {
         Report {
             started: now,
@@ -80,7 +80,7 @@ impl Report {
         }
     }
 
-    /// The role is another one from now on.
+    /// Records a change of role.
     pub fn on_role(&mut self, now: Instant, role: Role) {
         let since = |began: Instant| whole_ms(now.since(began));
         self.leading = None;
@@ -112,29 +112,22 @@ impl Report {
         }
     }
 
-    /// The protocol said something worth a count.
+    /// Records a protocol event.
     pub fn on_note(&mut self, note: &Note) {
-        match note {
-            Note::Synchronising { plan: "SNAP", .. } => self.roles.snapshots += 1,
-            Note::Synchronising { .. } => self.roles.diffs += 1,
-            Note::Elected { .. }
-            | Note::IllegalMessage { .. }
-            | Note::Contradiction { .. }
-            | Note::QuorumLost
-            | Note::Standing(_)
-            | Note::LockedOut { .. }
-            | Note::CounterExhausted
-            | Note::DiskStalled
-            | _ => {}
+        if let Note::Synchronising { plan, .. } = note {
+            match *plan {
+                "SNAP" => self.roles.snapshots += 1,
+                _ => self.roles.diffs += 1,
+            }
         }
     }
 
-    /// The shell read how many file descriptors the process has, and may have.
+    /// Records the number of open file descriptors, and their limit.
     pub fn on_descriptors(&mut self, descriptors: (u64, u64)) {
         self.descriptors = descriptors;
     }
 
-    /// Counts from 0 again, for `srst`.
+    /// Resets the counters, for `srst`.
     pub fn reset(&mut self) {
         self.roles = RoleCounts::default();
     }
@@ -144,9 +137,9 @@ impl Report {
         metrics(self, server)
     }
 
-    /// Durations in full, which Apache does not measure.
+    /// Histograms of durations, which Apache does not have.
     pub fn durations(server: &Server<'_>) -> Vec<Metric> {
-        durations(server).into()
+        durations(server)
     }
 
     /// What `gtmk` shows.

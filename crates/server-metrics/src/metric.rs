@@ -1,6 +1,7 @@
 //! What a metric is.
 
 use super::summary::Percentiles;
+use super::times::{Durations, Times};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
@@ -24,15 +25,15 @@ pub struct Metric {
 pub enum MetricValue {
     /// A word or a version.
     Text(String),
-    /// A present value.
+    /// A current value.
     Gauge(i128),
-    /// The same with so many decimals: the number is `.0` divided by ten to the power of `.1`.
+    /// A gauge with decimals: `.0` divided by ten to the power of `.1`.
     Decimal(u64, u32),
-    /// Something that only grows, until `srst`.
+    /// A total that only grows, until `srst`.
     Counter(u64),
-    /// Many measurements of the same thing.
+    /// A summary of measurements.
     Distribution(Distribution),
-    /// Durations by their length.
+    /// A histogram of durations.
     Durations(Durations),
     /// A gauge for several top-level nodes.
     GaugeByNode(Vec<(String, i128)>),
@@ -40,36 +41,22 @@ pub enum MetricValue {
     CounterByNode(Vec<(String, u64)>),
 }
 
-/// How measurements are spread.
+/// A summary of measurements.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Distribution {
-    /// How many there were.
+    /// The number of measurements.
     pub count: u64,
-    /// All of them together.
+    /// Their sum.
     pub sum: u64,
     /// The smallest measurement, or 0.
     pub min: u64,
     /// The largest measurement, or 0.
     pub max: u64,
-    /// What 500, 950, 990 and 999 of a thousand do not exceed; nothing where only the four numbers
-    /// above are measured.
+    /// The 500th, 950th, 990th and 999th permille; empty for a basic summary.
     pub permilles: Vec<(u32, u64)>,
-    /// The quantiles that Apache's provider for Prometheus shows instead: the value that 500 of a thousand
-    /// measurements do not exceed and, where `permilles` has values, the same for 900, 950, 990 and 999.
+    /// The permilles that Prometheus shows: the 500th and, unless the summary is basic, 900, 950, 990 and 999.
     pub quantiles: Vec<(u32, u64)>,
-}
-
-/// Durations by their length.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Durations {
-    /// Upper bounds in microseconds, each with the number of durations up to the bound.
-    pub buckets: Vec<(u64, u64)>,
-    /// The number of durations.
-    pub count: u64,
-    /// The sum of the durations, in microseconds.
-    pub sum_micros: u64,
 }
 
 impl Distribution {
@@ -148,4 +135,13 @@ pub(super) fn advanced(
 ) -> Metric {
     let of = Distribution::new(of, &[500, 950, 990, 999], &[500, 900, 950, 990, 999]);
     row(name, unit, help, MetricValue::Distribution(of))
+}
+
+pub(super) fn histogram(name: &'static str, help: &'static str, of: &Times) -> Metric {
+    row(
+        name,
+        "seconds",
+        help,
+        MetricValue::Durations(of.durations()),
+    )
 }

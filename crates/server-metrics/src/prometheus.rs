@@ -1,13 +1,14 @@
 //! Metrics as Prometheus reads them. Source: Prometheus, "Exposition formats"; OpenMetrics 1.0.0.
 
 use crate::java::decimal;
-use crate::metric::{Distribution, Durations, Metric, MetricValue};
+use crate::metric::{Distribution, Metric, MetricValue};
+use crate::times::Durations;
 use alloc::borrow::ToOwned;
 use alloc::format;
 use alloc::string::String;
 use core::fmt::{Display, Write};
 
-/// The form of a page.
+/// An exposition format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
     /// Version 0.0.4 of Prometheus.
@@ -17,7 +18,7 @@ pub enum Format {
 }
 
 impl Format {
-    /// The form that a header `Accept` prefers.
+    /// The format that an `Accept` header prefers.
     pub fn wanted(accept: &str) -> Format {
         let weight = |of: &str| {
             let mut ranges = accept.split(',').map(|range| range.split(';'));
@@ -44,7 +45,7 @@ impl Format {
     }
 }
 
-/// The text that a scrape is answered with.
+/// The response to a scrape.
 pub struct Page<'n> {
     format: Format,
     /// The names of the wanted metrics; empty for all metrics.
@@ -104,7 +105,7 @@ impl<'n> Page<'n> {
         }
     }
 
-    /// A gauge of this program.
+    /// A gauge without labels.
     pub fn gauge(&mut self, name: &str, help: &str, value: f64) {
         if self.begin(name, "gauge", help) {
             self.sample(name, "", value);

@@ -1,6 +1,18 @@
 //! Durations counted by their length, for histograms.
 
-use super::metric::Durations;
+use alloc::vec::Vec;
+
+/// A cumulative histogram of durations.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Durations {
+    /// Upper bounds in microseconds, each with the number of durations up to the bound.
+    pub buckets: Vec<(u64, u64)>,
+    /// The number of durations.
+    pub count: u64,
+    /// The sum of the durations, in microseconds.
+    pub sum_micros: u64,
+}
 
 /// A histogram of durations, with fixed bounds from 50 microseconds to 10 seconds.
 #[derive(Clone, Copy, Debug, Default)]
@@ -17,20 +29,18 @@ impl Times {
         let bucket = BOUNDS_MICROS.partition_point(|bound| *bound < micros);
         *self.buckets.get_mut(bucket).unwrap_or(&mut self.longer) += 1;
     }
-}
 
-impl From<&Times> for Durations {
-    fn from(times: &Times) -> Durations {
+    pub(crate) fn durations(&self) -> Durations {
         let mut count = 0;
-        let buckets = BOUNDS_MICROS.iter().zip(times.buckets);
+        let buckets = BOUNDS_MICROS.iter().zip(self.buckets);
         let buckets = buckets.map(|(bound, more)| {
             count += more;
             (*bound, count)
         });
         Durations {
             buckets: buckets.collect(),
-            count: count + times.longer,
-            sum_micros: times.sum_micros,
+            count: count + self.longer,
+            sum_micros: self.sum_micros,
         }
     }
 }
@@ -50,7 +60,7 @@ mod tests {
         for micros in [0, 50, 51, 10_000_000, 10_000_001] {
             times.record(micros);
         }
-        let durations = Durations::from(&times);
+        let durations = times.durations();
         assert_eq!(durations.buckets[..3], [(50, 2), (100, 3), (250, 3)]);
         assert_eq!(durations.buckets[15], (10_000_000, 4));
         assert_eq!((durations.count, durations.sum_micros), (5, 20_000_102));
