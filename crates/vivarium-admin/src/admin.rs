@@ -1,4 +1,4 @@
-//! The HTTP port for operators: Apache's admin commands, and probes.
+//! The admin port: Apache's admin commands, probes and the console.
 //!
 //! Source: `operations.md` §7.
 
@@ -13,7 +13,7 @@ mod restore;
 mod snapshot;
 mod super_user;
 
-use crate::http::{Body, Method, Port, Request, Response, Site};
+use crate::http::{Body, Handler, Method, Port, Request, Response};
 use crate::server_handle::ServerHandle;
 use console::Console;
 use json::{Json, Members, member};
@@ -25,21 +25,21 @@ use tokio::sync::{Mutex, Semaphore};
 use vivarium_log::Log;
 use zoo_cfg::{AdminPort, SuperCertificate};
 
-/// Facts of the process that the port shows, beside the state of the server.
+/// What the port shows about the process, besides the server's state.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Known {
+pub(crate) struct ProcessInfo {
     /// The lines of the configuration file, without secrets.
     pub(crate) file: String,
     /// System properties as Java would have them, without secrets.
     pub(crate) properties: BTreeMap<String, String>,
     /// Where the server's snapshots are.
     pub(crate) directory: PathBuf,
-    /// The host of the port for clients; none for all addresses.
+    /// The client port's host; `None` for all addresses.
     pub(crate) client_host: Option<String>,
 }
 
-/// Answers operators until the runtime ends.
-pub(crate) async fn serve(at: AdminPort, known: Known, subject: ServerHandle, log: Log) {
+/// Serves the admin port until the runtime ends.
+pub(crate) async fn serve(at: AdminPort, process: ProcessInfo, server: ServerHandle, log: Log) {
     let port = Port {
         name: "admin server",
         page: at.command_url.clone(),
@@ -51,14 +51,14 @@ pub(crate) async fn serve(at: AdminPort, known: Known, subject: ServerHandle, lo
     let admin = Admin {
         is_local: origin::is_loopback(at.host.as_deref()),
         command_url: at.command_url.clone(),
-        snapshots: Snapshots::new(known.directory.clone(), at.sends_snapshots),
-        known,
+        snapshots: Snapshots::new(process.directory.clone(), at.sends_snapshots),
+        process,
         restores: at.restores,
         super_certificate: at.super_certificate,
         restoring: Arc::default(),
         long_answers: Arc::new(Semaphore::new(LONG_ANSWERS)),
         console: Console::default(),
-        subject,
+        server,
     };
     port.open(admin, log).await;
 }
@@ -68,7 +68,7 @@ struct Admin {
     is_local: bool,
     /// The path above the commands (`admin.commandURL`).
     command_url: String,
-    known: Known,
+    process: ProcessInfo,
     snapshots: Snapshots,
     /// Whether the super user may restore a backup (`admin.restore.enabled`).
     restores: bool,
@@ -76,28 +76,27 @@ struct Admin {
     super_certificate: Option<SuperCertificate>,
     /// Locked while a backup is being restored.
     restoring: Arc<Mutex<()>>,
-    /// Turns for answers that grow with what clients do. A program may take such an answer slowly, and many programs
-    /// must not fill the memory with them.
+    /// Permits for responses whose size depends on the clients, so that slow readers cannot fill the memory with them.
     long_answers: Arc<Semaphore>,
     console: Console,
-    subject: ServerHandle,
+    server: ServerHandle,
 }
 
-impl Site for Admin {
+impl Handler for Admin {
     async fn answer(&self, request: &Request, body: &mut Body<'_>) -> Response {
         if self.is_local && !origin::is_this_machine(request.header("host")) {
-            return Response::sentence(
+            return Response::text(
                 403,
                 "this port is bound to loopback; use localhost or an IP address in the Host header",
             );
         }
         match request.method {
             Method::Get | Method::Head | Method::Post => {}
-            Method::Other => return Response::sentence(405, "only GET and POST are supported"),
+            Method::Other => return Response::text(405, "only GET and POST are supported"),
         }
         match request.path.as_str() {
-            "/livez" => return probes::live(&self.subject).await,
-            "/readyz" => return probes::ready(&self.subject).await,
+            "/livez" => return probes::live(&self.server).await,
+            "/readyz" => return probes::ready(&self.server).await,
             _ => {}
         }
         if let Some(response) = console::serve(self, request, body).await {
@@ -109,7 +108,7 @@ impl Site for Admin {
             Some(name) if name.starts_with('/') => {
                 commands::run(self, &name[1..], request, body).await
             }
-            _ => Response::sentence(404, &format!("the commands are at {}", self.command_url)),
+            _ => Response::text(404, &format!("the commands are at {}", self.command_url)),
         }
     }
 }

@@ -4,7 +4,7 @@
 mod body;
 pub mod client;
 mod connection;
-mod guests;
+mod connections;
 mod https;
 mod port;
 mod request;
@@ -18,7 +18,7 @@ pub(crate) use response::Response;
 use std::future::Future;
 
 /// What a port answers.
-pub(crate) trait Site: Send + Sync + 'static {
+pub(crate) trait Handler: Send + Sync + 'static {
     /// The body need not be read.
     fn answer(
         &self,

@@ -9,7 +9,7 @@ mod server_handle;
 pub use http::client;
 pub use server_handle::ServerHandle;
 
-use admin::Known;
+use admin::ProcessInfo;
 use metrics::Certificates;
 use shell_std::DataDirectories;
 use vivarium_log::Log;
@@ -19,7 +19,7 @@ use zoo_cfg::{AdminPort, Configured, MetricsPort};
 #[derive(Debug)]
 pub struct HttpPorts {
     admin: Option<AdminPort>,
-    known: Known,
+    process: ProcessInfo,
     metrics: Vec<MetricsPort>,
     certificates: Certificates,
 }
@@ -31,7 +31,7 @@ impl HttpPorts {
         let server = &configured.server;
         HttpPorts {
             admin: configured.admin.clone(),
-            known: Known {
+            process: ProcessInfo {
                 file: lines
                     .map(|(key, value)| format!("{key}={value}\n"))
                     .collect(),
@@ -53,7 +53,7 @@ impl HttpPorts {
             tokio::spawn(metrics::serve(port, server.clone(), certificates, log));
         }
         if let Some(port) = self.admin {
-            tokio::spawn(admin::serve(port, self.known, server.clone(), log));
+            tokio::spawn(admin::serve(port, self.process, server.clone(), log));
         }
         server
     }

@@ -3,7 +3,7 @@
 mod certificates;
 mod process;
 
-use crate::http::{Body, Method, Port, Request, Response, Site};
+use crate::http::{Body, Handler, Method, Port, Request, Response};
 use crate::server_handle::ServerHandle;
 pub(crate) use certificates::Certificates;
 use replica::Replica;
@@ -15,7 +15,7 @@ use zoo_cfg::MetricsPort;
 /// Answers scrapes of a server until the runtime ends.
 pub(crate) async fn serve(
     at: MetricsPort,
-    subject: ServerHandle,
+    server: ServerHandle,
     certificates: Certificates,
     log: Log,
 ) {
@@ -28,7 +28,7 @@ pub(crate) async fn serve(
         tls: at.tls,
     };
     let metrics = Metrics {
-        subject,
+        server,
         certificates,
         with_process: at.with_process,
     };
@@ -36,20 +36,20 @@ pub(crate) async fn serve(
 }
 
 struct Metrics {
-    subject: ServerHandle,
+    server: ServerHandle,
     certificates: Certificates,
     with_process: bool,
 }
 
 impl Metrics {
     async fn page(&self, request: &Request) -> Result<Response, Response> {
-        let look = |replica: &Replica| {
+        let query = |replica: &Replica| {
             let (metrics, durations) = (replica.metrics(), replica.durations());
             // A server without a quorum may still serve readers. Alarms are for those who write.
             let takes_writes = replica.is_serving() && !replica.is_read_only();
             (metrics, durations, takes_writes)
         };
-        let (metrics, durations, takes_writes) = self.subject.ask_briefly(look).await?;
+        let (metrics, durations, takes_writes) = self.server.query_briefly(query).await?;
         let names = request.query.iter().filter(|(key, _)| key == "name[]");
         let names: Vec<&str> = names.map(|(_, name)| name.as_str()).collect();
         let format = Format::wanted(request.header("accept").unwrap_or_default());
@@ -70,16 +70,14 @@ impl Metrics {
     }
 }
 
-impl Site for Metrics {
+impl Handler for Metrics {
     async fn answer(&self, request: &Request, _: &mut Body<'_>) -> Response {
         match (request.method, request.path.as_str()) {
             (Method::Get | Method::Head, "/metrics") => {
                 self.page(request).await.unwrap_or_else(|refusal| refusal)
             }
-            (Method::Get | Method::Head, _) => {
-                Response::sentence(404, "the metrics are at /metrics")
-            }
-            _ => Response::sentence(405, "only GET is supported"),
+            (Method::Get | Method::Head, _) => Response::text(404, "the metrics are at /metrics"),
+            _ => Response::text(405, "only GET is supported"),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A server as the ports for operators see it.
+//! Access to a server's state from the admin and metrics ports.
 
 use crate::http::Response;
 use replica::io::RestoreError;
@@ -19,39 +19,39 @@ pub struct ServerHandle(Arc<Inner>);
 struct Inner {
     inspector: OnceLock<Inspector>,
     clock: Clock,
-    /// For questions whose answers may be long.
-    views: Turn,
-    /// For probes and metrics, which must not wait behind a long answer: whoever asks takes the server for dead then.
-    signs: Turn,
-    /// For what the super user waits for.
-    work: Turn,
+    /// For queries that may take long.
+    views: Queue,
+    /// For probes and metrics, which must not wait behind a long query, or the server would seem dead.
+    probes: Queue,
+    /// For the super user's commands.
+    privileged: Queue,
 }
 
-/// A queue of questions to the server's thread, which answers one at a time.
+/// A queue of queries, which the server's thread runs one at a time.
 #[derive(Debug)]
-struct Turn {
-    /// From when on the server's thread may be asked again.
+struct Queue {
+    /// When the next query may start.
     free_at: Mutex<Instant>,
-    /// How much longer the server's thread is left alone than it was asked.
-    pause_per_look: u32,
+    /// The pause after a query, as a multiple of the query's duration.
+    pause_factor: u32,
 }
 
-impl Turn {
-    fn new(pause_per_look: u32) -> Turn {
-        Turn {
+impl Queue {
+    fn new(pause_factor: u32) -> Queue {
+        Queue {
             free_at: Mutex::new(Instant::ZERO),
-            pause_per_look,
+            pause_factor,
         }
     }
 }
 
 /// Why there is no answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Silence {
-    /// The server still reads its data.
+pub(crate) enum Unavailable {
+    /// The server is loading its data.
     Starting,
-    /// The server's thread does not react.
-    Late,
+    /// The server's thread did not respond in time.
+    TimedOut,
 }
 
 impl ServerHandle {
@@ -60,9 +60,9 @@ impl ServerHandle {
         ServerHandle(Arc::new(Inner {
             inspector: OnceLock::new(),
             clock: Clock::start(),
-            views: Turn::new(PAUSE_PER_VIEW),
-            signs: Turn::new(PAUSE_PER_SIGN),
-            work: Turn::new(PAUSE_PER_WORK),
+            views: Queue::new(PAUSE_PER_VIEW),
+            probes: Queue::new(PAUSE_PER_PROBE),
+            privileged: Queue::new(PAUSE_PER_PRIVILEGED),
         }))
     }
 
@@ -72,43 +72,40 @@ impl ServerHandle {
         before.expect("a server starts once");
     }
 
-    /// What `look` finds out. Clients of the ensemble wait while the server's thread runs `look`, so it
-    /// copies values and does nothing else; and however many programs ask, the thread spends a twentieth of
-    /// its time on them at most.
-    pub(crate) async fn ask<T: Send + 'static>(
+    /// Runs `query` on the server's thread. Clients wait meanwhile, so it should only copy values. However many
+    /// requests arrive, their queries take at most 5% of the thread's time.
+    pub(crate) async fn query<T: Send + 'static>(
         &self,
-        look: impl FnOnce(&Replica) -> T + Send + 'static,
-    ) -> Result<T, Silence> {
-        self.ask_in(|inner| &inner.views, look).await
+        query: impl FnOnce(&Replica) -> T + Send + 'static,
+    ) -> Result<T, Unavailable> {
+        self.query_in(|inner| &inner.views, query).await
     }
 
-    /// As [`ServerHandle::ask`], for what takes no more than some microseconds: does not wait until the thread has recovered
-    /// from longer questions.
-    pub(crate) async fn ask_briefly<T: Send + 'static>(
+    /// As [`ServerHandle::query`], for a query of a few microseconds, which does not wait behind longer ones.
+    pub(crate) async fn query_briefly<T: Send + 'static>(
         &self,
-        look: impl FnOnce(&Replica) -> T + Send + 'static,
-    ) -> Result<T, Silence> {
-        self.ask_in(|inner| &inner.signs, look).await
+        query: impl FnOnce(&Replica) -> T + Send + 'static,
+    ) -> Result<T, Unavailable> {
+        self.query_in(|inner| &inner.probes, query).await
     }
 
-    /// As [`ServerHandle::ask`], for a part of what the super user waits for. Others cannot ask for that, so it may take a
-    /// quarter of the thread's time.
-    pub(crate) async fn ask_at_work<T: Send + 'static>(
+    /// As [`ServerHandle::query`], for the super user, who may take a quarter of the thread's time.
+    pub(crate) async fn query_privileged<T: Send + 'static>(
         &self,
-        look: impl FnOnce(&Replica) -> T + Send + 'static,
-    ) -> Result<T, Silence> {
-        self.ask_in(|inner| &inner.work, look).await
+        query: impl FnOnce(&Replica) -> T + Send + 'static,
+    ) -> Result<T, Unavailable> {
+        self.query_in(|inner| &inner.privileged, query).await
     }
 
-    async fn ask_in<T: Send + 'static>(
+    async fn query_in<T: Send + 'static>(
         &self,
-        turn: fn(&Inner) -> &Turn,
-        look: impl FnOnce(&Replica) -> T + Send + 'static,
-    ) -> Result<T, Silence> {
+        queue: fn(&Inner) -> &Queue,
+        query: impl FnOnce(&Replica) -> T + Send + 'static,
+    ) -> Result<T, Unavailable> {
         let inner = Arc::clone(&self.0);
-        // The pause has to be kept even if whoever asks is gone by then.
-        let asked = tokio::spawn(async move { inner.ask(turn(&inner), look).await });
-        asked.await.map_err(|_| Silence::Late)?
+        // A separate task, so that the pause applies even if the request is cancelled.
+        let asked = tokio::spawn(async move { inner.query(queue(&inner), query).await });
+        asked.await.map_err(|_| Unavailable::TimedOut)?
     }
 
     /// Proposes one batch of restore operations, and waits for its outcome.
@@ -120,7 +117,7 @@ impl ServerHandle {
         outcome.await.unwrap_or(Err(RestoreError::Unknown))
     }
 
-    /// Tells the server what an operator asks for.
+    /// Passes an operator's command to the server.
     pub(crate) fn command(&self, command: Command) {
         if let Some(inspector) = self.0.inspector.get() {
             inspector.command(command);
@@ -129,54 +126,54 @@ impl ServerHandle {
 }
 
 impl Inner {
-    async fn ask<T: Send + 'static>(
+    async fn query<T: Send + 'static>(
         &self,
-        turn: &Turn,
-        look: impl FnOnce(&Replica) -> T + Send + 'static,
-    ) -> Result<T, Silence> {
+        queue: &Queue,
+        query: impl FnOnce(&Replica) -> T + Send + 'static,
+    ) -> Result<T, Unavailable> {
         let clock = &self.clock;
-        let inspector = self.inspector.get().ok_or(Silence::Starting)?;
-        let mut free_at = turn.free_at.lock().await;
+        let inspector = self.inspector.get().ok_or(Unavailable::Starting)?;
+        let mut free_at = queue.free_at.lock().await;
         sleep(clock.until(*free_at)).await;
         let (found, on_found) = oneshot::channel();
         let own = *clock;
         inspector.inspect(move |replica| {
             let began = own.now();
-            let answer = look(replica);
+            let answer = query(replica);
             // The asking task may have ended.
             let _ = found.send((answer, own.now().since(began)));
         });
-        let found = timeout(PATIENCE, on_found).await;
+        let found = timeout(TIMEOUT, on_found).await;
         let (answer, took) = found
-            .map_err(|_| Silence::Late)?
-            .map_err(|_| Silence::Late)?;
-        *free_at = clock.now() + took * turn.pause_per_look;
+            .map_err(|_| Unavailable::TimedOut)?
+            .map_err(|_| Unavailable::TimedOut)?;
+        *free_at = clock.now() + took * queue.pause_factor;
         Ok(answer)
     }
 }
 
-impl Silence {
-    /// The reason for whoever asked.
-    pub(crate) fn sentence(self) -> &'static str {
+impl Unavailable {
+    /// The error message.
+    pub(crate) fn message(self) -> &'static str {
         match self {
-            Silence::Starting => "the server is loading its data",
-            Silence::Late => "the server is not responding",
+            Unavailable::Starting => "the server is loading its data",
+            Unavailable::TimedOut => "the server is not responding",
         }
     }
 }
 
-impl From<Silence> for Response {
-    fn from(silence: Silence) -> Response {
-        Response::sentence(503, silence.sentence())
+impl From<Unavailable> for Response {
+    fn from(why: Unavailable) -> Response {
+        Response::text(503, why.message())
     }
 }
 
-const PATIENCE: Duration = Duration::from_secs(5);
-/// With these pauses views take a twenty-fifth of the thread's time at most, and signs of life a hundredth: a twentieth
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// With these pauses views take a twenty-fifth of the thread's time at most, and probes a hundredth: a twentieth
 /// together.
 const PAUSE_PER_VIEW: u32 = 24;
-const PAUSE_PER_SIGN: u32 = 99;
-const PAUSE_PER_WORK: u32 = 3;
+const PAUSE_PER_PROBE: u32 = 99;
+const PAUSE_PER_PRIVILEGED: u32 = 3;
 
 #[cfg(test)]
 mod tests {
@@ -192,9 +189,9 @@ mod tests {
         let mut settings =
             ServerSettings::new(replica::Config::new(ServerId(1)), directories.unwrap());
         settings.client_address = ([127, 0, 0, 1], 0).into();
-        let server = Hosted::start(settings).unwrap();
-        let subject = ServerHandle::new();
-        subject.started(server.inspector());
+        let hosted = Hosted::start(settings).unwrap();
+        let server = ServerHandle::new();
+        server.started(hosted.inspector());
         let long = |_: &Replica| {
             let clock = Clock::start();
             while clock.now().since(Instant::ZERO) < Duration::from_millis(300) {
@@ -202,13 +199,13 @@ mod tests {
             }
         };
         // The next view has to wait for seven seconds after this one.
-        subject.ask(long).await.unwrap();
-        let probe = timeout(PATIENCE, subject.ask_briefly(|_| ()));
+        server.query(long).await.unwrap();
+        let probe = timeout(TIMEOUT, server.query_briefly(|_| ()));
         assert_eq!(probe.await, Ok(Ok(())));
         // What the super user waits for goes on within a second.
-        subject.ask_at_work(long).await.unwrap();
-        let next = timeout(PATIENCE, subject.ask_at_work(|_| ()));
+        server.query_privileged(long).await.unwrap();
+        let next = timeout(TIMEOUT, server.query_privileged(|_| ()));
         assert_eq!(next.await, Ok(Ok(())));
-        server.stop().await.unwrap();
+        hosted.stop().await.unwrap();
     }
 }

@@ -1,8 +1,8 @@
-//! Access lists as zkCli writes them: `scheme:id:perms`, separated by commas.
+//! ACLs as zkCli writes them: `scheme:id:perms`, separated by commas.
 
 use vivarium_client::{Acl, Perms};
 
-/// Why a text is no access list.
+/// Why a text is not an ACL.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "`{0}` does not have the form scheme:id:perm, where perm consists of the letters c, d, r, w and a"

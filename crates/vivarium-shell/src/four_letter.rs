@@ -8,9 +8,9 @@ use vivarium_client::tls::{Connector, wants_tls};
 /// The answer of `server` to `word`. The server is `host:port`; the port is 2181 if it is left out.
 ///
 /// # Errors
-/// When it cannot be reached or does not answer within `patience`.
-pub fn ask(server: &str, word: &str, patience: Duration) -> io::Result<String> {
-    ask_by(None, server, word, patience)
+/// When it cannot be reached or does not answer within `timeout`.
+pub fn ask(server: &str, word: &str, timeout: Duration) -> io::Result<String> {
+    ask_by(None, server, word, timeout)
 }
 
 /// The same by TLS, if there is a connector.
@@ -21,18 +21,18 @@ pub fn ask_by(
     tls: Option<&Connector>,
     server: &str,
     word: &str,
-    patience: Duration,
+    timeout: Duration,
 ) -> io::Result<String> {
     let server = with_port(server);
-    let mut connection = Connection::dial(&server, patience, patience)?;
-    let answer = converse(&mut connection, tls, &server, word);
-    read(&answer.map_err(of_waiting)?)
+    let mut connection = Connection::dial(&server, timeout, timeout)?;
+    let answer = exchange(&mut connection, tls, &server, word);
+    read(&answer.map_err(explain_timeout)?)
 }
 
 /// Whether a process answers a plaintext request, if only with a TLS alert.
 pub(crate) fn answers(server: &str, timeout: Duration) -> bool {
     let connection = Connection::dial(server, timeout, timeout);
-    let answer = connection.and_then(|mut opened| converse(&mut opened, None, server, "srvr"));
+    let answer = connection.and_then(|mut opened| exchange(&mut opened, None, server, "srvr"));
     answer.is_ok_and(|answer| !answer.is_empty())
 }
 
@@ -55,7 +55,7 @@ fn with_port(server: &str) -> String {
     }
 }
 
-fn converse(
+fn exchange(
     connection: &mut Connection,
     tls: Option<&Connector>,
     server: &str,
@@ -76,7 +76,7 @@ fn converse(
 }
 
 /// Names the failure that systems call a resource that is temporarily unavailable.
-fn of_waiting(error: io::Error) -> io::Error {
+fn explain_timeout(error: io::Error) -> io::Error {
     use io::ErrorKind::{TimedOut, WouldBlock};
     if [TimedOut, WouldBlock].contains(&error.kind()) {
         io::Error::new(

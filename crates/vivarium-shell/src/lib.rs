@@ -3,7 +3,6 @@
 
 pub mod acl;
 mod arguments;
-mod client;
 mod connection;
 pub mod four_letter;
 mod options;

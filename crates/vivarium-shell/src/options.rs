@@ -1,7 +1,6 @@
 //! Connection options that clap does not parse: zkCli's, credentials and TLS. `shell` accepts them before its command.
 //! `members` and `migrate` have credentials and TLS, `status` has TLS and two options of its own, and `dev` has `--tls`.
 
-use crate::client::parse_auth;
 use crate::tls_flags::TlsFlags;
 use std::env;
 use std::fs;
@@ -201,6 +200,17 @@ impl SessionOptions {
         }
         Ok(found)
     }
+}
+
+/// Parses the value of `--auth`.
+pub(crate) fn parse_auth(text: &str) -> Result<Auth, String> {
+    let (scheme, auth) = text
+        .split_once(':')
+        .ok_or("--auth must be SCHEME:AUTH, such as digest:super:PASSWORD")?;
+    Ok(Auth {
+        scheme: scheme.into(),
+        auth: auth.into(),
+    })
 }
 
 /// The last value of a property; earlier values do not count.

@@ -1,17 +1,15 @@
-//! The way to the servers of an ensemble, or of two during a migration: in plain text, or by TLS.
+//! How `members` and `migrate` reach servers: in plain text or by TLS, and with which credentials.
 
-use crate::client::connect_by;
 use crate::four_letter;
-use crate::options::SessionOptions;
+use crate::options::{SessionOptions, parse_auth};
 use std::io;
 use std::time::Duration;
 use vivarium_client::tls::Connector;
-use vivarium_client::{Auth, BlockingClient, Tls};
+use vivarium_client::{Auth, BlockingClient, ConnectSettings, Tls};
 
-/// How long a server may take to answer.
-const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+const WORD_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Plain text, or TLS first: some of the servers may take plain text alone.
+/// The TLS settings and the SASL login of a command.
 #[derive(Clone, Default)]
 pub struct Transport {
     connector: Option<Connector>,
@@ -20,53 +18,56 @@ pub struct Transport {
 }
 
 impl Transport {
-    /// The way that the options of the command ask for.
+    /// Reads the files that the options name.
     ///
     /// # Errors
-    /// A sentence about a setting that cannot be kept.
+    /// If a file or a setting cannot be used.
     pub fn of(options: &SessionOptions) -> Result<Transport, String> {
         let login = options.explicit_login()?;
-        let Some(options) = options.tls_options()? else {
-            return Ok(Transport {
-                login,
-                ..Transport::default()
-            });
-        };
-        let connector = Connector::new(&options).map_err(|error| error.to_string())?;
-        let tls = Tls::new(options).map_err(|error| error.to_string())?;
+        let tls = options.tls_options()?;
+        let connector = tls.as_ref().map(Connector::new).transpose();
         Ok(Transport {
-            connector: Some(connector),
-            tls: Some(tls),
+            connector: connector.map_err(|error| error.to_string())?,
+            tls: tls
+                .map(Tls::new)
+                .transpose()
+                .map_err(|error| error.to_string())?,
             login,
         })
     }
 
-    /// The answer of a server to a four-letter word.
+    /// Sends a four-letter word. If TLS fails, it tries plain text, which is all that some servers may accept.
     pub fn ask(&self, server: &str, word: &str) -> io::Result<String> {
-        let in_plain_text = || four_letter::ask(server, word, ANSWER_WITHIN);
+        let in_plain_text = || four_letter::ask(server, word, WORD_TIMEOUT);
         let Some(connector) = &self.connector else {
             return in_plain_text();
         };
-        let by_tls = four_letter::ask_by(Some(connector), server, word, ANSWER_WITHIN);
+        let by_tls = four_letter::ask_by(Some(connector), server, word, WORD_TIMEOUT);
         by_tls.or_else(|why| in_plain_text().map_err(|_| why))
     }
 
-    /// A client of one of `servers`, by TLS alone if the options ask for TLS.
-    pub fn connect(&self, servers: &str, identities: &[String]) -> Result<BlockingClient, String> {
-        connect_by(self.tls.clone(), self.login.clone(), servers, identities)
+    /// Opens a session on one of `servers`, with the SASL login and the values of `--auth`.
+    pub fn connect(&self, servers: &str, auth: &[String]) -> Result<BlockingClient, String> {
+        let mut settings = ConnectSettings::default();
+        settings.tls.clone_from(&self.tls);
+        settings.auths.extend(self.login.clone());
+        for text in auth {
+            settings.auths.push(parse_auth(text)?);
+        }
+        BlockingClient::open(servers, settings).map_err(|error| error.to_string())
     }
 
-    /// The same during a migration, when one of the two ensembles may take plain text alone. A password that was to go by
-    /// TLS is never sent in plain text.
+    /// As [`Transport::connect`], but falls back to plain text if there are no credentials to protect. During a
+    /// migration, only one of the two ensembles may have TLS.
     pub fn connect_to_either(
         &self,
         servers: &str,
-        identities: &[String],
+        auth: &[String],
     ) -> Result<BlockingClient, String> {
-        let client = self.connect(servers, identities);
-        if self.tls.is_none() || self.login.is_some() || !identities.is_empty() {
+        let client = self.connect(servers, auth);
+        if self.tls.is_none() || self.login.is_some() || !auth.is_empty() {
             return client;
         }
-        client.or_else(|why| connect_by(None, None, servers, identities).map_err(|_| why))
+        client.or_else(|why| Transport::default().connect(servers, auth).map_err(|_| why))
     }
 }

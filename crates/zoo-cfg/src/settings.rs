@@ -1,14 +1,14 @@
 //! The value of each key. The file overrides `-D` flags, and a later line overrides an earlier one.
 
-mod judge;
+mod validator;
 
 use crate::keys::{Origin, find_key};
 use crate::properties::Property;
 use crate::spelling::{misspelling, restricts};
 use crate::text::{misunderstanding, trim, visible};
-use judge::Judge;
 use std::collections::BTreeMap;
 use std::fmt;
+use validator::Validator;
 use vivarium_log::Level;
 
 /// One `-Dname=value`.
@@ -142,17 +142,17 @@ impl Settings {
             .into_iter()
             .map(|(why, value)| why.warning(value, &settings));
         let mut warnings = warnings.collect::<Result<Vec<_>, _>>()?;
-        let mut judge = Judge::default();
+        let mut validator = Validator::default();
         settings.values = std::mem::take(&mut settings.values)
             .into_iter()
             .filter_map(
-                |(key, (value, place))| match judge.value(&key, value, place) {
+                |(key, (value, place))| match validator.value(&key, value, place) {
                     Ok(value) => value.map(|value| Ok((key, (value, place)))),
                     Err(error) => Some(Err(error)),
                 },
             )
             .collect::<Result<_, _>>()?;
-        warnings.extend(judge.into_warnings());
+        warnings.extend(validator.into_warnings());
         warnings.extend(settings.tls_without_certificate());
         Ok((settings, warnings))
     }

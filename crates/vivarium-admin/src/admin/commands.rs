@@ -5,8 +5,8 @@ use super::json::{Json, Members, member};
 use super::super_user::{self, Refusal};
 use super::{Admin, answer, failed, monitor, restore, snapshot};
 use crate::http::{Body, Method, Request, Response};
-use crate::server_handle::Silence;
-use replica::{ClientConnection, Command as Order, Reading, Replica};
+use crate::server_handle::Unavailable;
+use replica::{ClientConnection, Command as ServerCommand, Reading, Replica};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -81,20 +81,20 @@ pub(super) async fn run(
         _ => None,
     };
     let members = match name {
-        "configuration" => call.look(configuration).await,
-        "connection_stat_reset" => call.order(Order::ResetConnections).await,
+        "configuration" => call.query(configuration).await,
+        "connection_stat_reset" => call.execute(ServerCommand::ResetConnections).await,
         "connections" => call
-            .look(Replica::client_connections)
+            .query(Replica::client_connections)
             .await
             .map(|all| by_encryption(&all, connection)),
         "dirs" => call
-            .look(Replica::disk_bytes)
+            .query(Replica::disk_bytes)
             .await
             .map(|(log, data)| vec![member("datadir_size", data), member("logdir_size", log)]),
-        "dump" => call.look(dump).await,
+        "dump" => call.query(dump).await,
         "environment" => call.environment().await,
         "get_trace_mask" => call.trace_mask().await,
-        "hash" => call.look(Replica::digests).await.map(|digests| {
+        "hash" => call.query(Replica::digests).await.map(|digests| {
             let digest = |(zxid, digest): &(zk_types::Zxid, u64)| {
                 vec![
                     member("zxid", zxid.0),
@@ -108,14 +108,14 @@ pub(super) async fn run(
             )]
         }),
         "initial_configuration" => call
-            .look(|_| ())
+            .query(|_| ())
             .await
-            .map(|()| vec![member("initial_configuration", admin.known.file.as_str())]),
+            .map(|()| vec![member("initial_configuration", admin.process.file.as_str())]),
         "is_read_only" => call
-            .look(Replica::is_read_only)
+            .query(Replica::is_read_only)
             .await
             .map(|read_only| vec![member("read_only", read_only)]),
-        "last_snapshot" => call.look(Replica::newest_snapshot).await.map(|newest| {
+        "last_snapshot" => call.query(Replica::newest_snapshot).await.map(|newest| {
             let zxid = newest.map_or(0, |newest| newest.zxid.0);
             let written = newest.and_then(|newest| admin.snapshots.written_at(newest));
             vec![
@@ -125,11 +125,11 @@ pub(super) async fn run(
         }),
         "leader" => call.leader().await,
         "monitor" => call
-            .look(Replica::metrics)
+            .query(Replica::metrics)
             .await
             .map(|metrics| monitor::members(&metrics)),
-        "observer_connection_stat_reset" | "ruok" => call.look(|_| Members::new()).await,
-        "observers" => call.look(observers).await,
+        "observer_connection_stat_reset" | "ruok" => call.query(|_| Members::new()).await,
+        "observers" => call.query(observers).await,
         "restore" => match call.super_user().await {
             Ok(()) if request.method == Method::Post => {
                 return restore::answer(admin, request, body).await;
@@ -143,24 +143,24 @@ pub(super) async fn run(
             Ok(()) => return snapshot::answer(admin, request).await,
             Err(refusal) => Err(refusal),
         },
-        "stat_reset" => call.order(Order::ResetCounts).await,
+        "stat_reset" => call.execute(ServerCommand::ResetCounts).await,
         "stats" => call.stats().await,
         "system_properties" => {
-            let properties = admin.known.properties.iter();
+            let properties = admin.process.properties.iter();
             Ok(properties
                 .map(|(name, value)| member(name, value.as_str()))
                 .collect())
         }
         "voting_view" => {
-            let host = admin.known.client_host.clone();
+            let host = admin.process.client_host.clone();
             let voters = move |replica: &Replica| {
                 let own = client_address(replica, host.as_deref());
                 addresses::voters(replica.members(), (replica.config().me, own.as_str()))
             };
-            let voters = call.look(voters).await;
+            let voters = call.query(voters).await;
             voters.map(|voters| vec![member("current_config", voters)])
         }
-        "watch_summary" => call.look(Replica::data_watches).await.map(|watches| {
+        "watch_summary" => call.query(Replica::data_watches).await.map(|watches| {
             let [connections, paths, all] = watches;
             vec![
                 member("num_connections", connections),
@@ -168,25 +168,28 @@ pub(super) async fn run(
                 member("num_total_watches", all),
             ]
         }),
-        "watches" => call.look(Replica::watches_by_session).await.map(|watches| {
-            let paths = |(session, paths): (SessionId, Vec<String>)| {
-                member(&session.0.to_string(), Json::from_iter(paths))
-            };
-            let watches: Members = watches.into_iter().map(paths).collect();
-            vec![member("session_id_to_watched_paths", watches)]
-        }),
-        "watches_by_path" => call.look(Replica::watches_by_path).await.map(|watches| {
+        "watches" => call
+            .query(Replica::watches_by_session)
+            .await
+            .map(|watches| {
+                let paths = |(session, paths): (SessionId, Vec<String>)| {
+                    member(&session.0.to_string(), Json::from_iter(paths))
+                };
+                let watches: Members = watches.into_iter().map(paths).collect();
+                vec![member("session_id_to_watched_paths", watches)]
+            }),
+        "watches_by_path" => call.query(Replica::watches_by_path).await.map(|watches| {
             let sessions =
                 |(path, sessions): (String, Vec<SessionId>)| member(&path, ids(&sessions));
             let watches: Members = watches.into_iter().map(sessions).collect();
             vec![member("path_to_session_ids", watches)]
         }),
         "zabstate" => {
-            let host = admin.known.client_host.clone();
+            let host = admin.process.client_host.clone();
             let state = move |replica: &Replica| zab_state(replica, host.as_deref());
-            call.look_anyway(state).await
+            call.query_anyway(state).await
         }
-        _ => unreachable!("every command stands above"),
+        _ => unreachable!("every command has an arm above"),
     };
     match members {
         Ok(mut members) => {
@@ -209,42 +212,44 @@ type Answered<T> = Result<T, Response>;
 
 impl Call<'_> {
     /// Asks a server that serves clients.
-    async fn look<T: Send + 'static>(
+    async fn query<T: Send + 'static>(
         &self,
-        look: impl FnOnce(&Replica) -> T + Send + 'static,
+        query: impl FnOnce(&Replica) -> T + Send + 'static,
     ) -> Answered<T> {
-        let look = move |replica: &Replica| replica.is_serving().then(|| look(replica));
-        match self.admin.subject.ask(look).await {
+        let query = move |replica: &Replica| replica.is_serving().then(|| query(replica));
+        match self.admin.server.query(query).await {
             Ok(Some(found)) => Ok(found),
-            Ok(None) | Err(Silence::Starting) => {
+            Ok(None) | Err(Unavailable::Starting) => {
                 // Apache answers 200. Commands that answer with a file say 503, so that no client saves the error as a
                 // snapshot.
                 let has_file = matches!(self.name, "snapshot" | "restore");
                 let status = if has_file { 503 } else { 200 };
                 Err(failed(status, self.name, NOT_SERVING))
             }
-            Err(Silence::Late) => Err(failed(503, self.name, "the server is not responding")),
+            Err(Unavailable::TimedOut) => {
+                Err(failed(503, self.name, "the server is not responding"))
+            }
         }
     }
 
     /// Asks a server whether or not it serves clients.
-    async fn look_anyway<T: Send + 'static>(
+    async fn query_anyway<T: Send + 'static>(
         &self,
-        look: impl FnOnce(&Replica) -> T + Send + 'static,
+        query: impl FnOnce(&Replica) -> T + Send + 'static,
     ) -> Answered<T> {
-        let found = self.admin.subject.ask(look).await;
-        found.map_err(|silence| failed(503, self.name, silence.sentence()))
+        let found = self.admin.server.query(query).await;
+        found.map_err(|why| failed(503, self.name, why.message()))
     }
 
-    async fn order(&self, order: Order) -> Answered<Members> {
-        self.look(|_| ()).await?;
-        self.admin.subject.command(order);
+    async fn execute(&self, command: ServerCommand) -> Answered<Members> {
+        self.query(|_| ()).await?;
+        self.admin.server.command(command);
         Ok(Members::new())
     }
 
-    /// Lets nobody but the super user go on.
+    /// Rejects everybody but the super user.
     async fn super_user(&self) -> Answered<()> {
-        let rules = self.look(|replica| replica.config().auth.clone()).await?;
+        let rules = self.query(|replica| replica.config().auth.clone()).await?;
         if super_user::has_certificate(self.request, self.admin.super_certificate.as_ref()).await {
             return Ok(());
         }
@@ -254,8 +259,8 @@ impl Call<'_> {
             .map_err(|refusal| {
                 let (status, why) = match refusal {
                     Refusal::Missing => (401, "Auth info is missing for the command"),
-                    Refusal::Nobody => (401, "Not authenticated"),
-                    Refusal::SomebodyElse => (403, "Not authorized"),
+                    Refusal::Unauthenticated => (401, "Not authenticated"),
+                    Refusal::Forbidden => (403, "Not authorized"),
                 };
                 failed(status, self.name, why)
             })
@@ -263,12 +268,12 @@ impl Call<'_> {
 
     async fn environment(&self) -> Answered<Members> {
         let facts = |replica: &Replica| replica.config().facts.environment.clone();
-        let facts = self.look_anyway(facts).await?.into_iter();
+        let facts = self.query_anyway(facts).await?.into_iter();
         Ok(facts.map(|(name, value)| member(&name, value)).collect())
     }
 
     async fn trace_mask(&self) -> Answered<Members> {
-        let mask = self.look_anyway(Replica::trace_mask).await?;
+        let mask = self.query_anyway(Replica::trace_mask).await?;
         Ok(vec![member("tracemask", mask)])
     }
 
@@ -277,8 +282,8 @@ impl Call<'_> {
         let wanted = query.find(|(key, _)| key == "traceMask");
         let why = match wanted.map(|(_, value)| (value, value.parse())) {
             Some((_, Ok(mask))) => {
-                self.look_anyway(|_| ()).await?;
-                self.admin.subject.command(Order::SetTraceMask(mask));
+                self.query_anyway(|_| ()).await?;
+                self.admin.server.command(ServerCommand::SetTraceMask(mask));
                 return Ok(vec![member("tracemask", mask)]);
             }
             Some((value, Err(_))) => format!(", got {value}"),
@@ -289,7 +294,7 @@ impl Call<'_> {
     }
 
     async fn leader(&self) -> Answered<Members> {
-        let leader = self.look(|replica| {
+        let leader = self.query(|replica| {
             let me = replica.config().me;
             let leader = match replica.role() {
                 Role::Leading { .. } | Role::LeadingPrepare { .. } => me,
@@ -311,7 +316,7 @@ impl Call<'_> {
     }
 
     async fn server_stats(&self) -> Answered<Members> {
-        let figures = self.look(|replica| {
+        let figures = self.query(|replica| {
             let (metrics, durations) = (replica.metrics(), replica.durations());
             (metrics, durations, replica.disk_bytes())
         });
@@ -322,7 +327,7 @@ impl Call<'_> {
 
     async fn stats(&self) -> Answered<Members> {
         let mut members = self.server_stats().await?;
-        let connections = self.look(Replica::client_connections).await?;
+        let connections = self.query(Replica::client_connections).await?;
         members.extend(by_encryption(&connections, brief));
         Ok(members)
     }
@@ -332,7 +337,7 @@ fn configuration(replica: &Replica) -> Members {
     let config = replica.config();
     let facts = &config.facts;
     let millis = |duration: Duration| i128::try_from(duration.as_millis()).unwrap_or(i128::MAX);
-    // A server that stands alone has no number in Apache's view.
+    // A standalone server has no ID in Apache's view.
     let is_alone = replica.members().is_empty();
     vec![
         member("client_port", facts.client_port),
@@ -395,7 +400,7 @@ fn observers(replica: &Replica) -> Members {
     ]
 }
 
-/// The state of a server whose port for clients is on `host`; on all addresses without one.
+/// The state of a server whose client port is on `host`; on all addresses without one.
 fn zab_state(replica: &Replica, host: Option<&str>) -> Members {
     let summary = replica.summary();
     let Some(own) = replica.members().get(summary.me) else {
@@ -426,7 +431,7 @@ fn zab_state(replica: &Replica, host: Option<&str>) -> Members {
     ]
 }
 
-/// The address and port for clients: from the `server.N` line of this server, or else `host` and `clientPort`.
+/// The address and client port: from the `server.N` line of this server, or else `host` and `clientPort`.
 fn client_address(replica: &Replica, host: Option<&str>) -> String {
     let config = replica.config();
     let own = replica.members().get(config.me);

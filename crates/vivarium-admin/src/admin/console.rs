@@ -1,6 +1,6 @@
 //! The console: a page for browsers, and what the page asks for.
 //!
-//! The page reads and writes as a client of the server, so access lists apply. Changes need the super user.
+//! The page reads and writes as a client of the server, so ACLs apply. Changes need the super user.
 
 use super::addresses::address;
 use super::json::{Json, Members, member};
@@ -34,9 +34,9 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; c
 /// The sessions of the console.
 #[derive(Default)]
 pub(super) struct Console {
-    /// For whoever did not sign in.
+    /// For anonymous users.
     anonymous: Mutex<Option<Client>>,
-    /// For the super user, with the proof.
+    /// For the super user, with the credentials.
     signed_in: Mutex<Option<(Auth, Client)>>,
 }
 
@@ -81,20 +81,20 @@ fn page(command_url: &str) -> String {
 
 type Outcome = Result<Members, (u16, String)>;
 
-/// The servers of the ensemble, as they describe themselves on their ports for clients.
+/// The servers of the ensemble, as they describe themselves on their client ports.
 async fn ensemble(admin: &Admin) -> Outcome {
-    let look = |replica: &Replica| {
+    let query = |replica: &Replica| {
         let config = replica.config();
         let port = u16::try_from(config.facts.client_port).unwrap_or_default();
         let own = replica.members().get(config.me);
         let mut servers = Vec::new();
         for (id, member) in replica.members().iter() {
-            servers.push((id.0, door(member, own, port)));
+            servers.push((id.0, client_address(member, own, port)));
         }
         (config.me.0, port, servers)
     };
-    let (me, port, mut servers) = admin.subject.ask(look).await.map_err(|silence| {
-        let why = silence.sentence().to_owned();
+    let (me, port, mut servers) = admin.server.query(query).await.map_err(|why| {
+        let why = why.message().to_owned();
         (503, why)
     })?;
     let own = address(own_host(admin), port);
@@ -117,7 +117,7 @@ async fn ensemble(admin: &Admin) -> Outcome {
 
 /// Where clients reach a server. The port of a server that does not name it is probably the same as here, unless
 /// both are on one machine.
-fn door(server: &Member, own: Option<&Member>, port: u16) -> Option<String> {
+fn client_address(server: &Member, own: Option<&Member>, port: u16) -> Option<String> {
     let host = |server: &Member| server.addresses.first().map(|address| address.host.clone());
     let at = host(server)?;
     match &server.client {
@@ -132,7 +132,7 @@ fn door(server: &Member, own: Option<&Member>, port: u16) -> Option<String> {
 }
 
 async fn ask(server: String) -> Result<Status, String> {
-    let ask = move || four_letter::ask(&server, "srvr", PATIENCE);
+    let ask = move || four_letter::ask(&server, "srvr", TIMEOUT);
     let said = tokio::task::spawn_blocking(ask).await;
     let said = said.map_err(|error| error.to_string())?;
     read(&said.map_err(|error| error.to_string())?)
@@ -196,11 +196,11 @@ async fn children(admin: &Admin, request: &Request) -> Outcome {
     ])
 }
 
-/// Refuses whoever did not sign in a node that not everybody may read. The session of the console comes from this
-/// machine, and the access list may let the addresses of this machine alone read the node.
+/// Shows anonymous users only world-readable znodes. The session of the console comes from this
+/// machine, and the ACL may let the addresses of this machine alone read the node.
 async fn check_open(request: &Request, client: &Client, path: &str) -> Result<(), (u16, String)> {
     if request.header("authorization").is_some() {
-        // The proof in it was checked before there was a client.
+        // `client` has checked the credentials.
         return Ok(());
     }
     let listed = async {
@@ -268,7 +268,7 @@ fn is_text(data: &[u8]) -> bool {
 
 /// Creates, changes or deletes a node, for the super user alone.
 async fn change(admin: &Admin, request: &Request, body: &mut Body<'_>) -> Outcome {
-    if proof(admin, request).await?.is_none() {
+    if credentials(admin, request).await?.is_none() {
         return Err((401, "sign in as the super user".to_owned()));
     }
     let (client, path) = (client(admin, request).await?, parameter(request, "path")?);
@@ -309,37 +309,33 @@ async fn change(admin: &Admin, request: &Request, body: &mut Body<'_>) -> Outcom
 }
 
 /// The super user's credentials from the header; an error if the header has those of another user.
-async fn proof(admin: &Admin, request: &Request) -> Result<Option<Auth>, (u16, String)> {
+async fn credentials(admin: &Admin, request: &Request) -> Result<Option<Auth>, (u16, String)> {
     let Some(header) = request.header("authorization") else {
         return Ok(None);
     };
-    // What a browser sends by itself is no proof: a page of another site could have caused it.
+    // Browsers send Basic credentials by themselves, even for a request from another site.
     if !header.starts_with("digest ") {
         return Err((401, "sign in through the console".to_owned()));
     }
-    let rules = admin.subject.ask(|replica| replica.config().auth.clone());
-    let rules = rules
-        .await
-        .map_err(|silence| (503, silence.sentence().to_owned()))?;
+    let rules = admin.server.query(|replica| replica.config().auth.clone());
+    let rules = rules.await.map_err(|why| (503, why.message().to_owned()))?;
     match super_user::check(Some(header), &rules) {
         Ok(auth) => Ok(Some(auth)),
-        Err(Refusal::SomebodyElse | Refusal::Nobody | Refusal::Missing) => {
+        Err(Refusal::Forbidden | Refusal::Unauthenticated | Refusal::Missing) => {
             Err((403, "wrong super user name or password".to_owned()))
         }
     }
 }
 
-/// A client of this server with the rights of whoever asks.
+/// A client of this server with the requester's credentials.
 async fn client(admin: &Admin, request: &Request) -> Result<Client, (u16, String)> {
-    let proof = proof(admin, request).await?;
+    let auth = credentials(admin, request).await?;
     let port = admin
-        .subject
-        .ask(|replica| replica.config().facts.client_port);
-    let port = port
-        .await
-        .map_err(|silence| (503, silence.sentence().to_owned()))?;
+        .server
+        .query(|replica| replica.config().facts.client_port);
+    let port = port.await.map_err(|why| (503, why.message().to_owned()))?;
     let server = address(own_host(admin), u16::try_from(port).unwrap_or_default());
-    let Some(proof) = proof else {
+    let Some(auth) = auth else {
         let mut known = admin.console.anonymous.lock().await;
         return match &*known {
             Some(client) if is_connected(client).await => Ok(client.clone()),
@@ -348,12 +344,10 @@ async fn client(admin: &Admin, request: &Request) -> Result<Client, (u16, String
     };
     let mut known = admin.console.signed_in.lock().await;
     match &*known {
-        Some((known, client)) if *known == proof && is_connected(client).await => {
-            Ok(client.clone())
-        }
+        Some((known, client)) if *known == auth && is_connected(client).await => Ok(client.clone()),
         _ => {
-            let client = open(&server, vec![proof.clone()]).await?;
-            *known = Some((proof, client.clone()));
+            let client = open(&server, vec![auth.clone()]).await?;
+            *known = Some((auth, client.clone()));
             Ok(client)
         }
     }
@@ -361,12 +355,12 @@ async fn client(admin: &Admin, request: &Request) -> Result<Client, (u16, String
 
 /// Whether a session still serves, or will soon.
 async fn is_connected(client: &Client) -> bool {
-    matches!(timeout(PATIENCE, client.connected()).await, Ok(Ok(())))
+    matches!(timeout(TIMEOUT, client.connected()).await, Ok(Ok(())))
 }
 
 async fn open(server: &str, auths: Vec<Auth>) -> Result<Client, (u16, String)> {
     let options = ConnectOptions {
-        connect_within: PATIENCE,
+        connect_within: TIMEOUT,
         auths,
         ..ConnectOptions::default()
     };
@@ -377,14 +371,14 @@ async fn open(server: &str, auths: Vec<Auth>) -> Result<Client, (u16, String)> {
 async fn within<T, E: Display>(
     answer: impl Future<Output = Result<T, E>>,
 ) -> Result<T, (u16, String)> {
-    let answered = timeout(PATIENCE, answer).await;
+    let answered = timeout(TIMEOUT, answer).await;
     let answered = answered.map_err(|_| (503, "the server is not responding".to_owned()))?;
     answered.map_err(|error| (400, error.to_string()))
 }
 
 /// The host at which programs on the same machine reach this server.
 fn own_host(admin: &Admin) -> &str {
-    admin.known.client_host.as_deref().unwrap_or("127.0.0.1")
+    admin.process.client_host.as_deref().unwrap_or("127.0.0.1")
 }
 
 fn parameter<'r>(request: &'r Request, name: &str) -> Result<&'r str, (u16, String)> {
@@ -406,7 +400,7 @@ fn text_of(list: &[Acl]) -> String {
     list.iter().map(entry).collect::<Vec<_>>().join(",")
 }
 
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 const PAGE_NAMES: usize = 200;
 const DATA_BYTES_MAX: usize = 16 << 20;
 

@@ -1,21 +1,21 @@
 //! Probes of Kubernetes and load balancers.
 
 use crate::http::Response;
-use crate::server_handle::{ServerHandle, Silence};
+use crate::server_handle::{ServerHandle, Unavailable};
 
 /// Whether the process should go on: a server that reads its data, or looks for a leader, is alive.
-pub(super) async fn live(subject: &ServerHandle) -> Response {
-    match subject.ask_briefly(|_| ()).await {
-        Ok(()) | Err(Silence::Starting) => Response::sentence(200, "ok"),
-        Err(silence @ Silence::Late) => silence.into(),
+pub(super) async fn live(server: &ServerHandle) -> Response {
+    match server.query_briefly(|_| ()).await {
+        Ok(()) | Err(Unavailable::Starting) => Response::text(200, "ok"),
+        Err(why @ Unavailable::TimedOut) => why.into(),
     }
 }
 
 /// Whether the server serves clients.
-pub(super) async fn ready(subject: &ServerHandle) -> Response {
-    match subject.ask_briefly(replica::Replica::is_serving).await {
-        Ok(true) => Response::sentence(200, "ok"),
-        Ok(false) => Response::sentence(503, "the server is not serving clients"),
-        Err(silence) => silence.into(),
+pub(super) async fn ready(server: &ServerHandle) -> Response {
+    match server.query_briefly(replica::Replica::is_serving).await {
+        Ok(true) => Response::text(200, "ok"),
+        Ok(false) => Response::text(503, "the server is not serving clients"),
+        Err(why) => why.into(),
     }
 }

@@ -53,7 +53,7 @@ pub(super) async fn answer(admin: &Admin, request: &Request, body: &mut Body<'_>
         Ok(read) => read,
         Err(why) => return refuse(400, &format!("nothing was changed: {why}")),
     };
-    match restore(&admin.subject, restoration).await {
+    match restore(&admin.server, restoration).await {
         Ok(done) => super::answer(
             200,
             vec![
@@ -89,7 +89,7 @@ async fn receive(body: &mut Body<'_>) -> io::Result<Option<Vec<u8>>> {
 }
 
 /// Does the I/O for a [`Restore`] until it has finished.
-async fn restore(subject: &ServerHandle, restoration: Restoration) -> Result<Progress, Failure> {
+async fn restore(server: &ServerHandle, restoration: Restoration) -> Result<Progress, Failure> {
     let clock = Clock::start();
     // The server's thread runs the comparisons, so it shares the machine.
     let shared = Arc::new(Mutex::new(Restore::new(
@@ -107,16 +107,16 @@ async fn restore(subject: &ServerHandle, restoration: Restoration) -> Result<Pro
         let input = match output {
             Some(Output::ReadTree) => {
                 let shared = Arc::clone(&shared);
-                let compared = subject.ask_at_work(move |replica| {
+                let compared = server.query_privileged(move |replica| {
                     let mut machine = shared.lock().expect("a restore does not panic");
                     machine.handle(clock.now(), Input::Tree(replica.tree()));
                 });
                 match compared.await {
                     Ok(()) => continue,
-                    Err(silence) => Input::Unavailable(silence.sentence()),
+                    Err(why) => Input::Unavailable(why.message()),
                 }
             }
-            Some(Output::Submit(steps)) => match timeout(wait, subject.restore(steps)).await {
+            Some(Output::Submit(steps)) => match timeout(wait, server.restore(steps)).await {
                 Ok(Ok(_)) => Input::Applied,
                 Ok(Err(RestoreError::Rejected(code))) => Input::Rejected(code),
                 Ok(Err(_)) => Input::Unknown,

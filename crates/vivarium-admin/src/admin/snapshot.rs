@@ -6,7 +6,7 @@
 use super::json::{Json, member};
 use super::{Admin, failed};
 use crate::http::{Request, Response};
-use crate::server_handle::Silence;
+use crate::server_handle::Unavailable;
 use replica::{Command, Replica, is_old_server};
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -118,8 +118,8 @@ fn wants_file(request: &Request) -> bool {
 /// A snapshot with everything that is applied now, or why there is none.
 async fn fresh(admin: &Admin) -> Result<SnapshotId, &'static str> {
     let state = |replica: &Replica| (replica.applied(), is_only_in_memory(replica.role()));
-    let state = admin.subject.ask(state).await;
-    let (wanted, has_none) = state.map_err(Silence::sentence)?;
+    let state = admin.server.query(state).await;
+    let (wanted, has_none) = state.map_err(Unavailable::message)?;
     if has_none {
         return Err(
             "cannot take a snapshot during a migration, because the data is only in memory; run `vivarium migrate \
@@ -127,13 +127,13 @@ async fn fresh(admin: &Admin) -> Result<SnapshotId, &'static str> {
         );
     }
     loop {
-        let newest = admin.subject.ask(Replica::newest_snapshot).await;
-        let newest = newest.map_err(Silence::sentence)?;
+        let newest = admin.server.query(Replica::newest_snapshot).await;
+        let newest = newest.map_err(Unavailable::message)?;
         if let Some(newest) = newest.filter(|newest| newest.zxid >= wanted) {
             return Ok(newest);
         }
         // The server does not take one while another is under way.
-        admin.subject.command(Command::TakeSnapshot);
+        admin.server.command(Command::TakeSnapshot);
         sleep(AGAIN).await;
     }
 }

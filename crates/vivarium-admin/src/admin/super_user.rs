@@ -16,25 +16,27 @@ pub(super) enum Refusal {
     /// There is no `Authorization` header.
     Missing,
     /// The header has no valid credentials.
-    Nobody,
+    Unauthenticated,
     /// The header authenticates another user.
-    SomebodyElse,
+    Forbidden,
 }
 
 /// Checks that a header has the super user's password, and returns the same credentials for a client session. The header
 /// is `digest USER:PASSWORD`, as for Apache's server, or what browsers and `curl -u` send.
 pub(super) fn check(header: Option<&str>, rules: &AuthRules) -> Result<Auth, Refusal> {
     let header = header.ok_or(Refusal::Missing)?;
-    let (scheme, login) = header.split_once(' ').ok_or(Refusal::Nobody)?;
+    let (scheme, login) = header.split_once(' ').ok_or(Refusal::Unauthenticated)?;
     let login = if scheme.eq_ignore_ascii_case("basic") {
-        STANDARD.decode(login.trim()).map_err(|_| Refusal::Nobody)?
+        STANDARD
+            .decode(login.trim())
+            .map_err(|_| Refusal::Unauthenticated)?
     } else if scheme == "digest" {
         login.as_bytes().to_vec()
     } else {
-        return Err(Refusal::Nobody);
+        return Err(Refusal::Unauthenticated);
     };
     let text = String::from_utf8_lossy(&login);
-    let (user, password) = text.split_once(':').ok_or(Refusal::Nobody)?;
+    let (user, password) = text.split_once(':').ok_or(Refusal::Unauthenticated)?;
     let authenticator = Authenticator::new(rules.clone());
     let is_super = |identities: &[Identity]| identities.iter().any(|one| one.scheme == "super");
     if is_sasl_password(rules, user, password)
@@ -50,8 +52,8 @@ pub(super) fn check(header: Option<&str>, rules: &AuthRules) -> Result<Auth, Ref
             scheme: "digest".to_owned(),
             auth: login,
         }),
-        Proof::Proven(_) => Err(Refusal::SomebodyElse),
-        Proof::Ensemble(_) | Proof::Nothing => Err(Refusal::Nobody),
+        Proof::Proven(_) => Err(Refusal::Forbidden),
+        Proof::Ensemble(_) | Proof::Nothing => Err(Refusal::Unauthenticated),
     }
 }
 
@@ -97,7 +99,7 @@ mod tests {
         // `super:secret` in base64.
         assert_eq!(check("Basic c3VwZXI6c2VjcmV0"), Ok(()));
         for header in ["digest super:wrong", "digest a:b", "Basic YTpi"] {
-            assert_eq!(check(header), Err(Refusal::SomebodyElse), "{header}");
+            assert_eq!(check(header), Err(Refusal::Forbidden), "{header}");
         }
         for header in [
             "",
@@ -108,7 +110,7 @@ mod tests {
             "Basic !",
             "Bearer a:b",
         ] {
-            assert_eq!(check(header), Err(Refusal::Nobody), "{header}");
+            assert_eq!(check(header), Err(Refusal::Unauthenticated), "{header}");
         }
         assert_eq!(super::check(None, &rules).map(drop), Err(Refusal::Missing));
     }
@@ -138,7 +140,7 @@ mod tests {
             "digest absent:x",
         ] {
             let refusal = check(Some(header), &rules).err();
-            assert_eq!(refusal, Some(Refusal::SomebodyElse), "{header}");
+            assert_eq!(refusal, Some(Refusal::Forbidden), "{header}");
         }
     }
 
@@ -148,7 +150,7 @@ mod tests {
         for header in ["digest super:", "digest super:secret", "digest :"] {
             assert_eq!(
                 check(Some(header), &rules).map(drop),
-                Err(Refusal::SomebodyElse),
+                Err(Refusal::Forbidden),
                 "{header}"
             );
         }

@@ -3,7 +3,7 @@
 use super::https::Duplex;
 use super::request::{CertifiedClient, HEAD_BYTES_MAX};
 use super::response::Content;
-use super::{Body, Method, Request, Response, Site};
+use super::{Body, Handler, Method, Request, Response};
 use shell_std::Clock;
 use std::io;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use tokio::time::timeout;
 pub(super) async fn serve(
     mut stream: Box<dyn Duplex>,
     client: Option<Arc<CertifiedClient>>,
-    site: &impl Site,
+    site: &impl Handler,
     idle: Duration,
 ) -> io::Result<()> {
     let mut read = Vec::new();
@@ -143,7 +143,7 @@ mod tests {
         let (server, mut client) = tokio::io::duplex(1 << 10);
         // As TLS before a full socket, it keeps bytes until it is told to send them.
         let mut server = BufStream::new(server);
-        let answer = Response::sentence(200, "whole");
+        let answer = Response::text(200, "whole");
         write(&mut server, answer, Method::Get, true).await.unwrap();
         drop(server);
         let mut came = String::new();
@@ -155,7 +155,7 @@ mod tests {
     async fn an_answer_has_its_turn_until_the_client_has_taken_it() {
         let turns = Arc::new(Semaphore::new(1));
         let turn = Arc::clone(&turns).acquire_owned().await.ok();
-        let answer = Response::sentence(200, &"long ".repeat(100)).holding(turn);
+        let answer = Response::text(200, &"long ".repeat(100)).holding(turn);
         let (mut server, mut client) = tokio::io::duplex(64);
         let written =
             tokio::spawn(async move { write(&mut server, answer, Method::Get, false).await });

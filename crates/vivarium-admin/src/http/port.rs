@@ -1,9 +1,9 @@
 //! A port for HTTP.
 
 use super::connection::{refuse, serve};
-use super::guests::Guests;
+use super::connections::Connections;
 use super::https::{Entered, Https};
-use super::{Response, Site};
+use super::{Handler, Response};
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::sync::Arc;
@@ -33,15 +33,15 @@ pub(crate) struct Port {
 impl Port {
     /// Answers requests until the runtime ends. The server does not depend on this port: while the port
     /// cannot be had, it is tried again.
-    pub(crate) async fn open(self, site: impl Site, log: Log) {
-        let (site, mut guests) = (Arc::new(site), Guests::default());
+    pub(crate) async fn open(self, site: impl Handler, log: Log) {
+        let (site, mut connections) = (Arc::new(site), Connections::default());
         let https = Arc::new(self.https(log).await);
         let listener = self.listen(log).await;
         loop {
             match listener.accept().await {
                 Ok((stream, from)) => {
                     let (site, https, idle) = (site.clone(), https.clone(), self.idle);
-                    guests.admit(from.ip(), async move {
+                    connections.admit(from.ip(), async move {
                         // The client notices a failed connection, and nobody else has to.
                         let _ = enter(stream, &*site, (*https).as_ref(), idle).await;
                     });
@@ -126,7 +126,7 @@ impl Port {
 
 async fn enter(
     socket: TcpStream,
-    site: &impl Site,
+    site: &impl Handler,
     https: Option<&Https>,
     idle: Duration,
 ) -> io::Result<()> {
@@ -136,7 +136,7 @@ async fn enter(
     match time::timeout(idle, https.enter(socket)).await?? {
         Entered::Speaks(stream, client) => serve(stream, client.map(Arc::new), site, idle).await,
         Entered::Refused(socket) => {
-            let refusal = Response::sentence(400, "this port requires HTTPS");
+            let refusal = Response::text(400, "this port requires HTTPS");
             refuse(Box::new(socket), refusal).await
         }
     }

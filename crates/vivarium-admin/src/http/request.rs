@@ -52,11 +52,11 @@ impl Request {
             Ok(Status::Complete(length)) => length,
             Ok(Status::Partial) if bytes.len() < HEAD_BYTES_MAX => return Ok(None),
             Ok(Status::Partial) | Err(httparse::Error::TooManyHeaders) => {
-                return Err(Response::sentence(431, "the request headers are too large"));
+                return Err(Response::text(431, "the request headers are too large"));
             }
             Err(error) => {
                 let why = format!("invalid HTTP/1.1 request: {error}");
-                return Err(Response::sentence(400, &why));
+                return Err(Response::text(400, &why));
             }
         };
         let method = match head.method.unwrap_or_default() {

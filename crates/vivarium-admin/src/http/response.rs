@@ -38,7 +38,7 @@ impl Response {
     }
 
     /// A sentence for whoever reads the answer.
-    pub(crate) fn sentence(status: u16, sentence: &str) -> Response {
+    pub(crate) fn text(status: u16, sentence: &str) -> Response {
         Response::new(status, "text/plain; charset=utf-8", format!("{sentence}\n"))
     }
 

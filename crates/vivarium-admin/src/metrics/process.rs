@@ -5,7 +5,7 @@ use replica::{Metric, MetricValue};
 use server_metrics::prometheus::Page;
 use std::fs;
 
-/// Adds memory, processor time and descriptors. Systems without `/proc` show no memory.
+/// Adds memory, CPU time and descriptors. Systems without `/proc` show no memory.
 pub(super) fn describe(metrics: &[Metric], page: &mut Page<'_>) {
     if let Ok(used) = clock_gettime(ClockId::CLOCK_PROCESS_CPUTIME_ID) {
         let seconds = std::time::Duration::from(used).as_secs_f64();

@@ -134,7 +134,7 @@ impl Sessions {
             is_served && call.is_of_subtree()
         };
         handles.root.wait(async {
-            let run = patiently(run::run(handles, call), timeout, goes_on);
+            let run = with_renewed_timeout(run::run(handles, call), timeout, goes_on);
             match self.noted(&handles.root, run).await {
                 Some(Err(failure)) if failure.code() == Some(ErrorCode::NoNode) => {
                     Err(handles.missing_chroot().await.unwrap_or(failure))
@@ -168,7 +168,7 @@ impl Sessions {
             return Vec::new();
         };
         let asked = handles.root.wait(async {
-            time::timeout(COMPLETION_PATIENCE, handles.view.get_children(path)).await
+            time::timeout(COMPLETION_TIMEOUT, handles.view.get_children(path)).await
         });
         asked
             .ok()
@@ -191,20 +191,20 @@ impl Sessions {
                     let _ = showing.await;
                 }
             };
-            let _ = time::timeout(CLOSE_PATIENCE, end).await;
+            let _ = time::timeout(CLOSE_TIMEOUT, end).await;
         });
     }
 }
 
-/// The outcome of work within a time, which begins anew as long as the work `goes_on`; `None` if it ends before.
-async fn patiently<T>(
+/// Waits for `work`, restarting the timeout as long as `goes_on` is true. Returns `None` on a timeout.
+async fn with_renewed_timeout<T>(
     work: impl Future<Output = T>,
-    patience: Duration,
+    timeout: Duration,
     goes_on: impl Fn() -> bool,
 ) -> Option<T> {
     let mut work = std::pin::pin!(work);
     loop {
-        match time::timeout(patience, &mut work).await {
+        match time::timeout(timeout, &mut work).await {
             Ok(done) => return Some(done),
             Err(_) if goes_on() => {}
             Err(_) => return None,
@@ -214,8 +214,8 @@ async fn patiently<T>(
 
 const SILENCE: Duration = Duration::from_millis(500);
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
-const CLOSE_PATIENCE: Duration = Duration::from_secs(2);
-const COMPLETION_PATIENCE: Duration = Duration::from_secs(1);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+const COMPLETION_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests {
@@ -230,9 +230,9 @@ mod tests {
         let end = Cell::new(Some(end));
         // The work ends behind its first time.
         let goes_on = || end.take().is_some_and(|end| end.send(()).is_ok());
-        let worked = patiently(on_end, Duration::ZERO, goes_on).await;
+        let worked = with_renewed_timeout(on_end, Duration::ZERO, goes_on).await;
         assert_eq!(worked, Some(Ok(())));
-        let stuck = patiently(future::pending::<()>(), Duration::ZERO, || false);
+        let stuck = with_renewed_timeout(future::pending::<()>(), Duration::ZERO, || false);
         assert_eq!(stuck.await, None);
     }
 }

@@ -7,7 +7,7 @@ use crate::text::{hint, misunderstanding};
 
 /// Reads values and gathers the warnings. Keys with the same reason share a line.
 #[derive(Default)]
-pub(super) struct Judge {
+pub(super) struct Validator {
     warnings: Vec<Warning>,
     /// Keys without an effect, by reason.
     without_effect: Vec<(Reason, Vec<(String, Place)>)>,
@@ -20,7 +20,7 @@ struct Reason {
     why: &'static str,
 }
 
-impl Judge {
+impl Validator {
     /// The value of a key, in its plainest form; `None` where the default applies.
     ///
     /// # Errors
