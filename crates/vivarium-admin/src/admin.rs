@@ -83,16 +83,17 @@ struct Admin {
 }
 
 impl Handler for Admin {
-    async fn answer(&self, request: &Request, body: &mut Body<'_>) -> Response {
+    const METHODS: (&'static [Method], &'static str) = (
+        &[Method::Get, Method::Head, Method::Post],
+        "only GET and POST are supported",
+    );
+
+    async fn answer(&self, request: &Request, body: &mut Body) -> Response {
         if self.is_local && !origin::is_this_machine(request.header("host")) {
             return Response::text(
                 403,
                 "this port is bound to loopback; use localhost or an IP address in the Host header",
             );
-        }
-        match request.method {
-            Method::Get | Method::Head | Method::Post => {}
-            Method::Other => return Response::text(405, "only GET and POST are supported"),
         }
         match request.path.as_str() {
             "/livez" => return probes::live(&self.server).await,

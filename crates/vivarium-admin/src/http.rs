@@ -1,28 +1,28 @@
-//! HTTP/1.1 for the programs of operators. Every connection is a task on a thread that no client of
-//! the ensemble waits for.
+//! HTTP/1.1 on hyper. Every connection is a task on a thread that ZooKeeper clients never wait for.
 
-mod body;
 pub mod client;
 mod connection;
 mod connections;
+mod header_case;
 mod https;
 mod port;
 mod request;
 mod response;
+mod service;
+#[cfg(test)]
+mod tests;
+mod write_timeout;
 
-pub(crate) use body::Body;
 pub(crate) use port::Port;
-pub(crate) use request::{Method, Request};
+pub(crate) use request::{Body, Method, Request};
 pub(crate) use response::Response;
+pub(crate) use write_timeout::PART_BYTES;
 
-use std::future::Future;
-
-/// What a port answers.
+/// The routes of a port.
 pub(crate) trait Handler: Send + Sync + 'static {
-    /// The body need not be read.
-    fn answer(
-        &self,
-        request: &Request,
-        body: &mut Body<'_>,
-    ) -> impl Future<Output = Response> + Send;
+    /// The methods that the port supports, and the message that rejects the others.
+    const METHODS: (&'static [Method], &'static str);
+
+    /// Answers a request. It need not read the body.
+    fn answer(&self, request: &Request, body: &mut Body) -> impl Future<Output = Response> + Send;
 }

@@ -71,14 +71,14 @@ impl Metrics {
 }
 
 impl Handler for Metrics {
-    async fn answer(&self, request: &Request, _: &mut Body<'_>) -> Response {
-        match (request.method, request.path.as_str()) {
-            (Method::Get | Method::Head, "/metrics") => {
-                self.page(request).await.unwrap_or_else(|refusal| refusal)
-            }
-            (Method::Get | Method::Head, _) => Response::text(404, "the metrics are at /metrics"),
-            _ => Response::text(405, "only GET is supported"),
+    const METHODS: (&'static [Method], &'static str) =
+        (&[Method::Get, Method::Head], "only GET is supported");
+
+    async fn answer(&self, request: &Request, _: &mut Body) -> Response {
+        if request.path != "/metrics" {
+            return Response::text(404, "the metrics are at /metrics");
         }
+        self.page(request).await.unwrap_or_else(|refusal| refusal)
     }
 }
 

@@ -7,7 +7,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
-use vivarium_admin::client::{Answer, ask};
+use vivarium_admin::client::{self, Reply};
 use vivarium_log::Log;
 use vivarium_shell::TlsFlags;
 use wal::{SnapshotReader, Unread};
@@ -99,7 +99,7 @@ pub enum BackupError {
 pub fn backup(arguments: &BackupArguments, log: Log) -> Result<(), BackupError> {
     let (server, url) = place(&arguments.admin.server);
     let target = format!("{url}/snapshot");
-    let answer = request(&arguments.admin, ("GET", &target), None)?;
+    let answer = request(&arguments.admin, &target, None)?;
     let mut answer = accepted(&server, answer)?;
     let path = &arguments.file;
     let id = if path == Path::new("-") {
@@ -153,7 +153,7 @@ pub fn restore(arguments: &RestoreArguments, log: Log) -> Result<(), BackupError
         file,
         is_complete: false,
     };
-    let answer = match request(&arguments.admin, ("POST", &target), Some(&mut upload)) {
+    let answer = match request(&arguments.admin, &target, Some(&mut upload)) {
         Err(BackupError::NoAnswer { server, source }) if upload.is_complete => {
             return Err(BackupError::Interrupted { server, source });
         }
@@ -161,7 +161,7 @@ pub fn restore(arguments: &RestoreArguments, log: Log) -> Result<(), BackupError
     };
     let mut answer = accepted(&server, answer)?;
     let mut text = String::new();
-    let read = answer.body.read_to_string(&mut text);
+    let read = answer.read_to_string(&mut text);
     read.map_err(|source| no_answer(&server, source))?;
     let done: Value = serde_json::from_str(&text).unwrap_or_default();
     log.info(format_args!(
@@ -195,9 +195,9 @@ fn create_private(path: &Path) -> io::Result<File> {
 
 fn request(
     admin: &AdminArguments,
-    what: (&str, &str),
+    target: &str,
     body: Option<&mut dyn Read>,
-) -> Result<Answer, BackupError> {
+) -> Result<Reply, BackupError> {
     let password = admin
         .password_file
         .as_deref()
@@ -207,7 +207,7 @@ fn request(
     let authorization = format!("digest {}:{password}", admin.user);
     let (server, _) = place(&admin.server);
     let tls = connector(admin).map_err(BackupError::Tls)?;
-    let answer = ask(&server, tls.as_ref(), what, &authorization, body);
+    let answer = client::request(&server, tls.as_ref(), target, &authorization, body);
     answer.map_err(|source| no_answer(&server, source))
 }
 
@@ -224,7 +224,7 @@ fn connector(admin: &AdminArguments) -> Result<Option<Connector>, String> {
 }
 
 /// The answer, if the server did what it was asked for.
-fn accepted(server: &str, mut answer: Answer) -> Result<Answer, BackupError> {
+fn accepted(server: &str, mut answer: Reply) -> Result<Reply, BackupError> {
     let server = server.to_owned();
     match answer.status {
         200 => Ok(answer),
@@ -238,7 +238,7 @@ fn accepted(server: &str, mut answer: Answer) -> Result<Answer, BackupError> {
         status => {
             let mut text = String::new();
             // An unreadable body counts as an empty reason.
-            let _ = answer.body.read_to_string(&mut text);
+            let _ = answer.read_to_string(&mut text);
             let reason: Value = serde_json::from_str(&text).unwrap_or_default();
             let is_one_line = |text: &&str| text.lines().count() == 1;
             let why = reason["error"].as_str().or(Some(text.trim()).filter(is_one_line));
@@ -257,7 +257,7 @@ fn accepted(server: &str, mut answer: Answer) -> Result<Answer, BackupError> {
 /// Verifies a snapshot while it is written.
 fn receive(
     server: &str,
-    answer: &mut Answer,
+    answer: &mut Reply,
     to: &mut dyn Write,
     path: &Path,
 ) -> Result<SnapshotId, BackupError> {
@@ -265,22 +265,25 @@ fn receive(
         server: server.to_owned(),
         why,
     };
-    let mut reader = SnapshotReader::new();
+    let truncated = || damaged("it is truncated".to_owned());
+    let (mut reader, mut received) = (SnapshotReader::new(), 0);
     let mut part = vec![0; PART_BYTES];
     loop {
-        let length = answer.body.read(&mut part);
-        let length = length.map_err(|error| damaged(error.to_string()))?;
-        if length == 0 {
-            break;
-        }
+        let length = match answer.read(&mut part) {
+            Ok(0) => break,
+            Ok(length) => length,
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Err(truncated()),
+            Err(error) => return Err(damaged(error.to_string())),
+        };
+        received += length as u64;
         let pushed = reader.push(&part[..length], &mut Unread);
         pushed.map_err(|why| damaged(why.to_string()))?;
         to.write_all(&part[..length])
             .map_err(file_error("write", path))?;
     }
     to.flush().map_err(file_error("write", path))?;
-    let id = reader.finished().filter(|id| id.bytes == answer.length);
-    id.ok_or_else(|| damaged("it is truncated".to_owned()))
+    let id = reader.finished().filter(|id| id.bytes == received);
+    id.ok_or_else(truncated)
 }
 
 fn no_answer(server: &str, source: io::Error) -> BackupError {

@@ -56,12 +56,7 @@ pub(super) const ALL: [Command; 28] = [
 ];
 
 /// Answers a command under any of its names.
-pub(super) async fn run(
-    admin: &Admin,
-    name: &str,
-    request: &Request,
-    body: &mut Body<'_>,
-) -> Response {
+pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut Body) -> Response {
     let mut commands = ALL.iter();
     let command = commands.find(|known| known.name == name || known.aliases.contains(&name));
     let Some(command) = command else {

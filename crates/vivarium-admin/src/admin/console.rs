@@ -41,14 +41,10 @@ pub(super) struct Console {
 }
 
 /// Answers requests for the page and from its script; `None` for other paths.
-pub(super) async fn serve(
-    admin: &Admin,
-    request: &Request,
-    body: &mut Body<'_>,
-) -> Option<Response> {
+pub(super) async fn serve(admin: &Admin, request: &Request, body: &mut Body) -> Option<Response> {
     let file = |kind, text: String| {
         let page = Response::new(200, kind, text);
-        Some(page.with("Content-Security-Policy", POLICY.to_owned()))
+        Some(page.with("content-security-policy", POLICY))
     };
     let (name, method) = (request.path.as_str(), request.method);
     let outcome = match (name, method) {
@@ -267,7 +263,7 @@ fn is_text(data: &[u8]) -> bool {
 }
 
 /// Creates, changes or deletes a node, for the super user alone.
-async fn change(admin: &Admin, request: &Request, body: &mut Body<'_>) -> Outcome {
+async fn change(admin: &Admin, request: &Request, body: &mut Body) -> Outcome {
     if credentials(admin, request).await?.is_none() {
         return Err((401, "sign in as the super user".to_owned()));
     }
@@ -281,7 +277,7 @@ async fn change(admin: &Admin, request: &Request, body: &mut Body<'_>) -> Outcom
         .await
         .map_err(|error| (400, error.to_string()))?
     {
-        data.extend(part);
+        data.extend_from_slice(&part);
         if data.len() > DATA_BYTES_MAX {
             return Err((413, "the data is too long".to_owned()));
         }

@@ -15,7 +15,7 @@ use tokio::time::{sleep, timeout};
 use zk_types::ZnodePath;
 
 /// Takes a backup and restores it, at and below `path` if the request names one.
-pub(super) async fn answer(admin: &Admin, request: &Request, body: &mut Body<'_>) -> Response {
+pub(super) async fn answer(admin: &Admin, request: &Request, body: &mut Body) -> Response {
     let refuse = |status, why: &str| failed(status, "restore", why);
     if !admin.restores {
         return refuse(503, "Restore command is disabled");
@@ -70,7 +70,7 @@ pub(super) async fn answer(admin: &Admin, request: &Request, body: &mut Body<'_>
 
 /// Takes the file into memory, where it is read anyway: the server may need the rest of its volume for the log. `None` if
 /// the file begins as no backup does. Then nothing of it is kept, however long it is.
-async fn receive(body: &mut Body<'_>) -> io::Result<Option<Vec<u8>>> {
+async fn receive(body: &mut Body) -> io::Result<Option<Vec<u8>>> {
     let mut file = Vec::new();
     let mut is_known = false;
     while let Some(part) = body.next().await? {

@@ -5,7 +5,7 @@
 
 use super::json::{Json, member};
 use super::{Admin, failed};
-use crate::http::{Request, Response};
+use crate::http::{PART_BYTES, Request, Response};
 use crate::server_handle::Unavailable;
 use replica::{Command, Replica, is_old_server};
 use std::fs::{self, File};
@@ -22,7 +22,7 @@ use zk_types::SnapshotId;
 #[derive(Debug)]
 pub(super) struct Snapshots {
     directory: PathBuf,
-    /// Whether they may be taken away (`admin.snapshot.enabled`).
+    /// Whether they may be downloaded (`admin.snapshot.enabled`).
     is_offered: bool,
     /// Locked while a snapshot is being sent.
     turn: Arc<Mutex<()>>,
@@ -103,9 +103,11 @@ pub(super) async fn answer(admin: &Admin, request: &Request) -> Response {
         let members = vec![member("command", "snapshot"), member("error", Json::Null)];
         super::answer(200, members)
     };
-    response
-        .with("last_zxid", id.zxid.to_string())
-        .with("snapshot_size", id.bytes.to_string())
+    let headers = [
+        ("last_zxid", id.zxid.to_string()),
+        ("snapshot_size", id.bytes.to_string()),
+    ];
+    response.with_lowercase(&headers).await
 }
 
 /// Whether the answer is the file itself. Apache reads `streaming` as Java reads a boolean: whatever is not `true` is
@@ -160,9 +162,8 @@ fn send(mut file: File, parts: &mpsc::Sender<io::Result<Vec<u8>>>) {
 }
 
 const AGAIN: Duration = Duration::from_millis(20);
-const PART_BYTES: usize = 256 * 1024;
 /// Parts that are read before the client has taken the earlier ones.
-const PARTS_AHEAD: usize = 2;
+const PARTS_AHEAD: usize = 8;
 
 #[cfg(test)]
 mod tests {

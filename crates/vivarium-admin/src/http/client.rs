@@ -1,129 +1,147 @@
-//! A client of the admin port, for the commands of this program.
+//! A blocking client of the admin port, for `vivarium backup` and `vivarium restore`.
 
-use httparse::{EMPTY_HEADER, Status};
+use super::Body;
+use super::response::Content;
+use hyper::body::Bytes;
+use hyper::client::conn::http1::Builder;
+use hyper::header::{AUTHORIZATION, CONNECTION, EXPECT, HOST};
+use hyper::{Request, StatusCode};
+use hyper_util::rt::TokioIo;
 use shell_std::tls::Connector;
-use std::io::{self, BufRead, BufReader, Read, Write};
+use std::error::Error;
+use std::io::{self, ErrorKind, Read};
+use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::runtime::{self, Runtime};
+use tokio::sync::{Notify, mpsc};
 use vivarium_shell::Connection;
 
-/// An answer whose body is still to be read.
-pub struct Answer {
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// A server writes or restores a whole snapshot before it responds.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(600);
+const UPLOAD_PART_BYTES: usize = 256 * 1024;
+
+type Upload = mpsc::Sender<io::Result<Vec<u8>>>;
+
+/// A response. Reading from it yields the body.
+pub struct Reply {
     /// The HTTP status.
     pub status: u16,
-    /// The length of the body.
-    pub length: u64,
-    /// The body.
-    pub body: io::Take<BufReader<Connection>>,
+    body: Body,
+    unread: Bytes,
+    runtime: Runtime,
+    /// An upload that the server rejected. Dropping it would send its end.
+    _upload: Option<Upload>,
 }
 
-/// Sends a request to `host:port`, with a body in chunks if there is one: only once the server agrees. With `tls`
-/// it speaks HTTPS.
+/// Sends a `GET` to `host:port`, or a `POST` if there is a body. The body is sent only after `100 Continue`.
 ///
 /// # Errors
-/// When the server cannot be reached, closes the connection, or does not reply with HTTP.
-pub fn ask(
+/// If the server cannot be reached, closes the connection, or does not reply with HTTP. If it stops responding, the
+/// kind is `WouldBlock`, as for a socket.
+pub fn request(
     server: &str,
     tls: Option<&Connector>,
-    (method, target): (&str, &str),
+    target: &str,
     authorization: &str,
     body: Option<&mut dyn Read>,
-) -> io::Result<Answer> {
-    let mut stream = BufReader::new(connect(server, tls)?);
-    let expects = if body.is_some() {
-        "Transfer-Encoding: chunked\r\nExpect: 100-continue\r\n"
-    } else {
-        ""
+) -> io::Result<Reply> {
+    let request = Request::builder()
+        .uri(target)
+        .header(HOST, server)
+        .header(AUTHORIZATION, authorization.as_bytes())
+        .header(CONNECTION, "close");
+    let (upload, parts) = mpsc::channel(1);
+    let request = match body {
+        Some(_) => request
+            .method("POST")
+            .header(EXPECT, "100-continue")
+            .body(Content::Parts(None, parts)),
+        None => request.body(Content::Whole(None)),
     };
-    let head = format!(
-        "{method} {target} HTTP/1.1\r\nHost: {server}\r\nAuthorization: {authorization}\r\n\
-         Connection: close\r\n{expects}\r\n"
-    );
-    stream.get_mut().write_all(head.as_bytes())?;
-    let (mut status, mut length) = read_head(&mut stream)?;
-    if let Some(body) = body
-        && status == CONTINUE
-    {
-        send(stream.get_mut(), body)?;
-        (status, length) = read_head(&mut stream)?;
-    }
-    Ok(Answer {
-        status,
-        length,
-        body: stream.take(length),
-    })
-}
-
-fn connect(server: &str, tls: Option<&Connector>) -> io::Result<Connection> {
-    // A server writes a snapshot before it answers, or restores one.
-    let mut connection = Connection::dial(server, CONNECT_WITHIN, ANSWER_WITHIN)?;
+    let mut request = request.map_err(|error| io::Error::new(ErrorKind::InvalidInput, error))?;
+    let proceed = Arc::new(Notify::new());
+    let on_proceed = proceed.clone();
+    hyper::ext::on_informational(&mut request, move |response| {
+        if response.status() == StatusCode::CONTINUE {
+            proceed.notify_one();
+        }
+    });
+    let mut connection = Connection::dial(server, CONNECT_TIMEOUT, RESPONSE_TIMEOUT)?;
     if let Some(tls) = tls {
         connection.encrypt(tls, server)?;
     }
-    Ok(connection)
+    let runtime = runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    let (response, upload) = runtime.block_on(async {
+        let stream = TokioIo::new(connection.into_async()?);
+        let mut builder = Builder::new();
+        let handshake = builder.title_case_headers(true).handshake(stream);
+        let (mut sender, connection) = handshake.await.map_err(explain)?;
+        tokio::spawn(connection);
+        let mut response = pin!(sender.send_request(request));
+        if let Some(body) = body {
+            tokio::select! {
+                early = &mut response => return io::Result::Ok((early.map_err(explain)?, Some(upload))),
+                sent = send(body, &on_proceed, &upload) => sent?,
+            }
+        }
+        drop(upload);
+        Ok((in_time(response).await?.map_err(explain)?, None))
+    })?;
+    Ok(Reply {
+        status: response.status().as_u16(),
+        body: Body(response.into_body()),
+        unread: Bytes::new(),
+        runtime,
+        _upload: upload,
+    })
 }
 
-fn send(stream: &mut Connection, body: &mut dyn Read) -> io::Result<()> {
-    let mut part = vec![0; PART_BYTES];
-    loop {
-        let length = body.read(&mut part)?;
-        write!(stream, "{length:x}\r\n")?;
-        stream.write_all(&part[..length])?;
-        stream.write_all(b"\r\n")?;
-        if length == 0 {
-            return Ok(());
+async fn send(body: &mut dyn Read, proceed: &Notify, upload: &Upload) -> io::Result<()> {
+    in_time(proceed.notified()).await?;
+    // If the connection fails, the response has the error.
+    while let Ok(slot) = in_time(upload.reserve()).await? {
+        let mut part = vec![0; UPLOAD_PART_BYTES];
+        match body.read(&mut part)? {
+            0 => break,
+            length => part.truncate(length),
         }
+        slot.send(Ok(part));
+    }
+    Ok(())
+}
+
+impl Read for Reply {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.unread.is_empty() {
+            let next = self.runtime.block_on(in_time(self.body.next_data()))?;
+            self.unread = next.map_err(explain)?.unwrap_or_default();
+        }
+        let part = self.unread.split_to(buffer.len().min(self.unread.len()));
+        buffer[..part.len()].copy_from_slice(&part);
+        Ok(part.len())
     }
 }
 
-/// Status and length of the next answer.
-fn read_head(answers: &mut impl BufRead) -> io::Result<(u16, u64)> {
-    let no_http = || {
-        io::Error::new(
-            io::ErrorKind::InvalidData,
-            "the reply is not HTTP; check that this is the admin port",
-        )
-    };
-    let mut head = Vec::new();
-    while !head.ends_with(b"\r\n\r\n") {
-        let read = answers
-            .by_ref()
-            .take(HEAD_BYTES_MAX)
-            .read_until(b'\n', &mut head)?;
-        if read == 0 && (head.starts_with(b"HTTP/") || b"HTTP/".starts_with(&head)) {
-            let why = "the connection closed before a reply arrived; check that the server is running and that this is its admin port";
-            return Err(io::Error::new(io::ErrorKind::UnexpectedEof, why));
-        }
-        if read == 0 || head.len() > 16 * 1024 {
-            return Err(no_http());
-        }
-    }
-    let mut headers = [EMPTY_HEADER; 64];
-    let mut response = httparse::Response::new(&mut headers);
-    match response.parse(&head) {
-        Ok(Status::Complete(_)) => {}
-        Ok(Status::Partial) | Err(_) => return Err(no_http()),
-    }
-    let mut headers = response.headers.iter();
-    let length = headers.find(|header| header.name.eq_ignore_ascii_case("content-length"));
-    let length = length.and_then(|header| std::str::from_utf8(header.value).ok()?.parse().ok());
-    Ok((response.code.unwrap_or(0), length.unwrap_or(0)))
+async fn in_time<T>(work: impl Future<Output = T>) -> io::Result<T> {
+    let done = tokio::time::timeout(RESPONSE_TIMEOUT, work).await;
+    done.map_err(|_| ErrorKind::WouldBlock.into())
 }
 
-const CONTINUE: u16 = 100;
-const HEAD_BYTES_MAX: u64 = 16 * 1024;
-const PART_BYTES: usize = 256 * 1024;
-const CONNECT_WITHIN: Duration = Duration::from_secs(10);
-const ANSWER_WITHIN: Duration = Duration::from_secs(600);
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_server_that_died_is_told_from_a_port_with_another_protocol() {
-        let kind = |mut reply: &[u8]| read_head(&mut reply).unwrap_err().kind();
-        assert_eq!(kind(b""), io::ErrorKind::UnexpectedEof);
-        assert_eq!(kind(b"HTTP/1.1 200 OK\r\n"), io::ErrorKind::UnexpectedEof);
-        assert_eq!(kind(b"SSH-2.0\r\n"), io::ErrorKind::InvalidData);
+#[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
+fn explain(error: hyper::Error) -> io::Error {
+    let mut causes = std::iter::successors(error.source(), |cause| (*cause).source());
+    if let Some(cause) = causes.find_map(|cause| cause.downcast_ref::<io::Error>()) {
+        io::Error::new(cause.kind(), cause.to_string())
+    } else if error.is_parse() {
+        let why = "the reply is not HTTP; check that this is the admin port";
+        io::Error::new(ErrorKind::InvalidData, why)
+    } else {
+        let why = "the connection closed before a reply arrived; check that the server is running and that this is its \
+                   admin port";
+        io::Error::new(ErrorKind::UnexpectedEof, why)
     }
 }

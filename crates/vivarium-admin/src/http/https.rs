@@ -1,4 +1,4 @@
-//! TLS of a port for HTTP.
+//! TLS on an HTTP port.
 
 use super::request::CertifiedClient;
 use shell_std::Accepts;
@@ -17,10 +17,10 @@ pub(super) trait Duplex: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Duplex for S {}
 
 /// What a new connection turned out to be.
-pub(super) enum Entered {
-    Speaks(Box<dyn Duplex>, Option<CertifiedClient>),
-    /// Plain text, where the port takes nothing but TLS.
-    Refused(TcpStream),
+pub(super) enum Accepted {
+    Stream(Box<dyn Duplex>, Option<CertifiedClient>),
+    /// Plain text on a port that accepts only TLS.
+    NeedsTls(TcpStream),
 }
 
 /// The certificates of a port, as the files hold them now.
@@ -40,21 +40,21 @@ impl Https {
         })
     }
 
-    /// Shakes hands, if the client speaks TLS.
-    pub(super) async fn enter(&self, socket: TcpStream) -> io::Result<Entered> {
+    /// Completes the handshake if the client starts one.
+    pub(super) async fn accept(&self, socket: TcpStream) -> io::Result<Accepted> {
         let mut first = [0];
         socket.peek(&mut first).await?;
         if !is_tls(first[0]) {
             return Ok(match self.accepts {
-                Accepts::Tls => Entered::Refused(socket),
-                Accepts::Plain | Accepts::Both => Entered::Speaks(Box::new(socket), None),
+                Accepts::Tls => Accepted::NeedsTls(socket),
+                Accepts::Plain | Accepts::Both => Accepted::Stream(Box::new(socket), None),
             });
         }
         let address = socket.peer_addr()?.ip();
         let stream = self.acceptor().accept(socket).await?;
         let chain = stream.get_ref().1.peer_certificates().map(<[_]>::to_vec);
         let client = chain.map(|chain| CertifiedClient { chain, address });
-        Ok(Entered::Speaks(Box::new(stream), client))
+        Ok(Accepted::Stream(Box::new(stream), client))
     }
 
     fn acceptor(&self) -> TlsAcceptor {

@@ -1,9 +1,11 @@
-//! A port for HTTP.
+//! The listener of an HTTP port.
 
-use super::connection::{refuse, serve};
+use super::connection::{Service, serve};
 use super::connections::Connections;
-use super::https::{Entered, Https};
+use super::https::{Accepted, Duplex, Https};
+use super::service::service;
 use super::{Handler, Response};
+use std::future::ready;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::sync::Arc;
@@ -13,12 +15,12 @@ use tokio::time;
 use vivarium_log::Log;
 use zoo_cfg::PortTls;
 
-/// Where a port for HTTP is.
+/// The settings of an HTTP port.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Port {
     /// What the port is for, in the log.
     pub(crate) name: &'static str,
-    /// The page for whoever reads the log.
+    /// The path to show in the log.
     pub(crate) page: String,
     /// The host name or address to listen on; `None` for all addresses.
     pub(crate) host: Option<String>,
@@ -31,23 +33,23 @@ pub(crate) struct Port {
 }
 
 impl Port {
-    /// Answers requests until the runtime ends. The server does not depend on this port: while the port
-    /// cannot be had, it is tried again.
-    pub(crate) async fn open(self, site: impl Handler, log: Log) {
-        let (site, mut connections) = (Arc::new(site), Connections::default());
+    /// Answers requests until the runtime ends. The server does not depend on this port: if the port
+    /// is taken, it keeps trying.
+    pub(crate) async fn open(self, handler: impl Handler, log: Log) {
+        let (handler, mut connections) = (Arc::new(handler), Connections::default());
         let https = Arc::new(self.https(log).await);
         let listener = self.listen(log).await;
         loop {
             match listener.accept().await {
                 Ok((stream, from)) => {
-                    let (site, https, idle) = (site.clone(), https.clone(), self.idle);
+                    let (handler, https, idle) = (handler.clone(), https.clone(), self.idle);
                     connections.admit(from.ip(), async move {
                         // The client notices a failed connection, and nobody else has to.
-                        let _ = enter(stream, &*site, (*https).as_ref(), idle).await;
+                        let _ = serve_client(stream, handler, (*https).as_ref(), idle).await;
                     });
                 }
                 // Most likely no descriptor is left.
-                Err(_) => time::sleep(AGAIN).await,
+                Err(_) => time::sleep(RETRY_PAUSE).await,
             }
         }
     }
@@ -55,12 +57,12 @@ impl Port {
     /// The certificates, if the port has TLS. Reads them again and again until they are usable.
     async fn https(&self, log: Log) -> Option<Https> {
         let tls = self.tls.as_ref()?;
-        let mut said = false;
+        let mut has_warned = false;
         loop {
             match Https::new(tls, log) {
                 Ok(https) => return Some(https),
-                Err(error) if !said => {
-                    said = true;
+                Err(error) if !has_warned => {
+                    has_warned = true;
                     let name = self.name;
                     log.warn(format_args!(
                         "{name}: the port is closed until its certificate can be used: {error}"
@@ -68,7 +70,7 @@ impl Port {
                 }
                 Err(_) => {}
             }
-            time::sleep(AGAIN).await;
+            time::sleep(RETRY_PAUSE).await;
         }
     }
 
@@ -76,7 +78,7 @@ impl Port {
         let Port {
             name, page, port, ..
         } = self;
-        let mut said = false;
+        let mut has_warned = false;
         loop {
             match self.try_listen().await {
                 Ok(listener) => {
@@ -87,8 +89,8 @@ impl Port {
                     log.info(format_args!("{name}: {scheme}://{address}{page}"));
                     return listener;
                 }
-                Err(error) if !said => {
-                    said = true;
+                Err(error) if !has_warned => {
+                    has_warned = true;
                     let host = self.host.as_deref().unwrap_or("all addresses");
                     log.warn(format_args!(
                         "{name}: cannot listen on port {port} of {host} ({error}); retrying every second"
@@ -96,7 +98,7 @@ impl Port {
                 }
                 Err(_) => {}
             }
-            time::sleep(AGAIN).await;
+            time::sleep(RETRY_PAUSE).await;
         }
     }
 
@@ -124,22 +126,28 @@ impl Port {
     }
 }
 
-async fn enter(
+async fn serve_client(
     socket: TcpStream,
-    site: &impl Handler,
+    handler: Arc<impl Handler>,
     https: Option<&Https>,
     idle: Duration,
 ) -> io::Result<()> {
-    let Some(https) = https else {
-        return serve(Box::new(socket), None, site, idle).await;
+    let accepted = match https {
+        Some(https) => time::timeout(idle, https.accept(socket)).await??,
+        None => Accepted::Stream(Box::new(socket), None),
     };
-    match time::timeout(idle, https.enter(socket)).await?? {
-        Entered::Speaks(stream, client) => serve(stream, client.map(Arc::new), site, idle).await,
-        Entered::Refused(socket) => {
-            let refusal = Response::text(400, "this port requires HTTPS");
-            refuse(Box::new(socket), refusal).await
+    let (stream, service): (Box<dyn Duplex>, Service) = match accepted {
+        Accepted::Stream(stream, client) => (stream, service(handler, client)),
+        Accepted::NeedsTls(socket) => {
+            let refusal =
+                || Response::text(400, "this port requires HTTPS").with("connection", "close");
+            (
+                Box::new(socket),
+                Box::new(move |_| Box::pin(ready(refusal()))),
+            )
         }
-    }
+    };
+    serve(stream, idle, service).await
 }
 
-const AGAIN: Duration = Duration::from_secs(1);
+const RETRY_PAUSE: Duration = Duration::from_secs(1);

@@ -1,113 +1,110 @@
-//! Answers.
+//! Responses.
 
+use hyper::body::{Body, Bytes, Frame, SizeHint};
+use hyper::header::HeaderValue;
 use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::sync::mpsc::Receiver;
-use vivarium_log::Date;
-use zk_types::WallTime;
 
-/// An answer to a request.
 #[derive(Debug)]
-pub(crate) struct Response {
-    pub(crate) status: u16,
-    kind: &'static str,
-    headers: Vec<(&'static str, String)>,
-    pub(super) body: Content,
-    /// Given back when the client has taken the answer, or is gone.
-    _turn: Option<OwnedSemaphorePermit>,
-}
-
-/// What follows the head of an answer.
-#[derive(Debug)]
-pub(super) enum Content {
-    Whole(Vec<u8>),
-    /// The length in bytes, and the parts. An empty part is the last.
-    Parts(u64, Receiver<io::Result<Vec<u8>>>),
-}
+pub(crate) struct Response(pub(super) hyper::Response<Content>);
 
 impl Response {
-    /// With a body of this media type.
-    pub(crate) fn new(status: u16, kind: &'static str, body: impl Into<Vec<u8>>) -> Response {
-        Response {
-            status,
-            kind,
-            headers: Vec::new(),
-            body: Content::Whole(body.into()),
-            _turn: None,
-        }
+    pub(crate) fn new(status: u16, media_type: &'static str, body: impl Into<Bytes>) -> Response {
+        Response::of(status, media_type, Content::Whole(Some(body.into())))
     }
 
-    /// A sentence for whoever reads the answer.
-    pub(crate) fn text(status: u16, sentence: &str) -> Response {
-        Response::new(status, "text/plain; charset=utf-8", format!("{sentence}\n"))
+    /// One line of plain text.
+    pub(crate) fn text(status: u16, line: &str) -> Response {
+        Response::new(status, "text/plain; charset=utf-8", format!("{line}\n"))
     }
 
-    /// With a body of `length` bytes that comes in parts. An empty part is the last.
+    /// A body of `length` bytes, which arrives in parts.
     pub(crate) fn stream(
-        kind: &'static str,
+        media_type: &'static str,
         length: u64,
         parts: Receiver<io::Result<Vec<u8>>>,
     ) -> Response {
-        Response {
-            body: Content::Parts(length, parts),
-            ..Response::new(200, kind, "")
-        }
+        Response::of(200, media_type, Content::Parts(Some(length), parts))
     }
 
-    /// The same with one more header.
+    fn of(status: u16, media_type: &'static str, content: Content) -> Response {
+        let mut response = hyper::Response::new(content);
+        *response.status_mut() = status.try_into().expect("the status is valid");
+        Response(response)
+            .with("content-type", media_type)
+            .with("cache-control", "no-store")
+            .with("x-content-type-options", "nosniff")
+    }
+
+    /// Adds a header, whose name is in lower case.
     #[must_use]
-    pub(crate) fn with(mut self, name: &'static str, value: String) -> Response {
-        self.headers.push((name, value));
+    pub(crate) fn with(mut self, name: &'static str, value: &str) -> Response {
+        let value = HeaderValue::from_str(value).expect("no header has text from a client");
+        self.0.headers_mut().insert(name, value);
         self
     }
 
-    /// The same, with the turn of its request until it is sent.
+    /// Holds a permit for as long as the body is in memory.
     #[must_use]
-    pub(crate) fn holding(self, turn: Option<OwnedSemaphorePermit>) -> Response {
-        Response {
-            _turn: turn,
-            ..self
+    pub(crate) fn holding(mut self, permit: Option<OwnedSemaphorePermit>) -> Response {
+        if let Content::Whole(body) = self.0.body_mut() {
+            *body = body.take().map(|bytes| {
+                Bytes::from_owner(Permitted {
+                    bytes,
+                    _permit: permit,
+                })
+            });
         }
-    }
-
-    /// The lines before the body.
-    pub(super) fn head(&self, keeps_open: bool, now: WallTime) -> String {
-        let length = match &self.body {
-            Content::Whole(bytes) => u64::try_from(bytes.len()).unwrap_or(u64::MAX),
-            Content::Parts(length, _) => *length,
-        };
-        let (status, reason) = (self.status, reason(self.status));
-        let mut lines = vec![
-            format!("HTTP/1.1 {status} {reason}"),
-            format!("Date: {}", Date::of(now).http()),
-            format!("Content-Type: {}", self.kind),
-            format!("Content-Length: {length}"),
-            "Cache-Control: no-store".to_owned(),
-            "X-Content-Type-Options: nosniff".to_owned(),
-        ];
-        let headers = self.headers.iter();
-        lines.extend(headers.map(|(name, value)| format!("{name}: {value}")));
-        if !keeps_open {
-            lines.push("Connection: close".to_owned());
-        }
-        lines.push("\r\n".to_owned());
-        lines.join("\r\n")
+        self
     }
 }
 
-fn reason(status: u16) -> &'static str {
-    match status {
-        200 => "OK",
-        400 => "Bad Request",
-        401 => "Unauthorized",
-        403 => "Forbidden",
-        404 => "Not Found",
-        405 => "Method Not Allowed",
-        429 => "Too Many Requests",
-        431 => "Request Header Fields Too Large",
-        500 => "Internal Server Error",
-        501 => "Not Implemented",
-        503 => "Service Unavailable",
-        _ => "Answer",
+struct Permitted {
+    bytes: Bytes,
+    _permit: Option<OwnedSemaphorePermit>,
+}
+
+impl AsRef<[u8]> for Permitted {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+/// An outgoing body.
+#[derive(Debug)]
+pub(super) enum Content {
+    Whole(Option<Bytes>),
+    /// The length, if it is known, and the parts.
+    Parts(Option<u64>, Receiver<io::Result<Vec<u8>>>),
+}
+
+impl Body for Content {
+    type Data = Bytes;
+    type Error = io::Error;
+
+    fn poll_frame(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<io::Result<Frame<Bytes>>>> {
+        match self.get_mut() {
+            Content::Whole(bytes) => Poll::Ready(bytes.take().map(Frame::data).map(Ok)),
+            Content::Parts(_, parts) => parts.poll_recv(cx).map_ok(|part| Frame::data(part.into())),
+        }
+    }
+
+    fn is_end_stream(&self) -> bool {
+        matches!(self, Content::Whole(None))
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        match self {
+            Content::Whole(bytes) => {
+                SizeHint::with_exact(bytes.as_ref().map_or(0, Bytes::len) as u64)
+            }
+            Content::Parts(length, _) => length.map(SizeHint::with_exact).unwrap_or_default(),
+        }
     }
 }
