@@ -3,7 +3,9 @@
 
 pub mod acl;
 mod arguments;
+mod compat;
 mod connection;
+pub mod flags;
 pub mod four_letter;
 mod options;
 pub mod status;

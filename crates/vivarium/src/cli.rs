@@ -12,8 +12,30 @@ pub use arguments::{
 };
 pub use vivarium_shell::{ShellArguments, StatusArguments};
 
-use clap::{ArgAction, Parser, Subcommand};
+use clap::error::ErrorKind;
+use clap::{ArgAction, CommandFactory, FromArgMatches, Parser, Subcommand};
+use std::ffi::OsString;
 use vivarium_log::Format;
+use vivarium_shell::{SessionOptions, flags};
+
+/// The whole command line: [`CommandLine`], and the connection options.
+pub fn command() -> clap::Command {
+    flags::add_to(CommandLine::command())
+}
+
+/// Parses the words of a command line, starting with the program's name.
+///
+/// # Errors
+/// If the words are invalid, or ask for the help or the version.
+pub fn parse(mut words: Vec<OsString>) -> Result<(CommandLine, SessionOptions), clap::Error> {
+    flags::respell(&mut command(), &mut words);
+    let mut command = command();
+    let matches = command.try_get_matches_from_mut(words)?;
+    let (name, flags) = matches.subcommand().expect("clap requires a subcommand");
+    let options = flags::read(name, flags)
+        .map_err(|why| command.error(ErrorKind::MissingRequiredArgument, why))?;
+    Ok((CommandLine::from_arg_matches(&matches)?, options))
+}
 
 /// A ZooKeeper server and its command-line tools.
 #[derive(Debug, Parser)]
@@ -120,11 +142,28 @@ pub enum AnyCommand {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use clap::CommandFactory;
+
+    fn parsed(line: &str) -> Result<(CommandLine, SessionOptions), clap::Error> {
+        parse(
+            format!("vivarium {line}")
+                .split(' ')
+                .map(Into::into)
+                .collect(),
+        )
+    }
+
+    fn shell(line: &str) -> (ShellArguments, SessionOptions) {
+        let (line, options) = parsed(line).unwrap();
+        let AnyCommand::First(Command::Shell(arguments)) = line.command else {
+            panic!("it is the shell");
+        };
+        (arguments, options)
+    }
 
     #[test]
     fn the_command_line_is_consistent() {
         Cli::command().debug_assert();
+        command().debug_assert();
     }
 
     #[test]
@@ -155,14 +194,55 @@ mod tests {
     }
 
     #[test]
-    fn flags_of_a_shell_command_are_its_own() {
-        let words = [
-            "vivarium", "shell", "-s", "h:1", "set", "/a", "x", "-v", "3", "--json",
-        ];
-        let Command::Shell(arguments) = Cli::parse_from(words).command else {
-            panic!("it is the shell");
-        };
-        assert_eq!(arguments.command, ["set", "/a", "x", "-v", "3", "--json"]);
-        assert!(!arguments.json);
+    fn zkcli_s_spellings_work_before_the_command_and_are_data_after_it() {
+        let (arguments, options) = shell(
+            "-q shell -server h:1/a -timeout 5 -r -waitforconnection -client-configuration f set /a -server -v 3 --json",
+        );
+        assert_eq!((&*arguments.server, arguments.timeout), ("h:1/a", 5));
+        assert!(options.read_only && options.wait && !arguments.json);
+        assert_eq!(options.client_configuration.as_deref(), Some("f"));
+        assert_eq!(
+            arguments.command,
+            ["set", "/a", "-server", "-v", "3", "--json"]
+        );
+        let (arguments, options) =
+            shell("--log-format json shell -s shell -timeout 5 get -r --tls");
+        assert_eq!((&*arguments.server, arguments.timeout), ("shell", 5));
+        assert!(!options.read_only && !options.tls.on);
+    }
+
+    #[test]
+    fn connection_options_are_in_the_help_and_work_on_either_side_of_a_subcommand() {
+        let flags = "--tls --ca x --ca=a --cert c --key k";
+        for (before, after) in [
+            ("shell", " ls"),
+            ("status", ""),
+            ("members", " list"),
+            ("members list", ""),
+            ("migrate finish", ""),
+        ] {
+            let tls = parsed(&format!("{before} {flags}{after}")).unwrap().1.tls;
+            let files = [tls.ca, tls.cert, tls.key].map(|file| file.unwrap().display().to_string());
+            assert!(tls.on && files == ["a", "c", "k"], "{before}");
+            let help = parsed(&format!("{before} --help")).unwrap_err().to_string();
+            assert!(help.contains("--ca <FILE>"), "{help}");
+        }
+        let (_, options) = parsed("members --user u remove 1 --password-file f").unwrap();
+        assert_eq!(options.user, Some(("u".to_owned(), "f".to_owned())));
+        assert!(parsed("dev --tls").unwrap().1.tls.on);
+    }
+
+    #[test]
+    fn incomplete_conflicting_and_foreign_options_are_refused() {
+        for line in [
+            "shell --user u",
+            "shell --password-file f",
+            "shell -server",
+            "status --config zoo.cfg -s h",
+            "dev --ca a",
+            "serve zoo.cfg --tls",
+        ] {
+            assert_eq!(parsed(line).unwrap_err().exit_code(), 2, "{line}");
+        }
     }
 }

@@ -1,16 +1,13 @@
 //! The program: runs the subcommand of the command line and returns its exit code.
 
 use apache_convert::{MoveError, export, import, inspect};
-use clap::error::ErrorKind;
-use clap::{CommandFactory, Parser};
 use mimalloc::MiMalloc;
 use std::env;
-use std::ffi::OsString;
 use std::fmt::Display;
 use std::io::{self, Write};
 use std::process::ExitCode;
 use vivarium::certs::certs;
-use vivarium::cli::{AnyCommand, Command, CommandLine};
+use vivarium::cli::{AnyCommand, Command, parse};
 use vivarium::outcome::ServeError;
 use vivarium::{backup, dev, members, migrate, new_disk, refound, serve, testbed, version};
 use vivarium_log::{Level, Log};
@@ -22,7 +19,7 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 
 fn main() -> ExitCode {
     take_small_pages();
-    let (session, cli) = command_line();
+    let (cli, session) = parse(env::args_os().collect()).unwrap_or_else(|error| error.exit());
     // Elections among the servers of `dev` are no news to somebody who wants a connect string.
     let is_quiet = cli.quiet || matches!(cli.command, AnyCommand::First(Command::Dev(_)));
     let level = match cli.verbose {
@@ -47,7 +44,7 @@ fn main() -> ExitCode {
         AnyCommand::Members(arguments) => members::members(&arguments, &session, log),
         AnyCommand::Migrate(arguments) => migrate::migrate(&arguments, &session, log),
         AnyCommand::Init(arguments) => end(log, new_disk::init(&arguments, log)),
-        _ => unreachable!("every subcommand stands above"),
+        _ => unreachable!("every subcommand has an arm above"),
     }
 }
 
@@ -68,20 +65,6 @@ fn run(command: Command, session: &SessionOptions, log: Log) -> ExitCode {
             );
             ExitCode::SUCCESS
         }
-    }
-}
-
-/// Takes the options of zkCli out first, whose names clap cannot have.
-fn command_line() -> (SessionOptions, CommandLine) {
-    let words = env::args_os().map(OsString::into_string);
-    let Ok(words) = words.collect::<Result<Vec<String>, _>>() else {
-        return (SessionOptions::default(), CommandLine::parse());
-    };
-    match SessionOptions::take(words) {
-        Ok((session, words)) => (session, CommandLine::parse_from(words)),
-        Err(why) => CommandLine::command()
-            .error(ErrorKind::MissingRequiredArgument, why)
-            .exit(),
     }
 }
 

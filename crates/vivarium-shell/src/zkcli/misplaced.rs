@@ -3,31 +3,12 @@
 //! `-s` selects the server before the command and is a flag of many commands after it. Without this check,
 //! `set /a -s host:2181` would write the address to `/a` on the default server.
 
+use crate::arguments::ShellArguments;
+use crate::flags;
 use crate::zkcli::commands::{Verb, find};
 use crate::zkcli::failure::Failure;
+use clap::{Args, Command};
 use std::net::IpAddr;
-
-/// The connection options that no command has as a flag, with a placeholder for their value.
-const OPTIONS: [(&str, &str); 18] = [
-    ("--server", " HOST:PORT"),
-    ("-server", " HOST:PORT"),
-    ("--timeout", " MS"),
-    ("-timeout", " MS"),
-    ("--json", ""),
-    ("--read-only", ""),
-    ("--wait", ""),
-    ("-waitforconnection", ""),
-    ("--auth", " SCHEME:AUTH"),
-    ("--user", " NAME"),
-    ("--password-file", " FILE"),
-    ("--jaas", " FILE"),
-    ("--tls", ""),
-    ("--ca", " FILE"),
-    ("--cert", " FILE"),
-    ("--key", " FILE"),
-    ("--client-configuration", " FILE"),
-    ("-client-configuration", " FILE"),
-];
 
 /// Rejects a command that contains a connection option before any `--`.
 pub(super) fn check(words: &[String]) -> Result<(), Failure> {
@@ -37,15 +18,21 @@ pub(super) fn check(words: &[String]) -> Result<(), Failure> {
     let Some(spec) = find(name) else {
         return Ok(());
     };
-    let flags = rest.split(|word| word == "--").next().unwrap_or_default();
-    for (index, word) in flags.iter().enumerate() {
-        let flag = word.split('=').next().unwrap_or_default();
-        if let Some((option, value)) = OPTIONS.iter().find(|(option, _)| *option == flag) {
+    let shell = ShellArguments::augment_args(Command::new("shell")).args(flags::of("shell"));
+    let words = rest.split(|word| word == "--").next().unwrap_or_default();
+    for (index, word) in words.iter().enumerate() {
+        // Commands have short flags of their own.
+        if let Some(flag) = flags::find(&shell, word).filter(|_| word.len() > 2) {
+            let option = word.split('=').next().unwrap_or_default();
+            let value = flag
+                .get_value_names()
+                .filter(|_| flag.get_action().takes_values());
+            let value = value.map_or_else(String::new, |names| format!(" {}", names[0]));
             return Err(Failure::Sentence(format!(
                 "{option} must come before the command: vivarium shell {option}{value} {name} ..."
             )));
         }
-        let Some(next) = flags.get(index + 1).filter(|_| word == "-s") else {
+        let Some(next) = words.get(index + 1).filter(|_| word == "-s") else {
             continue;
         };
         // An old form of these commands reads any word after the path as "set a watch".
@@ -94,7 +81,7 @@ mod tests {
             ("set /a -s localhost", "shell -s localhost set"),
             ("ls / -s zk1", "shell -s zk1 ls"),
             ("delete /a -s zk1:2181", "shell -s zk1:2181 delete"),
-            ("set /a --server=zk1", "shell --server HOST:PORT set"),
+            ("set /a --server=zk1", "shell --server LIST set"),
             ("create /a --tls", "shell --tls create"),
         ] {
             let error = check(&split(line)).unwrap_err().to_string();

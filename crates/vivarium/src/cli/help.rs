@@ -48,9 +48,7 @@ Examples:
   vivarium members remove 3 --auth digest:super:PASSWORD
   vivarium members list -s zk1:2281 --ca authority.pem --cert client.pem
 
-Changes require reconfigEnabled=true on every server. If a command is interrupted, run it again.
-
-The SASL and TLS options of `vivarium shell` also apply: --user, --password-file, --jaas, --tls, --ca, --cert, --key and --client-configuration.";
+Changes require reconfigEnabled=true on every server. If a command is interrupted, run it again.";
 
 pub(super) const MIGRATE_HELP: &str = "\
 Examples:
@@ -61,9 +59,7 @@ Start the new servers with migrate.from in zoo.cfg first; see docs/moving-from-a
 while clients are connected to the old servers. If it is interrupted, run it again.
 
 --old must name every member of the old ensemble, including observers. If one is down, make sure that it cannot start \
-again, leave it out of --old, and pass the N of its server.N line with --down.
-
-The SASL and TLS options of `vivarium shell` also apply: --user, --password-file, --jaas, --tls, --ca, --cert, --key and --client-configuration.";
+again, leave it out of --old, and pass the N of its server.N line with --down.";
 
 pub(super) const INIT_HELP: &str = "\
 Example:
@@ -141,9 +137,6 @@ Examples:
   vivarium dev --servers 1 --client-port 12181 --data-dir /tmp/zk
   vivarium dev --tls
 
-More options:
-  --tls   require TLS from clients; creates certificates in the data directory
-
 Prints the connect string once the ensemble is ready. All four-letter words are enabled. Ctrl-C stops the servers and \
 keeps the data.";
 
@@ -155,21 +148,7 @@ Examples:
   vivarium shell --json get -s /config
   vivarium shell --jaas client.jaas whoami
 
-More options:
-  -r, --read-only        allow read-only servers
-  --wait                 keep retrying until --timeout if no server is serving
-  --auth SCHEME:AUTH     add credentials, such as digest:super:PASSWORD
-  --user NAME            authenticate with SASL as NAME
-  --password-file FILE   read the password for --user from FILE
-  --jaas FILE            read SASL credentials from a JAAS file's Client section
-                         [default: java.security.auth.login.config in
-                         CLIENT_JVMFLAGS]
-  --tls                  use TLS and trust the system CAs
-  --ca FILE              use TLS and trust the CAs in FILE
-  --cert FILE            client certificate
-  --key FILE             private key for --cert, if it is in a separate file
-  --client-configuration FILE
-                         read Java client properties, including TLS settings
+Without --user or --jaas, SASL uses java.security.auth.login.config from CLIENT_JVMFLAGS.
 
 Put options before the command. zkCli's spellings (-server, -timeout, -waitforconnection) also work.
 
@@ -181,10 +160,4 @@ Examples:
   vivarium status -s zk1:2181,zk2:2181,zk3:2181 --json
   vivarium status -s zk1:2281 --ca authority.pem --cert client.pem
 
-Exits with 1 if any server is unreachable or is not serving clients.
-
-More options:
-  --config FILE   query the local server, at the address in its zoo.cfg
-  --live          exit with 0 if every server answers, even without a quorum
-
-The TLS options of `vivarium shell` also apply: --tls, --ca, --cert, --key and --client-configuration.";
+Exits with 1 if any server is unreachable or is not serving clients.";
