@@ -12,20 +12,20 @@ use std::fmt;
 use std::io::{self, Write};
 use std::os::fd::AsFd;
 
-/// How much a line matters.
+/// The severity of a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
-    /// Details for the search for a fault.
+    /// Details for debugging.
     Debug,
-    /// What goes on.
+    /// Normal operation.
     Info,
-    /// What should not be.
+    /// A problem that an operator should look at.
     Warn,
-    /// What ends the program.
+    /// A failure.
     Error,
 }
 
-/// The form of a line.
+/// The format of a line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Format {
     /// Plain text
@@ -35,7 +35,7 @@ pub enum Format {
     Json,
 }
 
-/// Writes the lines that are wanted.
+/// A logger.
 #[derive(Clone, Copy, Debug)]
 pub struct Log {
     from: Level,
@@ -53,7 +53,7 @@ impl Log {
         }
     }
 
-    /// The same with lines in another form.
+    /// Sets the format.
     #[must_use]
     pub fn with_format(self, format: Format) -> Log {
         Log { format, ..self }
@@ -76,23 +76,23 @@ impl Log {
         }
     }
 
-    /// What goes on.
+    /// Logs at level `Info`.
     pub fn info(&self, text: impl fmt::Display) {
         self.line(Level::Info, text);
     }
 
-    /// What should not be.
+    /// Logs at level `Warn`.
     pub fn warn(&self, text: impl fmt::Display) {
         self.line(Level::Warn, text);
     }
 
-    /// What ends the program.
+    /// Logs at level `Error`.
     pub fn error(&self, text: impl fmt::Display) {
         self.line(Level::Error, text);
     }
 }
 
-/// Whether standard error takes a line at once. A pipe that is ready takes a page.
+/// Whether a line can be written without blocking. A pipe that is ready has room for a page.
 fn is_read() -> bool {
     let stderr = io::stderr();
     let mut ready = [PollFd::new(stderr.as_fd(), PollFlags::POLLOUT)];
@@ -133,7 +133,7 @@ fn json_line(date: &Date, level: Level, text: &str) -> String {
     }
 }
 
-/// What a pipe takes at once.
+/// A pipe accepts this much in one atomic write.
 const LINE_BYTES_MAX: usize = 4_000;
 
 impl fmt::Display for Level {

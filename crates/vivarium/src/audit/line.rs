@@ -46,7 +46,7 @@ impl Formatter {
     }
 
     fn line<'a>(&self, at: WallTime, fields: impl Iterator<Item = Field<'a>>, out: &mut String) {
-        let date = Date::of(at).log().to_string();
+        let date = format!("{}", Date::of(at).log());
         match self.format {
             AuditFormat::Text => {
                 let fields: Vec<String> = fields.map(text).collect();
