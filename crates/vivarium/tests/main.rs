@@ -15,6 +15,7 @@ mod members_ports;
 mod metrics;
 mod packaging;
 mod recording;
+mod released_paths;
 mod servers;
 mod shell;
 mod super_user;
