@@ -1,6 +1,6 @@
 //! One whole server: the switchboard between its machines.
 //!
-//! Each machine (`clients`, `order`, `leader`, `state`, `links`, `endpoints`, `report`) keeps its own state,
+//! Each machine (`clients`, `order`, `leader`, `state`, `links`, `endpoints`) keeps its own state,
 //! takes what happened as calls, and says what follows as effects. No machine knows another; this
 //! file carries the effects of one machine to the next.
 
