@@ -5,13 +5,13 @@ use super::new_directory::{NewDirectory, create_directory, create_file, sync_dir
 use crate::arguments::ExportArguments;
 use apache_files::{Compression, FileName, OPEN_ACCESS, SnapshotWriter};
 use replica::StoredState;
-use shell_std::{DataDirectories, DiskError, FileDisk, WhenMissing};
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Write};
 use std::path::Path;
 use vivarium_log::Log;
 use wal::{Disk, DiskOp};
+use wal_fs::{DataDirectories, DiskError, FileDisk, WhenMissing};
 use zk_types::{Acl, WallTime, Zxid};
 use znode_tree::{AccessList, Tree, TreeConfig};
 

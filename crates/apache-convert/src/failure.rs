@@ -2,10 +2,10 @@
 
 use apache_files::{Damage, Gap};
 use replica::ReadStateError;
-use shell_std::{DirectoryError, DiskError};
 use std::io;
 use std::path::{Path, PathBuf};
 use wal::FoundError;
+use wal_fs::{DirectoryError, DiskError};
 use zk_types::Zxid;
 use znode_tree::Misfit;
 

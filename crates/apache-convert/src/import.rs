@@ -4,11 +4,11 @@ use super::directory::{ApacheFiles, outer};
 use super::new_directory::NewDirectory;
 use super::{MoveError, history};
 use crate::arguments::ImportArguments;
-use shell_std::{DataDirectories, FileDisk, WhenMissing};
 use std::fs;
 use std::path::Path;
 use vivarium_log::Log;
 use wal::DataIdentity;
+use wal_fs::{DataDirectories, FileDisk, WhenMissing};
 use zk_types::{ServerId, Zxid};
 
 /// Reads the old files to the end before it writes the first new file.
