@@ -17,13 +17,13 @@ use self::commands::Commands;
 use self::reconfig_oracle::ReconfigOracle;
 use self::requests::RawRequest;
 pub(crate) use self::settings::servers;
+use crate::collections::{SortedMap, SortedSet};
 use crate::oracles::broken::Broken;
 use crate::report::exercised::occurred;
 use crate::world::draws::Stream;
 use crate::world::host::Host;
 use crate::world::{Event, World};
 use sim_core::internal::{ConnNumber, Micros, Rng, SocketEvent};
-use std::collections::{BTreeMap, BTreeSet};
 use zk_types::{Membership, ServerId};
 
 /// The operator's state. In other profiles it stays idle.
@@ -35,7 +35,7 @@ pub(crate) struct Operator {
     /// The earliest [`Event::Operator`] in the queue.
     wakes_at: Option<Micros>,
     /// Its connections, and what has arrived on them.
-    conns: BTreeSet<ConnNumber>,
+    conns: SortedSet<ConnNumber>,
     inbox: Vec<SocketEvent>,
     commands: Commands,
     requests: Vec<RawRequest>,
@@ -68,7 +68,7 @@ impl Operator {
             dice: Rng::new(seed, Stream::Operator, 0),
             acts_at: 0,
             wakes_at: None,
-            conns: BTreeSet::new(),
+            conns: SortedSet::new(),
             inbox: Vec::new(),
             commands: Commands::default(),
             requests: Vec::new(),
@@ -172,7 +172,7 @@ impl World {
 }
 
 /// The rules that a run with these counters exercised.
-pub(crate) fn exercised(counters: &BTreeMap<&str, u64>) -> impl Iterator<Item = &'static str> {
+pub(crate) fn exercised(counters: &SortedMap<&str, u64>) -> impl Iterator<Item = &'static str> {
     let rows = [
         ("operator: reconfig accepted", "O1 O2"),
         ("operator: invalid reconfig rejected", "O1 O3"),

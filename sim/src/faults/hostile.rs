@@ -4,6 +4,7 @@ mod intruder;
 mod pretender;
 
 use self::intruder::Attempt;
+use crate::collections::SortedMap;
 use crate::oracles::broken::Broken;
 use crate::oracles::peer_auth::check_intrusion;
 use crate::world::draws::Stream;
@@ -11,7 +12,6 @@ use crate::world::host::PeerProofs;
 use crate::world::net::Net;
 use crate::world::swarm::Swarm;
 use sim_core::internal::{ConnNumber, Node, Port, Rng, Side, SocketEvent, SocketIo};
-use std::collections::BTreeMap;
 
 /// A machine that sends nonsense.
 #[derive(Clone, Debug)]
@@ -22,7 +22,7 @@ pub(crate) struct Hostile {
     is_locked_out: bool,
     /// Whether a server has answered an intruder.
     pub(crate) has_intruded: bool,
-    plans: BTreeMap<ConnNumber, Plan>,
+    plans: SortedMap<ConnNumber, Plan>,
 }
 
 #[derive(Clone, Debug)]
@@ -41,7 +41,7 @@ impl Hostile {
             servers: swarm.servers,
             is_locked_out: swarm.peer_proofs != PeerProofs::Nothing,
             has_intruded: false,
-            plans: BTreeMap::new(),
+            plans: SortedMap::new(),
         }
     }
 

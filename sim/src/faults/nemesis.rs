@@ -15,13 +15,13 @@ mod words;
 pub use self::action::{Action, Fate, Rift, Seat, Strike};
 pub use self::harm::Harm;
 pub use self::mishap::{Limits, Mishap, MishapKind, StormKind};
+use crate::collections::SortedMap;
 use crate::oracles::broken::Broken;
 use crate::world::draws::Stream;
 use crate::world::host::Death;
 use crate::world::swarm::Swarm;
 use crate::world::{Event, World};
 use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, Survival};
-use std::collections::BTreeMap;
 
 /// The longest time that something stays broken, in microseconds.
 const LONGEST: Micros = 24_000_000;
@@ -33,7 +33,7 @@ pub(crate) struct Nemesis {
     suggest_dice: Rng,
     /// The faults to be healed, by number; `None` for healed faults.
     broken: Vec<Option<Breakage>>,
-    counters: BTreeMap<&'static str, u64>,
+    counters: SortedMap<&'static str, u64>,
     /// Faults that struck.
     struck: u64,
     /// Whether some disk lied, and whether something was done that no server can tell.
@@ -67,7 +67,7 @@ impl Nemesis {
             dice: Rng::new(seed, Stream::Nemesis, 0),
             suggest_dice: Rng::new(seed, Stream::Nemesis, 2),
             broken: Vec::new(),
-            counters: BTreeMap::new(),
+            counters: SortedMap::new(),
             struck: 0,
             lied: false,
             is_past_telling: false,
@@ -86,7 +86,7 @@ impl Nemesis {
     }
 
     /// How often each kind of fault struck.
-    pub(crate) fn counters(&self) -> &BTreeMap<&'static str, u64> {
+    pub(crate) fn counters(&self) -> &SortedMap<&'static str, u64> {
         &self.counters
     }
 

@@ -1,6 +1,7 @@
 //! Clients that speak the protocol but break its customs: they write after closing their session, and use a session on
 //! two connections at once.
 
+use crate::collections::SortedMap;
 use crate::faults::nemesis::StormKind;
 use crate::oracles::broken::Broken;
 use crate::oracles::login::Logins;
@@ -12,7 +13,6 @@ use crate::world::host::origin;
 use crate::world::net::Net;
 use crate::world::swarm::Swarm;
 use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent, SocketIo};
-use std::collections::BTreeMap;
 
 /// Request number of the write that shows a session on its new server.
 const XID_MOVED: i32 = 1_000;
@@ -58,7 +58,7 @@ pub(crate) struct Rude {
     policy: Policy,
     /// What taps call it: a client after all others.
     client: usize,
-    calls: BTreeMap<ConnNumber, Call>,
+    calls: SortedMap<ConnNumber, Call>,
     count: u64,
     /// What happens a while after now, to be taken by the world.
     pub(crate) later: Vec<(Micros, ConnNumber)>,
@@ -77,7 +77,7 @@ impl Rude {
             client: swarm.clients,
             tick: swarm.tick,
             policy: swarm.policy(),
-            calls: BTreeMap::new(),
+            calls: SortedMap::new(),
             count: 0,
             later: Vec::new(),
             moves: Vec::new(),

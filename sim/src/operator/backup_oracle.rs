@@ -1,11 +1,11 @@
 //! A restored tree equals its backup, except where clients have written meanwhile.
 
+use crate::collections::{self, SortedSet};
 use crate::oracles::broken::{Broken, server_name};
 use crate::oracles::ledger::Ledger;
 use crate::oracles::model::{CONFIG, split};
 use crate::oracles::txn::{self, Change, Created};
 use ops_core::restore::Failure;
-use std::collections::BTreeSet;
 use std::rc::Rc;
 use zk_types::{Identity, RecordBody, SessionId, Stat};
 use znode_tree::Tree;
@@ -26,7 +26,7 @@ pub(super) struct Restoring {
 #[derive(Default)]
 struct Meanwhile {
     /// The paths that others changed.
-    by_others: BTreeSet<String>,
+    by_others: SortedSet<String>,
     /// The zxids of this restore's transactions, from its first, empty one on.
     own: Vec<u64>,
     has_changed_something: bool,
@@ -153,7 +153,7 @@ pub(super) fn paths_below(tree: &Tree, top: &str) -> Vec<String> {
             paths.push(path.to_owned());
         }
     });
-    paths.sort();
+    collections::sort(&mut paths);
     paths
 }
 
@@ -167,7 +167,7 @@ fn is_within(path: &str, top: &str) -> bool {
     rest.is_some_and(|rest| top == "/" || rest.is_empty() || rest.starts_with('/'))
 }
 
-fn add_paths(change: &Change, paths: &mut BTreeSet<String>) {
+fn add_paths(change: &Change, paths: &mut SortedSet<String>) {
     match change {
         Change::Multi(parts) => parts.iter().for_each(|part| add_paths(part, paths)),
         Change::CloseSession { paths: deleted } => {

@@ -1,9 +1,9 @@
 //! The members change only as valid requests ask.
 
+use crate::collections::SortedSet;
 use crate::oracles::broken::{Broken, server_name, zxid_name};
 use crate::world::World;
 use crate::world::host::{Host, listed};
-use std::collections::BTreeSet;
 use zk_types::Membership;
 
 /// The version that clients see for the members of the config files.
@@ -13,9 +13,9 @@ pub(super) const FIRST_VERSION: u64 = 1 << 32;
 pub(super) struct ReconfigOracle {
     requests: Vec<ValidRequest>,
     /// The versions that were checked.
-    checked: BTreeSet<u64>,
+    checked: SortedSet<u64>,
     /// The versions from which a request has succeeded.
-    replaced: BTreeSet<u64>,
+    replaced: SortedSet<u64>,
     /// The lists that reconfigurations have put in force, oldest first.
     history: Vec<Membership>,
 }

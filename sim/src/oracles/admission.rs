@@ -1,16 +1,16 @@
 //! Replies that do not depend on the tree: to credentials, to clients without them, and to throttled requests.
 
+use crate::collections::SortedSet;
 use crate::oracles::broken::Broken;
 use crate::oracles::bytes::Bytes;
 use crate::oracles::login::{Expected, nonce_in};
 use crate::oracles::model::code;
 use crate::oracles::wire::{Exchange, Request, Tap};
-use std::collections::BTreeSet;
 
 /// Checks every reply against the model of authentication. `may_throttle` says whether servers are configured to fail
 /// requests that waited too long.
 pub(crate) fn check_admission(taps: &[Tap], may_throttle: bool) -> Result<(), Broken> {
-    let mut nonces = BTreeSet::new();
+    let mut nonces = SortedSet::new();
     for tap in taps {
         let mut is_rejected = false;
         for exchange in tap.exchanges() {
@@ -50,7 +50,7 @@ pub(crate) fn check_admission(taps: &[Tap], may_throttle: bool) -> Result<(), Br
 fn is_as_expected<'t>(
     expected: Option<&Expected>,
     &Exchange { error, body, .. }: &Exchange<'t>,
-    nonces: &mut BTreeSet<&'t str>,
+    nonces: &mut SortedSet<&'t str>,
 ) -> bool {
     match expected {
         None => error != code::AUTH_FAILED && error != code::AUTH_REQUIRED,

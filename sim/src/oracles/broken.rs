@@ -1,5 +1,6 @@
 //! A rule that was broken, with what a reader needs to see why.
 
+use crate::collections;
 use crate::oracles::evidence::Verdict;
 use std::cmp::Ordering;
 
@@ -88,7 +89,7 @@ impl Broken {
         } else {
             self.roles.clone()
         };
-        roles.sort_unstable();
+        collections::sort(&mut roles);
         let relations: Vec<&str> = self.zxids.windows(2).map(relation).collect();
         format!(
             "{} / {} / {}",

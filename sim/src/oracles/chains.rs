@@ -1,14 +1,13 @@
 //! The history behind a zxid, wherever the zxid was seen: proposed on a wire, on a disk, or applied.
 
+use crate::collections::SortedMap;
 use crate::oracles::broken::{Broken, server_name, zxid_name};
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use xxhash_rust::xxh3::Xxh3Default;
 
 /// By zxid, the hash of the history up to the zxid, and the first server with that history.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Chains {
-    known: BTreeMap<u64, (u64, usize)>,
+    known: SortedMap<u64, (u64, usize)>,
 }
 
 impl Chains {
@@ -20,27 +19,21 @@ impl Chains {
         zxid: u64,
         chain: u64,
     ) -> Result<(), Broken> {
-        match self.known.entry(zxid) {
-            Entry::Vacant(free) => {
-                free.insert((chain, server));
-                Ok(())
-            }
-            Entry::Occupied(known) if known.get().0 == chain => Ok(()),
-            Entry::Occupied(known) => {
-                let other = known.get().1;
-                let seen = format!(
-                    "{} of {} has another history than {0} of {}",
-                    zxid_name(zxid),
-                    server_name(server),
-                    server_name(other)
-                );
-                let rule = "S11 log matching: a zxid stands for one record behind one history";
-                Err(Broken::safety(rule, seen)
-                    .server(server)
-                    .server(other)
-                    .at(zxid))
-            }
+        let (known, other) = *self.known.entry(zxid).or_insert((chain, server));
+        if known == chain {
+            return Ok(());
         }
+        let seen = format!(
+            "{} of {} has another history than {0} of {}",
+            zxid_name(zxid),
+            server_name(server),
+            server_name(other)
+        );
+        let rule = "S11 log matching: a zxid stands for one record behind one history";
+        Err(Broken::safety(rule, seen)
+            .server(server)
+            .server(other)
+            .at(zxid))
     }
 
     /// The hash of the history up to a zxid that was seen somewhere.

@@ -1,10 +1,10 @@
 //! What a client's user is told, held against the client's own wire and, later, the timeline:
 //! every answer is the server's, and every watch fires once for the first change after it was set.
 
+use crate::collections::{SortedMap, SortedSet};
 use crate::oracles::broken::{Broken, zxid_name};
 use crate::oracles::timeline::Timeline;
 use client_core::{ClientError, ClientRequest, EventKind, Response, Ticket, WatchedEvent};
-use std::collections::{BTreeMap, BTreeSet};
 use zk_types::{ErrorCode, Zxid};
 
 /// A request was settled.
@@ -61,12 +61,12 @@ pub(crate) struct Watches {
     client: usize,
     /// What the client puts before its paths.
     chroot: &'static str,
-    watches: BTreeMap<Ticket, Watch>,
+    watches: SortedMap<Ticket, Watch>,
     /// Answers: their place, and the zxid of the shown state.
     shown: Vec<(u64, u64)>,
     last_exists: bool,
     /// Persistent watches, which may fire often; the oracles of the wires check them.
-    persistent: BTreeSet<Ticket>,
+    persistent: SortedSet<Ticket>,
 }
 
 impl Watches {
@@ -74,10 +74,10 @@ impl Watches {
         Watches {
             client,
             chroot,
-            watches: BTreeMap::new(),
+            watches: SortedMap::new(),
             shown: Vec::new(),
             last_exists: false,
-            persistent: BTreeSet::new(),
+            persistent: SortedSet::new(),
         }
     }
 

@@ -1,8 +1,8 @@
 //! Who decides: the members of the configuration files, and those that records name. The oracles count for
 //! themselves and share no rule with the servers.
 
+use crate::collections::{SortedMap, SortedSet};
 use crate::oracles::image::{Image, Mark};
-use std::collections::{BTreeMap, BTreeSet};
 use zk_types::Membership;
 
 /// Servers, a bit for each.
@@ -32,7 +32,7 @@ impl Rule {
     }
 
     pub(crate) fn of(members: &Membership) -> Rule {
-        let mut groups: BTreeMap<Option<u64>, Vec<(usize, u32)>> = BTreeMap::new();
+        let mut groups: SortedMap<Option<u64>, Vec<(usize, u32)>> = SortedMap::new();
         let mut voters = 0;
         for (id, member) in members.voters() {
             let server = usize::try_from(id.0 - 1).expect("few servers");
@@ -72,35 +72,35 @@ pub(crate) struct Known {
 #[derive(Clone, Debug)]
 pub(crate) struct Council {
     /// By the record that named them first; 0 for the configuration files.
-    named: BTreeMap<u64, Rule>,
+    named: SortedMap<u64, Rule>,
     /// Those whose record is committed.
-    in_force: BTreeSet<u64>,
+    in_force: SortedSet<u64>,
     /// What each server knows now.
     known: Vec<Known>,
     /// The members that each server knew at the end of its previous batch of inputs.
     known_before: Vec<Known>,
     /// The members of these records, as they were named.
-    members: BTreeMap<u64, Membership>,
+    members: SortedMap<u64, Membership>,
     /// By server: the version of the members in its configuration file. The server goes by this file until a record of
     /// its log names members.
     files: Vec<u64>,
     /// Whether an operator has run `refound`.
     pub(crate) is_refounded: bool,
     /// The records that name the members of a refounded ensemble. They are in force as soon as they are in a log.
-    refoundings: BTreeSet<u64>,
+    refoundings: SortedSet<u64>,
 }
 
 impl Council {
     pub(crate) fn new(servers: usize, listed: Rule) -> Council {
         Council {
-            named: BTreeMap::from([(0, listed)]),
-            in_force: BTreeSet::from([0]),
+            named: SortedMap::from([(0, listed)]),
+            in_force: SortedSet::from([0]),
             known: vec![Known::default(); servers],
             known_before: vec![Known::default(); servers],
-            members: BTreeMap::new(),
+            members: SortedMap::new(),
             files: vec![0; servers],
             is_refounded: false,
-            refoundings: BTreeSet::new(),
+            refoundings: SortedSet::new(),
         }
     }
 
@@ -235,7 +235,7 @@ impl Council {
 
     /// Everything through these records is committed.
     pub(crate) fn enforce(&mut self, changes: &[u64]) {
-        self.in_force.extend(changes);
+        self.in_force.extend(changes.iter().copied());
     }
 
     /// The members in force at a record, and their version.

@@ -3,13 +3,13 @@
 
 mod leaning;
 
+use crate::collections::SortedSet;
 use crate::oracles::broken::{Broken, server_name, zxid_name};
 use crate::oracles::chains::Chains;
 use crate::oracles::council::{Council, Rule, Servers, bit};
 use crate::oracles::evidence::DurableDisk;
 use crate::oracles::image::{DurablePromise, DurableStanding, Image, Mark, is_snapshot};
 use crate::oracles::peers::Holding;
-use std::collections::BTreeSet;
 use wal::{File, Finding};
 use zab_core::Summary;
 use zk_types::{Standing, Zxid};
@@ -36,7 +36,7 @@ pub(crate) struct Durability {
     /// acknowledgements.
     lost: Vec<bool>,
     /// By server: the rotten files that still exist.
-    rotten: Vec<BTreeSet<File>>,
+    rotten: Vec<SortedSet<File>>,
     /// By server: a record whose loss recovery must notice, because a later record states that it was durable. `None`
     /// if nothing rotted, or too much.
     provable: Vec<Option<u64>>,
@@ -63,7 +63,7 @@ pub(crate) struct Durability {
     /// Servers that are not in recovery. Recovery may make the rest of a batch durable, long after its beginning.
     recovered: Servers,
     /// The rules about rare situations that were applied.
-    pub(crate) exercised: BTreeSet<&'static str>,
+    pub(crate) exercised: SortedSet<&'static str>,
 }
 
 /// Harm that lasts until a server was brought up again.
@@ -91,7 +91,7 @@ impl Durability {
             marked: 0,
             promised: vec![(None, 0); servers],
             lost: vec![false; servers],
-            rotten: vec![BTreeSet::new(); servers],
+            rotten: vec![SortedSet::new(); servers],
             provable: vec![None; servers],
             harm: vec![Harm::None; servers],
             forgot: vec![false; servers],
@@ -104,7 +104,7 @@ impl Durability {
             commits: Commits::default(),
             readmitted: None,
             recovered: 0,
-            exercised: BTreeSet::new(),
+            exercised: SortedSet::new(),
         }
     }
 

@@ -8,6 +8,7 @@ pub(crate) mod search;
 
 use self::answers::{Stamps, answer_matches, failure};
 use self::past::{Past, at_most_once, failed_writes_change_nothing, in_order, own_writes_are_seen};
+use crate::collections::{self, SortedMap};
 use crate::oracles::acl::Caller;
 use crate::oracles::broken::{Broken, zxid_name};
 use crate::oracles::evidence::Locality;
@@ -18,7 +19,7 @@ use crate::oracles::timeline::{Telling, Timeline};
 use crate::oracles::txn::Change;
 use crate::oracles::wire::{FrameKind, Request, Tap};
 use core::cell::Cell;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 /// The answer of a server without a quorum to what needs one.
 const NOT_READ_ONLY: i32 = -119;
@@ -26,7 +27,7 @@ const NOT_READ_ONLY: i32 = -119;
 /// Every write that clients put on a wire, by session and request number.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Writes<'t> {
-    sessions: BTreeMap<i64, OfSession<'t>>,
+    sessions: SortedMap<i64, OfSession<'t>>,
 }
 
 /// A write with its xid and its sender.
@@ -44,7 +45,7 @@ struct OfSession<'t> {
 impl<'t> Writes<'t> {
     /// Collects the writes from the frames of all taps.
     pub(crate) fn collect(taps: &'t [Tap]) -> Self {
-        let mut sessions: BTreeMap<i64, OfSession<'_>> = BTreeMap::new();
+        let mut sessions: SortedMap<i64, OfSession<'_>> = SortedMap::new();
         for tap in taps {
             // A session may be granted while the grant never arrives, and requests that were
             // sent behind it count.
@@ -58,7 +59,7 @@ impl<'t> Writes<'t> {
             }
         }
         for of_session in sessions.values_mut() {
-            of_session.requests.sort_by_key(|(xid, ..)| *xid);
+            collections::sort_by_key(&mut of_session.requests, |(xid, ..)| *xid);
         }
         Writes { sessions }
     }

@@ -5,6 +5,7 @@
 
 mod files;
 
+use crate::collections::SortedSet;
 use crate::oracles::bytes::Bytes;
 use crate::oracles::evidence::DurableDisk;
 use files::{
@@ -12,7 +13,6 @@ use files::{
     segment_header, snapshot_mark,
 };
 pub(crate) use files::{newest_slot, sealed};
-use std::collections::BTreeSet;
 use wal::{Directory, File};
 
 /// Smallest unit that reaches the platter whole.
@@ -376,7 +376,7 @@ impl Image {
     pub(crate) fn newest_sound_snapshot(
         &self,
         disk: &impl DurableDisk,
-        rotten: &BTreeSet<File>,
+        rotten: &SortedSet<File>,
     ) -> u64 {
         let named = self
             .manifest

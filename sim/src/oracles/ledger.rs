@@ -1,10 +1,10 @@
 //! The committed records, in order: the records that any server ever applied. The first server that applies a record
 //! defines its contents; the remaining servers must agree.
 
+use crate::collections::SortedMap;
 use crate::oracles::broken::{Broken, server_name, zxid_name};
 use crate::oracles::chains::{chain_after, follows};
 use crate::oracles::evidence::Micros;
-use std::collections::BTreeMap;
 use zk_types::{Chain, Record, RecordBody, Zxid};
 
 /// A record that was committed.
@@ -37,7 +37,7 @@ pub(crate) struct Ledger {
     /// Where the counters of the root began.
     pub(crate) root_age: i32,
     /// By the last record that a leader had applied at the end of a step: the last record that it had proposed.
-    in_flight: BTreeMap<u64, u64>,
+    in_flight: SortedMap<u64, u64>,
     /// The last transaction that was imported from an Apache ensemble; 0 without a migration.
     pub(crate) cutover: u64,
 }

@@ -1,6 +1,7 @@
 //! How soon service comes back when faults have ended, stage by stage, in ticks; and what must be
 //! quiet once nobody asks for anything.
 
+use crate::collections;
 use crate::oracles::broken::{Broken, server_name};
 use crate::oracles::evidence::Micros;
 use core::fmt;
@@ -123,7 +124,7 @@ impl Recoveries {
             .filter(|(_, values)| !values.is_empty())
             .map(|(name, values)| {
                 let mut sorted = values.clone();
-                sorted.sort_unstable();
+                collections::sort(&mut sorted);
                 (name, Distribution(sorted))
             })
             .collect()

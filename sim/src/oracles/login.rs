@@ -4,6 +4,7 @@
 pub(crate) mod digest_md5;
 
 use self::digest_md5::{Response, directive};
+use crate::collections::SortedMap;
 use crate::oracles::acl::{Caller, Id};
 use crate::oracles::bytes::Bytes;
 use crate::oracles::evidence::KEEPER_FLAGS;
@@ -18,7 +19,6 @@ use base64::engine::general_purpose::STANDARD;
 use core::net::IpAddr;
 use sha1::{Digest, Sha1};
 use smol_str::SmolStr;
-use std::collections::BTreeMap;
 
 /// A request that authenticates.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,7 +55,7 @@ pub(crate) struct Logins {
     caller: Caller,
     /// Earlier callers, each with the first frame that it does not apply to.
     before: Vec<(usize, Caller)>,
-    expected: BTreeMap<usize, Expected>,
+    expected: SortedMap<usize, Expected>,
     exchange: Exchange,
     /// The nonce of the challenge, once the client has received it.
     nonce: Option<String>,

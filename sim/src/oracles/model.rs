@@ -10,11 +10,11 @@ mod quota;
 pub(crate) use self::expect::Writer;
 use self::paths::{Paths, Touched};
 pub(crate) use self::quota::QUOTAS;
+use crate::collections::{SortedMap, SortedSet};
 use crate::oracles::acl::{Acl, Caller};
 use crate::oracles::txn::{Change, Created, Mortality};
 use crate::oracles::wire::WireStat;
 use smol_str::SmolStr;
-use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 /// Error codes that the model gives.
@@ -186,11 +186,11 @@ pub(crate) struct Effect {
 pub(crate) struct Model {
     paths: Paths,
     /// By session: its ephemeral nodes.
-    owned: BTreeMap<i64, BTreeSet<SmolStr>>,
+    owned: SortedMap<i64, SortedSet<SmolStr>>,
     /// Open sessions and their timeouts.
-    pub(crate) sessions: BTreeMap<i64, i32>,
+    pub(crate) sessions: SortedMap<i64, i32>,
     /// Sessions that were closed.
-    pub(crate) closed: BTreeSet<i64>,
+    pub(crate) closed: SortedSet<i64>,
     /// The effects of the transaction that is being applied.
     effects: Vec<Effect>,
 }
@@ -204,9 +204,9 @@ impl Model {
     pub(crate) fn new(root_age: i32) -> Self {
         let mut model = Model {
             paths: Paths::default(),
-            owned: BTreeMap::new(),
-            sessions: BTreeMap::new(),
-            closed: BTreeSet::new(),
+            owned: SortedMap::new(),
+            sessions: SortedMap::new(),
+            closed: SortedSet::new(),
             effects: Vec::new(),
         };
         for path in FIRST {
@@ -439,7 +439,7 @@ impl Model {
         }
         self.closed.insert(session);
         let expected = self.owned.remove(&session).unwrap_or_default();
-        if !expected.iter().eq(paths.iter().collect::<BTreeSet<_>>()) {
+        if !expected.iter().eq(paths.iter().collect::<SortedSet<_>>()) {
             return Err(Impossible(format!(
                 "session {session:#x} ends with the nodes {expected:?}, its end deletes {paths:?}"
             )));

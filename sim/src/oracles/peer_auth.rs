@@ -1,9 +1,9 @@
 //! Authentication between servers, where it is required. The packets are those of `operations.md` §10.3.
 
+use crate::collections::SortedSet;
 use crate::oracles::broken::{Broken, server_name};
 use crate::oracles::bytes::Bytes;
 use crate::oracles::evidence::ConnNumber;
-use std::collections::BTreeSet;
 
 /// The first bytes of every packet. As the length of a frame it would be too long.
 pub(crate) const MAGIC: [u8; 8] = 0x5F24_3501_3501_EDCC_u64.to_be_bytes();
@@ -42,7 +42,7 @@ pub(crate) fn check_intrusion(server: usize, sent: &[u8]) -> Result<Option<&[u8]
 /// Accepted connections that begin without authentication. A server must close them at once.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Unauthenticated {
-    begun: BTreeSet<ConnNumber>,
+    begun: SortedSet<ConnNumber>,
     due: Vec<ConnNumber>,
 }
 

@@ -1,6 +1,7 @@
 //! Compares the messages between servers with the sender's disk: a server promises, acknowledges and claims only facts
 //! that its disk would remember.
 
+use crate::collections::SortedMap;
 use crate::oracles::broken::{Broken, server_name, zxid_name};
 use crate::oracles::chains::{follows, is_marker};
 use crate::oracles::council::Known;
@@ -8,7 +9,7 @@ use crate::oracles::durability::{Commit, Durability};
 use crate::oracles::evidence::{ConnNumber, Micros, Port, Side};
 use crate::oracles::image::{DurableStanding, Image};
 use crate::oracles::peer_frames::{Notification, PeerState, Reader, Said};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use zk_types::ServerId;
 
 mod leaders;
@@ -95,14 +96,14 @@ struct Link {
 /// The links, and messages that may be sent only once.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Peers {
-    links: BTreeMap<ConnNumber, Link>,
+    links: SortedMap<ConnNumber, Link>,
     /// By storage: the last epoch promised to a leader that may count the promise.
-    counted: BTreeMap<u64, u32>,
+    counted: SortedMap<u64, u32>,
     /// By zxid: when the leader first had the record in its log, or sent the record.
-    proposed: BTreeMap<u64, Micros>,
+    proposed: SortedMap<u64, Micros>,
     leaders: Leaders,
     /// By leader: the last record sent to an observer.
-    observed: BTreeMap<usize, u64>,
+    observed: SortedMap<usize, u64>,
     outside: Outside,
     stalled: Stalled,
     pub(crate) support: Support,

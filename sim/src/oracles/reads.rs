@@ -2,6 +2,7 @@
 
 mod lists;
 
+use crate::collections;
 use crate::oracles::acl::{Acl, Caller, perms};
 use crate::oracles::asked::Asked;
 use crate::oracles::bytes::{Bytes, Malformed};
@@ -200,7 +201,7 @@ fn result_opcode(part: &Request) -> i32 {
 }
 
 fn is_same_set<T: Ord>(mut one: Vec<T>, mut other: Vec<T>) -> bool {
-    one.sort_unstable();
-    other.sort_unstable();
+    collections::sort(&mut one);
+    collections::sort(&mut other);
     one == other
 }

@@ -1,10 +1,10 @@
 //! Containers go when nothing is left in them.
 
+use crate::collections::SortedMap;
 use crate::oracles::broken::{Broken, server_name};
 use crate::oracles::evidence::Micros;
 use crate::oracles::sessions::Reign;
 use crate::oracles::timeline::Timeline;
-use std::collections::BTreeMap;
 
 /// How long a leader may take, in ticks: it looks every other one.
 const PATIENCE_TICKS: u64 = 12;
@@ -13,7 +13,7 @@ const PATIENCE_TICKS: u64 = 12;
 /// has when each server last went on after standing still.
 pub(crate) fn judge_containers(
     timeline: &Timeline,
-    (reigns, resumed): (&BTreeMap<u32, Reign>, &[Micros]),
+    (reigns, resumed): (&SortedMap<u32, Reign>, &[Micros]),
     (now, tick): (Micros, Micros),
     applied_at: impl Fn(u64) -> Option<Micros>,
 ) -> Result<(), Broken> {

@@ -1,12 +1,12 @@
 //! The answers of servers to clients that open or resume a session.
 
+use crate::collections::SortedMap;
 use crate::oracles::broken::{Broken, server_name};
 use crate::oracles::evidence::Micros;
 use crate::oracles::sessions::{Reign, is_over};
 use crate::oracles::timeline::Timeline;
 use crate::oracles::txn::Change;
 use crate::oracles::wire::{FrameKind, Tap};
-use std::collections::BTreeMap;
 
 /// How long after a leader was established another one may still be followed somewhere, in ticks: as
 /// long as any world lets followers bear silence.
@@ -101,7 +101,7 @@ pub(crate) fn judge_grants(taps: &[Tap], terms: Terms) -> Result<(), Broken> {
 pub(crate) fn judge_refusals(
     timeline: &Timeline,
     taps: &[Tap],
-    reigns: &BTreeMap<u32, Reign>,
+    reigns: &SortedMap<u32, Reign>,
     terms: Terms,
     proposed_at: impl Fn(u64) -> Option<Micros>,
 ) -> Result<(), Broken> {
@@ -137,8 +137,8 @@ impl Greeting<'_> {
 }
 
 /// The passwords of sessions, as told to the clients that opened them.
-fn passwords(taps: &[Tap]) -> BTreeMap<i64, u64> {
-    let mut passwords = BTreeMap::new();
+fn passwords(taps: &[Tap]) -> SortedMap<i64, u64> {
+    let mut passwords = SortedMap::new();
     for tap in taps {
         for frame in tap.frames.iter().take(2) {
             if let FrameKind::Connected {

@@ -1,12 +1,13 @@
 //! Sessions: a session does not end before its time, and a session that moved is not heard at its old server.
 
+use crate::collections::SortedMap;
 use crate::oracles::broken::{Broken, server_name, zxid_name};
 use crate::oracles::evidence::Micros;
 use crate::oracles::history::Writes;
 use crate::oracles::timeline::Timeline;
 use crate::oracles::txn::Change;
 use crate::oracles::wire::{FrameKind, Request, Tap};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
 /// The answer to whoever speaks when the end of the session is under way already.
@@ -71,11 +72,11 @@ pub(crate) fn judge_expiry(
     timeline: &Timeline,
     taps: &[Tap],
     writes: &Writes<'_>,
-    (reigns, bounds_ms): (&BTreeMap<u32, Reign>, (i32, i32)),
+    (reigns, bounds_ms): (&SortedMap<u32, Reign>, (i32, i32)),
     proposed_at: impl Fn(u64) -> Option<Micros>,
 ) -> Result<(), Broken> {
-    let mut over = BTreeMap::new();
-    let mut opened_in = BTreeMap::new();
+    let mut over = SortedMap::new();
+    let mut opened_in = SortedMap::new();
     for entry in timeline
         .moments
         .iter()
@@ -327,7 +328,7 @@ fn left_of(session: i64, now: Micros, taps: &[Tap], homes: &Homes<'_>) -> Option
 pub(crate) fn judge_silence(
     timeline: &Timeline,
     taps: &[Tap],
-    (reigns, resumed): (&BTreeMap<u32, Reign>, &[Micros]),
+    (reigns, resumed): (&SortedMap<u32, Reign>, &[Micros]),
     (now, tick): (Micros, Micros),
 ) -> Result<(), Broken> {
     let Some((_, reign)) = reigns.last_key_value() else {

@@ -1,10 +1,11 @@
 //! A sync is answered only after a quorum has shown that its leader still leads.
 
+use crate::collections::SortedMap;
 use crate::oracles::broken::Broken;
 use crate::oracles::council::{Council, Servers, all_agree, bit};
 use crate::oracles::peers::Round;
 use crate::oracles::wire::{FrameKind, Request, Tap};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 /// Between the sending of a sync and its answer, some leader asked a quorum whether it is there,
 /// and was answered. Until the `cutover` of a migration, Apache's leader answers, which asks nobody.
@@ -48,7 +49,7 @@ pub(crate) fn judge(
 
 fn is_confirmed(rounds: &[Round], sent: u64, answered: u64, council: &Council) -> bool {
     let end = rounds.partition_point(|round| round.answered < answered);
-    let mut confirmed: BTreeMap<usize, Servers> = BTreeMap::new();
+    let mut confirmed: SortedMap<usize, Servers> = SortedMap::new();
     for round in rounds[..end].iter().rev() {
         if round.answered <= sent {
             break;

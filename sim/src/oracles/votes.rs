@@ -1,11 +1,11 @@
 //! Compares elections with the notifications that reached the servers. A server leads only if a quorum agrees. A server
 //! follows only a leader on which a quorum agrees, or a server that claims to lead.
 
+use crate::collections::SortedMap;
 use crate::oracles::broken::{Broken, server_name};
 use crate::oracles::council::{Rule, Servers, bit};
 use crate::oracles::evidence::ConnNumber;
 use crate::oracles::peer_frames::{Notification, PeerState, Reader, Said};
-use std::collections::BTreeMap;
 use zab_core::{Role, Summary};
 
 /// Epoch, zxid and server.
@@ -15,7 +15,7 @@ type Vote = (u64, u64, u64);
 #[derive(Clone, Debug)]
 pub(crate) struct Votes {
     /// By connection: on the election port only the dialler sends.
-    readers: BTreeMap<ConnNumber, Reader>,
+    readers: SortedMap<ConnNumber, Reader>,
     /// By who heard it.
     ears: Vec<Ear>,
 }
@@ -24,10 +24,10 @@ pub(crate) struct Votes {
 #[derive(Clone, Debug, Default)]
 struct Ear {
     /// By round and sender: votes of the server's present round and of later rounds.
-    votes: BTreeMap<(u64, usize), Vec<Vote>>,
+    votes: SortedMap<(u64, usize), Vec<Vote>>,
     /// By sender: the decided votes, or `None` for a sender that looks again. The latest statement comes last; earlier
     /// statements were heard in the present step.
-    settled: BTreeMap<usize, Vec<Option<(Vote, PeerState)>>>,
+    settled: SortedMap<usize, Vec<Option<(Vote, PeerState)>>>,
     /// Whether the adversary suggested the server's leader, without an election.
     was_told: bool,
 }
@@ -35,7 +35,7 @@ struct Ear {
 impl Votes {
     pub(crate) fn new(servers: usize) -> Self {
         Votes {
-            readers: BTreeMap::new(),
+            readers: SortedMap::new(),
             ears: vec![Ear::default(); servers],
         }
     }

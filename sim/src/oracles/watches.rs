@@ -1,6 +1,7 @@
 //! Watch events, connection by connection: an event comes exactly once, in order, and before any reply that shows its
 //! change.
 
+use crate::collections::SortedMap;
 use crate::oracles::acl::{Acl, Caller, perms};
 use crate::oracles::asked::Asked;
 use crate::oracles::broken::{Broken, server_name, zxid_name};
@@ -9,7 +10,7 @@ use crate::oracles::reads::Reader;
 use crate::oracles::timeline::Timeline;
 use crate::oracles::wire::{FrameKind, Request, SetWatches, Tap};
 use smol_str::SmolStr;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 const CREATED: i32 = 1;
 const DELETED: i32 = 2;
@@ -108,7 +109,7 @@ struct Connection<'t> {
     tap: &'t Tap,
     /// The sender of the last answered request. Clients authenticate before they set watches.
     caller: &'t Caller,
-    watches: BTreeMap<String, Waits>,
+    watches: SortedMap<String, Waits>,
     /// Changes through here have become events.
     position: u64,
     owed: VecDeque<Owed>,
@@ -124,7 +125,7 @@ impl<'t> Connection<'t> {
             timeline,
             tap,
             caller,
-            watches: BTreeMap::new(),
+            watches: SortedMap::new(),
             position: 0,
             owed: VecDeque::new(),
             caught_up: Vec::new(),

@@ -1,6 +1,7 @@
 //! The rules of `sim/oracles.md` that a run exercised. A rule counts only if the situation that it is about occurred, so
 //! a summary does not claim more than the run shows.
 
+use crate::collections::SortedSet;
 use crate::oracles::asked::Asked;
 use crate::oracles::login::Expected;
 use crate::oracles::model::code;
@@ -10,7 +11,6 @@ use crate::workload::recipe_client::Play;
 use crate::world::World;
 use crate::world::deployment::Layout;
 use crate::world::swarm::MemberLists;
-use std::collections::BTreeSet;
 use zk_types::RecordBody;
 
 /// Rule numbers, separated by spaces.
@@ -18,8 +18,8 @@ type Rules = &'static str;
 
 impl World {
     /// The rules that a finished run exercised.
-    pub(crate) fn exercised(&self) -> BTreeSet<&'static str> {
-        let mut rules: BTreeSet<Rules> = self.checks.exercised().collect();
+    pub(crate) fn exercised(&self) -> SortedSet<&'static str> {
+        let mut rules: SortedSet<Rules> = self.checks.exercised().collect();
         let has_recovered = self.recovery.is_some();
         let follows_members = self.swarm.member_lists == MemberLists::Followed;
         let has_moved = (0..self.hosts.len()).any(|server| self.net.location(server).site > 0);

@@ -74,6 +74,7 @@ pub(super) fn read(words: &mut Words, line: &str) -> Clear<Action> {
             let json = line.find(" {").and_then(|start| line.get(start + 1..));
             let json = json.unwrap_or_default();
             return serde_json::from_str(json)
+                .and_then(serde_json::from_value)
                 .or_else(|error| unclear(format_args!("{json:?} is no action: {error}")));
         }
         _ => return unclear(format_args!("nobody can {verb:?}")),

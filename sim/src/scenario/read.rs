@@ -2,6 +2,7 @@
 
 use super::words::{Clear, Unclear, Words, duration, numbered, unclear};
 use super::{Anchored, Expect, Fact, Scenario, What, actions, requests};
+use crate::collections;
 use crate::faults::nemesis::Strike;
 use crate::oracles::broken::{client_name, server_name};
 use crate::report::Verdict;
@@ -50,8 +51,8 @@ impl Scenario {
                 .map_err(|Unclear(what)| ReadError { line: number, what })?;
         }
         scenario.knows_everybody()?;
-        scenario.script.ops.sort_by_key(|op| op.at);
-        scenario.script.strikes.sort_by_key(|strike| strike.at);
+        collections::sort_by_key(&mut scenario.script.ops, |op| op.at);
+        collections::sort_by_key(&mut scenario.script.strikes, |strike| strike.at);
         Ok(scenario)
     }
 
@@ -225,5 +226,8 @@ fn read_what(line: &str) -> Clear<What> {
 }
 
 fn from_json<T: serde::de::DeserializeOwned>(text: &str) -> Clear<T> {
-    serde_json::from_str(text).or_else(|error| unclear(format_args!("{text}: {error}")))
+    // Through `Value`, so that each type's deserialiser is compiled only once.
+    serde_json::from_str(text)
+        .and_then(serde_json::from_value)
+        .or_else(|error| unclear(format_args!("{text}: {error}")))
 }

@@ -5,6 +5,7 @@ mod proof;
 mod roaming;
 
 use self::proof::{PROOF_ROUNDS, Proof};
+use crate::collections::SortedMap;
 use crate::oracles::broken::{Broken, client_name};
 use crate::oracles::clients::Watches;
 use crate::oracles::policy::SASL_USERS;
@@ -27,7 +28,6 @@ use rand_chacha::rand_core::SeedableRng;
 use sim_core::internal::{
     ConnNumber, Domain, Key, Micros, Noise, Rng, Side, SocketEvent, SocketIo,
 };
-use std::collections::BTreeMap;
 use std::time::Duration;
 use zk_types::{Instant, SessionId};
 
@@ -82,7 +82,7 @@ pub(crate) struct SimClient {
     paused: bool,
     held: Vec<SocketEvent>,
     next_ticket: u64,
-    asked: BTreeMap<Ticket, ClientRequest>,
+    asked: SortedMap<Ticket, ClientRequest>,
     known: Known,
     count: u64,
     pub(crate) aim: Aim,
@@ -92,7 +92,7 @@ pub(crate) struct SimClient {
     tap: Option<usize>,
     pub(crate) watches: Watches,
     /// What requests were settled with, where a test wants to know.
-    answers: Option<BTreeMap<Ticket, Result<Response, ClientError>>>,
+    answers: Option<SortedMap<Ticket, Result<Response, ClientError>>>,
     /// Requests that were answered by a server.
     pub(crate) answered: u64,
     steps_of_proof: u64,
@@ -122,7 +122,7 @@ impl SimClient {
             paused: false,
             held: Vec::new(),
             next_ticket: 0,
-            asked: BTreeMap::new(),
+            asked: SortedMap::new(),
             known: Known::default(),
             count: 0,
             aim: Aim::Work,
@@ -155,7 +155,7 @@ impl SimClient {
 
     /// From now on a test wants to know what requests are settled with.
     pub(crate) fn keep_answers(&mut self) {
-        self.answers = Some(BTreeMap::new());
+        self.answers = Some(SortedMap::new());
     }
 
     /// Whether a request of a test was settled.

@@ -1,8 +1,8 @@
 //! A client's knowledge of the tree, from answers.
 
+use crate::collections::{self, SortedMap};
 use crate::oracles::evidence::FEATURES;
 use client_core::{ClientRequest, PageEnd, Response};
-use std::collections::BTreeMap;
 
 /// Names of children that are kept.
 const CHILDREN_MAX: usize = 32;
@@ -13,10 +13,10 @@ const MADE_MAX: usize = 16;
 /// What a client knows of the tree.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Known {
-    versions: BTreeMap<String, i32>,
-    children: BTreeMap<String, Vec<String>>,
+    versions: SortedMap<String, i32>,
+    children: SortedMap<String, Vec<String>>,
     /// Where the last page of a node ended.
-    pages: BTreeMap<String, PageEnd>,
+    pages: SortedMap<String, PageEnd>,
     /// Whether the connected server has announced that it knows pages.
     speaks_pages: bool,
     /// Numbered nodes that the client created, the oldest first.
@@ -73,7 +73,7 @@ impl Known {
             }
             (ClientRequest::GetChildren { path, .. }, Response::Children { names, stat }) => {
                 let mut names = names.clone();
-                names.sort_unstable();
+                collections::sort(&mut names);
                 names.truncate(CHILDREN_MAX);
                 self.children.insert(path.clone(), names);
                 self.versions.insert(path.clone(), stat.version);

@@ -9,6 +9,7 @@ mod requests;
 use self::credentials::Step;
 use self::message::Message;
 use self::requests::Requests;
+use crate::collections::SortedMap;
 use crate::faults::nemesis::{Action, Strike};
 use crate::oracles::broken::Broken;
 use crate::oracles::wire::{FrameKind, Tap};
@@ -18,7 +19,7 @@ use crate::world::net::Net;
 use crate::world::swarm::{Minority, Swarm};
 use crate::world::{Event, World};
 use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent, SocketIo};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 /// The bytes of a handshake reply that hold the session's password.
 const PASSWORD: std::ops::Range<usize> = 24..40;
@@ -29,7 +30,7 @@ pub(crate) struct Probes {
     node: Node,
     /// Decides when probes come.
     dice: Rng,
-    open: BTreeMap<ConnNumber, Probe>,
+    open: SortedMap<ConnNumber, Probe>,
 }
 
 /// One connection of a probe.
@@ -82,7 +83,7 @@ impl Probes {
         Probes {
             node,
             dice: Rng::new(seed, Stream::Nemesis, 3),
-            open: BTreeMap::new(),
+            open: SortedMap::new(),
         }
     }
 

@@ -8,13 +8,14 @@ mod revocation;
 
 use self::errand::Errand;
 use self::last_item::LastItem;
+use crate::collections::SortedMap;
 use client_core::{ClientError, ClientRequest, EventKind, Response, Ticket, WatchedEvent};
 use recipes::{
     Addition, Ask, Attendance, Cache, Claim, Consumer, Contender, Delivery, Gate, Input, Lease,
     Output, Participant, Presence, Producer, Recipe, Seat, Standing, Sum,
 };
 use sim_core::internal::Rng;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use zk_types::{Instant, Zxid};
 
 pub(crate) use self::mirror::TREE;
@@ -114,7 +115,7 @@ pub(crate) struct Player {
     index: usize,
     dice: Rng,
     machines: [Option<Machine>; 3],
-    asked: BTreeMap<Ticket, (Slot, Ask)>,
+    asked: SortedMap<Ticket, (Slot, Ask)>,
     orders: VecDeque<(Slot, Ask, ClientRequest)>,
     /// The number of machines so far, which is part of the machines' names.
     started: u64,
@@ -130,7 +131,7 @@ pub(crate) struct Player {
     /// How many listings in a row contradicted that this client holds the lock.
     contradictions: u32,
     /// The latest change of each node that the client's cache has shown.
-    shown: BTreeMap<String, Zxid>,
+    shown: SortedMap<String, Zxid>,
     /// The client's condition when it was judged last; `None` if a machine has moved since.
     judged: Option<Condition>,
     /// How often the client did its part since everything healed.
@@ -149,7 +150,7 @@ impl Player {
             index,
             dice,
             machines: [None, None, None],
-            asked: BTreeMap::new(),
+            asked: SortedMap::new(),
             orders: VecDeque::new(),
             started: 0,
             free: VecDeque::new(),
@@ -158,7 +159,7 @@ impl Player {
             news: String::new(),
             revoked: None,
             contradictions: 0,
-            shown: BTreeMap::new(),
+            shown: SortedMap::new(),
             judged: None,
             finished: 0,
             sessions: 0,

@@ -2,6 +2,7 @@
 
 mod outcome;
 
+use crate::collections::{self, SortedMap, SortedSet};
 use crate::oracles::broken::{Broken, client_name};
 use crate::oracles::txn::{self, Change, Entry};
 use crate::scenario::script::{Ask, Op};
@@ -10,7 +11,6 @@ use crate::world::draws::Stream;
 use crate::world::{Phase, World};
 use recipes::Claim;
 use sim_core::internal::Rng;
-use std::collections::{BTreeMap, BTreeSet};
 use zk_types::{Instant, RecordBody, Zxid};
 
 /// What all clients together did.
@@ -20,18 +20,18 @@ pub(crate) struct RecipeWorkload {
     fence: Zxid,
     fence_alone: Zxid,
     /// The data of items that the queue had for certain.
-    put: BTreeSet<String>,
+    put: SortedSet<String>,
     /// The data of items that were acknowledged, or may have been.
-    gone: BTreeSet<String>,
+    gone: SortedSet<String>,
     /// The clients that wait at the barrier, with the number of the attempt, and whether the barrier was up all the
     /// time.
-    barred: BTreeMap<usize, (u64, bool)>,
+    barred: SortedMap<usize, (u64, bool)>,
     /// The numbers that the counter had after additions.
-    counted: BTreeSet<i64>,
+    counted: SortedSet<i64>,
     /// The nodes of contenders that were asked for the lock.
-    revoked: BTreeSet<String>,
+    revoked: SortedSet<String>,
     /// The nodes of contenders that other clients delete.
-    broken: BTreeSet<String>,
+    broken: SortedSet<String>,
     /// How many committed records were searched for expiries.
     records_seen: usize,
 }
@@ -236,7 +236,7 @@ impl World {
                     Some((path, member.session(), news))
                 });
                 let mut expected: Vec<_> = expected.collect();
-                expected.sort();
+                collections::sort(&mut expected);
                 let known = player.members();
                 if known.as_ref() != Some(&expected) {
                     let who = client_name(client.index);
@@ -347,7 +347,7 @@ fn judge_leases(beliefs: &[(usize, Belief)], size: usize) -> Result<(), Broken> 
 }
 
 fn judge_items(beliefs: &[(usize, Belief)]) -> Result<(), Broken> {
-    let mut items = BTreeMap::new();
+    let mut items = SortedMap::new();
     for (client, belief) in beliefs {
         if let Belief::WorksOn(item) = belief
             && let Some(other) = items.insert(item, *client)

@@ -473,10 +473,10 @@ impl Draw<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::collections::SortedSet;
     use crate::scenario::script::Ask;
     use crate::workload::{Known, next};
     use crate::world::draws::Stream;
-    use std::collections::BTreeSet;
 
     fn weights(known: Vec<Recipe>) -> crate::world::swarm::WorkWeights {
         crate::world::swarm::WorkWeights {
@@ -538,6 +538,6 @@ mod tests {
         let is_hot = |path: &&&str| ["/r0", "/r1", "/r2", "/r3"].contains(*path);
         let hot = paths.iter().filter(is_hot).count();
         assert!((200..300).contains(&hot), "{hot}");
-        assert!(paths.iter().collect::<BTreeSet<_>>().len() > 200);
+        assert!(paths.iter().collect::<SortedSet<_>>().len() > 200);
     }
 }

@@ -7,6 +7,7 @@ mod migration;
 mod operator;
 
 use self::migration::OldCommit;
+use crate::collections::SortedMap;
 use crate::oracles::broken::{Broken, server_name, zxid_name};
 use crate::oracles::closes::Close;
 use crate::oracles::council::Rule;
@@ -22,7 +23,6 @@ use crate::world::host::{Host, PeerProofs, listed};
 use crate::world::swarm::{Locality, Swarm, Throttles};
 use replica::Replica;
 use sim_core::internal::{ConnNumber, Micros, Side, SimDisk};
-use std::collections::BTreeMap;
 use wal::File;
 use xxhash_rust::xxh3::Xxh3Default;
 use zab_core::Role;
@@ -40,7 +40,7 @@ pub(crate) struct Checks {
     peers: Peers,
     votes: Votes,
     /// The leaders of epochs, past and present.
-    leaders: BTreeMap<u32, Reign>,
+    leaders: SortedMap<u32, Reign>,
     roles: Vec<Option<Role>>,
     /// Whether members may change.
     reconfigures: bool,
@@ -77,7 +77,7 @@ impl Checks {
             durability: Durability::new(servers, Rule::of(&listed(swarm))),
             peers: Peers::default(),
             votes: Votes::new(servers),
-            leaders: BTreeMap::new(),
+            leaders: SortedMap::new(),
             roles: vec![None; servers],
             reconfigures: swarm.reconfigures,
             locality: swarm.locality,

@@ -22,6 +22,7 @@ pub(crate) use self::peer_proofs::PeerProofs;
 use self::records::Records;
 pub(crate) use self::security::origin;
 use self::words::words;
+use crate::collections::SortedMap;
 use crate::faults::nemesis::{Fate, Seat};
 use crate::operator::migration::Setup;
 use crate::oracles::broken::{Broken, server_name};
@@ -44,7 +45,7 @@ use sim_core::internal::{
     Clock, ConnNumber, DiskError, Domain, Micros, Noise, Queue, Rng, SECOND, Side, SimDisk,
     SocketEvent, Survival,
 };
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::path::PathBuf;
 use wal::{Directory, DiskOp, FreeSpace, RecoveryError, TaskId};
 use zab_core::LinkId;
@@ -161,9 +162,9 @@ pub(crate) struct Host {
     cpu_slow: u64,
     /// When it last went on after a pause.
     pub(crate) resumed_at: Micros,
-    purposes: BTreeMap<ConnNumber, Purpose>,
-    conns: BTreeMap<ConnId, ConnNumber>,
-    links: BTreeMap<LinkId, (ConnNumber, Side)>,
+    purposes: SortedMap<ConnNumber, Purpose>,
+    conns: SortedMap<ConnId, ConnNumber>,
+    links: SortedMap<LinkId, (ConnNumber, Side)>,
     accepted: u64,
     clients: u64,
     dies_after: Option<(u64, Fate)>,
@@ -224,9 +225,9 @@ impl Host {
             paused: false,
             cpu_slow: 1,
             resumed_at: 0,
-            purposes: BTreeMap::new(),
-            conns: BTreeMap::new(),
-            links: BTreeMap::new(),
+            purposes: SortedMap::new(),
+            conns: SortedMap::new(),
+            links: SortedMap::new(),
             accepted: 0,
             clients: 0,
             dies_after: None,

@@ -150,7 +150,7 @@ pub fn record_servers(options: &Options, directory: &Path) -> Report {
 }
 
 fn counters(world: &World) -> BTreeMap<&'static str, u64> {
-    let mut counters = Nemesis::counters(&world.nemesis).clone();
+    let mut counters = BTreeMap::from_iter(Nemesis::counters(&world.nemesis).clone());
     counters.extend(world.net.counters());
     for host in &world.hosts {
         host.disk.counters().add_to(&mut counters);
@@ -202,7 +202,7 @@ pub(crate) fn report(options: &Options, world: &mut World, outcome: &Result<(), 
         recovery: world.stages,
         faults: counters(world),
         exercised: match outcome {
-            Ok(()) if !world.nemesis.is_past_telling => world.exercised(),
+            Ok(()) if !world.nemesis.is_past_telling => world.exercised().into_iter().collect(),
             Ok(()) | Err(_) => BTreeSet::new(),
         },
         drawn,

@@ -153,6 +153,7 @@ fn worldly(text: &str) -> impl Iterator<Item = String> {
     numbered(text)
         .take_while(|(_, line)| line.trim() != "mod tests {")
         .filter(|(_, line)| line.contains("crate::") && !line.contains("crate::oracle"))
+        .filter(|(_, line)| !line.contains("crate::collections"))
         .map(|(number, line)| {
             format!(
                 "{number}: an oracle depends on the simulation it checks: {}",

@@ -18,11 +18,12 @@ use self::learners::Learner;
 use self::pipeline::{Lease, Work};
 use self::state::{Logged, State};
 use super::setup::{Release, Setup, VOTERS, host};
+use crate::collections::SortedMap;
 use crate::oracles::broken::Broken;
 use crate::world::draws::Stream;
 use crate::world::host::Around;
 use sim_core::internal::{ConnNumber, Node, Port, Rng, Side, SocketEvent, SocketIo};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::fmt::Display;
 use zk_types::{Epoch, SessionId};
 
@@ -71,10 +72,10 @@ pub(super) struct Apache {
     /// How many of them the leader has that is syncing.
     adopted: usize,
     pipeline: VecDeque<Work>,
-    leases: BTreeMap<SessionId, Lease>,
+    leases: SortedMap<SessionId, Lease>,
     sessions_opened: i64,
-    learners: BTreeMap<ConnNumber, Learner>,
-    connections: BTreeMap<ConnNumber, Connection>,
+    learners: SortedMap<ConnNumber, Learner>,
+    connections: SortedMap<ConnNumber, Connection>,
 }
 
 impl Apache {
@@ -97,10 +98,10 @@ impl Apache {
             orphans: Vec::new(),
             adopted: 0,
             pipeline: VecDeque::new(),
-            leases: BTreeMap::new(),
+            leases: SortedMap::new(),
             sessions_opened: 0,
-            learners: BTreeMap::new(),
-            connections: BTreeMap::new(),
+            learners: SortedMap::new(),
+            connections: SortedMap::new(),
         }
     }
 

@@ -9,6 +9,7 @@ mod command;
 use self::command::Command;
 use super::apache::Apache;
 use super::setup::Setup;
+use crate::collections::SortedMap;
 use crate::faults::nemesis::Fate;
 use crate::oracles::broken::Broken;
 use crate::world::draws::Stream;
@@ -17,7 +18,6 @@ use crate::world::swarm::Swarm;
 use crate::world::{World, around};
 use ops_core::finish::{Error, Obstacle};
 use sim_core::internal::{Micros, Node, Resolution, Rng, SocketEvent, Survival};
-use std::collections::BTreeMap;
 
 /// What the operator waits for.
 #[derive(Clone, Copy, Debug)]
@@ -48,7 +48,7 @@ pub(super) struct Operator {
     /// By client.
     is_at_old: Vec<bool>,
     /// The commands that are running, by their number.
-    commands: BTreeMap<u64, Command>,
+    commands: SortedMap<u64, Command>,
     started: u64,
     /// How the last command ended; once `Ok`, it stays so.
     result: Option<Result<(), Error>>,
@@ -63,7 +63,7 @@ impl Operator {
             makes_mistakes: true,
             will_abort: setup.aborts,
             is_at_old: vec![false; swarm.clients],
-            commands: BTreeMap::new(),
+            commands: SortedMap::new(),
             started: 0,
             result: None,
         }

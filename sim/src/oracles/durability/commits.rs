@@ -1,10 +1,10 @@
 //! The committed records, from the first sign of a commit, compared with the disks.
 
 use super::Durability;
+use crate::collections::SortedMap;
 use crate::oracles::broken::{Broken, server_name, zxid_name};
 use crate::oracles::council::{Rule, Servers, all_agree, bit};
 use crate::oracles::image::{DurableStanding, Mark};
-use std::collections::BTreeMap;
 use zab_core::Summary;
 use zk_types::{Standing, Zxid};
 
@@ -14,10 +14,10 @@ pub(super) struct Commits {
     /// The last record that any server committed.
     last: Mark,
     /// By epoch: the last record committed by the leader.
-    by_epoch: BTreeMap<u32, Mark>,
+    by_epoch: SortedMap<u32, Mark>,
     /// By leader: the marker of its epoch, and the record that must be before the marker; kept until the leader's disk
     /// shows the marker.
-    owed: BTreeMap<usize, (u64, Mark)>,
+    owed: SortedMap<usize, (u64, Mark)>,
     /// The cutover of a migration that the old ensemble has committed, and has not aborted.
     cutover: Option<u64>,
     /// The same, once a disk has a snapshot of it.

@@ -2,18 +2,18 @@
 //! what was cut comes back only when a leader sends it again.
 
 use super::Durability;
+use crate::collections::SortedSet;
 use crate::oracles::broken::{Broken, server_name, zxid_name};
 use crate::oracles::chains::follows;
 use crate::oracles::council::bit;
 use crate::oracles::image::{Change, Mark};
-use std::collections::BTreeSet;
 use zab_core::Summary;
 
 /// What the log of one server may and may not do next.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LogRules {
     /// Records that were cut and not sent again.
-    removed: BTreeSet<u64>,
+    removed: SortedSet<u64>,
     /// The lowest record to which a leader ordered the server to cut its log, since the server last acknowledged a
     /// whole plan; `None` without a cut.
     keeps: Option<u64>,

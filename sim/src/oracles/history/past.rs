@@ -2,6 +2,7 @@
 
 use super::Writes;
 use super::answers::failure;
+use crate::collections::{self, SortedMap, SortedSet};
 use crate::oracles::broken::{Broken, zxid_name};
 use crate::oracles::model::code;
 use crate::oracles::timeline::Timeline;
@@ -9,7 +10,6 @@ use crate::oracles::txn::Change;
 use crate::oracles::wire::{FrameKind, Request, Tap};
 use std::cmp::Reverse;
 use std::collections::binary_heap::{BinaryHeap, PeekMut};
-use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
 
 /// Where every frame is, as connection and place, in the order of all events.
@@ -33,14 +33,14 @@ pub(super) fn in_order(taps: &[Tap]) -> impl Iterator<Item = (usize, usize)> {
 
 /// A request makes at most one transaction.
 pub(super) fn at_most_once(timeline: &Timeline, writes: &Writes<'_>) -> Result<(), Broken> {
-    let mut sessions: BTreeMap<i64, Vec<(i32, u64)>> = BTreeMap::new();
+    let mut sessions: SortedMap<i64, Vec<(i32, u64)>> = SortedMap::new();
     for entry in timeline.moments.iter().filter_map(|m| m.entry.as_ref()) {
         let names = sessions.entry(entry.session).or_default();
         names.push((entry.cxid, entry.zxid));
     }
     for (session, names) in &mut sessions {
         // Sorted already, unless somebody began to count anew.
-        names.sort();
+        collections::sort(names);
         for same in names.chunk_by(|one, other| one.0 == other.0) {
             if same.len() == 1 {
                 continue;
@@ -67,7 +67,7 @@ pub(super) fn failed_writes_change_nothing(
     taps: &[Tap],
     writes: &Writes<'_>,
 ) -> Result<(), Broken> {
-    let mut failed = BTreeMap::new();
+    let mut failed = SortedMap::new();
     for tap in taps {
         let Some(session) = tap.session else { continue };
         for exchange in tap.exchanges().filter(|it| it.request.is_write()) {
@@ -95,15 +95,17 @@ pub(super) fn failed_writes_change_nothing(
 
 /// A client that lost a connection looks for the outcome of its writes, and must find the writes that took effect.
 pub(super) fn own_writes_are_seen(timeline: &Timeline, taps: &[Tap]) -> Result<(), Broken> {
-    let mut done: BTreeMap<i64, BTreeMap<i32, u64>> = BTreeMap::new();
+    let mut done: SortedMap<i64, SortedMap<i32, u64>> = SortedMap::new();
     for entry in timeline.moments.iter().filter_map(|m| m.entry.as_ref()) {
         let of_session = done.entry(entry.session).or_default();
         of_session.insert(entry.cxid, entry.zxid);
     }
     let mut ordered: Vec<&Tap> = taps.iter().filter(|tap| tap.has_manners).collect();
-    ordered.sort_by_key(|tap| tap.frames.first().map(|frame| frame.order));
+    collections::sort_by_key(&mut ordered, |tap| {
+        tap.frames.first().map(|frame| frame.order)
+    });
     // The last effect of what each session asked for over the connections before.
-    let mut asked: BTreeMap<i64, u64> = BTreeMap::new();
+    let mut asked: SortedMap<i64, u64> = SortedMap::new();
     for tap in ordered {
         let Some(session) = tap.session.filter(|_| !tap.read_only) else {
             continue;
@@ -137,7 +139,7 @@ pub(super) fn own_writes_are_seen(timeline: &Timeline, taps: &[Tap]) -> Result<(
 
 /// The first answered read on a connection, and the zxid of the shown state.
 fn first_read(tap: &Tap) -> Option<(i32, u64)> {
-    let mut reads = BTreeSet::new();
+    let mut reads = SortedSet::new();
     tap.frames.iter().find_map(|frame| {
         if let Some((
             xid,
@@ -168,9 +170,9 @@ pub(super) struct Past {
     /// The same, before this moment.
     pub(super) finished_before: u64,
     /// The last zxid that a session was shown.
-    shown: BTreeMap<i64, u64>,
+    shown: SortedMap<i64, u64>,
     /// The last zxid that the client of a session has to remember.
-    remembered: BTreeMap<i64, u64>,
+    remembered: SortedMap<i64, u64>,
 }
 
 impl Past {

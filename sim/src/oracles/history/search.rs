@@ -5,13 +5,14 @@
 //! effect in their order; a write that was not answered may have taken effect at any time.
 
 use super::answers::{Stamps, answer_matches, read_matches};
+use crate::collections::{self, SortedSet};
 use crate::oracles::acl::Caller;
 use crate::oracles::broken::Broken;
 use crate::oracles::model::{Answer, Model, QUOTAS, Writer};
 use crate::oracles::timeline::Timeline;
 use crate::oracles::txn::Change;
 use crate::oracles::wire::{FrameKind, Request, Tap};
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 /// The greatest number of operations in a search; an operation takes one bit.
 const OPERATIONS_MAX: usize = 120;
@@ -69,7 +70,7 @@ pub(crate) fn search(timeline: &Timeline, taps: &[Tap]) -> Found {
     let end = (Request::CloseSession, Caller::default());
     let operations = operations(timeline, taps, &end);
     let mut start = Model::new(timeline.root_age);
-    let sessions: BTreeSet<i64> = operations.iter().map(|each| each.session).collect();
+    let sessions: SortedSet<i64> = operations.iter().map(|each| each.session).collect();
     for session in sessions {
         let begins = Change::CreateSession { timeout_ms: 1 };
         start.apply(session, 0, 0, &begins).expect("it is new");
@@ -79,7 +80,7 @@ pub(crate) fn search(timeline: &Timeline, taps: &[Tap]) -> Found {
         wanted | u128::from(each.answer.is_some()) << index
     });
     let mut stack = vec![(0_u128, start)];
-    let mut known = BTreeSet::new();
+    let mut known = SortedSet::new();
     while let Some((done, model)) = stack.pop() {
         if done & wanted == wanted {
             return Found::AnOrder;
@@ -91,7 +92,7 @@ pub(crate) fn search(timeline: &Timeline, taps: &[Tap]) -> Found {
             .filter(|index| may_be_next(&operations, *index, done))
             .collect();
         // The likeliest is tried first, which is the last on the stack.
-        next.sort_by_key(|index| {
+        collections::sort_by_key(&mut next, |index| {
             operations[*index]
                 .answer
                 .map_or(i64::MAX, |answer| answer.3)
@@ -163,14 +164,14 @@ fn operations<'t>(
         let is_read = is_read && !is_usage;
         !refused && (each.request.is_write() || (is_read && each.answer.is_some()))
     });
-    all.sort_by_key(|each| each.sent);
+    collections::sort_by_key(&mut all, |each| each.sent);
     all.truncate(OPERATIONS_MAX - 20);
     let last = all.last().map_or(0, |each| each.sent);
     for each in &mut all {
         each.answer = each.answer.filter(|(answered, ..)| *answered <= last);
     }
     all.retain(|each| each.request.is_write() || each.answer.is_some());
-    let known: BTreeSet<i64> = all.iter().map(|each| each.session).collect();
+    let known: SortedSet<i64> = all.iter().map(|each| each.session).collect();
     let ended = timeline.moments.iter().filter_map(|moment| {
         let entry = moment.entry.as_ref()?;
         let ends = matches!(entry.change, Change::CloseSession { .. });

@@ -2,12 +2,12 @@
 
 use super::quota::{self, Usage};
 use super::{Answer, FIRST, Model, Node, code, fresh, is_valid_path, next_version, split};
+use crate::collections::SortedMap;
 use crate::oracles::acl::{Acl, Caller, perms};
 use crate::oracles::keeper::KeeperWrite;
 use crate::oracles::txn::{Change, Created, Mortality};
 use crate::oracles::wire::Request;
 use smol_str::{SmolStr, format_smolstr};
-use std::collections::BTreeMap;
 use std::rc::Rc;
 
 /// Who writes, under which rules, and the zxid and the time of the transaction.
@@ -53,7 +53,7 @@ impl Model {
             model: self,
             state,
             writer,
-            changed: BTreeMap::new(),
+            changed: SortedMap::new(),
         };
         let outcome = scratch.one(request);
         outcome.unwrap_or_else(|code| (Change::Error(code), Answer::Error(code)))
@@ -67,7 +67,7 @@ struct Scratch<'m> {
     model: &'m Model,
     state: u64,
     writer: Writer<'m>,
-    changed: BTreeMap<SmolStr, Option<Node>>,
+    changed: SortedMap<SmolStr, Option<Node>>,
 }
 
 impl Scratch<'_> {
@@ -85,7 +85,7 @@ impl Scratch<'_> {
     }
 
     /// A node and its descendants, parents first.
-    fn subtree(&self, top: &str) -> BTreeMap<&str, &Node> {
+    fn subtree(&self, top: &str) -> SortedMap<&str, &Node> {
         let prefix = format!("{top}/");
         let changed = self.changed.keys().map(SmolStr::as_str);
         let changed = changed.filter(|path| path.starts_with(&prefix));

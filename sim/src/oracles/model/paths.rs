@@ -1,6 +1,7 @@
 //! The history of paths: the node at a path, by zxid.
 
 use super::Node;
+use crate::collections;
 use hashbrown::HashTable;
 use smol_str::SmolStr;
 use std::cell::Cell;
@@ -159,7 +160,7 @@ impl Paths {
         let mut nodes: Vec<(&str, &Node)> = lives
             .filter_map(|life| Some((life.path.as_str(), life.last.as_ref()?)))
             .collect();
-        nodes.sort_unstable_by_key(|(path, _)| *path);
+        collections::sort_by_key(&mut nodes, |(path, _)| *path);
         nodes
     }
 }

@@ -1,23 +1,23 @@
 //! Rules for leaders: which server may lead, and when the leader may propose.
 
 use super::{Sending, broken, name};
+use crate::collections::{SortedMap, SortedSet};
 use crate::oracles::broken::{Broken, server_name, zxid_name};
 use crate::oracles::council::{Servers, all_agree, bit};
 use crate::oracles::durability::Durability;
 use crate::oracles::image::DurableStanding;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// What leaders were given, by leader and epoch.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Leaders {
     /// The servers whose promise of the epoch counts for this leader.
-    supporters: BTreeMap<(usize, u32), BTreeSet<usize>>,
+    supporters: SortedMap<(usize, u32), SortedSet<usize>>,
     /// Who acknowledged its announcement.
-    followers: BTreeMap<(usize, u32), BTreeSet<usize>>,
+    followers: SortedMap<(usize, u32), SortedSet<usize>>,
     /// By epoch: the server that announced itself as leader, and the number of its start.
-    announced: BTreeMap<u32, (usize, usize)>,
+    announced: SortedMap<u32, (usize, usize)>,
     /// The last epoch in which each leader was seen to be allowed to propose.
-    proposing: BTreeMap<usize, u32>,
+    proposing: SortedMap<usize, u32>,
 }
 
 impl Leaders {
@@ -89,7 +89,7 @@ impl Leaders {
             let promise = disks.holding(server).image.promise;
             promise.is_some_and(|promise| promise.accepted >= epoch)
         };
-        let none = BTreeSet::new();
+        let none = SortedSet::new();
         let supporters = self.supporters.get(&(sending.from, epoch)).unwrap_or(&none);
         let all = supporters.iter().copied().chain([sending.from]);
         let set: Servers = all
@@ -142,7 +142,7 @@ impl Leaders {
         sending: &Sending<'_>,
         disks: &Durability,
     ) -> Result<(), Broken> {
-        let none = BTreeSet::new();
+        let none = SortedSet::new();
         let followers = self.followers.get(&(sending.from, epoch)).unwrap_or(&none);
         let followers: Servers = followers.iter().fold(0, |set, server| set | bit(*server));
         let marker = u64::from(epoch) << 32;

@@ -1,18 +1,18 @@
 //! A leader does not go on for long while a server stays outside that has promised a later epoch.
 
 use super::{Sending, name};
+use crate::collections::{SortedMap, SortedSet};
 use crate::oracles::broken::Broken;
 use crate::oracles::evidence::Micros;
-use std::collections::{BTreeMap, BTreeSet};
 use zk_types::ServerId;
 
 /// Whom leaders had to turn away.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Outside {
     /// By leader: its epoch, the time of its first refusal, and the first ping that was too late.
-    known: BTreeMap<usize, (u32, Micros, Option<Micros>)>,
+    known: SortedMap<usize, (u32, Micros, Option<Micros>)>,
     /// By leader: the refused servers that have not followed since.
-    servers: BTreeMap<usize, BTreeSet<ServerId>>,
+    servers: SortedMap<usize, SortedSet<ServerId>>,
 }
 
 impl Outside {

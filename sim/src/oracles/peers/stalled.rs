@@ -1,13 +1,13 @@
 //! A leader whose own disk answers nothing gives way to one whose disk works.
 
 use super::{Sending, name};
+use crate::collections::SortedMap;
 use crate::oracles::broken::Broken;
 use crate::oracles::evidence::Micros;
-use std::collections::BTreeMap;
 
 /// By leader: since when it leads on with such a disk.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Stalled(BTreeMap<usize, Micros>);
+pub(super) struct Stalled(SortedMap<usize, Micros>);
 
 impl Stalled {
     /// A leader pings a learner. After a pause, the leader may send one ping before it checks its disk, and no

@@ -1,17 +1,17 @@
 //! A leader that no longer hears from a quorum steps down.
 
+use crate::collections::SortedMap;
 use crate::oracles::broken::{Broken, server_name};
 use crate::oracles::council::{Rule, Servers, bit};
 use crate::oracles::evidence::Micros;
-use std::collections::BTreeMap;
 
 /// When servers last read from their learners.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Support {
     /// By leader and learner.
-    heard_at: BTreeMap<(usize, usize), Micros>,
+    heard_at: SortedMap<(usize, usize), Micros>,
     /// By leader: how many of its steps without a quorum lay a tick apart, and the time of the last one.
-    late: BTreeMap<usize, (u32, Micros)>,
+    late: SortedMap<usize, (u32, Micros)>,
     /// Whether a leader has ever stopped leading while its process lived.
     pub(crate) has_stepped_down: bool,
 }

@@ -1,12 +1,12 @@
 //! Reads that list children or descendants.
 
 use super::{Reader, is_same_set};
+use crate::collections::{self, SortedSet};
 use crate::oracles::acl::perms;
 use crate::oracles::bytes::{Bytes, Malformed};
 use crate::oracles::keeper::List;
 use crate::oracles::model::{Node, split};
 use crate::oracles::wire::stat;
-use std::collections::BTreeSet;
 
 impl<'t> Reader<'t> {
     fn child(&self, parent: &str, name: &str) -> Option<&'t Node> {
@@ -21,7 +21,7 @@ impl<'t> Reader<'t> {
     ) -> Result<bool, Malformed> {
         let mut shown = bytes.words()?;
         let count = shown.len();
-        shown.sort_unstable();
+        collections::sort(&mut shown);
         shown.dedup();
         Ok(shown.len() == count
             && i32::try_from(count) == Ok(self.existing(path).children)
@@ -104,7 +104,7 @@ impl<'t> Reader<'t> {
             below_top.all(|path| self.may(perms::READ, path).is_ok())
         };
         let below = self.timeline.below(top, self.stamp).map(|(path, _)| path);
-        let mut visible: BTreeSet<&str> = below.filter(is_visible).collect();
+        let mut visible: SortedSet<&str> = below.filter(is_visible).collect();
         let count = visible.len().min(paths_max.cast_unsigned() as usize);
         let shown = bytes.words()?;
         let are_visible = shown.iter().all(|path| visible.remove(path));

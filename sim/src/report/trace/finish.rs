@@ -2,10 +2,10 @@
 //! down, paused or cut off.
 
 use super::{Band, Chronicle, EventId, Happening, Kind, LaneId, Recorder};
+use crate::collections::{self, SortedMap};
 use crate::oracles::broken::Broken;
 use crate::oracles::ledger::Ledger;
 use crate::oracles::txn::{self, Change};
-use std::collections::BTreeMap;
 use zk_types::RecordBody;
 
 /// The greatest number of events per lane that count as causes of a broken rule.
@@ -38,7 +38,7 @@ impl Recorder {
         for lane in lanes {
             causes.extend(self.leans_on(lane, &broken.zxids));
         }
-        causes.sort_unstable();
+        collections::sort(&mut causes);
         causes.dedup();
         let lane = who.first().copied().unwrap_or_else(|| self.actor());
         let words = format!("{}: {}", broken.rule, broken.seen);
@@ -84,7 +84,7 @@ impl Recorder {
 
 /// Events of a single transaction take over its session and its node.
 fn name_subjects(events: &mut [Happening], ledger: &Ledger) {
-    let subjects: BTreeMap<u64, (i64, Option<String>)> = ledger
+    let subjects: SortedMap<u64, (i64, Option<String>)> = ledger
         .entries()
         .iter()
         .filter_map(|entry| match &entry.record.body {
@@ -132,7 +132,7 @@ fn path_of(change: &Change) -> Option<String> {
 )]
 fn bands(chronicle: &Chronicle) -> Vec<Band> {
     let mut bands: Vec<Band> = Vec::new();
-    let mut open: BTreeMap<(LaneId, Kind), usize> = BTreeMap::new();
+    let mut open: SortedMap<(LaneId, Kind), usize> = SortedMap::new();
     for (id, event) in chronicle.numbered() {
         let (ends, begins): (&[Kind], Option<Kind>) = match event.kind {
             Kind::Crash => (&[Kind::Pause, Kind::Crash], Some(Kind::Crash)),

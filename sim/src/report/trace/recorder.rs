@@ -3,10 +3,11 @@
 use super::state::{ServerState, State};
 use super::wires::Wires;
 use super::{Chronicle, EventId, Happening, Header, Kind, Lane, LaneId, LaneKind};
+use crate::collections::{self, SortedMap};
 use crate::oracles::broken::{client_name, server_name, zxid_name};
 use crate::oracles::image::Image;
 use sim_core::internal::{ConnNumber, Micros, Node, Port, Side, SimDisk};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use wal::TaskId;
 
 /// Causes that an event names; of more the latest.
@@ -29,14 +30,14 @@ pub(crate) struct Recorder {
     states: Vec<Option<State>>,
     images: Vec<Image>,
     /// By server and lane of its disk: what led to the operations that wait or are under way.
-    disk_asked: BTreeMap<(usize, usize), VecDeque<Vec<EventId>>>,
-    disk_done: BTreeMap<(usize, TaskId), EventId>,
+    disk_asked: SortedMap<(usize, usize), VecDeque<Vec<EventId>>>,
+    disk_done: SortedMap<(usize, TaskId), EventId>,
     /// By leader and learner: the last acknowledgement that the leader read.
-    acks: BTreeMap<(LaneId, LaneId), EventId>,
+    acks: SortedMap<(LaneId, LaneId), EventId>,
     /// By lane and kind: the last event.
-    latest: BTreeMap<(LaneId, Kind), EventId>,
+    latest: SortedMap<(LaneId, Kind), EventId>,
     /// By client and ticket.
-    asked: BTreeMap<(LaneId, u64), EventId>,
+    asked: SortedMap<(LaneId, u64), EventId>,
     /// By server: the machines that the server cannot hear or reach, in words.
     cuts: Vec<String>,
 }
@@ -64,11 +65,11 @@ impl Recorder {
             current: Vec::new(),
             batch: Vec::new(),
             images: vec![Image::default(); servers],
-            disk_asked: BTreeMap::new(),
-            disk_done: BTreeMap::new(),
-            acks: BTreeMap::new(),
-            latest: BTreeMap::new(),
-            asked: BTreeMap::new(),
+            disk_asked: SortedMap::new(),
+            disk_done: SortedMap::new(),
+            acks: SortedMap::new(),
+            latest: SortedMap::new(),
+            asked: SortedMap::new(),
             cuts: vec![String::new(); servers],
         }
     }
@@ -374,7 +375,7 @@ impl Recorder {
     fn cut_words(&self, server: usize, is_blocked: &impl Fn(Node, Node, Port) -> bool) -> String {
         let nodes = usize::from(self.world());
         let others = |from_here: bool| {
-            let mut names: BTreeMap<Vec<&str>, Vec<&str>> = BTreeMap::new();
+            let mut names: SortedMap<Vec<&str>, Vec<&str>> = SortedMap::new();
             for other in (0..nodes).filter(|other| *other != server) {
                 let (from, to) = if from_here {
                     (server, other)
@@ -392,7 +393,7 @@ impl Recorder {
             names.remove(&Vec::new());
             names
         };
-        let words = |names: &BTreeMap<Vec<&str>, Vec<&str>>| {
+        let words = |names: &SortedMap<Vec<&str>, Vec<&str>>| {
             let each = names.iter().map(|(ports, names)| {
                 let all = ports.len() == Port::ALL.len();
                 let ports = ports.join("+");
@@ -454,7 +455,7 @@ impl Recorder {
     pub(super) fn touched(&self) -> Vec<LaneId> {
         let here = &self.chronicle.events[self.step_began..];
         let mut lanes: Vec<LaneId> = here.iter().map(|event| event.lane).collect();
-        lanes.sort_unstable();
+        collections::sort(&mut lanes);
         lanes.dedup();
         lanes
     }

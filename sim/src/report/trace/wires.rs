@@ -2,9 +2,10 @@
 
 use super::EventId;
 use super::frames::{Saying, between_servers, with_client};
+use crate::collections::SortedMap;
 use crate::oracles::wire::Tap;
 use sim_core::internal::{ConnNumber, Node, Port, Side};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 /// Bytes of a frame's length, and of the sum behind a frame between servers.
 const LENGTH_BYTES: usize = 4;
@@ -13,9 +14,9 @@ const SUM_BYTES: usize = 4;
 /// The connections with messages.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Wires {
-    conns: BTreeMap<ConnNumber, Wire>,
+    conns: SortedMap<ConnNumber, Wire>,
     /// The dialling and the dialled machine of connections, including closed connections.
-    ends: BTreeMap<ConnNumber, (Node, Node)>,
+    ends: SortedMap<ConnNumber, (Node, Node)>,
 }
 
 #[derive(Clone, Debug, Default)]

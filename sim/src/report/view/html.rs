@@ -1,8 +1,8 @@
 //! A page with a run and everything needed to view the run: no network, no further files.
 
+use crate::collections::SortedMap;
 use crate::report::trace::{Chronicle, Header, LaneKind, State};
 use serde::Serialize;
-use std::collections::BTreeMap;
 
 const PAGE: &str = include_str!("page/page.html");
 const STYLE: &str = include_str!("page/page.css");
@@ -84,7 +84,7 @@ struct LaneData<'c> {
 /// Every string once.
 #[derive(Default)]
 struct Strings {
-    known: BTreeMap<String, i64>,
+    known: SortedMap<String, i64>,
     all: Vec<String>,
 }
 

@@ -2,6 +2,7 @@
 
 use super::logs::committed;
 use super::{Conversation, Evidence, Speaker};
+use crate::collections::SortedMap;
 use crate::oracles::broken::{Broken, client_name, server_name};
 use crate::oracles::history::search::both_agree;
 use crate::oracles::history::{self, Writes};
@@ -12,7 +13,6 @@ use crate::oracles::wire::{FrameKind, Tap};
 use crate::report::Verdict;
 use crate::world::swarm::Locality;
 use sim_core::internal::Micros;
-use std::collections::BTreeMap;
 
 /// A clock that shows a second in a second.
 const RIGHT_RATE: u64 = 1_000_000;
@@ -112,7 +112,7 @@ fn tap(conversation: &Conversation) -> Result<Tap, Broken> {
     Ok(tap)
 }
 
-fn reigns(evidence: &Evidence) -> BTreeMap<u32, Reign> {
+fn reigns(evidence: &Evidence) -> SortedMap<u32, Reign> {
     let reigns = evidence.reigns.iter().map(|reigned| {
         let reign = Reign {
             server: reigned.server,

@@ -1,12 +1,12 @@
 //! The committed records, read off the logs of all servers by readers that only the oracles use.
 
 use super::{LogFile, Target};
+use crate::collections::{self, SortedMap, SortedSet};
 use crate::oracles::broken::{Broken, server_name, zxid_name};
 use crate::oracles::bytes::{Bytes, Malformed};
 use crate::oracles::chains::{chain_after, follows};
 use crate::oracles::image::{newest_slot, sealed};
 use crate::oracles::txn;
-use std::collections::{BTreeMap, BTreeSet};
 use zk_types::{Chain, Record, RecordBody, Zxid};
 
 const SEGMENT_HEADER_BYTES: usize = 64;
@@ -43,7 +43,7 @@ fn records(target: Target, files: &[LogFile]) -> Vec<Record> {
         Target::Vivarium => of_segments(files),
         Target::Apache => files.iter().flat_map(of_apache).collect(),
     };
-    records.sort_by_key(|record| (record.zxid, record.chain.0));
+    collections::sort_by_key(&mut records, |record| (record.zxid, record.chain.0));
     records.dedup();
     records
 }
@@ -133,7 +133,7 @@ fn apache_entry(rest: &mut Bytes<'_>) -> Result<Record, Malformed> {
 
 /// A zxid stands for the same record on all servers.
 fn one_record_each(all: &[Vec<Record>]) -> Result<(), Broken> {
-    let mut known: BTreeMap<Zxid, (usize, &Record)> = BTreeMap::new();
+    let mut known: SortedMap<Zxid, (usize, &Record)> = SortedMap::new();
     for (server, records) in all.iter().enumerate() {
         for record in records {
             let (other, first) = *known.entry(record.zxid).or_insert((server, record));
@@ -157,21 +157,23 @@ fn one_record_each(all: &[Vec<Record>]) -> Result<(), Broken> {
 
 /// The longest history that leads from the beginning to a record that most servers have.
 fn longest_chain(all: &[Vec<Record>]) -> Result<Vec<Record>, Broken> {
-    let mut distinct: BTreeMap<(Zxid, u64), (&Record, usize)> = BTreeMap::new();
+    let mut distinct: SortedMap<(Zxid, u64), (&Record, usize)> = SortedMap::new();
     for record in all.iter().flatten() {
         let mark = (record.zxid, record.chain.0);
         distinct.entry(mark).or_insert((record, 0)).1 += 1;
     }
     // For records with a history back to the beginning: the record before.
-    let mut before: BTreeMap<(Zxid, u64), (Zxid, u64)> = BTreeMap::new();
+    let mut before: SortedMap<(Zxid, u64), (Zxid, u64)> = SortedMap::new();
     let mut last = (Zxid::ZERO, 0);
     for (mark, (record, servers)) in &distinct {
         let starts = [(Zxid::ZERO, 0)];
-        let mut candidates = before.keys().rev().chain(&starts);
-        let Some(previous) = candidates.find(|previous| continues(previous, record)) else {
+        let candidates = before.keys().rev().chain(&starts);
+        let Some(previous) = candidates
+            .copied()
+            .find(|previous| continues(previous, record))
+        else {
             continue;
         };
-        let previous = *previous;
         before.insert(*mark, previous);
         if *servers * 2 > all.len() {
             last = *mark;
@@ -218,7 +220,7 @@ fn continues(previous: &(Zxid, u64), record: &Record) -> bool {
 fn held_by_most(all: &[Vec<Record>]) -> Vec<Record> {
     let bounds = |records: &&Vec<Record>| Some((records.first()?.zxid, records.last()?.zxid));
     let spans: Vec<(Zxid, Zxid)> = all.iter().filter_map(|records| bounds(&records)).collect();
-    let mut held: BTreeMap<Zxid, (&Record, usize)> = BTreeMap::new();
+    let mut held: SortedMap<Zxid, (&Record, usize)> = SortedMap::new();
     for record in all.iter().flatten() {
         held.entry(record.zxid).or_insert((record, 0)).1 += 1;
     }
@@ -231,7 +233,7 @@ fn held_by_most(all: &[Vec<Record>]) -> Vec<Record> {
         .filter(|(zxid, (_, times))| times * 2 > could(**zxid));
     let mut history: Vec<Record> = most.map(|(_, (record, _))| (*record).clone()).collect();
     let last = history.last().map_or(0, |record| record.zxid.0 >> 32);
-    let has: BTreeSet<u64> = history.iter().map(|record| record.zxid.0).collect();
+    let has: SortedSet<u64> = history.iter().map(|record| record.zxid.0).collect();
     let markers = (1..=last).map(|epoch| epoch << 32);
     history.extend(
         markers
@@ -243,6 +245,6 @@ fn held_by_most(all: &[Vec<Record>]) -> Vec<Record> {
                 chain: Chain(0),
             }),
     );
-    history.sort_by_key(|record| record.zxid);
+    collections::sort_by_key(&mut history, |record| record.zxid);
     history
 }

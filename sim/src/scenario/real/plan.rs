@@ -1,5 +1,6 @@
 //! Turns a scenario into a plan for real servers.
 
+use crate::collections;
 use crate::faults::nemesis::{Action, Fate, Rift};
 use crate::oracles::broken::server_name;
 use crate::scenario::script::{Ask, Script};
@@ -152,7 +153,7 @@ impl Plan {
             let deed = wanting.deed(&strike.action);
             timed.extend(deed.map(|deed| (strike.at * slower, deed)));
         }
-        timed.sort_by_key(|(at, _)| *at);
+        collections::sort_by_key(&mut timed, |(at, _)| *at);
         let mut anchored = Vec::new();
         for line in &scenario.anchored {
             let deed = match &line.what {
@@ -202,8 +203,8 @@ impl Plan {
             let deed = wanting.deed(&strike.action);
             timed.extend(deed.map(|deed| (strike.at * slower, deed)));
         }
-        timed.sort_by_key(|(at, _)| *at);
-        wanting.milder.sort_unstable();
+        collections::sort_by_key(&mut timed, |(at, _)| *at);
+        collections::sort(&mut wanting.milder);
         wanting.milder.dedup();
         Plan::with(&knobs, slower, timed, Vec::new(), wanting.milder)
     }

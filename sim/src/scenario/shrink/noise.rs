@@ -2,9 +2,9 @@
 
 use super::Shrinker;
 use super::ddmin::ddmin;
+use crate::collections::SortedSet;
 use crate::world::run::run_script_with_tape;
 use sim_core::internal::{Domain, Key, Rule};
-use std::collections::BTreeSet;
 
 /// A domain with more draws is not shrunk draw by draw.
 const DRAWS_MAX: usize = 4_000;
@@ -40,7 +40,7 @@ impl Shrinker<'_> {
 
     fn shrink_domain(&mut self, domain: Domain) {
         let (_, tape, _) = run_script_with_tape(&self.best);
-        let drawn: BTreeSet<Key> = tape
+        let drawn: SortedSet<Key> = tape
             .into_iter()
             .filter(|(of, _)| *of == domain)
             .map(|(_, key)| key)

@@ -2,10 +2,10 @@
 
 use super::Shrinker;
 use super::ddmin::ddmin;
+use crate::collections::{self, SortedSet};
 use crate::faults::nemesis::Action;
 use crate::scenario::script::{Ask, Script};
 use client_core::ClientRequest;
-use std::collections::BTreeSet;
 
 /// Gaps that are not worth a try, in microseconds.
 const GAP_MIN: u64 = 20_000;
@@ -31,7 +31,7 @@ impl Shrinker<'_> {
 
     /// Fewer clients and servers.
     pub(super) fn shrink_ensemble(&mut self) {
-        let busy: BTreeSet<usize> = self.best.ops.iter().map(|op| op.client).collect();
+        let busy: SortedSet<usize> = self.best.ops.iter().map(|op| op.client).collect();
         if busy.len() < self.best.knobs.clients {
             self.offer_with(|script| {
                 for op in &mut script.ops {
@@ -99,7 +99,7 @@ fn times(script: &Script) -> Vec<u64> {
     let mut times: Vec<u64> = ops
         .chain(script.strikes.iter().map(|strike| strike.at))
         .collect();
-    times.sort_unstable();
+    collections::sort(&mut times);
     times.dedup();
     times
 }

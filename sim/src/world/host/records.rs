@@ -1,12 +1,12 @@
 //! Records what a host is told, in the order in which the shell on tokio tells it.
 
 use super::{Around, Host, Purpose, Step, Waiting};
+use crate::collections::SortedSet;
 use crate::oracles::broken::Broken;
 use recording::{RecordTo, Recorder, record};
 use replica::io::{Input, Output};
 use replica::{Replica, Settings, StartError};
 use sim_core::internal::{SocketEvent, SocketIo};
-use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
 use wal::Disk;
@@ -18,7 +18,7 @@ use zk_types::{Instant, WallTime};
 pub(super) struct Records {
     directory: Option<PathBuf>,
     recorder: Option<Recorder>,
-    up: BTreeSet<LinkId>,
+    up: SortedSet<LinkId>,
     late: Vec<SocketEvent>,
 }
 

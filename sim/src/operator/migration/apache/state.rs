@@ -1,8 +1,8 @@
 //! The old ensemble's tree and sessions, and its transactions.
 
 use super::super::setup::{Release, Setup, VOTERS, host};
+use crate::collections::SortedMap;
 use apache_files::{OPEN_ACCESS, SnapshotWriter, write_transaction};
-use std::collections::BTreeMap;
 use zk_types::{Acl, ErrorCode, Op, SessionId, Txn, TxnHeader, WallTime, Zxid};
 use znode_tree::{Applied, Pending, Refusal, Requester, Tree, TreeConfig};
 
@@ -25,7 +25,7 @@ impl Logged {
 pub(super) struct State {
     pub(super) tree: Tree,
     /// The timeouts that the sessions were opened with, in milliseconds.
-    pub(super) sessions: BTreeMap<SessionId, i32>,
+    pub(super) sessions: SortedMap<SessionId, i32>,
 }
 
 impl State {
@@ -45,7 +45,7 @@ impl State {
             let members = (0..setup.servers()).map(line).collect::<String>() + "version=0";
             tree.set_config(members.as_bytes(), Zxid::ZERO, WallTime(0), &mut |_| {});
         }
-        let sessions = BTreeMap::new();
+        let sessions = SortedMap::new();
         State { tree, sessions }
     }
 

@@ -3,13 +3,13 @@
 use super::arguments::resolve;
 use super::call::Call;
 use super::{OperatorEvent, note};
+use crate::collections::SortedMap;
 use crate::operator::migration::apache::Apache;
 use crate::operator::migration::setup::{Setup, host};
 use crate::oracles::broken::{Broken, client_name};
 use crate::world::World;
 use ops_core::finish::{Error, Finish, Input, Options, Output, Write};
 use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent};
-use std::collections::BTreeMap;
 use zk_types::Instant;
 
 #[derive(Clone)]
@@ -18,7 +18,7 @@ pub(super) struct Command {
     machine: Finish,
     started: Micros,
     phrases_only: bool,
-    calls: BTreeMap<ConnNumber, Call>,
+    calls: SortedMap<ConnNumber, Call>,
     wakes_at: Option<Micros>,
     pub(super) has_requested_cutover: bool,
 }
@@ -30,7 +30,7 @@ impl Command {
             machine: Finish::new(Instant::from_micros(now), options),
             started: now,
             phrases_only: setup.phrases_only,
-            calls: BTreeMap::new(),
+            calls: SortedMap::new(),
             wakes_at: None,
             has_requested_cutover: false,
         }
@@ -62,7 +62,10 @@ impl Command {
         world: &mut World,
     ) -> Result<Option<Result<(), Error>>, Broken> {
         let now = world.queue.now();
-        for (conn, call) in self.calls.extract_if(.., |_, call| call.ends_at <= now) {
+        let calls = std::mem::take(&mut self.calls).into_iter();
+        let (ended, open): (SortedMap<_, _>, _) = calls.partition(|(_, call)| call.ends_at <= now);
+        self.calls = open;
+        for (conn, call) in ended {
             world.net.close(conn, Side::Dialler);
             let input = call.into_input(self.phrases_only);
             self.machine.handle(Instant::from_micros(now), input);
