@@ -44,7 +44,8 @@ pub fn log_recovery(bytes: &[u8]) {
         txn(b"after the damage")
     };
     let record = Record::new(chain, next, zxid, body);
-    wal.append(Ticket(1), record.clone());
+    wal.try_append(Ticket(1), record.clone())
+        .expect("the call is valid");
     wal.flush();
     settle(&mut wal, &mut disk);
     let (_, third) = recover(&mut disk).expect("a log that went on is recoverable");
@@ -187,16 +188,19 @@ pub(crate) fn image() -> &'static Files {
                     Record::new(meta.chain, next, meta.zxid, txn(&body))
                 }
             };
-            wal.append(Ticket(ticket), record.clone());
+            wal.try_append(Ticket(ticket), record.clone())
+                .expect("the call is valid");
             wal.flush();
             settle(&mut wal, &mut disk);
             meta.segments.push(record.zxid);
             (meta.zxid, meta.chain) = (record.zxid, record.chain);
             if ticket == 20 || ticket == 40 {
-                wal.begin_snapshot(meta.clone());
-                wal.snapshot_chunk(b"the state of the machine");
-                wal.snapshot_chunk(&body);
-                wal.finish_snapshot();
+                wal.try_begin_snapshot(meta.clone())
+                    .expect("the call is valid");
+                wal.try_snapshot_chunk(b"the state of the machine")
+                    .expect("the call is valid");
+                wal.try_snapshot_chunk(&body).expect("the call is valid");
+                wal.try_finish_snapshot().expect("the call is valid");
                 settle(&mut wal, &mut disk);
             }
         }
@@ -212,7 +216,7 @@ fn settle(wal: &mut Wal, disk: &mut Memory) {
     while let Some(task) = wal.poll_task() {
         let bytes = wal::Disk::run(disk, &task.op).expect("memory does not fail");
         if let Some(id) = task.id {
-            wal.on_done(id, bytes);
+            wal.try_on_done(id, bytes).expect("the call is valid");
         }
     }
     while wal.poll_settled().is_some() {}

@@ -6,7 +6,7 @@ use shell_std::{DataDirectories, FileDisk, WhenMissing};
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use wal::{Unread, Wal, WalConfig};
+use wal::{Repair, Unread, Wal, WalConfig};
 use zk_types::{
     Acl, Bytes, CreateTxn, NodeKind, ServerId, SessionId, StoredStat, Txn, TxnHeader, WallTime,
     Zxid,
@@ -274,7 +274,7 @@ fn a_server_without_data_gives_nothing_back() {
     {
         let directories = DataDirectories::open(&data, &data, WhenMissing::Create).unwrap();
         let mut disk = FileDisk::new(directories);
-        let config = WalConfig::new(ServerId(1));
+        let config = WalConfig::with_repair(ServerId(1), Repair::Peers);
         Wal::recover(config, &mut disk, 5, &mut Unread).unwrap();
     }
     let back = home.path().join("back");

@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
-/// Which of the two directories a file lives in (`dataLogDir`, `dataDir`).
+/// Which of the two directories a file lives in. They may be the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Directory {
     /// Log segments and the promise.
@@ -23,14 +23,14 @@ pub struct File {
     pub name: String,
 }
 
-/// The name with the key of `zoo.cfg` that sets its directory.
+/// The name and its directory.
 impl fmt::Display for File {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let directory = match self.directory {
-            Directory::Log => "dataLogDir",
-            Directory::Data => "dataDir",
+            Directory::Log => "log",
+            Directory::Data => "snapshot",
         };
-        write!(f, "`{}` in {directory}", self.name)
+        write!(f, "`{}` in the {directory} directory", self.name)
     }
 }
 

@@ -6,9 +6,11 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+mod compat;
 mod disk;
 mod format;
 mod free_space;
+mod misuse;
 mod recovery;
 mod segment_reader;
 mod settled;
@@ -18,6 +20,7 @@ mod wal;
 pub use disk::{Directory, Disk, DiskOp, DiskTask, File, Lane, TaskId};
 pub use format::identity::DataIdentity;
 pub use free_space::FreeSpace;
+pub use misuse::Misuse;
 pub use recovery::{Finding, FoundError, Recovered, RecoveryError, RefoundError};
 pub use segment_reader::{NoSegment, SegmentReader};
 pub use settled::{Repair, Settled, Ticket, WalConfig};

@@ -12,7 +12,7 @@ pub struct Ticket(pub u64);
 pub struct WalConfig {
     /// This server; the data of another server is refused.
     pub me: ServerId,
-    /// Length of a log segment in bytes, at least [`WalConfig::SEGMENT_BYTES_MIN`]. Segments of
+    /// Length of a log segment in bytes, at least [`WalConfig::SEGMENT_BYTES_MIN`] (clamped). Segments of
     /// another length on the disk stay readable.
     pub segment_bytes: u64,
     /// Snapshots that are kept, 1 to [`WalConfig::SNAPSHOTS_KEPT_MAX`] (clamped); the log is kept
@@ -29,7 +29,8 @@ pub struct WalConfig {
 /// Where damaged records can be restored from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Repair {
-    /// A leader: the damaged part is cut, and the server says that it is damaged.
+    /// A leader: recovery succeeds without the damaged part, acknowledged records included, and reports it in
+    /// [`crate::Recovered::findings`]. The server does not vote until it has caught up.
     Peers,
     /// Nobody: recovery refuses and changes nothing, so that a person may still restore a file.
     Nobody,
@@ -46,14 +47,15 @@ impl WalConfig {
     pub const SNAPSHOTS_KEPT_MAX: u32 = 64;
 
     /// The usual sizes: segments of 64 MiB, three snapshots, batches of 1 MiB, reads of 128 KiB.
-    pub fn new(me: ServerId) -> Self {
+    /// Pass [`Repair::Peers`] only if other servers hold copies of the log.
+    pub fn with_repair(me: ServerId, repair: Repair) -> Self {
         WalConfig {
             me,
             segment_bytes: 64 << 20,
             snapshots_kept: 3,
             batch_bytes_max: 1 << 20,
             read_bytes: 128 << 10,
-            repair: Repair::Peers,
+            repair,
         }
     }
 

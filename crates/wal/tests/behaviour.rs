@@ -53,7 +53,7 @@ impl Bench {
         };
         let record = Record::new(self.chain, self.zxid, Zxid::ZERO, body);
         self.chain = record.chain;
-        self.wal.append(Ticket(ticket), record);
+        self.wal.try_append(Ticket(ticket), record).unwrap();
     }
 
     fn gather(&mut self) {
@@ -66,7 +66,7 @@ impl Bench {
         let task = self.tasks.pop_front()?;
         let bytes = self.disk.run(&task.op).unwrap();
         if let Some(id) = task.id {
-            self.wal.on_done(id, bytes);
+            self.wal.try_on_done(id, bytes).unwrap();
         }
         Some(task.op)
     }
@@ -438,10 +438,11 @@ fn an_own_snapshot_from_before_an_install_never_counts() {
     (own.zxid, own.chain) = (bench.zxid, bench.chain);
     bench.wal.stage(id, 0, &bytes);
     bench.wal.install(Ticket(3), id, &meta);
+    #[expect(deprecated, reason = "only the adapter accepts this")]
     bench.wal.begin_snapshot(own);
     bench.wal.flush();
     bench.run_all();
-    bench.wal.finish_snapshot();
+    bench.wal.try_finish_snapshot().unwrap();
     bench.run_all();
     assert_eq!(bench.wal.newest_snapshot(), Some((id, &meta)));
     assert!(
@@ -620,7 +621,7 @@ fn what_a_cut_left_in_a_segment_is_gone_when_the_log_leaves_it() {
         bench.wal.flush();
         bench.run_all();
         if cuts > 0 {
-            bench.wal.truncate(Ticket(4), zxid);
+            bench.wal.try_truncate(Ticket(4), zxid).unwrap();
             (bench.zxid, bench.chain) = (zxid, chain);
         }
         for ticket in 5..9 {
@@ -641,7 +642,7 @@ fn segments_that_a_cut_takes_away_are_gone_with_the_cut() {
     }
     bench.wal.flush();
     bench.run_all();
-    bench.wal.truncate(Ticket(9), zxid);
+    bench.wal.try_truncate(Ticket(9), zxid).unwrap();
     bench.wal.flush();
     let ops = bench.run_all();
     let is_retired =

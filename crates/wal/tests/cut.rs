@@ -3,14 +3,15 @@
 use crate::support::disk::Crash;
 use crate::support::model::{State, txn};
 use crate::support::world::World;
+use wal::{Misuse, Ticket};
 use zk_types::{Epoch, RecordBody, Zxid};
 
-fn z(epoch: u32, counter: u32) -> Zxid {
+pub(crate) fn z(epoch: u32, counter: u32) -> Zxid {
     Zxid::new(Epoch(epoch), counter)
 }
 
 /// A marker and four records, requested but not written.
-fn queued() -> World {
+pub(crate) fn queued() -> World {
     let mut world = World::new(9);
     world.crash_every = usize::MAX / 8;
     world.promise(1);
@@ -22,7 +23,7 @@ fn queued() -> World {
 }
 
 /// The same, and behind it the snapshot of a leader that is at 2.2.
-fn installing() -> World {
+pub(crate) fn installing() -> World {
     let mut world = queued();
     let mut leader = State::empty();
     for (epoch, body) in [
@@ -40,6 +41,11 @@ fn installing() -> World {
     world
 }
 
+fn assert_not_in_log(mut world: World, to: Zxid) {
+    let refused = world.wal.try_truncate(Ticket(0), to);
+    assert_eq!(refused, Err(Misuse::NotInLog(to)));
+}
+
 #[test]
 fn what_waits_can_be_cut_again_and_again() {
     let mut world = queued();
@@ -55,11 +61,10 @@ fn what_waits_can_be_cut_again_and_again() {
 }
 
 #[test]
-#[should_panic = "a log is cut at one of its records"]
 fn what_an_earlier_cut_takes_away_is_no_place_for_a_later_one() {
     let mut world = queued();
     world.truncate(z(1, 2));
-    world.truncate(z(1, 3));
+    assert_not_in_log(world, z(1, 3));
 }
 
 #[test]
@@ -76,15 +81,13 @@ fn a_snapshot_that_is_being_installed_is_a_place_to_cut_at() {
 }
 
 #[test]
-#[should_panic = "a log is cut at one of its records"]
 fn below_a_snapshot_that_is_being_installed_nothing_is_left_to_cut_at() {
-    installing().truncate(z(1, 2));
+    assert_not_in_log(installing(), z(1, 2));
 }
 
 #[test]
-#[should_panic = "a log is cut at one of its records"]
 fn above_a_snapshot_that_is_being_installed_only_what_follows_it_counts() {
-    installing().truncate(z(2, 3));
+    assert_not_in_log(installing(), z(2, 3));
 }
 
 /// Where the snapshot ends a segment, the next one is cut off whole and the log goes on in that one.

@@ -14,10 +14,10 @@ fn a_long_snapshot_is_synced_while_it_is_written() {
     world.run_all();
     let meta = world.model.last().meta_at(world.model.last().tail().0);
     let mut synced_at = |chunk_bytes: usize| {
-        world.wal.begin_snapshot(meta.clone().unwrap());
+        world.wal.try_begin_snapshot(meta.clone().unwrap()).unwrap();
         let mut synced_at = Vec::new();
         for chunk in 0..10 {
-            world.wal.snapshot_chunk(&vec![7; chunk_bytes]);
+            world.wal.try_snapshot_chunk(&vec![7; chunk_bytes]).unwrap();
             while let Some(task) = world.wal.poll_task() {
                 if matches!(task.op, DiskOp::Sync { .. }) {
                     synced_at.push(chunk);
@@ -47,9 +47,9 @@ fn a_snapshot_longer_than_one_read_is_found_whole() {
     world.begin_epoch();
     world.run_all();
     let meta = world.model.last().meta_at(world.model.last().tail().0);
-    world.wal.begin_snapshot(meta.clone().unwrap());
-    world.wal.snapshot_chunk(&vec![7; 3 << 20]);
-    world.wal.finish_snapshot();
+    world.wal.try_begin_snapshot(meta.clone().unwrap()).unwrap();
+    world.wal.try_snapshot_chunk(&vec![7; 3 << 20]).unwrap();
+    world.wal.try_finish_snapshot().unwrap();
     world.run_all();
     let (_, recovered, _) = recover(&world.config, &mut world.disk);
     assert_eq!(recovered.base.map(|(_, meta)| meta), meta);

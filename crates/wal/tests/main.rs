@@ -12,6 +12,7 @@ mod cut;
 mod founding;
 mod hostile;
 mod keeping;
+mod misuse;
 mod pieces;
 mod recovered;
 mod rot;

@@ -128,13 +128,13 @@ fn a_start_tells_the_last_commit_that_a_record_states() {
         let record = Record::new(chain, zxid, committed, body);
         chain = record.chain;
         zxid = zxid.successor().unwrap();
-        wal.append(Ticket(ticket), record);
+        wal.try_append(Ticket(ticket), record).unwrap();
     }
     wal.flush();
     while let Some(task) = wal.poll_task() {
         let bytes = disk.run(&task.op).unwrap();
         if let Some(id) = task.id {
-            wal.on_done(id, bytes);
+            wal.try_on_done(id, bytes).unwrap();
         }
     }
     let (_, recovered, _) = recover(&config(), &mut disk);
@@ -242,7 +242,7 @@ fn every_standing_is_remembered_with_its_promise() {
         while let Some(task) = world.wal.poll_task() {
             let bytes = world.disk.run(&task.op).unwrap();
             if let Some(id) = task.id {
-                world.wal.on_done(id, bytes);
+                world.wal.try_on_done(id, bytes).unwrap();
             }
         }
         let settled = world.wal.poll_settled();
@@ -269,7 +269,7 @@ fn write_alone(wal: &mut Wal, disk: &mut MemDisk) {
         if task.lane == Lane::Log {
             let bytes = disk.run(&task.op).unwrap();
             if let Some(id) = task.id {
-                wal.on_done(id, bytes);
+                wal.try_on_done(id, bytes).unwrap();
             }
         }
     }

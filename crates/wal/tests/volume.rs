@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::mem::replace;
 use std::ops::BitOr;
 use wal::{
-    Directory, Disk, DiskOp, DiskTask, File, FreeSpace, Lane, Settled, Ticket, Unread, Wal,
+    Directory, Disk, DiskOp, DiskTask, File, FreeSpace, Lane, Repair, Settled, Ticket, Unread, Wal,
     WalConfig,
 };
 use zk_types::{
@@ -106,7 +106,7 @@ fn config() -> WalConfig {
     WalConfig {
         segment_bytes: 64 * KIB,
         snapshots_kept: WalConfig::SNAPSHOTS_KEPT_MAX,
-        ..WalConfig::new(ServerId(1))
+        ..WalConfig::with_repair(ServerId(1), Repair::Peers)
     }
 }
 
@@ -132,7 +132,10 @@ impl Server {
             segments: EpochSegments::new(),
         };
         server.segments.push(marker);
-        server.wal.append(Ticket(0), server.applied.clone());
+        server
+            .wal
+            .try_append(Ticket(0), server.applied.clone())
+            .unwrap();
         assert!(server.settles());
         server
     }
@@ -142,7 +145,7 @@ impl Server {
         let zxid = self.applied.zxid.successor().unwrap();
         let body = RecordBody::Txn(Bytes::from(vec![7; RECORD_BYTES as usize]));
         let record = Record::new(self.applied.chain, zxid, Zxid::ZERO, body);
-        self.wal.append(Ticket(zxid.0), record.clone());
+        self.wal.try_append(Ticket(zxid.0), record.clone()).unwrap();
         let is_written = self.settles();
         if is_written {
             self.segments.push(zxid);
@@ -175,11 +178,13 @@ impl Server {
             .wal
             .make_room(self.applied.zxid, self.state_bytes + KIB);
         if is_due && self.unwritten.is_none() {
-            self.wal.begin_snapshot(SnapshotMeta {
-                zxid: self.applied.zxid,
-                chain: self.applied.chain,
-                segments: self.segments.clone(),
-            });
+            self.wal
+                .try_begin_snapshot(SnapshotMeta {
+                    zxid: self.applied.zxid,
+                    chain: self.applied.chain,
+                    segments: self.segments.clone(),
+                })
+                .unwrap();
             self.unwritten = Some(self.state_bytes);
         }
         if let Some(unwritten) = self
@@ -187,10 +192,12 @@ impl Server {
             .filter(|_| self.wal.snapshot_backlog_bytes() == 0)
         {
             let chunk = unwritten.min(CHUNK_BYTES);
-            self.wal.snapshot_chunk(&vec![1; chunk as usize]);
+            self.wal
+                .try_snapshot_chunk(&vec![1; chunk as usize])
+                .unwrap();
             self.unwritten = Some(unwritten - chunk).filter(|left| *left > 0);
             if self.unwritten.is_none() {
-                self.wal.finish_snapshot();
+                self.wal.try_finish_snapshot().unwrap();
             }
         }
         while let Some(task) = self.wal.poll_task() {
@@ -221,7 +228,7 @@ impl Server {
                     };
                     let free = free.to_bytes();
                     let before = self.wal.clone();
-                    self.wal.on_done(FreeSpace::TASK, free);
+                    self.wal.try_on_done(FreeSpace::TASK, free).unwrap();
                     self.wal
                         .make_room(self.applied.zxid, self.state_bytes + KIB);
                     return format!("{before:?}") != format!("{:?}", self.wal);
@@ -235,7 +242,7 @@ impl Server {
 
     fn done(&mut self, task: &DiskTask, answer: Vec<u8>) {
         if let Some(id) = task.id {
-            self.wal.on_done(id, answer);
+            self.wal.try_on_done(id, answer).unwrap();
         }
     }
 

@@ -24,6 +24,9 @@ use zab_core::io::{Input as ZabInput, Output as ZabOutput};
 use zab_core::{Role, Ticket};
 use zk_types::{Bytes, Chain, EpochSegments, Instant, Record, SnapshotId, SnapshotMeta, Zxid};
 
+/// Why the log accepts every call from here.
+const CONTRACT: &str = "the protocol and the store keep the log's contract";
+
 /// The log and the snapshots of one server.
 ///
 /// After each input, call [`Store::settle`] and [`Store::pump_snapshot`], then drain [`Store::poll_effect`] and
@@ -164,8 +167,14 @@ impl Store {
             ZabOutput::WritePromise { ticket, promise } => {
                 self.wal.write_promise(WalTicket(ticket.0), promise);
             }
-            ZabOutput::Append { ticket, record } => self.wal.append(WalTicket(ticket.0), record),
-            ZabOutput::Truncate { ticket, to } => self.wal.truncate(WalTicket(ticket.0), to),
+            ZabOutput::Append { ticket, record } => self
+                .wal
+                .try_append(WalTicket(ticket.0), record)
+                .expect(CONTRACT),
+            ZabOutput::Truncate { ticket, to } => self
+                .wal
+                .try_truncate(WalTicket(ticket.0), to)
+                .expect(CONTRACT),
             ZabOutput::TakeSnapshot => {
                 if self.taking == Taking::No {
                     self.taking = Taking::Wanted;
@@ -195,8 +204,13 @@ impl Store {
     }
 
     /// A disk task completed. If it was a sync, returns how long it took.
+    ///
+    /// # Panics
+    /// When the task is not the next of its lane.
     pub fn on_disk_done(&mut self, now: Instant, id: TaskId, bytes: Vec<u8>) -> Option<Duration> {
-        self.wal.on_done(id, bytes);
+        self.wal
+            .try_on_done(id, bytes)
+            .unwrap_or_else(|misuse| panic!("{misuse}"));
         self.syncs.remove(&id).map(|began| now.since(began))
     }
 

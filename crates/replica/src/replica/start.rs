@@ -25,7 +25,7 @@ use core::num::NonZeroUsize;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 use session::IdGenerator;
-use wal::{Disk, RecoveryError, WalConfig};
+use wal::{Disk, RecoveryError, Repair, WalConfig};
 use zab_core::{DiskMark, Ensemble, QuorumRule, Role, Zab};
 use zab_node::links::Links;
 use zab_node::store::SnapshotPolicy;
@@ -36,8 +36,29 @@ use znode_tree::TreeConfig;
 #[derive(Debug, thiserror::Error)]
 pub enum StartError<E: core::fmt::Debug + core::fmt::Display> {
     /// Recovery of the log and the snapshots failed.
-    #[error("{0}")]
+    #[error("{0}{settings}", settings = settings_behind(.0))]
     Recovery(RecoveryError<E>),
+}
+
+/// Names the settings that an error of the log speaks of.
+fn settings_behind<E>(error: &RecoveryError<E>) -> &'static str {
+    match error {
+        RecoveryError::Damaged { .. } => {
+            " (`zoo.cfg` lists the members; the log directory is `dataLogDir`, or else `dataDir`)"
+        }
+        RecoveryError::LogElsewhere { .. }
+        | RecoveryError::LogMissing { .. }
+        | RecoveryError::SnapshotsMissing { .. }
+        | RecoveryError::OtherLog { .. } => {
+            " (the snapshot directory is `dataDir`; the log directory is `dataLogDir`, or else `dataDir`)"
+        }
+        RecoveryError::OtherServer { .. } => " (the server ID is in `myid`)",
+        RecoveryError::Disk { .. }
+        | RecoveryError::IdentityMissing { .. }
+        | RecoveryError::IdentityDamaged { .. }
+        | RecoveryError::UnknownVersion { .. }
+        | RecoveryError::StateRefused { .. } => "",
+    }
 }
 
 impl Replica {
@@ -302,12 +323,12 @@ fn snapshot_policy(config: &Config, protocol: &zab_core::Settings, jitter: u32) 
 
 fn wal_config(config: &Config) -> WalConfig {
     WalConfig {
-        me: config.me,
         segment_bytes: config.segment_bytes,
         snapshots_kept: config.snapshots_kept,
         batch_bytes_max: 4 << 20,
         read_bytes: config.chunk_bytes,
-        ..WalConfig::new(config.me)
+        // The store allows repair if there are other voters.
+        ..WalConfig::with_repair(config.me, Repair::Nobody)
     }
 }
 

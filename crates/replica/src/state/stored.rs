@@ -63,10 +63,7 @@ impl StoredState {
         config: TreeConfig,
     ) -> Result<StoredState, ReadStateError<D::Error>> {
         let identity = Wal::identity(disk)?.ok_or(ReadStateError::Empty)?;
-        let wal_config = WalConfig {
-            repair: Repair::Nobody,
-            ..WalConfig::new(identity.server)
-        };
+        let wal_config = WalConfig::with_repair(identity.server, Repair::Nobody);
         let mut loader = StateLoader::new(config.clone());
         let (_, recovered) = Wal::recover(wal_config, disk, identity.storage_id, &mut loader)?;
         let state = loader.take_state();

@@ -6,7 +6,7 @@ use ops_core::finish::CUTOVER_ZNODE;
 use replica::Settings;
 use replica::io::Input;
 use std::time::Duration;
-use wal::{Disk, Ticket, Unread, Wal, WalConfig};
+use wal::{Disk, Repair, Ticket, Unread, Wal, WalConfig};
 use zk_proto::{ConnectRequest, OpCode, Request, decode_op, encode_txn};
 use zk_types::{
     Acl, CreateCall, CreateOp, CreateTxn, Epoch, ErrorCode, NodeKind, Op, Promise, ServerId,
@@ -329,7 +329,7 @@ fn promised() -> MemoryDisk {
     let mut disk = MemoryDisk::default();
     let config = WalConfig {
         segment_bytes: 1 << 20,
-        ..WalConfig::new(ServerId(1))
+        ..WalConfig::with_repair(ServerId(1), Repair::Peers)
     };
     let (mut wal, _) = Wal::recover(config, &mut disk, 5, &mut Unread).expect("it is empty");
     let promise = Promise {
@@ -341,7 +341,7 @@ fn promised() -> MemoryDisk {
     while let Some(task) = wal.poll_task() {
         let Ok(bytes) = disk.run(&task.op);
         if let Some(id) = task.id {
-            wal.on_done(id, bytes);
+            wal.try_on_done(id, bytes).expect("tasks complete in order");
         }
     }
     disk

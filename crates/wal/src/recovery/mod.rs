@@ -41,19 +41,13 @@ impl Wal {
     ///
     /// # Errors
     /// When the disk fails, or the data is not this server's or not understood.
-    ///
-    /// # Panics
-    /// When a size in `config` is out of its range.
     pub fn recover<D: Disk>(
-        config: WalConfig,
+        mut config: WalConfig,
         disk: &mut D,
         new_storage_id: u64,
         state: &mut dyn SnapshotSink,
     ) -> Result<(Wal, Recovered), RecoveryError<D::Error>> {
-        assert!(
-            config.segment_bytes >= WalConfig::SEGMENT_BYTES_MIN,
-            "segments have a least length"
-        );
+        config.segment_bytes = config.segment_bytes.max(WalConfig::SEGMENT_BYTES_MIN);
         let (opened, recovered) = recover(&config, disk, new_storage_id, state)?;
         Ok((Wal::open(config, opened), recovered))
     }

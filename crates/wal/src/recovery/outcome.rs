@@ -168,7 +168,7 @@ pub enum RecoveryError<E> {
     },
     /// Acknowledged records are lost, and a lone server has no peer with a copy. Nothing was changed.
     #[error(
-        "part of the data is lost, and no other server is known to have a copy ({}); nothing was changed: if others vote, name them in `zoo.cfg`; otherwise restore the directory of the log (`dataLogDir`, otherwise `dataDir`) from a backup",
+        "part of the data is lost, and no other server is known to have a copy ({}); nothing was changed: if there are other voters, list them as members; otherwise restore the log directory from a backup",
         sentences(findings)
     )]
     Damaged {
@@ -177,8 +177,8 @@ pub enum RecoveryError<E> {
     },
     /// The log lies in the directory of the snapshots, and another directory is named for it.
     #[error(
-        "{found} is part of a log, but `dataLogDir` names another directory for the log; move \
-         `identity`, `promise`, `manifest`, `log.*` and `spare.*` there, or name the old one"
+        "{found} is part of a log, but another directory is configured for the log; move \
+         `identity`, `promise`, `manifest`, `log.*` and `spare.*` there, or configure the old one"
     )]
     LogElsewhere {
         /// A file of the log.
@@ -186,8 +186,8 @@ pub enum RecoveryError<E> {
     },
     /// The data directory belongs to a log, and the log directory is empty.
     #[error(
-        "{found} shows that this data has a log, and `dataLogDir` has none: mount the disk of the log, \
-         or correct `dataLogDir`; or empty both directories to start this server anew"
+        "{found} shows that this data has a log, and the log directory has none: mount the log's disk, \
+         or correct that directory's path; or empty both directories to start this server without data"
     )]
     LogMissing {
         /// What says so.
@@ -195,8 +195,8 @@ pub enum RecoveryError<E> {
     },
     /// The manifest names snapshots, and the data directory has none of them.
     #[error(
-        "{found} names snapshots, and `dataDir` has none: mount the disk of the snapshots, or correct \
-         `dataDir`; or empty both directories to start this server anew"
+        "{found} names snapshots, and the snapshot directory has none: mount the snapshots' disk, or correct \
+         that directory's path; or empty both directories to start this server without data"
     )]
     SnapshotsMissing {
         /// What says so.
@@ -204,7 +204,7 @@ pub enum RecoveryError<E> {
     },
     /// Log and snapshots do not belong together.
     #[error(
-        "{found} shows that the log in `dataLogDir` does not belong to the snapshots in `dataDir`: one \
+        "{found} shows that the log does not belong to the snapshots: one \
          of the directories may be an old copy, or that of another server"
     )]
     OtherLog {
@@ -214,7 +214,7 @@ pub enum RecoveryError<E> {
     /// The directories hold data, but the file `identity` is missing.
     #[error(
         "{found} exists, but the file `identity` is missing: restore it from a backup, or empty the \
-         directories to start this server anew"
+         directories to start this server without data"
     )]
     IdentityMissing {
         /// A file of the data.
@@ -229,7 +229,7 @@ pub enum RecoveryError<E> {
     /// The data belongs to another server.
     #[error(
         "the data belongs to server {found}, and this is server {me}: the disks may be swapped, or \
-         `myid` wrong"
+         the server ID wrong"
     )]
     OtherServer {
         /// Whose data it is.
@@ -239,7 +239,7 @@ pub enum RecoveryError<E> {
     },
     /// The data was written in a format this program does not know.
     #[error(
-        "{file} has format version {version}: start the newer version of Vivarium that wrote it"
+        "{file} has format version {version}: start the newer version of the program that wrote it"
     )]
     UnknownVersion {
         /// The file.

@@ -99,9 +99,8 @@ fn examine<D: Disk>(
     }
     // Nothing is repaired here: damaged files stay unchanged, so that an expert may still restore them.
     let config = WalConfig {
-        repair: Repair::Nobody,
         snapshots_kept: WalConfig::SNAPSHOTS_KEPT_MAX,
-        ..WalConfig::new(me)
+        ..WalConfig::with_repair(me, Repair::Nobody)
     };
     let (opened, recovered) = recover(&config, disk, 0, &mut Unread)?;
     if !is_whole(recovered.promise.standing) {

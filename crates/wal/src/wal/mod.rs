@@ -21,7 +21,7 @@ mod work;
 use crate::format::as_u64;
 use crate::format::slots;
 use crate::{
-    Directory, DiskOp, DiskTask, File, FreeSpace, Lane, Settled, TaskId, Ticket, WalConfig,
+    Directory, DiskOp, DiskTask, File, FreeSpace, Lane, Misuse, Settled, TaskId, Ticket, WalConfig,
 };
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -128,22 +128,22 @@ impl Wal {
     /// Takes one record, to be written with the next [`Wal::flush`]; settles as
     /// [`Settled::Written`] of this ticket or a later append's once it is durable.
     ///
-    /// # Panics
-    /// When the record does not continue the log. In a release only its zxid is looked at where others
-    /// wait already: the caller computed or checked its chain.
-    pub fn append(&mut self, ticket: Ticket, record: Record) {
-        let (zxid, chain) = self.tail;
-        assert!(
-            zxid.is_followed_by(record.zxid),
-            "{:?} cannot follow {zxid:?}",
-            record.zxid
-        );
-        self.tail = (record.zxid, record.chain);
+    /// # Errors
+    /// When the record does not continue the log. Within a batch, a release build checks only the zxid: the
+    /// caller has computed or checked the chain.
+    pub fn try_append(&mut self, ticket: Ticket, record: Record) -> Result<(), Misuse> {
+        let (last, chain) = self.tail;
+        let tail @ (zxid, _) = (record.zxid, record.chain);
+        if !last.is_followed_by(zxid) {
+            return Err(Misuse::Gap { zxid, last });
+        }
         let bytes = crate::format::frame::frame_bytes(record.body_length());
         let bytes_max = self.config.batch_bytes_max;
         match self.queue.back_mut() {
             Some(Work::Append(batch)) if batch.bytes + bytes <= bytes_max => {
-                debug_assert!(record.continues(chain), "a batch is of one history");
+                if cfg!(debug_assertions) && !record.continues(chain) {
+                    return Err(Misuse::OtherHistory(zxid));
+                }
                 batch.push(ticket, record);
             }
             Some(
@@ -154,11 +154,9 @@ impl Wal {
             )
             | None => {
                 // Histories meet where a batch begins: after a cut, an install or a start.
-                assert!(
-                    record.continues(chain),
-                    "{:?} continues another history",
-                    record.zxid
-                );
+                if !record.continues(chain) {
+                    return Err(Misuse::OtherHistory(zxid));
+                }
                 let mut batch = Batch {
                     records: core::mem::take(&mut self.records),
                     bytes: 0,
@@ -167,19 +165,24 @@ impl Wal {
                 self.queue.push_back(Work::Append(batch));
             }
         }
+        self.tail = tail;
+        Ok(())
     }
 
     /// Cuts everything above `to`, in the order of appends; settles as [`Settled::Written`] once
     /// the cut is durable and nothing behind it can come back.
     ///
-    /// # Panics
-    /// When `to` is not in the log after the newest snapshot, and not that snapshot's own zxid.
-    pub fn truncate(&mut self, ticket: Ticket, to: Zxid) {
-        let chain = self
-            .chain_at(to)
-            .expect("a log is cut at one of its records");
+    /// # Errors
+    /// When `to` is not in the log, or is before the end of a snapshot, even an unfinished one.
+    pub fn try_truncate(&mut self, ticket: Ticket, to: Zxid) -> Result<(), Misuse> {
+        let chain = self.chain_at(to).ok_or(Misuse::NotInLog(to))?;
+        let covered = self.snapshots.covered();
+        if to < covered {
+            return Err(Misuse::CoveredBySnapshot(covered));
+        }
         self.tail = (to, chain);
         self.queue.push_back(Work::Truncate { ticket, to, chain });
+        Ok(())
     }
 
     /// Replaces the promise; settles as [`Settled::Written`] once both copies are durable.
@@ -209,9 +212,9 @@ impl Wal {
     /// A task is done; `bytes` are what the disk answered. A shell may hand back the cleared buffer of
     /// a write here, to be filled again.
     ///
-    /// # Panics
+    /// # Errors
     /// When the task is not the next of its lane to be done.
-    pub fn on_done(&mut self, id: TaskId, bytes: Vec<u8>) {
+    pub fn try_on_done(&mut self, id: TaskId, bytes: Vec<u8>) -> Result<(), Misuse> {
         match self.in_flight.take() {
             other if id == FreeSpace::TASK => {
                 self.in_flight = other;
@@ -229,19 +232,19 @@ impl Wal {
                 self.in_flight = other;
                 let tasks = &mut self.background;
                 let at = tasks.iter().position(|(expected, _)| *expected == id);
-                let (_, what) = at
-                    .and_then(|at| tasks.remove(at))
-                    .expect("a task is under way");
-                let mut before = tasks.iter().take(at.unwrap_or(0));
+                let at = at.ok_or(Misuse::UnknownTask(id))?;
+                let (_, what) = &tasks[at];
+                let mut before = tasks.iter().take(at);
                 let may_pass = matches!(what, Background::Removed(_));
-                assert!(
-                    may_pass || before.all(|(_, other)| other.directory() != what.directory()),
-                    "the tasks of a lane are done in order"
-                );
+                if !may_pass && before.any(|(_, other)| other.directory() == what.directory()) {
+                    return Err(Misuse::TaskOutOfOrder(id));
+                }
+                let (_, what) = tasks.remove(at).expect("it was just found");
                 self.on_background_done(what, bytes);
             }
         }
         self.pump();
+        Ok(())
     }
 
     /// The next request that is settled.

@@ -232,7 +232,8 @@ impl Wal {
 
     /// Reports the free space after a task failed for lack of it, so that the log can remove files it no longer needs.
     pub fn on_free_space(&mut self, free: FreeSpace) {
-        self.on_done(FreeSpace::TASK, free.to_bytes());
+        self.measure(&free.to_bytes());
+        self.pump();
     }
 
     /// What the next snapshot takes, at most: new data in the state went through the log.

@@ -3,12 +3,12 @@
 mod beginning;
 
 use super::Wal;
-use super::work::{AfterManifest, Background, Era, Staged, Work};
+use super::work::{AfterManifest, Background, Era, InFlight, Staged, Work};
 use crate::format::{as_u64, names};
 use crate::snapshot::{SnapshotWriter, Unread};
-use crate::{Directory, DiskOp, File, Settled, SnapshotReader, Ticket};
+use crate::{Directory, DiskOp, File, Misuse, Settled, SnapshotReader, Ticket};
 use alloc::vec::Vec;
-use zk_types::{SnapshotId, SnapshotMeta, mutant};
+use zk_types::{SnapshotId, SnapshotMeta, Zxid, mutant};
 
 /// Unsynced bytes of an own snapshot after which it is synced: a sync of the log that writes wait
 /// for has to wait for them too.
@@ -30,6 +30,8 @@ pub(super) struct Snapshots {
     own: Option<Own>,
     /// Length of one that was handed over as a whole and has no name yet.
     completing: Option<u64>,
+    /// The last record in the newest own snapshot that was handed over as a whole.
+    finished: Zxid,
     incoming: Option<Incoming>,
     era: Era,
     /// Length of the file that the next own snapshot is written over; too high if an operator removed
@@ -74,6 +76,7 @@ impl Snapshots {
             newest,
             own: None,
             completing: None,
+            finished: Zxid::ZERO,
             incoming: None,
             era: Era(0),
             room_bytes: 0,
@@ -89,6 +92,11 @@ impl Snapshots {
         let written = self.own.as_ref().map_or(0, |own| own.writer.length());
         let named: u64 = self.ids.iter().map(|id| id.bytes).sum();
         named + self.room_bytes.max(written)
+    }
+
+    /// The last record that an own snapshot covers, or will.
+    pub(super) fn covered(&self) -> Zxid {
+        self.own.as_ref().map_or(self.finished, |own| own.meta.zxid)
     }
 
     /// Whether an unfinished snapshot will shorten the log.
@@ -160,22 +168,41 @@ impl Snapshots {
 impl Wal {
     /// Starts a snapshot of this server's own state.
     ///
-    /// # Panics
-    /// When one is open already, or `meta` is not of durable history since the newest snapshot.
-    pub fn begin_snapshot(&mut self, meta: SnapshotMeta) {
-        assert!(
-            self.snapshots.own.is_none(),
-            "one snapshot is written at a time"
-        );
-        let place = self
-            .history
-            .find(meta.zxid)
-            .expect("a snapshot is of durable history");
-        assert_eq!(place.chain, meta.chain, "a snapshot is of this history");
-        self.open_own(meta);
+    /// # Errors
+    /// When one is open already, an install has not settled, or `meta` is not of written history since the newest
+    /// snapshot.
+    pub fn try_begin_snapshot(&mut self, meta: SnapshotMeta) -> Result<(), Misuse> {
+        // A snapshot of the state that an install is about to replace would never settle.
+        if self.is_installing() {
+            return Err(Misuse::Installing);
+        }
+        // A queued truncation may be about to remove the record.
+        if self.chain_at(meta.zxid).is_none() {
+            return Err(Misuse::NotInLog(meta.zxid));
+        }
+        self.begin_own(meta)
     }
 
-    fn open_own(&mut self, meta: SnapshotMeta) {
+    /// Starts a snapshot of written history, whatever is queued.
+    pub(crate) fn begin_own(&mut self, meta: SnapshotMeta) -> Result<(), Misuse> {
+        let place = self.history.find(meta.zxid);
+        if place.ok_or(Misuse::NotInLog(meta.zxid))?.chain != meta.chain {
+            return Err(Misuse::OtherHistory(meta.zxid));
+        }
+        self.open_own(meta)
+    }
+
+    fn is_installing(&self) -> bool {
+        let is_queued = |work: &Work| matches!(work, Work::Install { .. });
+        let is_last_step = |step: &AfterManifest| matches!(step, AfterManifest::Installed { .. });
+        let is_written = matches!(&self.in_flight, Some((_, InFlight::Manifest(after))) if after.iter().any(is_last_step));
+        is_written || self.queue.iter().any(is_queued)
+    }
+
+    fn open_own(&mut self, meta: SnapshotMeta) -> Result<(), Misuse> {
+        if self.snapshots.own.is_some() {
+            return Err(Misuse::SnapshotOpen);
+        }
         let (writer, header) = SnapshotWriter::begin(&meta);
         self.snapshots.own = Some(Own {
             meta,
@@ -185,14 +212,15 @@ impl Wal {
             bytes_max: self.next_snapshot_bytes(),
         });
         self.write_own(0, header);
+        Ok(())
     }
 
     /// Adds bytes to the open snapshot. Pace this by [`Wal::snapshot_backlog_bytes`].
     ///
-    /// # Panics
+    /// # Errors
     /// When none is open.
-    pub fn snapshot_chunk(&mut self, body: &[u8]) {
-        let own = self.snapshots.own.as_mut().expect("a snapshot is open");
+    pub fn try_snapshot_chunk(&mut self, body: &[u8]) -> Result<(), Misuse> {
+        let own = self.snapshots.own.as_mut().ok_or(Misuse::NoSnapshotOpen)?;
         let offset = own.writer.length();
         let bytes = own.writer.chunk(body);
         let sync_bytes = if own.writer.length() <= self.snapshots.room_bytes {
@@ -205,17 +233,19 @@ impl Wal {
             self.write_own(offset, bytes);
             self.issue_unreported(sync_ops(sync, names::snapshot_unfinished()));
         }
+        Ok(())
     }
 
     /// Ends the open snapshot; settles as [`Settled::SnapshotTaken`] once it is whole, durable
     /// and named, and takes older snapshots and log segments out of use that are no longer needed.
     ///
-    /// # Panics
+    /// # Errors
     /// When none is open.
-    pub fn finish_snapshot(&mut self) {
+    pub fn try_finish_snapshot(&mut self) -> Result<(), Misuse> {
         let Own {
             meta, writer, era, ..
-        } = self.snapshots.own.take().expect("a snapshot is open");
+        } = self.snapshots.own.take().ok_or(Misuse::NoSnapshotOpen)?;
+        self.snapshots.finished = meta.zxid;
         let offset = writer.length();
         let (id, footer) = writer.finish();
         self.write_own(offset, footer);
@@ -223,6 +253,7 @@ impl Wal {
         self.snapshots.completing = Some(id.bytes);
         let ops = complete(names::snapshot_unfinished(), id);
         self.issue_background(ops, Background::SnapshotComplete { era, id, meta });
+        Ok(())
     }
 
     /// Gives the open snapshot up, if there is one; [`Wal::install`] does the same. The next snapshot
@@ -294,6 +325,9 @@ impl Wal {
     /// appends; the promise stays. Settles as [`Settled::Installed`], or at once as
     /// [`Settled::InstallFailed`] when what was staged is not the whole of `id` and `meta`; then
     /// nothing changed, and what is appended next must continue the old log.
+    ///
+    /// No snapshot may begin until this has settled. The log does not load the state: push the staged bytes through a
+    /// [`SnapshotReader`] as well.
     pub fn install(&mut self, ticket: Ticket, id: SnapshotId, meta: &SnapshotMeta) {
         self.abandon_snapshot();
         let whole = self.snapshots.incoming.take().is_some_and(|incoming| {
@@ -314,6 +348,7 @@ impl Wal {
             Background::StagedComplete(ticket),
         );
         self.snapshots.completing = Some(id.bytes);
+        self.snapshots.finished = Zxid::ZERO;
         self.tail = (meta.zxid, meta.chain);
         let meta = meta.clone();
         self.queue.push_back(Work::Install {

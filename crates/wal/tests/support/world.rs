@@ -99,7 +99,7 @@ impl World {
         let mut state = self.model.last().clone();
         let record = state.next(epoch, body);
         let ticket = self.log_ticket();
-        self.wal.append(ticket, record.clone());
+        self.wal.try_append(ticket, record.clone()).unwrap();
         state.records.push(record);
         self.model.states.push(state);
     }
@@ -107,7 +107,7 @@ impl World {
     pub(crate) fn truncate(&mut self, to: Zxid) {
         let mut state = self.model.last().clone();
         let ticket = self.log_ticket();
-        self.wal.truncate(ticket, to);
+        self.wal.try_truncate(ticket, to).unwrap();
         state.truncate(to);
         self.model.states.push(state);
     }
@@ -120,7 +120,7 @@ impl World {
 
     pub(crate) fn begin_snapshot(&mut self, meta: SnapshotMeta) {
         self.floor = self.floor.max(meta.zxid);
-        self.wal.begin_snapshot(meta.clone());
+        self.wal.try_begin_snapshot(meta.clone()).unwrap();
         self.open = Some((meta, 0));
     }
 
@@ -132,10 +132,10 @@ impl World {
         let body = body_of(&meta);
         if done < body.len() {
             let end = (done + 1 + self.rng.below(200)).min(body.len());
-            self.wal.snapshot_chunk(&body[done..end]);
+            self.wal.try_snapshot_chunk(&body[done..end]).unwrap();
             self.open = Some((meta, end));
         } else {
-            self.wal.finish_snapshot();
+            self.wal.try_finish_snapshot().unwrap();
         }
     }
 
@@ -230,7 +230,7 @@ impl World {
         self.check_op(&task.op);
         let bytes = wal::Disk::run(&mut self.disk, &task.op).expect("this disk works");
         if let Some(id) = task.id {
-            self.wal.on_done(id, bytes);
+            self.wal.try_on_done(id, bytes).unwrap();
             self.drain();
         }
         if self.rng.below(self.crash_every) == 0 {

@@ -1,6 +1,6 @@
 //! Snapshots of this server's own state: when they are due, and how they are written while records are applied.
 
-use super::{Effect, Store};
+use super::{CONTRACT, Effect, Store};
 use alloc::vec::Vec;
 use core::time::Duration;
 use wal::Ticket;
@@ -117,19 +117,21 @@ impl Store {
         // The log of a state that a leader's snapshot is about to replace may be gone already.
         if begins && self.installing.is_none() {
             self.records_since_snapshot = 0;
-            self.wal.begin_snapshot(self.applied.clone());
+            self.wal
+                .try_begin_snapshot(self.applied.clone())
+                .expect(CONTRACT);
             self.begin_writing(now, source);
         }
         while let Taking::Writing { since } = self.taking
             && self.wal.snapshot_backlog_bytes() < CHUNKS_AHEAD * u64::from(chunk_bytes)
         {
             match source.snapshot_chunk(usize::try_from(chunk_bytes).expect("a u32 fits")) {
-                Some(chunk) => self.wal.snapshot_chunk(&chunk),
+                Some(chunk) => self.wal.try_snapshot_chunk(&chunk).expect(CONTRACT),
                 None => {
                     if matches!(self.installing, Some((BASE, _))) {
-                        self.wal.finish_base(BASE);
+                        self.wal.try_finish_base(BASE).expect(CONTRACT);
                     } else {
-                        self.wal.finish_snapshot();
+                        self.wal.try_finish_snapshot().expect(CONTRACT);
                     }
                     self.taking = Taking::Finishing { since };
                 }
@@ -150,7 +152,7 @@ impl Store {
         source: &mut dyn SnapshotSource,
     ) {
         self.wal.write_promise(PROMISE, promise);
-        self.wal.begin_base(meta.clone());
+        self.wal.try_begin_base(meta.clone()).expect(CONTRACT);
         self.installing = Some((BASE, meta));
         self.begin_writing(now, source);
     }
@@ -183,7 +185,9 @@ impl Store {
 
     fn begin_writing(&mut self, now: Instant, source: &mut dyn SnapshotSource) {
         self.taking = Taking::Writing { since: now };
-        self.wal.snapshot_chunk(&source.begin_snapshot());
+        self.wal
+            .try_snapshot_chunk(&source.begin_snapshot())
+            .expect(CONTRACT);
     }
 
     /// The interval grows with the state, so that the cost of a record does not. While a learner receives a snapshot,

@@ -1,6 +1,6 @@
 use super::*;
 use sim_core::internal::SimDisk;
-use wal::{Disk, DiskOp, Ticket, Unread, Wal, WalConfig};
+use wal::{Disk, DiskOp, Repair, Ticket, Unread, Wal, WalConfig};
 use zk_types::{Chain, Epoch, EpochSegments, Record, RecordBody, ServerId, SnapshotMeta, Zxid};
 
 /// Lets the disk do all that the log asks for.
@@ -9,7 +9,7 @@ fn run(wal: &mut Wal, disk: &mut SimDisk) {
     while let Some(task) = wal.poll_task() {
         let answer = disk.run(&task.op).unwrap();
         if let Some(id) = task.id {
-            wal.on_done(id, answer);
+            wal.try_on_done(id, answer).unwrap();
         }
     }
     while wal.poll_settled().is_some() {}
@@ -18,7 +18,7 @@ fn run(wal: &mut Wal, disk: &mut SimDisk) {
 fn config() -> WalConfig {
     WalConfig {
         segment_bytes: 16 << 10,
-        ..WalConfig::new(ServerId(1))
+        ..WalConfig::with_repair(ServerId(1), Repair::Peers)
     }
 }
 
@@ -27,7 +27,7 @@ fn append(wal: &mut Wal, last: &mut Record) {
     let zxid = last.zxid.successor().unwrap();
     let body = RecordBody::Txn(vec![7; 1_000].into());
     *last = Record::new(last.chain, zxid, Zxid::ZERO, body);
-    wal.append(Ticket(zxid.0), last.clone());
+    wal.try_append(Ticket(zxid.0), last.clone()).unwrap();
 }
 
 /// A disk with two snapshots and the log behind the older one, and the zxid of that snapshot.
@@ -36,7 +36,7 @@ fn two_snapshots() -> (SimDisk, u64) {
     let (mut wal, _) = Wal::recover(config(), &mut disk, 7, &mut Unread).unwrap();
     let marker = Zxid::marker(Epoch(1));
     let mut last = Record::new(Chain::default(), marker, Zxid::ZERO, RecordBody::Marker);
-    wal.append(Ticket(0), last.clone());
+    wal.try_append(Ticket(0), last.clone()).unwrap();
     let mut oldest = None;
     for number in 1..=200 {
         append(&mut wal, &mut last);
@@ -44,13 +44,14 @@ fn two_snapshots() -> (SimDisk, u64) {
         if [100, 150].contains(&number) {
             let (zxid, chain) = (last.zxid, last.chain);
             let segments = EpochSegments::from_lasts(vec![zxid]).unwrap();
-            wal.begin_snapshot(SnapshotMeta {
+            wal.try_begin_snapshot(SnapshotMeta {
                 zxid,
                 chain,
                 segments,
-            });
-            wal.snapshot_chunk(b"state");
-            wal.finish_snapshot();
+            })
+            .unwrap();
+            wal.try_snapshot_chunk(b"state").unwrap();
+            wal.try_finish_snapshot().unwrap();
             run(&mut wal, &mut disk);
             oldest = oldest.or(Some(zxid.0));
         }
@@ -86,7 +87,7 @@ fn a_log_that_was_lost_leaves_the_oldest_snapshot_once() {
     let (_, meta) = recovered.base.unwrap();
     let marker = Zxid::marker(Epoch(2));
     let mut last = Record::new(meta.chain, marker, Zxid::ZERO, RecordBody::Marker);
-    wal.append(Ticket(0), last.clone());
+    wal.try_append(Ticket(0), last.clone()).unwrap();
     append(&mut wal, &mut last);
     run(&mut wal, &mut disk);
     let change = image.refresh(&disk).unwrap();

@@ -1,0 +1,96 @@
+//! Superseded functions, as adapters onto the current ones.
+
+use crate::{Misuse, Repair, TaskId, Ticket, Wal, WalConfig};
+use alloc::vec::Vec;
+use zk_types::{Record, ServerId, SnapshotId, SnapshotMeta, Zxid};
+
+impl WalConfig {
+    /// The usual sizes, with [`Repair::Peers`]: recovery discards corrupt records and expects a peer to supply them.
+    #[deprecated(note = "use `with_repair`: without peers, `Repair::Peers` loses data silently")]
+    pub fn new(me: ServerId) -> Self {
+        WalConfig::with_repair(me, Repair::Peers)
+    }
+}
+
+impl Wal {
+    /// Like [`Wal::try_append`].
+    ///
+    /// # Panics
+    /// Where that returns an error.
+    #[deprecated(note = "use `try_append`, which reports misuse as an error")]
+    pub fn append(&mut self, ticket: Ticket, record: Record) {
+        or_panic(self.try_append(ticket, record));
+    }
+
+    /// Like [`Wal::try_truncate`].
+    ///
+    /// # Panics
+    /// Where that returns an error.
+    #[deprecated(note = "use `try_truncate`, which reports misuse as an error")]
+    pub fn truncate(&mut self, ticket: Ticket, to: Zxid) {
+        self.try_truncate(ticket, to)
+            .unwrap_or_else(|misuse| panic!("a log is cut at one of its records: {misuse}"));
+    }
+
+    /// Like [`Wal::try_on_done`].
+    ///
+    /// # Panics
+    /// Where that returns an error.
+    #[deprecated(note = "use `try_on_done`, which reports misuse as an error")]
+    pub fn on_done(&mut self, id: TaskId, bytes: Vec<u8>) {
+        or_panic(self.try_on_done(id, bytes));
+    }
+
+    /// Like [`Wal::try_begin_snapshot`], but accepts a snapshot during an install, which then never settles.
+    ///
+    /// # Panics
+    /// On any other misuse.
+    #[deprecated(note = "use `try_begin_snapshot`, which reports misuse as an error")]
+    pub fn begin_snapshot(&mut self, meta: SnapshotMeta) {
+        or_panic(self.begin_own(meta));
+    }
+
+    /// Like [`Wal::try_snapshot_chunk`].
+    ///
+    /// # Panics
+    /// Where that returns an error.
+    #[deprecated(note = "use `try_snapshot_chunk`, which reports misuse as an error")]
+    pub fn snapshot_chunk(&mut self, body: &[u8]) {
+        or_panic(self.try_snapshot_chunk(body));
+    }
+
+    /// Like [`Wal::try_finish_snapshot`].
+    ///
+    /// # Panics
+    /// Where that returns an error.
+    #[deprecated(note = "use `try_finish_snapshot`, which reports misuse as an error")]
+    pub fn finish_snapshot(&mut self) {
+        or_panic(self.try_finish_snapshot());
+    }
+
+    /// Like [`Wal::try_begin_base`].
+    ///
+    /// # Panics
+    /// Where that returns an error.
+    #[deprecated(note = "use `try_begin_base`, which reports misuse as an error")]
+    pub fn begin_base(&mut self, meta: SnapshotMeta) {
+        or_panic(self.try_begin_base(meta));
+    }
+
+    /// Like [`Wal::try_finish_base`].
+    ///
+    /// # Panics
+    /// Where that returns an error.
+    #[deprecated(note = "use `try_finish_base`, which reports misuse as an error")]
+    pub fn finish_base(&mut self, ticket: Ticket) -> SnapshotId {
+        or_panic(self.try_finish_base(ticket))
+    }
+}
+
+#[track_caller]
+fn or_panic<T>(result: Result<T, Misuse>) -> T {
+    match result {
+        Ok(value) => value,
+        Err(misuse) => panic!("{misuse}"),
+    }
+}
