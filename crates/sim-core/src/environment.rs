@@ -78,7 +78,7 @@ struct Machine {
     disk: SimDisk,
     is_disk_stalled: bool,
     /// Whether it lost its data, and has not served since.
-    is_wiped: bool,
+    has_lost_data: bool,
     starts: u64,
     process: Option<Process>,
 }
@@ -181,7 +181,7 @@ impl Environment {
             },
             disk: SimDisk::default(),
             is_disk_stalled: false,
-            is_wiped: false,
+            has_lost_data: false,
             starts: 0,
             process: None,
         });

@@ -30,6 +30,9 @@ pub enum Fault {
     /// A server loses power, and its disk is replaced with an empty one. Skipped unless a majority of the servers keep
     /// their data.
     WipeDisk(usize),
+    /// A server loses power, and a bit flips in its log or its newest snapshot. Skipped like [`Fault::WipeDisk`]. The last
+    /// write to the log is spared, because no log can tell its corruption from a torn write.
+    CorruptDisk(usize),
     /// All partitions, pauses and disk faults end, and every process that is down starts again.
     Heal,
 }
@@ -45,7 +48,8 @@ impl Fault {
             | Fault::ResetConnections(machine)
             | Fault::DiskError(machine)
             | Fault::StallDisk(machine)
-            | Fault::WipeDisk(machine) => Some(machine),
+            | Fault::WipeDisk(machine)
+            | Fault::CorruptDisk(machine) => Some(machine),
             Fault::Partition(one, other) => Some(one.max(other)),
             Fault::Heal => None,
         }
@@ -69,6 +73,7 @@ impl fmt::Display for Fault {
             Fault::DiskError(machine) => write!(f, "the disk of machine {machine} fails once"),
             Fault::StallDisk(machine) => write!(f, "the disk of machine {machine} stalls"),
             Fault::WipeDisk(machine) => write!(f, "the disk of machine {machine} is wiped"),
+            Fault::CorruptDisk(machine) => write!(f, "the disk of machine {machine} is corrupted"),
             Fault::Heal => f.write_str("all faults end"),
         }
     }

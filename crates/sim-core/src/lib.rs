@@ -2,6 +2,7 @@
 #![doc = include_str!("../README.md")]
 
 mod clock;
+mod cluster;
 mod disk;
 mod environment;
 mod fault;
@@ -9,8 +10,11 @@ mod network;
 mod noise;
 mod queue;
 mod rng;
+mod strategy;
 
+pub use cluster::{Checkable, Cluster, Outcome, ms};
 pub use fault::Fault;
+pub use strategy::faults;
 
 /// The parts that this repository's other simulators are built from. They have no stable API.
 #[doc(hidden)]

@@ -5,4 +5,15 @@
 extern crate alloc;
 
 pub mod links;
+mod node;
+pub mod reconfiguration;
 pub mod store;
+
+pub use links::{PeerPort, accepted_link};
+pub use node::{
+    Input, Node, Notice, Output, RequestError, RequestId, Settings, Snapshot, StartError,
+    StateMachine, UnknownCommand,
+};
+pub use wal::{Disk, DiskTask, RecoveryError, TaskId};
+pub use zab_core::{LinkId, Role, Summary};
+pub use zk_types::{Instant, MemberAddress, ServerId, Zxid};

@@ -7,9 +7,10 @@ use crate::rules::{CONFIG_PATH, ReconfigRules};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
-use zab_core::{LearnerState, LearnerSummary, Quorum, QuorumRule, ServerSet};
+use zab_core::{LearnerSummary, ServerSet};
+use zab_node::reconfiguration::has_synced_quorum;
 use zk_proto::Reconfig;
-use zk_types::{ErrorCode, Identity, Member, Membership, PeerRole, Perms, ServerId, mutant};
+use zk_types::{ErrorCode, Identity, Member, Membership, Perms, ServerId, mutant};
 use znode_tree::{Pending, Tree};
 
 /// What a leader knows when it is asked to change the members.
@@ -90,19 +91,7 @@ pub(super) fn fitting(
     if next.voters().count() < voters_min || !fit_in_one_rule(ensemble.members, &next) {
         return Err(ErrorCode::BadArguments);
     }
-    let rule = QuorumRule::from(&next);
-    // A voter that lost its promises follows, and its word does not count yet.
-    let votes = |id| {
-        let member = ensemble.members.get(id);
-        member.is_some_and(|member| member.role == PeerRole::Participant)
-    };
-    let counts = |learner: &&LearnerSummary| {
-        learner.state == LearnerState::Synced && (learner.counted || !votes(learner.server))
-    };
-    let synced = ensemble.learners.iter().filter(counts);
-    let synced = synced.map(|learner| learner.server).chain([ensemble.me]);
-    let synced = synced.filter(|server| rule.voters().contains(*server));
-    let has_quorum = rule.is_quorum(synced.collect());
+    let has_quorum = has_synced_quorum((ensemble.members, &next), ensemble.me, ensemble.learners);
     if !mutant!("reconfig-without-a-quorum", has_quorum, true) {
         return Err(ErrorCode::NewConfigNoQuorum);
     }

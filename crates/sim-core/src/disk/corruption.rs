@@ -3,7 +3,11 @@
 use super::{FAULT_STREAM, SECTOR, SimDisk};
 use crate::rng::Rng;
 use std::cmp::Reverse;
-use wal::{Directory, File};
+use wal::{Directory, File, Repair, Unread, Wal, WalConfig};
+use zk_types::{Standing, Zxid};
+
+/// How many places are tried for a corruption that recovery can detect.
+const CORRUPTION_ATTEMPTS: u32 = 8;
 
 impl SimDisk {
     /// Flips a bit of a durable byte.
@@ -13,6 +17,45 @@ impl SimDisk {
                 *byte ^= 1 << bit;
             }
         });
+    }
+
+    /// Flips a bit in a log segment or in the newest snapshot, unless recovery would take that for a torn write.
+    pub(crate) fn corrupt_log(&mut self, rng: &mut Rng) {
+        let snapshot = self.newest_snapshot();
+        let files = self.durable_files();
+        let files = files
+            .filter(|(file, _)| file.name.starts_with("log.") || Some(*file) == snapshot.as_ref());
+        let used = |(file, bytes): (&File, &[u8])| {
+            let last = bytes.iter().rposition(|byte| *byte != 0)?;
+            Some((file.clone(), last + 1))
+        };
+        let used: Vec<(File, usize)> = files.filter_map(used).collect();
+        let Some((last, _)) = self.recovered().filter(|_| !used.is_empty()) else {
+            return;
+        };
+        for _ in 0..CORRUPTION_ATTEMPTS {
+            let (file, length) = &used[rng.index(used.len())];
+            let mut corrupt = self.clone();
+            corrupt.flip_bit(file, rng.index(*length), rng.pick(&[0, 3, 7]));
+            let found = corrupt.recovered();
+            if found.is_some_and(|(end, standing)| end == last || standing == Standing::Damaged) {
+                *self = corrupt;
+                return;
+            }
+        }
+    }
+
+    /// The end of the log and the voter state that a server with peers would recover, if it can start.
+    fn recovered(&self) -> Option<(Zxid, Standing)> {
+        let mut copy = self.clone();
+        copy.stop_faults();
+        let config = WalConfig {
+            segment_bytes: WalConfig::SEGMENT_BYTES_MIN,
+            ..WalConfig::with_repair(Wal::identity(&mut copy).ok()??.server, Repair::Peers)
+        };
+        let (_, found) = Wal::recover(config, &mut copy, 0, &mut Unread).ok()?;
+        let last = found.records.last().map(|record| record.zxid);
+        Some((last.unwrap_or(found.committed), found.promise.standing))
     }
 
     /// Whether the disk has a valid promise. The identity file is written last, and earlier files do not count without it.

@@ -34,7 +34,7 @@ impl Environment {
 
     /// Notes that a server has all data again, so that another disk may be wiped.
     pub fn repaired(&mut self, server: usize) {
-        self.machines[server].is_wiped = false;
+        self.machines[server].has_lost_data = false;
     }
 
     /// Ends a process, as if it had exited.
@@ -57,9 +57,9 @@ impl Environment {
             Fault::Restart(machine) => !self.is_active(machine),
             Fault::Partition(one, other) => one != other,
             Fault::DiskError(machine) | Fault::StallDisk(machine) => machine < self.servers,
-            Fault::WipeDisk(machine) => {
+            Fault::WipeDisk(machine) | Fault::CorruptDisk(machine) => {
                 let is_intact =
-                    |server: &usize| *server != machine && !self.machines[*server].is_wiped;
+                    |server: &usize| *server != machine && !self.machines[*server].has_lost_data;
                 machine < self.servers
                     && (0..self.servers).filter(is_intact).count() * 2 > self.servers
             }
@@ -93,7 +93,12 @@ impl Environment {
             Fault::WipeDisk(machine) => {
                 self.cut_power(machine);
                 self.disk(machine).wipe();
-                self.machines[machine].is_wiped = true;
+                self.machines[machine].has_lost_data = true;
+            }
+            Fault::CorruptDisk(machine) => {
+                self.cut_power(machine);
+                self.machines[machine].disk.corrupt_log(&mut self.rng);
+                self.machines[machine].has_lost_data = true;
             }
             Fault::Heal => self.heal(),
         }

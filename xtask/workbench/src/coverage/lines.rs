@@ -13,6 +13,9 @@ const PRINTING: [&str; 2] = [
     "replica/src/report/connection.rs",
 ];
 
+/// `Node` is no part of a ZooKeeper server. The tests of `sim-core` simulate it.
+const NODE: &str = "zab-node/src/node";
+
 /// Files that no run has to reach, and why. Their lines still count against their crate.
 const EXCEPTIONS: [(&str, &str); 2] = [
     (
@@ -35,7 +38,9 @@ impl Lines {
         for record in lcov.split("SF:").skip(1) {
             let path = record.lines().next().unwrap_or_default();
             let path = path.rsplit_once("crates/").map_or(path, |(_, path)| path);
-            if path.ends_with("/compat.rs") || PRINTING.iter().any(|start| path.starts_with(start))
+            if path.ends_with("/compat.rs")
+                || path.starts_with(NODE)
+                || PRINTING.iter().any(|start| path.starts_with(start))
             {
                 continue;
             }

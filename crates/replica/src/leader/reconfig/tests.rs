@@ -2,7 +2,7 @@ use super::*;
 use alloc::string::{String, ToString};
 use alloc::vec;
 use alloc::vec::Vec;
-use zab_core::LinkId;
+use zab_core::{LearnerState, LinkId};
 use zk_types::Zxid;
 use znode_tree::TreeConfig;
 

@@ -1,0 +1,326 @@
+//! A cluster of any state machine, under faults.
+
+mod hosts;
+mod oracle;
+#[cfg(test)]
+mod tests;
+
+pub use self::oracle::Checkable;
+
+use self::hosts::{Host, address, index_of, server_id};
+use self::oracle::{Check, Oracle};
+use crate::clock::{Micros, SECOND};
+use crate::environment::Environment;
+use crate::fault::Fault;
+use crate::rng::Rng;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+use std::time::Duration;
+use zab_node::{Input, RequestError, RequestId, Role, StateMachine};
+
+/// How long the cluster may take to recover once all faults have ended.
+const RECOVERY_MAX: Micros = 60 * SECOND;
+
+/// How often the cluster looks whether what it waits for has happened.
+const POLL_INTERVAL: Micros = SECOND / 50;
+
+/// Simulated nodes that replicate the state machine `M`. They are numbered from 0.
+///
+/// Each is a real [`zab_node::Node`], with a simulated clock, network and disk. The same seed and the same calls give the
+/// same run. Time passes only in the methods that say so.
+///
+/// # Panics
+/// Any method panics, with the seed and the faults so far, as soon as one of these checks fails:
+///
+/// - **Agreement.** All nodes apply the same commands in the same order. Their replies and states equal those of a
+///   reference copy that never restarts, so `apply` is deterministic.
+/// - **Durability.** A read sees every command that was committed before it began, whatever has failed since.
+/// - **At most once.** No command is applied twice, or after it was rejected.
+/// - **Snapshots and encoding.** The state and the commands survive being saved and restored.
+/// - **Recovery.** All nodes serve again once the faults have ended.
+/// - The invariants passed to [`Cluster::always`].
+///
+/// A method also panics if it is given a node that does not exist.
+pub struct Cluster<M: StateMachine> {
+    seed: u64,
+    environment: Environment,
+    rng: Rng,
+    hosts: Vec<Host<M>>,
+    oracle: Oracle<M>,
+    /// The requests under way, each with its node.
+    pending: BTreeMap<RequestId, (usize, Request)>,
+    outcomes: BTreeMap<RequestId, Outcome<M::Reply>>,
+    replies: Vec<M::Reply>,
+    /// The nodes that may not be voters.
+    removed: BTreeSet<usize>,
+}
+
+/// What became of a request to a [`Cluster`] whose replies are `R`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Outcome<R> {
+    /// It has no answer yet.
+    Pending,
+    /// The command was applied, with this reply.
+    Applied(R),
+    /// The membership change is in force.
+    Done,
+    /// It failed. A node that is down or paused counts as [`RequestError::NoLeader`], and one that stops before it
+    /// answers as [`RequestError::OutcomeUnknown`].
+    Failed(RequestError),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Request {
+    Command,
+    /// A read that must see this many commands.
+    Read {
+        committed: usize,
+    },
+    Add(usize),
+    Remove,
+}
+
+/// A duration in milliseconds, for [`Cluster::run_for`].
+pub const fn ms(milliseconds: u64) -> Duration {
+    Duration::from_millis(milliseconds)
+}
+
+impl<M: Checkable> Cluster<M> {
+    /// Starts from 1 to 256 voters with empty disks, and runs until they all serve.
+    pub fn new(seed: u64, nodes: usize) -> Self {
+        assert!((1..=256).contains(&nodes), "a cluster has 1 to 256 nodes");
+        let mut rng = Rng::new(seed, 0, 1);
+        let hosts = (0..nodes).map(|node| Host::new(node, nodes, &mut rng));
+        let mut cluster = Cluster {
+            seed,
+            environment: Environment::new(seed, nodes),
+            hosts: hosts.collect(),
+            rng,
+            oracle: Oracle::new(),
+            pending: BTreeMap::new(),
+            outcomes: BTreeMap::new(),
+            replies: Vec::new(),
+            removed: BTreeSet::new(),
+        };
+        cluster.run_until(RECOVERY_MAX, Self::is_healthy);
+        cluster
+    }
+
+    /// Adds an invariant, which must hold now and after every command.
+    pub fn always(&mut self, name: &str, holds: impl Fn(&M) -> bool + 'static) {
+        let check = self.oracle.add_invariant(name, Box::new(holds));
+        self.require(check);
+    }
+
+    /// Submits a command at a node.
+    pub fn submit(&mut self, node: usize, command: M::Command) -> RequestId {
+        self.oracle.on_submitted(self.next_id(), command.clone());
+        self.request(node, Request::Command, |id| {
+            let command = (id.0, command);
+            Input::Submit { id, command }
+        })
+    }
+
+    /// Submits a copy of a command at every node.
+    pub fn submit_everywhere(&mut self, command: M::Command) {
+        for node in 0..self.hosts.len() {
+            self.submit(node, command.clone());
+        }
+    }
+
+    /// Runs until a linearizable read at a node completes. Returns `None` if it fails.
+    pub fn read(&mut self, node: usize) -> Option<&M> {
+        let id = self.begin_read(node);
+        let deadline = self.environment.now() + RECOVERY_MAX;
+        while self.pending.contains_key(&id) && self.environment.now() < deadline {
+            self.run(POLL_INTERVAL);
+        }
+        let is_readable = *self.outcome(id) == Outcome::Done && self.hosts[node].node.is_some();
+        is_readable.then(|| &self.observed(node).machine)
+    }
+
+    /// Asks the node `at` to remove `member` from the voters. A removed node keeps running, and follows the leader.
+    ///
+    /// Fails as [`RequestError::Busy`] while any node has lost data, because the others may hold the last copy.
+    pub fn remove_member(&mut self, at: usize, member: usize) -> RequestId {
+        self.check_node(member);
+        if self.hosts.iter().any(|host| host.is_damaged) {
+            return self.reject(RequestError::Busy);
+        }
+        self.removed.insert(member);
+        let server = server_id(member);
+        self.request(at, Request::Remove, |id| Input::RemoveMember { id, server })
+    }
+
+    /// Asks the node `at` to make `member` a voter again.
+    pub fn add_member(&mut self, at: usize, member: usize) -> RequestId {
+        self.check_node(member);
+        let (server, address) = (server_id(member), address(member));
+        self.request(at, Request::Add(member), |id| Input::AddMember {
+            id,
+            server,
+            address,
+        })
+    }
+
+    /// Inflicts a fault now, unless it does not apply or would leave a majority without its data.
+    pub fn inflict(&mut self, fault: Fault) {
+        if let Fault::WipeDisk(node) | Fault::CorruptDisk(node) = fault {
+            self.check_node(node);
+            if self.may_lose_data(node) && self.environment.inflict(fault) {
+                self.hosts[node].is_damaged = true;
+            }
+        } else {
+            self.environment.inflict(fault);
+        }
+        self.run(0);
+    }
+
+    /// Lets simulated time pass.
+    pub fn run_for(&mut self, duration: Duration) {
+        self.run(Micros::try_from(duration.as_micros()).expect("the duration is too long"));
+    }
+
+    /// Ends all faults, and runs until every request has an outcome. Then cuts the power of all nodes at once, restarts
+    /// them, and checks that each has every committed command. Returns the state that they agree on.
+    pub fn settle(&mut self) -> &M {
+        self.require(self.oracle.check_snapshot());
+        let deadline = self.environment.now() + RECOVERY_MAX;
+        self.heal();
+        self.run_until(deadline, Self::is_healthy);
+        for node in 0..self.hosts.len() {
+            self.inflict(Fault::PowerLoss(node));
+        }
+        self.heal();
+        loop {
+            self.run_until(deadline, Self::is_healthy);
+            let reads: Vec<_> = (0..self.hosts.len())
+                .map(|node| self.begin_read(node))
+                .collect();
+            self.run_until(deadline, |cluster| cluster.pending.is_empty());
+            if reads.iter().all(|id| *self.outcome(*id) == Outcome::Done) {
+                self.require(self.oracle.check_snapshot());
+                return &self.oracle.model;
+            }
+        }
+    }
+
+    /// The replies to all acknowledged commands, in the order of their arrival.
+    pub fn replies(&self) -> &[M::Reply] {
+        &self.replies
+    }
+
+    /// What has become of a request so far.
+    pub fn outcome(&self, id: RequestId) -> &Outcome<M::Reply> {
+        self.outcomes
+            .get(&id)
+            .expect("this cluster made the request")
+    }
+
+    /// The running node that leads the newest epoch.
+    pub fn leader(&self) -> Option<usize> {
+        let summaries = self.hosts.iter().flat_map(|host| &host.node);
+        let summaries = summaries.map(zab_node::Node::summary);
+        let leaders = summaries.filter(|summary| matches!(summary.role, Role::Leading { .. }));
+        let newest = leaders.max_by_key(|summary| summary.current);
+        newest.map(|summary| index_of(summary.me))
+    }
+
+    fn heal(&mut self) {
+        self.inflict(Fault::Heal);
+    }
+
+    /// Whether all nodes serve, all voters count, and no request is under way.
+    fn is_healthy(&self) -> bool {
+        let is_healthy = |host: &Host<M>| {
+            let is_voter = host.settings.members.contains_key(&host.settings.me);
+            host.is_intact() || !is_voter && host.is_serving()
+        };
+        self.pending.is_empty() && self.hosts.iter().all(is_healthy)
+    }
+
+    /// The environment protects a majority of all nodes, which is not enough once some of them may not be voters.
+    fn may_lose_data(&self, node: usize) -> bool {
+        self.hosts[node].settings.members.len() >= 3
+            && (self.removed.is_empty()
+                || self.hosts.len() - self.removed.len() >= 3
+                    && !self.hosts.iter().any(|host| host.is_damaged))
+    }
+
+    fn begin_read(&mut self, node: usize) -> RequestId {
+        let committed = self.oracle.history.len();
+        self.request(node, Request::Read { committed }, |id| Input::Read { id })
+    }
+
+    fn request(
+        &mut self,
+        node: usize,
+        request: Request,
+        input: impl FnOnce(RequestId) -> Input<'static, (u64, M::Command)>,
+    ) -> RequestId {
+        self.check_node(node);
+        if !self.environment.is_active(node) || self.hosts[node].node.is_none() {
+            return self.reject(RequestError::NoLeader);
+        }
+        let id = self.next_id();
+        self.outcomes.insert(id, Outcome::Pending);
+        self.pending.insert(id, (node, request));
+        let check = self.step(node, input(id));
+        self.require(check);
+        self.environment.wake(node);
+        id
+    }
+
+    fn reject(&mut self, error: RequestError) -> RequestId {
+        let id = self.next_id();
+        self.outcomes.insert(id, Outcome::Failed(error));
+        id
+    }
+
+    fn next_id(&self) -> RequestId {
+        RequestId(self.outcomes.len() as u64)
+    }
+
+    fn check_node(&self, node: usize) {
+        let count = self.hosts.len();
+        assert!(
+            node < count,
+            "there is no node {node}: the {count} nodes are numbered from 0"
+        );
+    }
+
+    fn run(&mut self, duration: Micros) {
+        let until = self.environment.now() + duration;
+        while let Some((node, event)) = self.environment.next(until) {
+            let check = self.on_event(node, event);
+            self.require(check);
+        }
+    }
+
+    fn run_until(&mut self, deadline: Micros, is_done: fn(&Self) -> bool) {
+        while !is_done(self) {
+            if self.environment.now() > deadline {
+                let seconds = RECOVERY_MAX / SECOND;
+                self.require(Err(format!(
+                    "recovery: the nodes do not all serve after {seconds} s without faults"
+                )));
+            }
+            self.run(POLL_INTERVAL);
+        }
+    }
+
+    /// Panics with the story of the run if a check has failed.
+    fn require(&self, check: Check) {
+        let Err(mut story) = check else {
+            return;
+        };
+        let seconds = |at: Micros| Duration::from_micros(at).as_secs_f64();
+        let (seed, now) = (self.seed, seconds(self.environment.now()));
+        let _ = write!(story, "\nSeed {seed} failed at {now:.3} s.");
+        for (at, fault) in self.environment.faults() {
+            let _ = write!(story, "\n  {:.3} s: {fault}", seconds(*at));
+        }
+        panic!("{story}");
+    }
+}

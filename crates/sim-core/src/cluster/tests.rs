@@ -1,0 +1,299 @@
+use super::*;
+use crate as sim_core;
+use proptest::test_runner::{Config, RngAlgorithm, TestError, TestRng, TestRunner};
+use proptest::{prop_assert, proptest};
+use serde::{Deserialize, Serialize};
+use std::cell::Cell;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+struct Tickets {
+    sold: u64,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Buy;
+
+impl StateMachine for Tickets {
+    type Command = Buy;
+    type Reply = u64;
+
+    fn apply(&mut self, _: Buy) -> u64 {
+        self.sold += 1;
+        self.sold
+    }
+}
+
+fn all_different(tickets: &[u64]) -> bool {
+    tickets.iter().collect::<BTreeSet<_>>().len() == tickets.len()
+}
+
+proptest! {
+    #![proptest_config(Config::with_cases(24))]
+
+    #[test]
+    fn no_ticket_is_sold_twice(seed: u64, faults in sim_core::faults(3, 0..12)) {
+        let mut cluster = Cluster::<Tickets>::new(seed, 3);
+        for fault in faults { cluster.submit_everywhere(Buy); cluster.inflict(fault); cluster.run_for(ms(500)); }
+        cluster.settle();
+        prop_assert!(all_different(cluster.replies()));
+    }
+
+    /// Faults strike while commands, reads and membership changes are under way.
+    #[test]
+    fn nodes_survive_every_fault_while_the_members_change(
+        seed: u64,
+        nodes in 3..=5_usize,
+        faults in sim_core::faults(3, 0..20),
+    ) {
+        let mut cluster = Cluster::<Tickets>::new(seed, nodes);
+        let mut rng = Rng::new(seed, 0, 2);
+        for fault in faults {
+            let (at, member) = (rng.index(nodes), rng.index(nodes));
+            match rng.below(6) {
+                0 => drop(cluster.remove_member(at, member)),
+                1 | 2 => drop(cluster.add_member(at, member)),
+                _ => drop(cluster.begin_read(at)),
+            }
+            cluster.submit_everywhere(Buy);
+            cluster.run(rng.log_uniform(1, 30_000));
+            cluster.inflict(fault);
+            cluster.submit_everywhere(Buy);
+            cluster.run(rng.log_uniform(10_000, SECOND));
+        }
+        let sold = cluster.settle().sold;
+        prop_assert!(cluster.replies().iter().all(|ticket| *ticket <= sold));
+    }
+}
+
+/// Submits a command, and waits for its outcome.
+fn buy(cluster: &mut Cluster<Tickets>, node: usize) -> Outcome<u64> {
+    let id = cluster.submit(node, Buy);
+    finish(cluster, id)
+}
+
+fn finish(cluster: &mut Cluster<Tickets>, id: RequestId) -> Outcome<u64> {
+    let deadline = cluster.environment.now() + RECOVERY_MAX;
+    cluster.run_until(deadline, |cluster| cluster.pending.is_empty());
+    cluster.outcome(id).clone()
+}
+
+#[test]
+fn any_node_accepts_commands_and_reads() {
+    for nodes in [1, 2, 3] {
+        let mut cluster = Cluster::<Tickets>::new(1, nodes);
+        for (node, sold) in (0..nodes).zip(1..) {
+            assert_eq!(buy(&mut cluster, node), Outcome::Applied(sold));
+            assert_eq!(cluster.read((node + 1) % nodes), Some(&Tickets { sold }));
+        }
+    }
+}
+
+#[test]
+fn an_isolated_leader_reports_unknown_outcomes_and_serves_no_read() {
+    let mut cluster = Cluster::<Tickets>::new(1, 3);
+    let leader = cluster.leader().unwrap();
+    cluster.inflict(Fault::Isolate(leader));
+    let id = cluster.submit(leader, Buy);
+    assert_eq!(cluster.read(leader), None);
+    assert_eq!(
+        finish(&mut cluster, id),
+        Outcome::Failed(RequestError::OutcomeUnknown)
+    );
+    assert_eq!(
+        buy(&mut cluster, leader),
+        Outcome::Failed(RequestError::NoLeader)
+    );
+    cluster.run_for(ms(2_000));
+    assert_eq!(buy(&mut cluster, (leader + 1) % 3), Outcome::Applied(1));
+    assert_eq!(cluster.settle().sold, 1);
+}
+
+#[test]
+fn each_disk_in_turn_is_wiped_or_corrupted_and_nothing_is_lost() {
+    for (seed, fault) in (0..).zip([Fault::WipeDisk, Fault::CorruptDisk]) {
+        let mut cluster = Cluster::<Tickets>::new(seed, 3);
+        for node in 0..3 {
+            (0..20).for_each(|_| cluster.submit_everywhere(Buy));
+            cluster.settle();
+            cluster.inflict(fault(node));
+            cluster.inflict(fault((node + 1) % 3));
+            let damaged = cluster.hosts.iter().map(|host| host.is_damaged);
+            assert!(damaged.eq((0..3).map(|other| other == node)));
+            cluster.settle();
+        }
+        assert_eq!(cluster.settle().sold, 180);
+    }
+}
+
+#[test]
+fn the_leader_is_removed_and_joins_again_with_an_empty_disk() {
+    let mut cluster = Cluster::<Tickets>::new(1, 4);
+    let leader = cluster.leader().unwrap();
+    assert_eq!(buy(&mut cluster, leader), Outcome::Applied(1));
+    let id = cluster.remove_member(leader, leader);
+    let second = cluster.remove_member(leader, leader);
+    assert_eq!(finish(&mut cluster, id), Outcome::Done);
+    assert_eq!(
+        *cluster.outcome(second),
+        Outcome::Failed(RequestError::Busy)
+    );
+    cluster.settle();
+    assert_ne!(cluster.leader(), Some(leader));
+    assert!(
+        cluster
+            .hosts
+            .iter()
+            .all(|host| host.settings.members.len() == 3)
+    );
+
+    cluster.inflict(Fault::WipeDisk(leader));
+    assert!(cluster.hosts[leader].is_damaged);
+    cluster.settle();
+    let id = cluster.add_member(leader, leader);
+    assert_eq!(finish(&mut cluster, id), Outcome::Done);
+    cluster.settle();
+    // Three of four are a majority only if the new member counts.
+    cluster.inflict(Fault::Crash((leader + 1) % 4));
+    cluster.run_for(ms(2_000));
+    assert_eq!(buy(&mut cluster, leader), Outcome::Applied(2));
+}
+
+#[test]
+fn a_change_that_would_stop_the_cluster_is_rejected() {
+    let mut cluster = Cluster::<Tickets>::new(1, 3);
+    let leader = cluster.leader().unwrap();
+    cluster.inflict(Fault::Crash((leader + 1) % 3));
+    cluster.run_for(ms(100));
+    let id = cluster.remove_member(leader, (leader + 2) % 3);
+    assert_eq!(
+        finish(&mut cluster, id),
+        Outcome::Failed(RequestError::NoQuorum)
+    );
+    let mut alone = Cluster::<Tickets>::new(1, 1);
+    let id = alone.remove_member(0, 0);
+    assert_eq!(
+        finish(&mut alone, id),
+        Outcome::Failed(RequestError::InvalidMembers)
+    );
+}
+
+#[test]
+fn a_seed_is_one_run() {
+    let run = |seed| {
+        let mut cluster = Cluster::<Tickets>::new(seed, 3);
+        cluster.submit_everywhere(Buy);
+        cluster.inflict(Fault::PowerLoss(2));
+        cluster.settle();
+        cluster.environment.trace_hash()
+    };
+    assert_eq!(run(1), run(1));
+    assert_ne!(run(1), run(2));
+}
+
+/// The message with which a run fails.
+fn failure(run: impl FnOnce()) -> String {
+    let panic = catch_unwind(AssertUnwindSafe(run)).expect_err("a check fails");
+    *panic.downcast().unwrap()
+}
+
+/// A state machine with a bug behind each command.
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+struct Buggy {
+    saved: u64,
+    #[serde(skip)]
+    unsaved: u64,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+enum Bug {
+    RandomReply,
+    RandomState,
+    UnsavedState,
+    UnsavedCommand(#[serde(skip)] u64),
+    Undecodable(#[serde(skip_deserializing)] u64, bool),
+}
+
+impl StateMachine for Buggy {
+    type Command = Bug;
+    type Reply = u64;
+
+    fn apply(&mut self, bug: Bug) -> u64 {
+        thread_local!(static CALLS: Cell<u64> = const { Cell::new(0) });
+        let random = CALLS.replace(CALLS.get() + 1);
+        match bug {
+            Bug::RandomReply => return random,
+            Bug::RandomState => self.saved = random,
+            Bug::UnsavedState => self.unsaved += 1,
+            Bug::UnsavedCommand(value) | Bug::Undecodable(value, _) => self.saved = value,
+        }
+        0
+    }
+}
+
+#[test]
+fn the_built_in_checks_catch_bugs_in_a_state_machine() {
+    for (bug, expected) in [
+        (Bug::RandomReply, "agreement: node"),
+        (Bug::RandomState, "agreement: after 1 commands"),
+        (Bug::UnsavedState, "unsaved: 0"),
+        (Bug::UnsavedCommand(7), "agreement: after 1 commands"),
+        (Bug::Undecodable(7, true), "encoding: request 0"),
+    ] {
+        let message = failure(|| {
+            let mut cluster = Cluster::<Buggy>::new(5, 3);
+            cluster.submit(0, bug);
+            cluster.settle();
+        });
+        assert!(message.contains(expected), "{message}");
+        assert!(message.contains("Seed 5 failed"), "{message}");
+    }
+}
+
+#[test]
+fn the_built_in_checks_catch_lost_commands() {
+    for (buys_again, expected) in [(false, "durability: 1 commands"), (true, "agreement: node")] {
+        let message = failure(|| {
+            let mut cluster = Cluster::<Tickets>::new(1, 1);
+            buy(&mut cluster, 0);
+            cluster.inflict(Fault::Crash(0));
+            cluster.environment.disk(0).wipe();
+            cluster.inflict(Fault::Heal);
+            cluster.run_for(ms(500));
+            if buys_again {
+                buy(&mut cluster, 0);
+            }
+            cluster.settle();
+        });
+        assert!(message.contains(expected), "{message}");
+    }
+}
+
+#[test]
+fn a_broken_invariant_shrinks_to_the_steps_that_break_it() {
+    let config = Config {
+        failure_persistence: None,
+        ..Config::default()
+    };
+    let rng = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
+    let result = TestRunner::new_with_rng(config, rng).run(&sim_core::faults(3, 0..12), |faults| {
+        let mut cluster = Cluster::<Tickets>::new(1, 3);
+        cluster.always("five seats", |tickets| tickets.sold <= 5);
+        for fault in faults {
+            cluster.submit_everywhere(Buy);
+            cluster.run_for(ms(200));
+            cluster.inflict(fault);
+        }
+        Ok(())
+    });
+    let Err(TestError::Fail(reason, faults)) = result else {
+        panic!("six tickets are sold");
+    };
+    assert!(
+        reason
+            .message()
+            .contains("\"five seats\" does not hold after Buy"),
+        "{reason}"
+    );
+    assert!([Fault::Heal; 3].starts_with(&faults), "{faults:?}");
+}

@@ -1,0 +1,363 @@
+//! One node of a replicated state machine: carries effects between the protocol, the store, the links and the state.
+
+mod io;
+mod machine;
+mod members;
+mod requests;
+mod settings;
+mod state;
+
+pub use io::{Input, Notice, Output, RequestError, RequestId, UnknownCommand};
+pub use machine::{Snapshot, StateMachine};
+pub use settings::{Settings, StartError};
+
+use crate::links::{self, Links, PeerPort};
+use crate::store::{self, Copies, SnapshotPolicy, Store};
+use alloc::collections::VecDeque;
+use auth::PeerAuthRules;
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::{Rng, SeedableRng};
+use requests::{Proposal, Requests};
+use state::{State, StateLoader, length_of};
+use wal::Disk;
+use zab_core::io::{Input as ZabInput, Output as ZabOutput};
+use zab_core::{ConfigRecord, LinkId, Role, Summary, Zab};
+use zk_types::{Instant, Membership, Record, RecordBody, ServerId};
+
+/// One node of a cluster that replicates the state machine `M`. It does no I/O.
+///
+/// Pass each event to [`Node::step`], and [`Input::BatchEnd`] when no more are waiting. Then carry out what
+/// [`Node::poll`] returns, and sleep until the next event or [`Node::next_deadline`].
+pub struct Node<M: StateMachine> {
+    /// `members` follows [`Output::Members`].
+    settings: Settings,
+    now: Instant,
+    zab: Zab,
+    role: Role,
+    store: Store,
+    links: Links,
+    /// Newer voters than the log has, from a peer.
+    hint: Option<Membership>,
+    state: State<M>,
+    loader: StateLoader<M>,
+    requests: Requests,
+    work: VecDeque<Work>,
+    outputs: VecDeque<Output<M::Reply>>,
+    is_stopped: bool,
+}
+
+/// Something that has to wait until the protocol's outputs are drained.
+enum Work {
+    Zab(ZabInput),
+    /// A node's proposal and its tag, for this node as the leader.
+    Propose(ServerId, u64, Proposal),
+}
+
+impl<M: StateMachine> Node<M> {
+    /// Recovers from `disk`, which may be empty, and starts. Outputs are waiting.
+    ///
+    /// If the data is corrupt, a node with other voters discards the corrupt part and fetches it from the leader. It does
+    /// not vote until then. A sole voter refuses to start, and leaves its files as they are.
+    ///
+    /// # Errors
+    /// When a setting is invalid, the disk fails, or it holds data that this node must not start from.
+    pub fn start<D: Disk>(
+        settings: Settings,
+        disk: &mut D,
+        now: Instant,
+    ) -> Result<Self, StartError<D::Error>> {
+        let listed = settings.validate().map_err(StartError::Settings)?;
+        let mut protocol = settings.protocol(listed.clone());
+        let mut rng = ChaCha8Rng::from_seed(settings.seed);
+        let mut policy = SnapshotPolicy::new(&protocol);
+        (policy.records, policy.jitter) = (settings.snapshot_commands, rng.next_u32());
+        let mut loader = StateLoader::<M>::default();
+        let log = (&settings.wal(), Copies::of(&listed, settings.me));
+        let (store, recovered) = Store::open(log, policy, disk, rng.next_u64(), &mut loader)?;
+        let state = loader.loaded.take().unwrap_or_default();
+
+        let members = state.members.as_ref().unwrap_or(&listed);
+        let auth = (PeerAuthRules::default(), ChaCha8Rng::from_rng(&mut rng));
+        let links = Links::new(&protocol, recovered.identity.storage_id, members, auth, now);
+        protocol.snapshot_members.clone_from(&state.members);
+        let history = zab_core::Recovered {
+            promise: recovered.promise,
+            base: recovered.base,
+            records: recovered.records,
+            committed: recovered.committed,
+        };
+        let findings = recovered.findings.into_iter().map(Notice::Recovery);
+        let mut node = Node {
+            settings,
+            now,
+            zab: Zab::start(protocol, history, rng, now),
+            role: Role::Looking,
+            store,
+            links,
+            hint: None,
+            state,
+            loader,
+            requests: Requests::default(),
+            work: VecDeque::new(),
+            outputs: findings.map(Output::Notice).collect(),
+            is_stopped: false,
+        };
+        node.drain_zab();
+        node.step(now, Input::BatchEnd);
+        Ok(node)
+    }
+
+    /// Handles one input. `now` is the time on a monotonic clock.
+    ///
+    /// # Panics
+    /// When a disk task is reported twice or out of order, or an accepted link is not numbered with
+    /// [`crate::accepted_link`].
+    pub fn step(&mut self, now: Instant, input: Input<'_, M::Command>) {
+        self.now = now;
+        match input {
+            Input::Submit { id, command } => self.submit(id, &command),
+            Input::Read { id } => self.read(id),
+            Input::AddMember {
+                id,
+                server,
+                address,
+            } => {
+                let (quorum, election) = (address.quorum_port, address.election_port);
+                self.forward(
+                    id,
+                    Proposal::AddMember(server, address.host, quorum, election),
+                );
+            }
+            Input::RemoveMember { id, server } => self.forward(id, Proposal::RemoveMember(server)),
+            _ if self.is_stopped => {}
+            Input::Snapshot => self.store.want_snapshot(now),
+            Input::Accepted { link, port } => {
+                assert!(link.0 % 2 == 1, "number accepted links with accepted_link");
+                self.links.on_accepted(now, link, port);
+            }
+            Input::Connected { link } => self.links.on_connected(now, link),
+            Input::Bytes { link, bytes } => self.links.on_bytes(now, link, bytes),
+            Input::Closed { link } => self.links.on_closed(now, link),
+            Input::DiskDone { id, bytes } => drop(self.store.on_disk_done(now, id, bytes)),
+            Input::Timeout => {
+                self.links.on_timeout(now);
+                self.work.push_back(Work::Zab(ZabInput::Timeout));
+            }
+            Input::BatchEnd => self.end_batch(),
+        }
+        self.settle();
+    }
+
+    /// Returns the next output.
+    pub fn poll(&mut self) -> Option<Output<M::Reply>> {
+        self.outputs.pop_front()
+    }
+
+    /// When [`Input::Timeout`] is due.
+    pub fn next_deadline(&self) -> Option<Instant> {
+        let deadlines = [self.zab.next_deadline(), self.links.next_deadline()];
+        let next = deadlines.into_iter().flatten().min();
+        next.filter(|_| !self.is_stopped)
+    }
+
+    /// This node's copy of the state. It holds committed commands only, but may be stale: see [`Input::Read`].
+    pub fn state(&self) -> &M {
+        &self.state.machine
+    }
+
+    /// The leader, while this node accepts requests.
+    pub fn leader(&self) -> Option<ServerId> {
+        match self.role {
+            Role::Leading { .. } => Some(self.settings.me),
+            Role::Following { leader, .. } => Some(leader),
+            Role::Looking | Role::LeadingPrepare { .. } | Role::FollowingPrepare { .. } => None,
+        }
+    }
+
+    /// The protocol's role, positions and followers, for monitoring.
+    pub fn summary(&self) -> Summary {
+        self.zab.summary()
+    }
+
+    fn end_batch(&mut self) {
+        self.store.flush();
+        self.links.flush();
+        if self.leader().is_none() {
+            let sync_age = self.store.sync_age(self.now);
+            if let Some(waiting) = self.links.report_waiting(self.now, &self.zab, sync_age) {
+                self.notify(Notice::Waiting(waiting));
+            }
+        }
+    }
+
+    /// Lets the parts react to each other until no effect is left.
+    fn settle(&mut self) {
+        while !self.is_stopped {
+            while let Some(effect) = self.links.poll_effect() {
+                self.on_links(effect);
+            }
+            self.store.settle(self.now, &self.loader);
+            while let Some(effect) = self.store.poll_effect() {
+                self.on_store(effect);
+            }
+            match self.work.pop_front() {
+                Some(Work::Zab(input)) => self.step_zab(input),
+                Some(Work::Propose(from, tag, proposal)) => self.propose(from, tag, proposal),
+                None => {
+                    self.store.pump_snapshot(self.now, &mut self.state);
+                    while let Some(task) = self.store.poll_task(self.now) {
+                        self.outputs.push_back(Output::Disk(task));
+                    }
+                    return;
+                }
+            }
+        }
+    }
+
+    fn step_zab(&mut self, input: ZabInput) {
+        self.zab.step(self.now, input);
+        self.drain_zab();
+    }
+
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "all other outputs are for the disk"
+    )]
+    fn drain_zab(&mut self) {
+        while !self.is_stopped
+            && let Some(output) = self.zab.poll()
+        {
+            match output {
+                ZabOutput::Members { members, pending } => {
+                    self.links.set_members(&members, pending.as_ref());
+                }
+                ZabOutput::Notify { to, notification } => {
+                    self.links.notify(self.now, to, notification);
+                }
+                ZabOutput::Dial { link, peer } => self.links.dial_quorum(link, peer),
+                ZabOutput::Close { link, why: _ } => self.links.close_quorum(link),
+                ZabOutput::Send { link, message } => self.links.send(link, message),
+                ZabOutput::Deliver(record) => self.apply(&record),
+                ZabOutput::Role(role) => self.on_role(role),
+                ZabOutput::SyncDone { tag } => {
+                    let id = self.requests.reads.remove(&tag.0);
+                    self.outputs.extend(id.map(|id| Output::Readable { id }));
+                }
+                ZabOutput::App { from, bytes } => self.on_message(from, &bytes),
+                ZabOutput::Note(_) => {}
+                _ => {
+                    let (state, loader) = (&mut self.state, &mut self.loader);
+                    self.store.on_zab_output(self.now, output, state, loader);
+                }
+            }
+        }
+    }
+
+    fn apply(&mut self, record: &Record) {
+        let zxid = record.zxid;
+        match &record.body {
+            RecordBody::Marker => {}
+            RecordBody::Txn(payload) => match machine::decode(payload) {
+                Ok(command) => {
+                    self.state.command_bytes += length_of(payload);
+                    let reply = self.state.machine.apply(command);
+                    let id = self.requests.proposed.remove(&zxid);
+                    self.outputs
+                        .extend(id.map(|id| Output::Applied { id, reply }));
+                }
+                Err(reason) => return self.stop(UnknownCommand { zxid, reason }),
+            },
+            RecordBody::Config(body) => {
+                if let Some(ConfigRecord { members, .. }) = ConfigRecord::decode(body) {
+                    self.state.members = Some(members);
+                    self.report_members();
+                }
+                let id = self.requests.proposed.remove(&zxid);
+                self.outputs
+                    .extend(id.map(|id| Output::Reconfigured { id }));
+            }
+        }
+        self.store.on_applied(record);
+    }
+
+    fn on_role(&mut self, role: Role) {
+        if self.leader().is_some() {
+            self.links.on_service_ended(self.now);
+        }
+        self.role = role;
+        self.abandon_requests();
+        self.store.on_role(role, &mut self.loader);
+        self.notify(Notice::Role(role));
+        self.report_members();
+    }
+
+    /// A node that restarts or catches up passes through old member lists, so only a serving node reports its list.
+    fn report_members(&mut self) {
+        let members = self.state.members.as_ref();
+        if let Some(members) = members.filter(|_| self.leader().is_some())
+            && let addresses = members::to_addresses(members)
+            && addresses != self.settings.members
+        {
+            self.settings.members.clone_from(&addresses);
+            self.outputs.push_back(Output::Members(addresses));
+        }
+    }
+
+    fn stop(&mut self, error: UnknownCommand) {
+        self.is_stopped = true;
+        self.role = Role::Looking;
+        self.abandon_requests();
+        self.outputs.push_back(Output::Stop(error));
+    }
+
+    fn on_links(&mut self, effect: links::Effect) {
+        match effect {
+            links::Effect::Dial { link, to, port } => self.dial(link, to, port),
+            links::Effect::Send { link, bytes } => {
+                self.outputs.push_back(Output::Send { link, bytes });
+            }
+            links::Effect::Close { link } => self.outputs.push_back(Output::Close { link }),
+            links::Effect::Zab(input) => self.work.push_back(Work::Zab(input)),
+            links::Effect::Hint(voters) => self.hint = voters,
+            links::Effect::Rejected { why, .. } => self.notify(Notice::PeerRejected(why)),
+            links::Effect::MembersDiffer { server } => self.notify(Notice::MembersDiffer(server)),
+        }
+    }
+
+    /// Dials the address in the newest list that has one.
+    fn dial(&mut self, link: LinkId, to: ServerId, port: PeerPort) {
+        let lists = [
+            self.hint.as_ref(),
+            self.zab.pending_members(),
+            Some(self.zab.members()),
+        ];
+        let mut lists = lists.into_iter().flatten();
+        let logged = lists.find_map(|members| members.get(to)?.addresses.first());
+        let Some(address) = logged.or_else(|| self.settings.members.get(&to)) else {
+            return self.links.on_closed(self.now, link);
+        };
+        let port = match port {
+            PeerPort::Election => address.election_port,
+            PeerPort::Quorum => address.quorum_port,
+        };
+        let address = (address.host.clone(), port);
+        self.outputs.push_back(Output::Dial { link, to, address });
+    }
+
+    fn on_store(&mut self, effect: store::Effect) {
+        match effect {
+            store::Effect::Zab(input) => self.work.push_back(Work::Zab(input)),
+            store::Effect::Installed => {
+                let loaded = self.loader.loaded.take();
+                self.state = loaded.expect("an installed snapshot was loaded");
+                self.notify(Notice::SnapshotInstalled(self.store.applied()));
+            }
+            store::Effect::SnapshotTaken { zxid, .. } => self.notify(Notice::SnapshotTaken(zxid)),
+            store::Effect::BaseWritten { .. } => unreachable!("a node begins no base"),
+        }
+    }
+
+    fn notify(&mut self, notice: Notice) {
+        self.outputs.push_back(Output::Notice(notice));
+    }
+}

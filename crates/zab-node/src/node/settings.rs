@@ -1,0 +1,139 @@
+//! What a node is told before it starts, and why it may refuse to start.
+
+use super::members;
+use alloc::collections::BTreeMap;
+use core::time::Duration;
+use wal::{RecoveryError, Repair, WalConfig};
+use zab_core::{DiskMark, Ensemble};
+use zk_types::{MemberAddress, Membership, ServerId};
+
+/// The protocol counts its timeouts in ticks.
+const TICKS_PER_TIMEOUT: u32 = 4;
+
+/// The settings of a node. Start from [`Settings::new`] and assign the fields that differ.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Settings {
+    /// This node, from 0 to 255.
+    pub me: ServerId,
+    /// The voters, until the log names others. A node that is not among them follows the leader without a vote, and
+    /// accepts requests, until [`crate::Input::AddMember`] adds it.
+    pub members: BTreeMap<ServerId, MemberAddress>,
+    /// Random bytes, different for each node. They vary its timers, and identify its data.
+    pub seed: [u8; 32],
+    /// Lets a majority of nodes with this setting bootstrap a new cluster; otherwise all members must be running. Set it
+    /// only for a node's first start, never after it has lost its disk. Default: `false`.
+    pub is_new: bool,
+    /// How long a leader or a follower may be silent before it counts as failed. Default: 2 s.
+    pub peer_timeout: Duration,
+    /// How long a node may take to catch up with a new leader. Default: 20 s.
+    pub catch_up_timeout: Duration,
+    /// The most requests that may be under way at this node. Default: 1,024.
+    pub requests_max: usize,
+    /// The size of the largest encoded command, up to 256 MiB. Default: 1 MiB.
+    pub command_bytes_max: usize,
+    /// The most commands between snapshots. Default: 100,000.
+    pub snapshot_commands: u32,
+    /// How much of the log stays in memory. A node that lags further is sent a snapshot. Default: 16 MiB.
+    pub window_bytes: usize,
+    /// The size of a log file, at least 4 KiB. Default: 16 MiB.
+    pub segment_bytes: u64,
+    /// How much of a snapshot is written or sent at once, up to 1 MiB. Default: 64 KiB.
+    pub chunk_bytes: u32,
+}
+
+/// Why a node cannot start. `E` is the disk's error.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum StartError<E> {
+    /// A setting is out of range.
+    #[error("invalid settings: {0}")]
+    Settings(&'static str),
+    /// The disk failed, holds another node's data, or is corrupt while no other node has a copy.
+    #[error("{0}")]
+    Recovery(#[from] RecoveryError<E>),
+}
+
+impl Settings {
+    /// The default settings for node `me` of a cluster with these members.
+    pub fn new(
+        me: ServerId,
+        members: impl IntoIterator<Item = (ServerId, MemberAddress)>,
+        seed: [u8; 32],
+    ) -> Settings {
+        Settings {
+            me,
+            members: members.into_iter().collect(),
+            seed,
+            is_new: false,
+            peer_timeout: Duration::from_secs(2),
+            catch_up_timeout: Duration::from_secs(20),
+            requests_max: 1_024,
+            command_bytes_max: 1 << 20,
+            snapshot_commands: 100_000,
+            window_bytes: 16 << 20,
+            segment_bytes: 16 << 20,
+            chunk_bytes: 64 << 10,
+        }
+    }
+
+    /// Checks every setting, and returns the members.
+    pub(super) fn validate(&self) -> Result<Membership, &'static str> {
+        let timeouts = Duration::from_millis(10)..=Duration::from_secs(86_400);
+        let rules = [
+            (self.me <= members::ID_MAX, "me must be at most 255"),
+            (
+                timeouts.contains(&self.peer_timeout),
+                "peer_timeout must be between 10 ms and a day",
+            ),
+            (
+                (self.peer_timeout..=*timeouts.end()).contains(&self.catch_up_timeout),
+                "catch_up_timeout must be between peer_timeout and a day",
+            ),
+            (self.requests_max > 0, "requests_max must be at least 1"),
+            (
+                self.command_bytes_max <= 256 << 20,
+                "command_bytes_max must be at most 256 MiB",
+            ),
+            (
+                self.segment_bytes >= WalConfig::SEGMENT_BYTES_MIN,
+                "segment_bytes must be at least 4 KiB",
+            ),
+            (
+                (1..=1 << 20).contains(&self.chunk_bytes),
+                "chunk_bytes must be between 1 byte and 1 MiB",
+            ),
+        ];
+        match rules.into_iter().find(|(holds, _)| !holds) {
+            Some((_, rule)) => Err(rule),
+            None => members::from_addresses(&self.members),
+        }
+    }
+
+    pub(super) fn protocol(&self, members: Membership) -> zab_core::Settings {
+        let mut protocol = zab_core::Settings::new(self.me, Ensemble::Members(members));
+        let tick = self.peer_timeout / TICKS_PER_TIMEOUT;
+        let init_limit = self.catch_up_timeout.as_micros().div_ceil(tick.as_micros());
+        protocol.tick = tick;
+        protocol.sync_limit = TICKS_PER_TIMEOUT;
+        protocol.init_limit = u32::try_from(init_limit).expect("the timeouts are in range");
+        protocol.finalize_wait = protocol.finalize_wait.min(tick);
+        let (first, _) = protocol.notification_interval;
+        protocol.notification_interval = (first.min(tick), self.peer_timeout);
+        protocol.reconfigurable = true;
+        protocol.window_bytes_max = self.window_bytes;
+        protocol.chunk_bytes = self.chunk_bytes;
+        if self.is_new {
+            protocol.mark = DiskMark::New;
+        }
+        protocol
+    }
+
+    pub(super) fn wal(&self) -> WalConfig {
+        WalConfig {
+            segment_bytes: self.segment_bytes,
+            // The store allows repair if there are other voters.
+            ..WalConfig::with_repair(self.me, Repair::Nobody)
+        }
+    }
+}

@@ -1,0 +1,18 @@
+//! The guide's code, and what a node rejects. `sim-core` tests clusters of nodes under faults.
+#![allow(clippy::unwrap_used, reason = "a test that is wrong may panic")]
+
+#[path = "../../examples/kv/map.rs"]
+mod map;
+mod property;
+mod single;
+
+#[test]
+fn the_guide_shows_the_code_that_is_compiled() {
+    let guide = include_str!("../../../../docs/reusing-the-crates.md");
+    for code in [
+        include_str!("../../examples/kv/map.rs"),
+        include_str!("property.rs"),
+    ] {
+        assert!(guide.contains(&format!("```rust\n{code}```")), "{code}");
+    }
+}
