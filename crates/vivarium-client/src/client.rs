@@ -18,6 +18,7 @@ use crate::driver::{Answer, Command, Known, Listen, Session};
 use crate::error::{ConnectError, Error, OpenError};
 use crate::fault::{Reason, ServerFault};
 use crate::observe::{observe, subject};
+use crate::runtime::Handle;
 use crate::status::{self, Status};
 use crate::{ConnectOptions, ConnectSettings, Events, Tls, Watch};
 use client_core::{
@@ -26,7 +27,6 @@ use client_core::{
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::time::{self, Instant};
 use zk_types::{Stat, ZnodePath};
 
 /// A handle on one session. Clones share it; when the last is gone, the session is closed.
@@ -87,7 +87,7 @@ pub struct ChildrenPage {
 impl Client {
     /// Begins a session with one of the servers of `addresses`, such as `zk1:2181,zk2:2181/app`. Fails as soon
     /// as every server was tried in vain, and names the reason for each server. The client runs as a task of the
-    /// current tokio runtime.
+    /// current [runtime](crate::runtime), which is tokio by default.
     ///
     /// # Errors
     /// See [`OpenError`].
@@ -98,9 +98,13 @@ impl Client {
         let settings = settings.into();
         let connect_within = settings.connect_within;
         let client = Client::start(addresses, settings)?;
-        match time::timeout(connect_within, client.connected()).await {
-            Ok(connected) => connected.map(|()| client),
-            Err(_) => Err(OpenError::Unserved(client.faults().await)),
+        match client
+            .runtime()
+            .timeout(connect_within, client.connected())
+            .await
+        {
+            Some(connected) => connected.map(|()| client),
+            None => Err(OpenError::Unserved(client.faults().await)),
         }
     }
 
@@ -112,11 +116,15 @@ impl Client {
     pub async fn connect(addresses: &str, options: ConnectOptions) -> Result<Self, ConnectError> {
         // With a generic type in place of the options, `Default::default()` would not compile as an argument.
         let connect_within = options.connect_within;
-        let mut client = Client::launch(addresses, options.into())?;
-        match time::timeout(connect_within, client.first_state()).await {
-            Ok(ConnectionState::Over(end)) => Err(ConnectError::Refused(end)),
-            Ok(_) => Ok(client),
-            Err(_) => Err(ConnectError::NoServer),
+        let client = Client::launch(addresses, options.into())?;
+        match client
+            .runtime()
+            .timeout(connect_within, client.first_state())
+            .await
+        {
+            Some(ConnectionState::Over(end)) => Err(ConnectError::Refused(end)),
+            Some(_) => Ok(client),
+            None => Err(ConnectError::NoServer),
         }
     }
 
@@ -126,7 +134,7 @@ impl Client {
     /// [`OpenError::Address`] and [`OpenError::SessionTimeout`].
     ///
     /// # Panics
-    /// Outside a tokio runtime: such a program uses [`crate::BlockingClient::start`].
+    /// Outside a [runtime](crate::runtime): such a program uses [`crate::BlockingClient::start`].
     pub fn start(addresses: &str, settings: impl Into<ConnectSettings>) -> Result<Self, OpenError> {
         Ok(Client::launch(addresses, settings.into())?)
     }
@@ -149,22 +157,23 @@ impl Client {
     /// # Errors
     /// See [`OpenError`].
     pub async fn connected(&self) -> Result<(), OpenError> {
-        let (mut known, start) = (self.known.clone(), Instant::now());
+        let runtime = self.runtime();
+        let (mut known, start) = (self.known.clone(), runtime.now());
         let mut may_serve_soon = false;
         loop {
             let is_decided = |known: &Known| {
                 let is_fruitless = known.untried == 0 && !may_serve_soon;
                 is_fruitless || known.session.state != ConnectionState::Connecting
             };
-            let decided = time::timeout(SILENCE, known.wait_for(is_decided)).await;
+            let decided = runtime.timeout(SILENCE, known.wait_for(is_decided)).await;
             // The guard in the result would keep this future from moving between threads.
             let decided = decided.map(|known| known.map(|known| known.session.state));
-            let is_early = start.elapsed() < PATIENCE;
-            let is_silent = decided.is_err();
+            let is_early = runtime.now() - start < PATIENCE;
+            let is_silent = decided.is_none();
             let state = match decided {
-                Ok(Ok(state)) => state,
-                Ok(Err(_)) => ConnectionState::Over(End::Closed),
-                Err(_) => ConnectionState::Connecting,
+                Some(Ok(state)) => state,
+                Some(Err(_)) => ConnectionState::Over(End::Closed),
+                None => ConnectionState::Connecting,
             };
             match state {
                 ConnectionState::Connected | ConnectionState::ConnectedReadOnly => return Ok(()),
@@ -192,7 +201,9 @@ impl Client {
         };
         match (untried, server) {
             (0, _) => true,
-            (1, Some(server)) => Status::ask(&server, self.tls.as_ref()).await == Status::Silent,
+            (1, Some(server)) => {
+                Status::ask(self.runtime(), &server, self.tls.as_ref()).await == Status::Silent
+            }
             _ => false,
         }
     }
@@ -212,7 +223,7 @@ impl Client {
             let reason = Reason::NoAnswer;
             faults.push(ServerFault { server, reason });
         }
-        status::explain(faults, self.tls.as_ref()).await
+        status::explain(self.runtime(), faults, self.tls.as_ref()).await
     }
 
     /// The current state of the session.
@@ -249,9 +260,10 @@ impl Client {
         let _ = known.wait_for(is_over).await;
     }
 
-    async fn first_state(&mut self) -> ConnectionState {
+    async fn first_state(&self) -> ConnectionState {
         let is_decided = |known: &Known| known.session.state != ConnectionState::Connecting;
-        let known = self.known.wait_for(is_decided).await;
+        let mut known = self.known.clone();
+        let known = known.wait_for(is_decided).await;
         known
             .expect("the task runs as long as there is a handle")
             .session
@@ -314,6 +326,10 @@ impl Client {
         let (operation, path) = subject(&request);
         let path = path.to_owned();
         observe(operation, &path, self.exchange(request, listen)).await
+    }
+
+    pub(crate) fn runtime(&self) -> &Handle {
+        &self.origin.runtime
     }
 
     /// The time, and until when the session lives for certain.

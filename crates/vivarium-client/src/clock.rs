@@ -1,44 +1,31 @@
-//! The clock of a client. No other file reads a clock.
+//! The clock of a session.
 
-#[cfg(feature = "json")]
-use std::time::{SystemTime, UNIX_EPOCH};
-use tokio::time;
+use crate::runtime::Handle;
 use zk_types::Instant;
 
-/// Milliseconds since 1970.
-#[cfg(feature = "json")]
-#[expect(
-    clippy::disallowed_methods,
-    reason = "this is the clock module of the client"
-)]
-pub(crate) fn wall_ms() -> i64 {
-    let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH);
-    let millis = since_1970.unwrap_or_default().as_millis();
-    i64::try_from(millis).unwrap_or(i64::MAX)
-}
-
-/// Turns the runtime's clock into ours, which begins with the client.
-#[derive(Clone, Copy, Debug)]
+/// The runtime's monotonic clock, counted from the start of the session.
+#[derive(Clone, Debug)]
 pub(crate) struct Clock {
-    origin: time::Instant,
+    runtime: Handle,
+    origin: std::time::Instant,
 }
 
 impl Clock {
-    pub(crate) fn start() -> Self {
-        Clock {
-            origin: time::Instant::now(),
-        }
+    pub(crate) fn start(runtime: Handle) -> Self {
+        let origin = runtime.now();
+        Clock { runtime, origin }
     }
 
-    pub(crate) fn now(self) -> Instant {
-        Instant::ZERO + self.origin.elapsed()
+    pub(crate) fn now(&self) -> Instant {
+        Instant::ZERO + self.runtime.now().duration_since(self.origin)
     }
 
-    /// Waits until `deadline`, and without a deadline for ever.
-    pub(crate) async fn sleep_until(self, deadline: Option<Instant>) {
+    /// Waits until `deadline`, or forever if there is none.
+    pub(crate) async fn sleep_until(&self, deadline: Option<Instant>) {
         match deadline {
             Some(deadline) => {
-                time::sleep_until(self.origin + deadline.since(Instant::ZERO)).await;
+                let deadline = self.origin + deadline.since(Instant::ZERO);
+                self.runtime.sleep_until(deadline).await;
             }
             None => std::future::pending().await,
         }

@@ -7,6 +7,7 @@ use crate::Tls;
 use crate::clock::Clock;
 use crate::fault::{Reason, ServerFault};
 use crate::link::{Arrival, Link, Names};
+use crate::runtime::Handle;
 use crate::watch::Watch;
 use client_core::{
     Auth, Client, ClientError, ClientRequest, ConnectionState, Input, KeeperState, Loss, Output,
@@ -16,6 +17,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 use tls::wants_tls;
+use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::{mpsc, oneshot, watch};
 use zk_types::{Instant, SessionId, Zxid};
 
@@ -96,6 +98,7 @@ pub(crate) struct Answer {
 /// The task of one client.
 pub(crate) struct Driver {
     core: Client,
+    runtime: Handle,
     clock: Clock,
     servers: Servers,
     attempts: usize,
@@ -135,11 +138,12 @@ enum Handles {
 impl Driver {
     pub(crate) fn new(
         mut core: Client,
+        runtime: Handle,
         roster: watch::Sender<Roster>,
         tls: Option<Tls>,
         commands: mpsc::Receiver<Command>,
     ) -> (Self, watch::Receiver<Known>) {
-        let clock = Clock::start();
+        let clock = Clock::start(runtime.clone());
         let servers = Servers::new(roster);
         core.use_servers(clock.now(), servers.roster());
         let (known, receiver) = watch::channel(Known {
@@ -147,10 +151,11 @@ impl Driver {
             faults: Vec::new(),
             untried: servers.count(),
             certain_until: None,
-            clock,
+            clock: clock.clone(),
         });
         let driver = Driver {
             core,
+            runtime,
             clock,
             servers,
             attempts: 0,
@@ -176,30 +181,43 @@ impl Driver {
     pub(crate) async fn run(mut self) {
         while self.handles == Handles::Some || self.core.next_deadline().is_some() {
             let deadline = self.core.next_deadline();
+            // An unbiased `select!` is random, so simulated runs would not be reproducible.
             tokio::select! {
+                biased;
                 arrival = self.link.next() => self.on_arrival(arrival),
-                command = self.commands.recv(), if self.handles == Handles::Some => {
-                    self.on_command(command);
-                    for _ in 1..AT_ONCE_MAX {
-                        let Ok(command) = self.commands.try_recv() else {
-                            break;
-                        };
-                        self.on_command(Some(command));
-                    }
-                }
-                Some(ticket) = self.dropped.1.recv() => {
-                    self.on_dropped(ticket);
-                    for _ in 1..AT_ONCE_MAX {
-                        let Ok(ticket) = self.dropped.1.try_recv() else {
-                            break;
-                        };
-                        self.on_dropped(ticket);
-                    }
-                }
+                command = self.commands.recv(), if self.handles == Handles::Some => self.on_command(command),
+                Some(ticket) = self.dropped.1.recv() => self.on_dropped(ticket),
                 () = self.servers.changed() => self.on_servers(),
-                () = self.clock.sleep_until(deadline) => self.handle(Input::Timeout),
+                () = self.clock.sleep_until(deadline) => {}
             }
+            self.serve_waiting();
             self.publish();
+        }
+    }
+
+    /// Handles whatever else is ready, so that a busy connection starves nothing.
+    fn serve_waiting(&mut self) {
+        for _ in 0..AT_ONCE_MAX {
+            match self.commands.try_recv() {
+                Ok(command) => self.on_command(Some(command)),
+                Err(TryRecvError::Disconnected) if self.handles == Handles::Some => {
+                    self.on_command(None);
+                }
+                Err(_) => break,
+            }
+        }
+        for _ in 0..AT_ONCE_MAX {
+            let Ok(ticket) = self.dropped.1.try_recv() else {
+                break;
+            };
+            self.on_dropped(ticket);
+        }
+        if self.servers.refresh() {
+            self.on_servers();
+        }
+        let now = self.clock.now();
+        if self.core.next_deadline().is_some_and(|at| at <= now) {
+            self.handle(Input::Timeout);
         }
     }
 
@@ -302,7 +320,7 @@ impl Driver {
                     self.attempts = self.attempts.wrapping_add(1);
                     self.why = None;
                     let (tls, server) = (self.tls.clone(), self.servers.name(server).to_owned());
-                    self.link = Link::dial(&self.names, tls, server, round);
+                    self.link = Link::dial(&self.runtime, &self.names, tls, server, round);
                 }
                 Output::Send(bytes) => self.link.send(&bytes),
                 Output::Disconnect => self.link = Link::Idle,

@@ -13,6 +13,7 @@ mod link;
 mod observe;
 mod options;
 pub mod recipes;
+pub mod runtime;
 mod secure;
 mod status;
 mod stream;

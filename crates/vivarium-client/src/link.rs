@@ -2,16 +2,17 @@
 
 use crate::Tls;
 use crate::fault::Reason;
+use crate::runtime::Handle;
 use crate::stream::Stream;
 use std::collections::BTreeMap;
-use std::future::Future;
+use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
-use tokio::task::coop;
-use tokio::time;
+use tokio::sync::oneshot;
 
 /// A connection in any state.
 pub(crate) enum Link {
@@ -42,22 +43,25 @@ enum Unsent {
 pub(crate) struct Names(Arc<Mutex<BTreeMap<String, Vec<SocketAddr>>>>);
 
 impl Names {
-    async fn look_up(&self, server: String) -> io::Result<Vec<SocketAddr>> {
+    async fn look_up(&self, runtime: &Handle, server: String) -> io::Result<Vec<SocketAddr>> {
         let known = self.lock().get(&server).cloned();
-        let names = self.clone();
-        let looking = tokio::spawn(async move {
-            let found: Vec<SocketAddr> = tokio::net::lookup_host(&server).await?.collect();
-            names.lock().insert(server, found.clone());
-            io::Result::Ok(found)
+        let (names, resolving) = (self.clone(), runtime.resolve(server.clone()));
+        let (sender, found) = oneshot::channel();
+        runtime.spawn(async move {
+            let found = resolving.await;
+            if let Ok(found) = &found {
+                names.lock().insert(server, found.clone());
+            }
+            let _ = sender.send(found);
         });
         match known {
-            Some(known) => match time::timeout(LOOK_UP_PATIENCE, looking).await {
-                Ok(Ok(Ok(found))) => Ok(found),
-                Ok(Ok(Err(_)) | Err(_)) | Err(_) => Ok(known),
+            Some(known) => match runtime.timeout(LOOK_UP_PATIENCE, found).await {
+                Some(Ok(Ok(found))) => Ok(found),
+                Some(Ok(Err(_)) | Err(_)) | None => Ok(known),
             },
-            None => match time::timeout(FIRST_LOOK_UP_PATIENCE, looking).await {
-                Ok(found) => found.unwrap_or_else(|error| Err(io::Error::other(error))),
-                Err(_) => Err(io::ErrorKind::TimedOut.into()),
+            None => match runtime.timeout(FIRST_LOOK_UP_PATIENCE, found).await {
+                Some(found) => found.unwrap_or_else(|error| Err(io::Error::other(error))),
+                None => Err(io::ErrorKind::TimedOut.into()),
             },
         }
     }
@@ -83,16 +87,22 @@ pub(crate) enum Arrival {
 
 impl Link {
     /// Resolves a name and dials its addresses in turn. Each round begins at the next address.
-    pub(crate) fn dial(names: &Names, tls: Option<Tls>, server: String, round: usize) -> Self {
-        let names = names.clone();
+    pub(crate) fn dial(
+        runtime: &Handle,
+        names: &Names,
+        tls: Option<Tls>,
+        server: String,
+        round: usize,
+    ) -> Self {
+        let (runtime, names) = (runtime.clone(), names.clone());
         Link::Dialling(Box::pin(async move {
-            let found = names.look_up(server.clone()).await;
+            let found = names.look_up(&runtime, server.clone()).await;
             let mut addresses = found.map_err(|error| Reason::of_name(&error))?;
             if !addresses.is_empty() {
                 let first = round % addresses.len();
                 addresses.rotate_left(first);
             }
-            Stream::connect(&server, &addresses[..], tls.as_ref()).await
+            Stream::connect(&runtime, &server, &addresses, tls.as_ref()).await
         }))
     }
 
@@ -195,35 +205,31 @@ impl Open {
 
     /// As [`Link::next`].
     pub(crate) async fn next(&mut self) -> Arrival {
-        loop {
-            // A busy socket must not starve other tasks.
-            coop::consume_budget().await;
-            let is_blocked = self.write();
-            match self.stream.read(&mut self.read) {
-                Ok(0) => return Arrival::Closed(None),
-                Ok(count) => return Arrival::Bytes(count),
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-                Err(error) => return Arrival::Closed(self.reason(&error)),
-            }
-            if self.stream.ready(is_blocked).await.is_err() {
-                return Arrival::Closed(None);
-            }
-        }
+        poll_fn(|cx| {
+            self.write(cx);
+            Poll::Ready(match ready!(self.stream.poll_read(cx, &mut self.read)) {
+                Ok(0) => Arrival::Closed(None),
+                Ok(count) => Arrival::Bytes(count),
+                Err(error) => Arrival::Closed(self.reason(&error)),
+            })
+        })
+        .await
     }
 
-    /// Writes as much as the socket takes; returns whether some bytes are left.
-    fn write(&mut self) -> bool {
+    /// Writes as much as the socket accepts.
+    fn write(&mut self, cx: &mut Context<'_>) {
         while !self.unsent.rest().is_empty() || self.stream.is_unsent() {
-            match self.stream.write(self.unsent.rest()) {
+            let Poll::Ready(written) = self.stream.poll_write(cx, self.unsent.rest()) else {
+                return;
+            };
+            match written {
                 Ok(count) if count > 0 || self.unsent.rest().is_empty() => self.unsent.taken(count),
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return true,
                 Ok(_) | Err(_) => {
                     self.unsent = Unsent::Failed;
-                    return false;
+                    return;
                 }
             }
         }
-        false
     }
 
     /// A server may refuse a certificate after the handshake.

@@ -10,7 +10,7 @@ pub(crate) async fn observe(
     answer: impl Future<Output = Answer>,
 ) -> Answer {
     #[cfg(feature = "metrics")]
-    let asked = tokio::time::Instant::now();
+    let asked = crate::runtime::now();
     #[cfg(feature = "tracing")]
     let answer = {
         let span = tracing::debug_span!("zookeeper", operation, path);
@@ -19,7 +19,7 @@ pub(crate) async fn observe(
     let answer = answer.await;
     #[cfg(feature = "metrics")]
     {
-        let seconds = asked.elapsed().as_secs_f64();
+        let seconds = (crate::runtime::now() - asked).as_secs_f64();
         metrics::histogram!("zookeeper_client_request_seconds", "operation" => operation)
             .record(seconds);
         if answer.result.is_err() {

@@ -50,14 +50,16 @@ pub use recipes::CachedNode;
 pub use semaphore::{Lease, Semaphore};
 pub use transaction::{Committed, Transaction};
 
-use crate::Error;
+use crate::{Error, runtime};
 use client_core::ClientError;
 use std::time::Duration;
 use zk_types::ErrorCode;
 
 /// A name that is unique among contenders, consumers and members.
 fn token() -> String {
-    format!("{:032x}", rand::random::<u128>())
+    let random = runtime::random_seed();
+    let half = random.first_chunk().expect("a seed has 32 bytes");
+    format!("{:032x}", u128::from_be_bytes(*half))
 }
 
 fn failed(operation: &'static str, path: &str, cause: ClientError) -> Error {

@@ -3,10 +3,10 @@
 use crate::Tls;
 use crate::fault::{Reason, ServerFault};
 use crate::link::{Arrival, Open};
+use crate::runtime::Handle;
 use crate::stream::Stream;
 use futures::future::join_all;
 use std::time::Duration;
-use tokio::time;
 
 /// The answer of a server to `srvr`, as far as clients are concerned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,24 +18,31 @@ pub(crate) enum Status {
 }
 
 impl Status {
-    pub(crate) async fn ask(server: &str, tls: Option<&Tls>) -> Status {
-        match time::timeout(PATIENCE, ask_srvr(server, tls)).await {
-            Ok(Ok(answer)) if answer.contains(NOT_SERVING) => Status::NoQuorum,
-            Ok(Ok(answer)) if answer.contains("Mode: read-only") => Status::ReadOnly,
-            Ok(Ok(answer)) if !answer.is_empty() => Status::Serves,
-            Ok(_) | Err(_) => Status::Silent,
+    pub(crate) async fn ask(runtime: &Handle, server: &str, tls: Option<&Tls>) -> Status {
+        match runtime
+            .timeout(PATIENCE, ask_srvr(runtime, server, tls))
+            .await
+        {
+            Some(Ok(answer)) if answer.contains(NOT_SERVING) => Status::NoQuorum,
+            Some(Ok(answer)) if answer.contains("Mode: read-only") => Status::ReadOnly,
+            Some(Ok(answer)) if !answer.is_empty() => Status::Serves,
+            Some(_) | None => Status::Silent,
         }
     }
 }
 
 /// Asks servers that closed the connection, or did not answer, for their state.
-pub(crate) async fn explain(faults: Vec<ServerFault>, tls: Option<&Tls>) -> Vec<ServerFault> {
+pub(crate) async fn explain(
+    runtime: &Handle,
+    faults: Vec<ServerFault>,
+    tls: Option<&Tls>,
+) -> Vec<ServerFault> {
     let explained = faults.into_iter().map(|fault| async {
         let silent = fault.reason.clone();
         if silent != Reason::Closed && silent != Reason::NoAnswer {
             return fault;
         }
-        let reason = match Status::ask(&fault.server, tls).await {
+        let reason = match Status::ask(runtime, &fault.server, tls).await {
             Status::NoQuorum => Reason::NoQuorum,
             Status::ReadOnly => Reason::ReadOnly,
             Status::Serves if silent == Reason::Closed => Reason::TurnedAway,
@@ -48,8 +55,10 @@ pub(crate) async fn explain(faults: Vec<ServerFault>, tls: Option<&Tls>) -> Vec<
 }
 
 /// The four-letter word `srvr`, which servers answer without a quorum, too.
-async fn ask_srvr(server: &str, tls: Option<&Tls>) -> Result<String, Reason> {
-    let mut link = Open::new(Stream::connect(server, server, tls).await?);
+async fn ask_srvr(runtime: &Handle, server: &str, tls: Option<&Tls>) -> Result<String, Reason> {
+    let addresses = runtime.resolve(server.to_owned()).await;
+    let addresses = addresses.map_err(|error| Reason::of_name(&error))?;
+    let mut link = Open::new(Stream::connect(runtime, server, &addresses, tls).await?);
     link.send(b"srvr");
     let mut status = Vec::new();
     while status.len() < STATUS_BYTES_MAX

@@ -1,39 +1,42 @@
-//! A socket, encrypted or not, that reads and writes without waiting.
+//! A connection to a server, with or without TLS.
 
 use crate::Tls;
 use crate::fault::Reason;
+use crate::runtime::{Handle, Socket};
+use std::future::poll_fn;
 use std::io::{self, Read, Write};
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::task::{Context, Poll};
 use tls::Session;
-use tokio::io::Interest;
-use tokio::net::{TcpStream, ToSocketAddrs};
 
 /// An open connection to a server.
 pub(crate) struct Stream {
-    socket: TcpStream,
+    socket: Box<dyn Socket>,
     session: Option<Session>,
 }
 
 impl Stream {
-    /// Dials the addresses of `server` in turn, and shakes hands if there is TLS.
+    /// Dials the addresses of `server` in turn, and completes the TLS handshake if there is one.
     pub(crate) async fn connect(
+        runtime: &Handle,
         server: &str,
-        addresses: impl ToSocketAddrs,
+        addresses: &[SocketAddr],
         tls: Option<&Tls>,
     ) -> Result<Stream, Reason> {
-        let dialled = async {
-            let socket = TcpStream::connect(addresses).await?;
-            socket.set_nodelay(true)?;
-            Ok(socket)
-        };
-        let socket = dialled.await.map_err(|error| Reason::of_dialling(&error))?;
+        let socket = dial(runtime, addresses).await;
+        let mut socket = socket.map_err(|error| Reason::of_dialling(&error))?;
         let Some(tls) = tls else {
             let session = None;
             return Ok(Stream { socket, session });
         };
         let session = tls.session(server);
         let mut session = session.map_err(|error| Reason::Tls(error.to_string()))?;
-        let shaken = shake_hands(&mut session, &socket).await;
-        shaken.map_err(|error| Reason::Tls(error.to_string()))?;
+        let handshake =
+            poll_fn(|cx| to_poll(session.shake_hands(&mut NonBlocking(&mut *socket, cx))));
+        handshake
+            .await
+            .map_err(|error| Reason::Tls(error.to_string()))?;
         let session = Some(session);
         Ok(Stream { socket, session })
     }
@@ -42,68 +45,78 @@ impl Stream {
         self.session.is_some()
     }
 
-    /// Reads what has arrived: 0 at the end, `WouldBlock` when nothing has.
-    pub(crate) fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        match &mut self.session {
-            None => self.socket.try_read(buffer),
-            Some(session) => session.read(&mut Socket(&self.socket), buffer),
-        }
+    /// Reads what has arrived; 0 means the end of the stream.
+    pub(crate) fn poll_read(
+        &mut self,
+        cx: &mut Context<'_>,
+        buffer: &mut [u8],
+    ) -> Poll<io::Result<usize>> {
+        let mut socket = NonBlocking(&mut *self.socket, cx);
+        to_poll(match &mut self.session {
+            None => socket.read(buffer),
+            Some(session) => session.read(&mut socket, buffer),
+        })
     }
 
-    /// Writes as much as the socket takes now.
-    pub(crate) fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match &mut self.session {
-            None => self.socket.try_write(bytes),
-            Some(session) => session.write(&mut Socket(&self.socket), bytes),
-        }
+    /// Writes as much as the socket accepts now.
+    pub(crate) fn poll_write(
+        &mut self,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        let mut socket = NonBlocking(&mut *self.socket, cx);
+        to_poll(match &mut self.session {
+            None => socket.write(bytes),
+            Some(session) => session.write(&mut socket, bytes),
+        })
     }
 
     /// Whether encrypted bytes wait for the socket.
     pub(crate) fn is_unsent(&self) -> bool {
         self.session.as_ref().is_some_and(Session::is_unsent)
     }
-
-    /// Waits until there is something to read or, where `writes` is set, room to write.
-    pub(crate) async fn ready(&self, writes: bool) -> io::Result<()> {
-        ready(&self.socket, writes).await
-    }
 }
 
-async fn shake_hands(session: &mut Session, socket: &TcpStream) -> io::Result<()> {
-    loop {
-        match session.shake_hands(&mut Socket(socket)) {
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                ready(socket, session.is_unsent()).await?;
-            }
-            done => return done,
+async fn dial(runtime: &Handle, addresses: &[SocketAddr]) -> io::Result<Box<dyn Socket>> {
+    let mut last_error = io::Error::other("the host name resolves to no address");
+    for address in addresses {
+        match runtime.connect(*address).await {
+            Ok(socket) => return Ok(socket),
+            Err(error) => last_error = error,
         }
     }
+    Err(last_error)
 }
 
-async fn ready(socket: &TcpStream, writes: bool) -> io::Result<()> {
-    let interest = if writes {
-        Interest::READABLE | Interest::WRITABLE
-    } else {
-        Interest::READABLE
-    };
-    socket.ready(interest).await.map(|_| ())
-}
+/// An async socket as TLS expects it. After `WouldBlock`, the task is woken when the socket is ready.
+struct NonBlocking<'a, 'b>(&'a mut dyn Socket, &'a mut Context<'b>);
 
-/// The socket as a session wants it.
-struct Socket<'a>(&'a TcpStream);
-
-impl Read for Socket<'_> {
+impl Read for NonBlocking<'_, '_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.0.try_read(buffer)
+        from_poll(Pin::new(&mut *self.0).poll_read(self.1, buffer))
     }
 }
 
-impl Write for Socket<'_> {
+impl Write for NonBlocking<'_, '_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.try_write(bytes)
+        from_poll(Pin::new(&mut *self.0).poll_write(self.1, bytes))
     }
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
+    }
+}
+
+fn from_poll<T>(poll: Poll<io::Result<T>>) -> io::Result<T> {
+    match poll {
+        Poll::Ready(result) => result,
+        Poll::Pending => Err(io::ErrorKind::WouldBlock.into()),
+    }
+}
+
+fn to_poll<T>(result: io::Result<T>) -> Poll<io::Result<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::WouldBlock => Poll::Pending,
+        result => Poll::Ready(result),
     }
 }

@@ -3,12 +3,12 @@
 use super::Client;
 use crate::driver::{Command, Driver, Known};
 use crate::error::ConnectError;
+use crate::runtime::Handle;
 use crate::{Addresses, ConnectSettings, ServerList};
 use client_core::{Auth, Chroot, ConnectionState, End, Roster};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc, watch};
 use zk_types::Instant;
 
@@ -20,7 +20,7 @@ pub(super) struct Origin {
     roster: watch::Sender<Roster>,
     settings: ConnectSettings,
     /// The runtime of the session's task.
-    runtime: Handle,
+    pub(super) runtime: Handle,
     /// The identities of the settings, and those that were proven later.
     auths: Mutex<Vec<Auth>>,
     next: Mutex<Option<Next>>,
@@ -86,14 +86,15 @@ impl Client {
 
     /// Begins another session with the same servers and settings, for a program whose session has ended. The new client
     /// looks for a server in the background. It proves the identities of [`Client::add_auth`], too, unless this session
-    /// ended because one was refused. Its task runs in the current runtime, or else in the runtime of this session.
+    /// ended because one was refused. It uses this session's [runtime](crate::runtime); with tokio, it prefers
+    /// the caller's.
     #[must_use]
     pub fn new_session(&self) -> Self {
         let mut settings = self.origin.settings.clone();
         if self.session().state != ConnectionState::Over(End::AuthFailed) {
             settings.auths.clone_from(&lock(&self.origin.auths));
         }
-        let runtime = Handle::try_current().unwrap_or_else(|_| self.origin.runtime.clone());
+        let runtime = self.runtime().clone();
         let (addresses, roster) = (self.origin.addresses.clone(), self.origin.roster.clone());
         let origin = Origin::new(addresses, roster, settings, runtime);
         self.beside(Client::run(origin))
@@ -144,21 +145,25 @@ impl Client {
 
     /// Starts the task of a session.
     fn run(mut origin: Origin) -> Client {
-        // The clock of a session is that of its runtime.
         let runtime = origin.runtime.clone();
-        let _entered = runtime.enter();
         let settings = origin.settings.clone();
         let tls = settings.tls.clone();
         let mut core = client_core::Client::new(
             settings.into_config(&origin.addresses),
-            ChaCha8Rng::from_seed(rand::random()),
+            ChaCha8Rng::from_seed(runtime.random_seed()),
         );
         if origin.settings.server_list == ServerList::Members {
             core = core.following_members();
         }
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
-        let (driver, known) = Driver::new(core, origin.roster.clone(), tls.clone(), received);
-        tokio::spawn(driver.run());
+        let (driver, known) = Driver::new(
+            core,
+            runtime.clone(),
+            origin.roster.clone(),
+            tls.clone(),
+            received,
+        );
+        runtime.spawn(driver.run());
         // A session is taken up once.
         origin.settings.session = None;
         Client {

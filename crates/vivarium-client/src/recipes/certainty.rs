@@ -3,9 +3,9 @@
 use super::CROWDED;
 use crate::Client;
 use client_core::{ClientError, ConnectionState};
+use futures::future::{AbortHandle, FutureExt, abortable};
+use std::panic::AssertUnwindSafe;
 use std::time::Duration;
-use tokio::task::AbortHandle;
-use tokio::time;
 use zk_types::{ErrorCode, Instant};
 
 /// The session of a holder, which stays certain as long as the leader answers.
@@ -14,7 +14,7 @@ use zk_types::{ErrorCode, Instant};
 /// session and another client may get the lock.
 pub(super) struct Certainty {
     client: Client,
-    asking: Option<AbortHandle>,
+    asking: Option<AssertUnwindSafe<AbortHandle>>,
 }
 
 impl Certainty {
@@ -29,15 +29,17 @@ impl Certainty {
     pub(super) async fn keep(&mut self) -> Result<(), ClientError> {
         let client = self.client.clone();
         renew(&client).await?;
-        let asking = tokio::spawn(async move {
+        let (asking, handle) = abortable(async move {
             while !matches!(client.session().state, ConnectionState::Over(_)) {
                 let (now, certain_until) = client.certainty();
-                time::sleep(pause(now, certain_until, client.session().timeout)).await;
+                let pause = pause(now, certain_until, client.session().timeout);
+                client.runtime().sleep(pause).await;
                 // Without an answer the session soon counts as uncertain, and the holder need not know more.
                 let _ = renew(&client).await;
             }
         });
-        self.asking = Some(asking.abort_handle());
+        self.client.runtime().spawn(asking.map(drop));
+        self.asking = Some(AssertUnwindSafe(handle));
         Ok(())
     }
 
@@ -90,7 +92,7 @@ pub(super) async fn hear_leader(client: &Client) -> Result<(), ClientError> {
         match client.sync("/").await.map_err(|error| error.cause) {
             Err(
                 ClientError::TooManyRequests { .. } | ClientError::Server(ErrorCode::ThrottledOp),
-            ) => time::sleep(CROWDED).await,
+            ) => client.runtime().sleep(CROWDED).await,
             heard => return heard,
         }
     }

@@ -4,12 +4,12 @@ use super::CachedTree;
 use super::kept_node::KeptNode;
 use super::{ends_session, token};
 use crate::client::values::ValueError;
-use crate::clock::wall_ms;
-use crate::{Client, Error};
+use crate::{Client, Error, runtime};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::UNIX_EPOCH;
 use zk_types::{Acl, ErrorCode};
 
 /// The services below a path. Programs that use Curator's `ServiceDiscovery` with the same base path and its
@@ -107,6 +107,13 @@ impl Instance {
 
 fn nothing<P>() -> Option<P> {
     None
+}
+
+/// Milliseconds since 1970.
+fn wall_ms() -> i64 {
+    let since_1970 = runtime::system_time().duration_since(UNIX_EPOCH);
+    let millis = since_1970.unwrap_or_default().as_millis();
+    i64::try_from(millis).unwrap_or(i64::MAX)
 }
 
 fn dynamic() -> String {

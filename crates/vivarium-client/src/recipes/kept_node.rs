@@ -9,7 +9,6 @@ use recipes::{Presence, Recipe, Seat};
 use std::fmt;
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::time;
 use zk_types::{Acl, ErrorCode};
 
 /// An ephemeral node that exists as long as this program runs. A deleted node is created again. After the end of a
@@ -54,7 +53,7 @@ impl KeptNode {
             seats,
             accepted: None,
         };
-        tokio::spawn(keeper.run());
+        client.runtime().spawn(keeper.run());
         let mut node = KeptNode {
             path: path.to_owned(),
             wish,
@@ -148,6 +147,7 @@ impl Keeper {
                 (seat != known || is_over).then_some((seat, is_over))
             };
             tokio::select! {
+                biased;
                 news = play.until(news) => {
                     let (seat, is_over) = news.unwrap_or((Seat::Failed(ClientError::Closed), true));
                     known = self.tell(seat);
@@ -188,7 +188,9 @@ impl Keeper {
 async fn reach_ensemble(client: &Client) -> Result<(), ClientError> {
     loop {
         match hear_leader(client).await {
-            Err(ClientError::Server(ErrorCode::NotReadOnly)) => time::sleep(WITHOUT_QUORUM).await,
+            Err(ClientError::Server(ErrorCode::NotReadOnly)) => {
+                client.runtime().sleep(WITHOUT_QUORUM).await;
+            }
             reached => return reached,
         }
     }

@@ -9,7 +9,6 @@ use recipes::{Claim, Contender, Place, REVOKE, Recipe, Standing, contenders};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time;
 use zk_types::{Acl, ErrorCode, Zxid};
 
 /// A lock that one client of the ensemble holds at a time. The client that has waited longest is next.
@@ -92,10 +91,8 @@ impl Lock {
     /// # Errors
     /// As [`Lock::acquire`].
     pub async fn acquire_within(&self, patience: Duration) -> Result<Option<LockGuard>, Error> {
-        match time::timeout(patience, self.acquire()).await {
-            Ok(acquired) => acquired.map(Some),
-            Err(_) => Ok(None),
-        }
+        let runtime = self.client.runtime();
+        runtime.timeout(patience, self.acquire()).await.transpose()
     }
 
     /// The names of the holder and of the waiting clients, in the order of the queue.

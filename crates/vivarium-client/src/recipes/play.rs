@@ -11,7 +11,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Notify, watch};
 use tokio::task::unconstrained;
-use tokio::time;
 use zk_types::ErrorCode;
 
 /// A machine that runs as a separate task until its end.
@@ -37,7 +36,7 @@ impl<M: Recipe + Send + 'static> Play<M> {
             forgotten: BTreeSet::new(),
             watches: BTreeMap::new(),
         };
-        tokio::spawn(stage.run());
+        client.runtime().spawn(stage.run());
         Play {
             machine,
             touched,
@@ -103,7 +102,7 @@ impl<M: Recipe> Stage<M> {
                             ) = answer.result
                             {
                                 // The machine repeats the request at once.
-                                time::sleep(CROWDED).await;
+                                client.runtime().sleep(CROWDED).await;
                             }
                             (ask, answer)
                         });

@@ -8,7 +8,6 @@ use client_core::ClientError;
 use recipes::{Pool, Recipe, Tenure};
 use std::fmt;
 use std::time::Duration;
-use tokio::time;
 use zk_types::{Acl, ErrorCode};
 
 /// A number of leases that clients of the ensemble share. The next free lease goes to the client with the longest wait.
@@ -102,10 +101,8 @@ impl Semaphore {
     /// # Errors
     /// As [`Semaphore::acquire`].
     pub async fn acquire_within(&self, patience: Duration) -> Result<Option<Lease>, Error> {
-        match time::timeout(patience, self.acquire()).await {
-            Ok(acquired) => acquired.map(Some),
-            Err(_) => Ok(None),
-        }
+        let runtime = self.client.runtime();
+        runtime.timeout(patience, self.acquire()).await.transpose()
     }
 }
 

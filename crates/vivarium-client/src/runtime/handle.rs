@@ -1,0 +1,121 @@
+//! A shared runtime, and the one that is current on this thread.
+
+use super::Runtime;
+use super::on_tokio::Tokio;
+use futures::future::{self, Either};
+use std::cell::RefCell;
+use std::fmt;
+use std::ops::Deref;
+use std::panic::{RefUnwindSafe, UnwindSafe};
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+use tokio::task::unconstrained;
+
+thread_local! {
+    static CURRENT: RefCell<Option<Handle>> = const { RefCell::new(None) };
+}
+
+#[derive(Clone)]
+pub(crate) struct Handle(Arc<dyn Runtime>);
+
+// As for tokio's handle. Without these, `Client` could not be used within `catch_unwind`.
+impl UnwindSafe for Handle {}
+impl RefUnwindSafe for Handle {}
+
+impl Handle {
+    pub(super) fn new(runtime: Arc<dyn Runtime>) -> Handle {
+        Handle(runtime)
+    }
+
+    pub(crate) fn current() -> Handle {
+        let scoped = CURRENT.with_borrow(Clone::clone);
+        scoped.unwrap_or_else(|| Handle(Arc::new(Tokio::current())))
+    }
+
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.0.spawn(Box::pin(Scoped::new(self.clone(), task)));
+    }
+
+    pub(crate) async fn sleep(&self, duration: Duration) {
+        match self.now().checked_add(duration) {
+            Some(deadline) => self.sleep_until(deadline).await,
+            None => future::pending().await,
+        }
+    }
+
+    pub(crate) async fn timeout<F: Future>(
+        &self,
+        duration: Duration,
+        future: F,
+    ) -> Option<F::Output> {
+        // The timer must fire even if the future keeps using up the task's budget on tokio.
+        let timer = pin!(unconstrained(self.sleep(duration)));
+        match future::select(pin!(future), timer).await {
+            Either::Left((output, _)) => Some(output),
+            Either::Right(((), _)) => None,
+        }
+    }
+
+    /// Makes this runtime current until the guard is dropped.
+    fn enter(&self) -> Entered {
+        // A future may be dropped while the thread's locals are being destroyed.
+        let outer = CURRENT.try_with(|current| current.replace(Some(self.clone())));
+        Entered(outer.ok().flatten())
+    }
+}
+
+impl Deref for Handle {
+    type Target = dyn Runtime;
+
+    fn deref(&self) -> &Self::Target {
+        &*self.0
+    }
+}
+
+impl fmt::Debug for Handle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Runtime")
+    }
+}
+
+/// Restores the runtime that was current before.
+struct Entered(Option<Handle>);
+
+impl Drop for Entered {
+    fn drop(&mut self) {
+        let _ = CURRENT.try_with(|current| current.replace(self.0.take()));
+    }
+}
+
+/// A future that is polled and dropped with a runtime as the current one.
+pub(super) struct Scoped<F> {
+    runtime: Handle,
+    /// `None` only while it is dropped.
+    future: Option<Pin<Box<F>>>,
+}
+
+impl<F> Scoped<F> {
+    pub(super) fn new(runtime: Handle, future: F) -> Self {
+        let future = Some(Box::pin(future));
+        Scoped { runtime, future }
+    }
+}
+
+impl<F: Future> Future for Scoped<F> {
+    type Output = F::Output;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
+        let _entered = self.runtime.enter();
+        let future = self.future.as_mut().expect("it has not been dropped");
+        future.as_mut().poll(cx)
+    }
+}
+
+impl<F> Drop for Scoped<F> {
+    fn drop(&mut self) {
+        let _entered = self.runtime.enter();
+        self.future = None;
+    }
+}

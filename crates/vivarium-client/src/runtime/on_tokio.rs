@@ -1,0 +1,96 @@
+//! The default runtime.
+
+use super::{Runtime, Socket};
+use futures::future::BoxFuture;
+use futures::io::{AsyncRead, AsyncWrite};
+use std::io;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use std::time::Instant;
+use tokio::io::{AsyncRead as _, AsyncWrite as _, ReadBuf};
+use tokio::net::{TcpStream, lookup_host};
+use tokio::runtime::{EnterGuard, Handle};
+
+/// The caller's tokio runtime, or else the one in which this was created.
+pub(super) struct Tokio {
+    fallback: Option<Handle>,
+}
+
+impl Tokio {
+    pub(super) fn current() -> Tokio {
+        let fallback = Handle::try_current().ok();
+        Tokio { fallback }
+    }
+
+    fn enter(&self) -> Option<EnterGuard<'_>> {
+        let is_outside = Handle::try_current().is_err_and(|error| error.is_missing_context());
+        self.fallback
+            .as_ref()
+            .filter(|_| is_outside)
+            .map(Handle::enter)
+    }
+}
+
+impl Runtime for Tokio {
+    fn spawn(&self, task: BoxFuture<'static, ()>) {
+        let _entered = self.enter();
+        tokio::spawn(task);
+    }
+
+    fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {
+        let _entered = self.enter();
+        Box::pin(tokio::time::sleep_until(deadline.into()))
+    }
+
+    fn resolve(&self, server: String) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>> {
+        Box::pin(async move { Ok(lookup_host(server).await?.collect()) })
+    }
+
+    fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<Box<dyn Socket>>> {
+        Box::pin(async move {
+            let stream = TcpStream::connect(address).await?;
+            stream.set_nodelay(true)?;
+            Ok(Box::new(Compat(stream)) as Box<dyn Socket>)
+        })
+    }
+
+    /// A test may have paused tokio's clock.
+    fn now(&self) -> Instant {
+        let _entered = self.enter();
+        tokio::time::Instant::now().into_std()
+    }
+}
+
+/// A tokio socket with the I/O traits of the crate `futures`.
+struct Compat(TcpStream);
+
+impl AsyncRead for Compat {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut [u8],
+    ) -> Poll<io::Result<usize>> {
+        let mut buffer = ReadBuf::new(buffer);
+        ready!(Pin::new(&mut self.0).poll_read(cx, &mut buffer))?;
+        Poll::Ready(Ok(buffer.filled().len()))
+    }
+}
+
+impl AsyncWrite for Compat {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.0).poll_write(cx, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_flush(cx)
+    }
+
+    fn poll_close(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_shutdown(cx)
+    }
+}
