@@ -1,0 +1,182 @@
+//! An application's process: an executor whose sockets and timers are simulated.
+
+use crate::runtime::{Request, SimRuntime, SocketEnd};
+use futures::channel::oneshot;
+use futures::future::LocalBoxFuture;
+use sim_core::internal::{Environment, Event, Port, SocketId};
+use std::collections::BTreeMap;
+use std::mem;
+use std::sync::Arc;
+use std::task::{Context, Wake, Waker};
+use std::time::Instant;
+use tokio::task::unconstrained;
+use vivarium_client::runtime::{self, Runtime};
+
+/// Computing takes no simulated time, so an application that never waits would stop the clock.
+const POLLS_PER_BATCH_MAX: u32 = 250_000;
+
+pub(crate) struct Process {
+    machine: usize,
+    runtime: SimRuntime,
+    tasks: BTreeMap<u64, (LocalBoxFuture<'static, ()>, Waker)>,
+    timers: BTreeMap<(Instant, u64), oneshot::Sender<()>>,
+    sockets: BTreeMap<SocketId, SocketEnd>,
+    /// Numbers tasks and timers.
+    last_id: u64,
+    /// The number of writes to sockets so far.
+    sends: u64,
+}
+
+impl Process {
+    pub(crate) fn new(machine: usize, runtime: SimRuntime) -> Process {
+        Process {
+            machine,
+            runtime,
+            tasks: BTreeMap::new(),
+            timers: BTreeMap::new(),
+            sockets: BTreeMap::new(),
+            last_id: 0,
+            sends: 0,
+        }
+    }
+
+    pub(crate) fn spawn(&mut self, task: LocalBoxFuture<'static, ()>) {
+        self.last_id += 1;
+        let (runtime, id) = (self.runtime.clone(), self.last_id);
+        // Within `#[tokio::test]`, tokio's channels would use up the budget of the test's task, which never yields.
+        let task = unconstrained(runtime::scope(Arc::new(runtime.clone()), task));
+        let waker = Waker::from(Arc::new(TaskWaker { runtime, id }));
+        waker.wake_by_ref();
+        self.tasks.insert(id, (Box::pin(task), waker));
+    }
+
+    pub(crate) fn sends(&self) -> u64 {
+        self.sends
+    }
+
+    /// Whether it has something to do, perhaps because another machine's task woke one of its own.
+    pub(crate) fn has_work(&self) -> bool {
+        let mailbox = self.runtime.mailbox();
+        !mailbox.ready.is_empty() || mailbox.requests.as_ref().is_some_and(|it| !it.is_empty())
+    }
+
+    pub(crate) fn handle(&mut self, event: Event, environment: &mut Environment) {
+        // A task that has dropped its end of a channel has also asked to close the socket.
+        match event {
+            Event::Connected(id) => {
+                if let Some(connected) = self
+                    .sockets
+                    .get_mut(&id)
+                    .and_then(|end| end.connected.take())
+                {
+                    let _ = connected.send(());
+                }
+            }
+            Event::Bytes(id, bytes) => {
+                if let Some(end) = self.sockets.get(&id) {
+                    let _ = end.incoming.unbounded_send(Ok(bytes));
+                }
+            }
+            Event::Closed(id) => drop(self.sockets.remove(&id)),
+            Event::BatchEnd => self.run(environment),
+            Event::Start
+            | Event::Stop
+            | Event::Timeout
+            | Event::Accepted(_)
+            | Event::Sent(..)
+            | Event::DiskDone { .. } => {}
+        }
+    }
+
+    /// Polls tasks, in an order that the seed decides, until all are waiting.
+    fn run(&mut self, environment: &mut Environment) {
+        let now = self.runtime.now();
+        for _ in 0..POLLS_PER_BATCH_MAX {
+            self.serve_requests(environment);
+            let next_timer = self.fire_timers(now);
+            let Some(id) = self.pick_ready_task() else {
+                let deadline = next_timer.map(|at| environment.instant(self.machine) + (at - now));
+                return environment.set_timer(self.machine, deadline);
+            };
+            if let Some((task, waker)) = self.tasks.get_mut(&id)
+                && task
+                    .as_mut()
+                    .poll(&mut Context::from_waker(waker))
+                    .is_ready()
+            {
+                self.tasks.remove(&id);
+            }
+        }
+        panic!(
+            "the application on machine {} is in a busy loop: it was polled {POLLS_PER_BATCH_MAX} times without waiting for the network or \
+             a timer; check for a loop that retries on an expired session",
+            self.machine
+        );
+    }
+
+    fn pick_ready_task(&self) -> Option<u64> {
+        let mailbox = &mut *self.runtime.mailbox();
+        let (first, last) = (*mailbox.ready.first()?, *mailbox.ready.last()?);
+        let id = *mailbox
+            .ready
+            .range(mailbox.rng.range(first, last)..)
+            .next()?;
+        mailbox.ready.take(&id)
+    }
+
+    fn serve_requests(&mut self, environment: &mut Environment) {
+        let requests = self.runtime.mailbox().requests.as_mut().map(mem::take);
+        for request in requests.into_iter().flatten() {
+            match request {
+                Request::Spawn(task) => self.spawn(task),
+                Request::Timer(deadline, sender) => {
+                    self.last_id += 1;
+                    self.timers.insert((deadline, self.last_id), sender);
+                }
+                Request::Dial { id, server, end } => {
+                    self.sockets.insert(id, end);
+                    environment.dial(self.machine, id, server, Port::Client);
+                }
+                Request::Send(id, bytes) => {
+                    self.sends += 1;
+                    environment.send(self.machine, id, bytes);
+                }
+                Request::Close(id) => {
+                    self.sockets.remove(&id);
+                    environment.close(self.machine, id);
+                }
+            }
+        }
+    }
+
+    /// Fires the timers that are due, and returns the next deadline that a task still waits for.
+    fn fire_timers(&mut self, now: Instant) -> Option<Instant> {
+        loop {
+            let timer = self.timers.first_entry()?;
+            let (deadline, _) = *timer.key();
+            if deadline > now && !timer.get().is_canceled() {
+                return Some(deadline);
+            }
+            let _ = timer.remove().send(());
+        }
+    }
+}
+
+impl Drop for Process {
+    /// Queued tasks refer to the mailbox that holds them, and would never be freed.
+    fn drop(&mut self) {
+        let requests = self.runtime.mailbox().requests.take();
+        drop(requests);
+    }
+}
+
+struct TaskWaker {
+    runtime: SimRuntime,
+    id: u64,
+}
+
+impl Wake for TaskWaker {
+    fn wake(self: Arc<Self>) {
+        self.runtime.mailbox().ready.insert(self.id);
+    }
+}

@@ -1,0 +1,224 @@
+//! The runtime that an application's tasks see. It only queues requests, which their process carries out.
+
+use crate::addresses::client_address;
+use futures::channel::{mpsc, oneshot};
+use futures::future::{self, BoxFuture, FutureExt};
+use futures::io::{AsyncRead, AsyncWrite};
+use futures::stream::{IntoAsyncRead, TryStreamExt};
+use sim_core::internal::{Rng, START_WALL_MS, SocketId};
+use std::collections::BTreeSet;
+use std::io;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use vivarium_client::runtime::{Runtime, Socket};
+
+/// The simulated time, shared by all applications.
+pub(crate) struct Clock {
+    /// An `Instant` can only be made from the real clock. Differences between instants do not depend on it.
+    origin: Instant,
+    micros: AtomicU64,
+}
+
+impl Clock {
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "only differences from this instant matter"
+    )]
+    pub(crate) fn new() -> Clock {
+        Clock {
+            origin: Instant::now(),
+            micros: AtomicU64::new(0),
+        }
+    }
+
+    pub(crate) fn set(&self, micros: u64) {
+        self.micros.store(micros, Ordering::Relaxed);
+    }
+
+    pub(crate) fn elapsed(&self) -> Duration {
+        Duration::from_micros(self.micros.load(Ordering::Relaxed))
+    }
+
+    pub(crate) fn now(&self) -> Instant {
+        self.origin + self.elapsed()
+    }
+}
+
+/// What a task asks of its process.
+pub(crate) enum Request {
+    Spawn(BoxFuture<'static, ()>),
+    Timer(Instant, oneshot::Sender<()>),
+    Dial {
+        id: SocketId,
+        server: usize,
+        end: SocketEnd,
+    },
+    Send(SocketId, Vec<u8>),
+    Close(SocketId),
+}
+
+/// The process's side of a socket. Dropping it fails the dial, or ends the stream.
+pub(crate) struct SocketEnd {
+    pub(crate) connected: Option<oneshot::Sender<()>>,
+    pub(crate) incoming: mpsc::UnboundedSender<io::Result<Vec<u8>>>,
+}
+
+/// What the tasks of one process share with it.
+pub(crate) struct Mailbox {
+    /// `None` once the process is gone.
+    pub(crate) requests: Option<Vec<Request>>,
+    /// The tasks that were woken. A set, because tokio's channels wake their waiters in a random order.
+    pub(crate) ready: BTreeSet<u64>,
+    pub(crate) rng: Rng,
+    sockets: u64,
+}
+
+/// The runtime of one process.
+#[derive(Clone)]
+pub(crate) struct SimRuntime {
+    clock: Arc<Clock>,
+    servers: usize,
+    mailbox: Arc<Mutex<Mailbox>>,
+}
+
+impl SimRuntime {
+    pub(crate) fn new(clock: Arc<Clock>, servers: usize, rng: Rng) -> SimRuntime {
+        let mailbox = Arc::new(Mutex::new(Mailbox {
+            requests: Some(Vec::new()),
+            ready: BTreeSet::new(),
+            rng,
+            sockets: 0,
+        }));
+        SimRuntime {
+            clock,
+            servers,
+            mailbox,
+        }
+    }
+
+    /// Do not drop a task or a channel while holding the guard: their destructors and wakers need it.
+    pub(crate) fn mailbox(&self) -> MutexGuard<'_, Mailbox> {
+        self.mailbox.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn request(&self, request: Request) {
+        if let Some(requests) = &mut self.mailbox().requests {
+            requests.push(request);
+        }
+    }
+}
+
+impl Runtime for SimRuntime {
+    fn spawn(&self, task: BoxFuture<'static, ()>) {
+        self.request(Request::Spawn(task));
+    }
+
+    fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {
+        let (sender, fired) = oneshot::channel();
+        self.request(Request::Timer(deadline, sender));
+        Box::pin(async {
+            if fired.await.is_err() {
+                // The timers of a dead process never fire.
+                future::pending::<()>().await;
+            }
+        })
+    }
+
+    fn resolve(&self, server: String) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>> {
+        let unknown =
+            |_| io::Error::other("a simulation has no DNS; use Simulation::connect_string");
+        future::ready(server.parse().map(|address| vec![address]).map_err(unknown)).boxed()
+    }
+
+    fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<Box<dyn Socket>>> {
+        let Some(server) = (0..self.servers).find(|server| client_address(*server) == address)
+        else {
+            let why = "no simulated server has this address; use Simulation::connect_string";
+            return future::err(io::Error::other(why)).boxed();
+        };
+        let id = {
+            let mut mailbox = self.mailbox();
+            mailbox.sockets += 1;
+            SocketId::Client(mailbox.sockets)
+        };
+        let (connected, is_connected) = oneshot::channel();
+        let (incoming, bytes) = mpsc::unbounded();
+        let end = SocketEnd {
+            connected: Some(connected),
+            incoming,
+        };
+        self.request(Request::Dial { id, server, end });
+        let socket = SimSocket {
+            id,
+            bytes: bytes.into_async_read(),
+            runtime: self.clone(),
+        };
+        Box::pin(async move {
+            match is_connected.await {
+                Ok(()) => Ok(Box::new(socket) as Box<dyn Socket>),
+                Err(_) => Err(io::ErrorKind::ConnectionRefused.into()),
+            }
+        })
+    }
+
+    fn now(&self) -> Instant {
+        self.clock.now()
+    }
+
+    fn system_time(&self) -> SystemTime {
+        UNIX_EPOCH + Duration::from_millis(START_WALL_MS.unsigned_abs()) + self.clock.elapsed()
+    }
+
+    fn random_seed(&self) -> [u8; 32] {
+        let mut seed = [0; 32];
+        self.mailbox().rng.fill(&mut seed);
+        seed
+    }
+}
+
+/// A connection to a server's client port. Writes never block.
+struct SimSocket {
+    id: SocketId,
+    bytes: IntoAsyncRead<mpsc::UnboundedReceiver<io::Result<Vec<u8>>>>,
+    runtime: SimRuntime,
+}
+
+impl AsyncRead for SimSocket {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut [u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.bytes).poll_read(cx, buffer)
+    }
+}
+
+impl AsyncWrite for SimSocket {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        _: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        self.runtime.request(Request::Send(self.id, bytes.to_vec()));
+        Poll::Ready(Ok(bytes.len()))
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_close(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.runtime.request(Request::Close(self.id));
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl Drop for SimSocket {
+    fn drop(&mut self) {
+        self.runtime.request(Request::Close(self.id));
+    }
+}

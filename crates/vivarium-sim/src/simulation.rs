@@ -1,0 +1,257 @@
+//! A simulated ensemble and its applications.
+
+mod random_faults;
+
+use crate::addresses::client_address;
+use crate::process::Process;
+use crate::runtime::{Clock, SimRuntime};
+use crate::server::Server;
+use futures::future::{FutureExt, LocalBoxFuture};
+use replica::Replica;
+use sim_core::Fault;
+use sim_core::internal::{Environment, Event, Micros, Rng};
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+use zab_core::Role;
+
+/// How much simulated time may pass in a method that waits.
+const WAIT_MAX: Duration = Duration::from_secs(600);
+
+/// A ZooKeeper ensemble and applications that use it, all on the current thread and in simulated time.
+///
+/// The seed decides everything: latencies, the order of tasks, random faults, and the random numbers of servers and
+/// clients. If the thread panics, dropping the simulation prints the seed and the faults so far.
+pub struct Simulation {
+    seed: u64,
+    environment: Environment,
+    clock: Arc<Clock>,
+    rng: Rng,
+    servers: Vec<Server>,
+    /// By machine.
+    applications: BTreeMap<usize, Application>,
+    /// The machine of [`Simulation::block_on`].
+    test_machine: Option<usize>,
+}
+
+type Main = dyn FnMut() -> LocalBoxFuture<'static, ()>;
+
+struct Application {
+    main: Rc<RefCell<Main>>,
+    has_returned: Rc<Cell<bool>>,
+    process: Option<Process>,
+}
+
+impl Simulation {
+    /// Starts an ensemble on the machines `0..servers`, and runs until every server serves.
+    ///
+    /// # Panics
+    /// If `servers` is 0.
+    pub fn new(seed: u64, servers: usize) -> Simulation {
+        assert!(servers > 0, "an ensemble needs at least one server");
+        let mut simulation = Simulation {
+            seed,
+            environment: Environment::new(seed, servers),
+            clock: Arc::new(Clock::new()),
+            rng: Rng::new(seed, 1, 0),
+            servers: (0..servers).map(|it| Server::new(it, servers)).collect(),
+            applications: BTreeMap::new(),
+            test_machine: None,
+        };
+        simulation.wait_until_serving();
+        simulation
+    }
+
+    /// The connect string for [`vivarium_client::Client::open`].
+    pub fn connect_string(&self) -> String {
+        let addresses = (0..self.servers.len()).map(|it| client_address(it).to_string());
+        addresses.collect::<Vec<_>>().join(",")
+    }
+
+    /// Starts an application on a new machine, and returns the machine's number for use in a [`Fault`].
+    ///
+    /// A crash drops all of the application's tasks. `main` is called again when the machine restarts, unless its
+    /// future has completed. A panic in any task fails the test.
+    pub fn spawn<F>(&mut self, mut main: impl FnMut() -> F + 'static) -> usize
+    where
+        F: Future<Output = ()> + 'static,
+    {
+        let machine = self.environment.add_machine();
+        let application = Application {
+            main: Rc::new(RefCell::new(move || main().boxed_local())),
+            has_returned: Rc::default(),
+            process: None,
+        };
+        self.applications.insert(machine, application);
+        machine
+    }
+
+    /// Runs the simulation until `future` completes. Use it to prepare znodes and to check results. The future runs on
+    /// a machine of its own, which random faults spare.
+    ///
+    /// # Panics
+    /// If it takes more than ten simulated minutes.
+    pub fn block_on<T: 'static>(&mut self, future: impl Future<Output = T> + 'static) -> T {
+        let machine = self.test_machine.unwrap_or_else(|| self.spawn(async || ()));
+        self.test_machine = Some(machine);
+        self.wait("the test's machine to start", |it| {
+            it.applications[&machine].process.is_some()
+        });
+        let output = Rc::new(RefCell::new(None));
+        let slot = Rc::clone(&output);
+        let task = Box::pin(async move { drop(slot.replace(Some(future.await))) });
+        let process = self
+            .applications
+            .get_mut(&machine)
+            .and_then(|it| it.process.as_mut());
+        process.expect("it has started").spawn(task);
+        self.wait("the future of block_on", |_| output.borrow().is_some());
+        output.take().expect("the future has completed")
+    }
+
+    /// Lets simulated time pass.
+    pub fn run_for(&mut self, duration: Duration) {
+        self.run_until(self.after(duration), &|_| false);
+    }
+
+    /// Inflicts a fault now. Returns false if it was skipped because it does not apply.
+    ///
+    /// To expire an application's sessions, pause or isolate its machine for longer than the session timeout.
+    ///
+    /// # Panics
+    /// If the fault names a machine that does not exist.
+    pub fn inflict(&mut self, fault: Fault) -> bool {
+        let applies = self.environment.inflict(fault);
+        self.run_for(Duration::ZERO);
+        applies
+    }
+
+    /// Ends all faults, and runs until every server serves.
+    pub fn settle(&mut self) {
+        self.inflict(Fault::Heal);
+        self.wait_until_serving();
+    }
+
+    /// The machine of the server that leads the latest epoch, if any does.
+    pub fn leader(&self) -> Option<usize> {
+        let epoch = |(machine, server): (usize, &Server)| {
+            let Role::Leading { epoch } = server.replica()?.role() else {
+                return None;
+            };
+            Some((epoch, machine))
+        };
+        let leaders = self.servers.iter().enumerate().filter_map(epoch);
+        leaders.max().map(|(_, machine)| machine)
+    }
+
+    /// A hash of all network traffic so far, and its timing. If two runs of one seed differ in it, the application has
+    /// a source of nondeterminism.
+    pub fn trace_hash(&self) -> u64 {
+        self.environment.trace_hash()
+    }
+
+    fn after(&self, duration: Duration) -> Micros {
+        let micros = u64::try_from(duration.as_micros()).unwrap_or(u64::MAX);
+        self.environment.now().saturating_add(micros)
+    }
+
+    fn wait_until_serving(&mut self) {
+        let serves = |server: &Server| server.replica().is_some_and(Replica::is_serving);
+        self.wait("all servers to serve", |it| it.servers.iter().all(serves));
+    }
+
+    fn wait(&mut self, what: &str, is_done: impl Fn(&Simulation) -> bool) {
+        self.run_until(self.after(WAIT_MAX), &is_done);
+        let seconds = WAIT_MAX.as_secs();
+        assert!(
+            is_done(self),
+            "timed out after {seconds} simulated seconds waiting for {what}"
+        );
+    }
+
+    /// Runs until `deadline`, or until `is_done` holds between two batches.
+    fn run_until(&mut self, deadline: Micros, is_done: &dyn Fn(&Simulation) -> bool) {
+        self.wake_applications();
+        let mut is_between_batches = true;
+        while !(is_between_batches && is_done(self))
+            && let Some((machine, event)) = self.environment.next(deadline)
+        {
+            is_between_batches = event == Event::BatchEnd;
+            match self.servers.get_mut(machine) {
+                Some(server) => server.handle(event, &mut self.environment),
+                None => self.handle_application(machine, event),
+            }
+        }
+        self.clock.set(self.environment.now());
+    }
+
+    fn handle_application(&mut self, machine: usize, event: Event) {
+        self.clock.set(self.environment.now());
+        let application = self.applications.get_mut(&machine);
+        let application = application.expect("a machine is a server or an application");
+        let runs_tasks = matches!(event, Event::BatchEnd | Event::Stop);
+        if event == Event::Start {
+            let rng = Rng::new(self.rng.next_u64(), 0, 0);
+            let runtime = SimRuntime::new(Arc::clone(&self.clock), self.servers.len(), rng);
+            application.start(Process::new(machine, runtime));
+        } else if event == Event::Stop {
+            application.process = None;
+        } else if let Some(process) = &mut application.process {
+            process.handle(event, &mut self.environment);
+        }
+        if runs_tasks {
+            self.wake_applications();
+        }
+    }
+
+    /// Tasks of different machines can wake each other through channels that the test has given them.
+    fn wake_applications(&mut self) {
+        for (machine, application) in &self.applications {
+            if self.environment.is_active(*machine)
+                && application.process.as_ref().is_some_and(Process::has_work)
+            {
+                self.environment.wake(*machine);
+            }
+        }
+    }
+
+    fn failure_report(&self) -> String {
+        let (seed, servers) = (self.seed, self.servers.len());
+        let seconds = |micros| Duration::from_micros(micros).as_secs_f64();
+        let mut report = format!(
+            "simulation failed with seed {seed} at {:.3} s; Simulation::new({seed}, {servers}) replays it\n\
+             machines below {servers} are servers, the others are applications",
+            seconds(self.environment.now())
+        );
+        for (at, fault) in self.environment.faults() {
+            let _ = write!(report, "\n{:>10.3} s  {fault}", seconds(*at));
+        }
+        report
+    }
+}
+
+impl Drop for Simulation {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            eprintln!("{}", self.failure_report());
+        }
+    }
+}
+
+impl Application {
+    fn start(&mut self, mut process: Process) {
+        if !self.has_returned.get() {
+            let (main, has_returned) = (Rc::clone(&self.main), Rc::clone(&self.has_returned));
+            // Called within the task, because `main` may use the runtime before it returns its future.
+            process.spawn(Box::pin(async move {
+                let future = main.borrow_mut()();
+                future.await;
+                has_returned.set(true);
+            }));
+        }
+        self.process = Some(process);
+    }
+}

@@ -1,0 +1,116 @@
+//! Faults that the seed chooses.
+
+use super::Simulation;
+use crate::process::Process;
+use crate::server::Server;
+use sim_core::Fault;
+use sim_core::internal::{Micros, SECOND};
+use std::time::Duration;
+
+impl Simulation {
+    /// Lets simulated time pass under random faults of every kind, to servers and to applications. All faults have
+    /// ended when this returns.
+    ///
+    /// Calm periods alternate with one to three overlapping faults. Many outlast the longest session timeout, so
+    /// sessions expire; choose a duration of at least ten timeouts.
+    pub fn run_with_faults(&mut self, duration: Duration) {
+        let end = self.after(duration);
+        let mut timeout = 10 * SECOND;
+        while self.environment.now() < end {
+            let calm = self.rng.range(timeout / 10, timeout);
+            self.pass(calm, end);
+            timeout = self.longest_session_timeout().unwrap_or(timeout);
+            for _ in 0..self.rng.pick(&[1, 1, 2, 3]) {
+                if self.environment.now() < end {
+                    self.inflict_random_fault(end);
+                }
+                let length = if self.rng.percent(40) {
+                    self.rng.range(timeout, timeout * 2)
+                } else {
+                    self.rng.log_uniform(SECOND / 100, timeout)
+                };
+                self.pass(length, end);
+            }
+            self.inflict(Fault::Heal);
+        }
+    }
+
+    fn pass(&mut self, micros: Micros, end: Micros) {
+        self.run_until(end.min(self.environment.now() + micros), &|_| false);
+    }
+
+    fn longest_session_timeout(&self) -> Option<Micros> {
+        let replicas = self.servers.iter().filter_map(Server::replica);
+        let sessions = replicas.flat_map(|replica| replica.sessions().iter());
+        sessions
+            .map(|(_, ms)| u64::from(ms.unsigned_abs()) * 1_000)
+            .max()
+    }
+
+    fn inflict_random_fault(&mut self, end: Micros) {
+        let targets = self
+            .applications
+            .iter()
+            .filter(|(_, it)| !it.has_returned.get());
+        let targets: Vec<usize> = targets.map(|(machine, _)| *machine).collect();
+        let application = (!targets.is_empty()).then(|| self.rng.pick(&targets));
+        if let Some(application) = application.filter(|_| self.rng.percent(50)) {
+            self.wait_for_request(application, end);
+        }
+        let servers = self.servers.len();
+        let leader = self.leader().filter(|_| self.rng.percent(50));
+        let server = leader.unwrap_or_else(|| self.rng.index(servers));
+        // A fault that is listed twice is twice as likely.
+        let fault = match application {
+            Some(machine) if self.rng.percent(50) => self.rng.pick(&[
+                Fault::Pause(machine),
+                Fault::Pause(machine),
+                Fault::Pause(machine),
+                Fault::Isolate(machine),
+                Fault::Isolate(machine),
+                Fault::ResetConnections(machine),
+                Fault::ResetConnections(machine),
+                Fault::Partition(machine, server),
+                Fault::Crash(machine),
+                Fault::PowerLoss(machine),
+            ]),
+            _ if self.rng.percent(5) => {
+                return (0..servers).for_each(|server| _ = self.inflict(Fault::PowerLoss(server)));
+            }
+            _ => {
+                let other = self.rng.index(servers);
+                self.rng.pick(&[
+                    Fault::Isolate(server),
+                    Fault::Isolate(server),
+                    Fault::Isolate(server),
+                    Fault::Partition(server, other),
+                    Fault::Crash(server),
+                    Fault::Crash(server),
+                    Fault::PowerLoss(server),
+                    Fault::Pause(server),
+                    Fault::ResetConnections(server),
+                    Fault::DiskError(server),
+                    Fault::StallDisk(server),
+                    Fault::WipeDisk(server),
+                ])
+            }
+        };
+        self.inflict(fault);
+    }
+
+    /// Runs until a request of this application is probably in flight. A fault at a random time would rarely hit one,
+    /// and so rarely leave the application with an unknown outcome.
+    fn wait_for_request(&mut self, machine: usize, end: Micros) {
+        let sends = |it: &Simulation| {
+            it.applications[&machine]
+                .process
+                .as_ref()
+                .map(Process::sends)
+        };
+        let before = sends(self);
+        let deadline = end.min(self.environment.now() + 2 * SECOND);
+        self.run_until(deadline, &|it| sends(it) != before);
+        let flight = self.rng.log_uniform(100, 20_000);
+        self.pass(flight, end);
+    }
+}

@@ -1,0 +1,277 @@
+//! ZooKeeper's consistency guarantees, as properties that must hold under any sequence of crashes, partitions, pauses
+//! and disk faults. They use only public API, so they also serve as examples.
+
+use futures::future::{join, join_all};
+use futures::{FutureExt, StreamExt};
+use proptest::prelude::*;
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::time::{Duration, Instant, UNIX_EPOCH};
+use vivarium_client::{
+    Acl, Client, ConnectSettings, ConnectionState, CreateMode, Error, ErrorCode, EventKind, runtime,
+};
+use vivarium_sim::{Fault, Simulation};
+
+const SERVERS: usize = 3;
+const CLIENTS: usize = 3;
+const SESSION_TIMEOUT: Duration = Duration::from_secs(4);
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 16, failure_persistence: None, ..ProptestConfig::default() })]
+
+    /// Writes, and reads after a `sync`, take effect in one order, which agrees with real time.
+    #[test]
+    fn writes_are_linearizable(seed: u64, faults in faults()) {
+        writes_are_linearizable_under(seed, &faults);
+    }
+
+    /// A session's pipelined requests take effect in the order in which it sent them, even across reconnects.
+    #[test]
+    fn each_session_is_fifo(seed: u64, faults in faults()) {
+        each_session_is_fifo_under(seed, &faults);
+    }
+
+    /// No two ephemeral sequential znodes ever get the same name, and none outlives its session.
+    #[test]
+    fn ephemeral_names_are_unique(seed: u64, faults in faults()) {
+        ephemeral_names_are_unique_under(seed, &faults);
+    }
+
+    /// A client gets a watch's event before any reply that shows the change.
+    #[test]
+    fn a_watch_fires_before_the_new_data_is_seen(seed: u64, faults in faults()) {
+        a_watch_fires_first_under(seed, &faults);
+    }
+}
+
+/// An operation that succeeded, and the state of the znode that it wrote or read.
+#[derive(Debug)]
+struct Operation {
+    is_write: bool,
+    start: Instant,
+    end: Instant,
+    version: i32,
+    value: Vec<u8>,
+}
+
+fn writes_are_linearizable_under(seed: u64, faults: &[Fault]) {
+    let history = RefCell::new(Vec::<Operation>::new());
+    let record = move |new: Operation| {
+        let mut history = history.borrow_mut();
+        // Versions name the order of the writes, so there is no need to search for one.
+        for old in history.iter() {
+            assert_eq!(
+                old.version == new.version,
+                old.value == new.value,
+                "{old:?} and {new:?}"
+            );
+            let is_in_order = old.version + i32::from(new.is_write) <= new.version;
+            assert!(
+                old.end >= new.start || is_in_order,
+                "{new:?} went back before {old:?}"
+            );
+        }
+        history.push(new);
+    };
+    let values = Cell::new(0_u64);
+    run(seed, faults, async move |client| {
+        let (start, value) = (runtime::now(), next(&values).to_be_bytes().to_vec());
+        client.sync("/node").await?;
+        let node = client.get_data("/node").await?;
+        let (end, version) = (runtime::now(), node.stat.version);
+        record(Operation {
+            is_write: false,
+            start,
+            end,
+            version,
+            value: node.data,
+        });
+        let start = end;
+        let version = client.set_data("/node", &value, None).await?.version;
+        record(Operation {
+            is_write: true,
+            start,
+            end: runtime::now(),
+            version,
+            value,
+        });
+        Ok(())
+    });
+}
+
+fn each_session_is_fifo_under(seed: u64, faults: &[Fault]) {
+    let values = Cell::new(0_u64);
+    // By znode: the latest value that its session knows to be written.
+    let known = RefCell::new(BTreeMap::<String, Vec<u8>>::new());
+    run(seed, faults, async move |client| {
+        client.sync("/").await?;
+        let path = &format!("/node/{}", client.session().id.0);
+        if !known.borrow().contains_key(path) {
+            client.ensure_path(path, &Acl::open()).await?;
+        }
+        let values = [(); 3].map(|()| next(&values).to_be_bytes().to_vec());
+        // All six requests are sent before the first reply arrives.
+        let write_and_read =
+            |value| join(client.set_data(path, value, None), client.get_data(path));
+        let replies = join_all(values.iter().map(Vec::as_slice).map(write_and_read)).await;
+        let mut known = known.borrow_mut();
+        let known = known.entry(path.clone()).or_default();
+        for (value, (written, read)) in values.iter().zip(replies) {
+            if written.is_ok() {
+                known.clone_from(value);
+            }
+            let read = read?.data;
+            assert!(
+                read >= *known,
+                "a read missed an earlier write: {read:?} after {known:?}"
+            );
+            assert!(
+                read <= *value,
+                "a read saw a later write: {read:?} after {value:?}"
+            );
+            *known = read;
+        }
+        Ok(())
+    });
+}
+
+fn ephemeral_names_are_unique_under(seed: u64, faults: &[Fault]) {
+    let names = RefCell::new(BTreeSet::new());
+    let mut simulation = run(seed, faults, async move |client| {
+        let (mode, acl) = (CreateMode::EphemeralSequential, Acl::open());
+        let create = || client.create("/node/n-", b"", mode, &acl);
+        let (first, second) = join(create(), create()).await;
+        for result in [&first, &second] {
+            assert_ne!(
+                result.as_ref().err().and_then(Error::code),
+                Some(ErrorCode::NodeExists)
+            );
+            let Ok(created) = result else { continue };
+            assert!(
+                names.borrow_mut().insert(created.path.clone()),
+                "{} was created twice",
+                created.path
+            );
+            assert_eq!(created.stat.ephemeral_owner, client.session().id);
+        }
+        client.delete(&first?.path, None).await
+    });
+    for machine in SERVERS..SERVERS + CLIENTS {
+        simulation.inflict(Fault::Crash(machine));
+    }
+    simulation.run_for(SESSION_TIMEOUT * 3);
+    let servers = simulation.connect_string();
+    let left = simulation.block_on(async move { start(&servers).get_children("/node").await });
+    assert_eq!(left.unwrap().names, Vec::<String>::new());
+}
+
+fn a_watch_fires_first_under(seed: u64, faults: &[Fault]) {
+    run(seed, faults, async |client| {
+        let reader = client.repeating_reads();
+        let (watched, mut watch) = reader.get_data_and_watch("/node").await?;
+        // Give other clients time to write, and connections time to break.
+        pause().await;
+        if reader.get_data("/node").await?.stat.version == watched.stat.version {
+            client.set_data("/node", b"", None).await?;
+        }
+        let event = watch.next().now_or_never().flatten();
+        assert_eq!(
+            event.map(|event| event.kind),
+            Some(EventKind::NodeDataChanged)
+        );
+        Ok(())
+    });
+}
+
+/// Faults of servers and clients.
+fn faults() -> impl Strategy<Value = Vec<Fault>> {
+    let kinds: [fn(usize) -> Fault; 12] = [
+        Fault::Crash,
+        Fault::PowerLoss,
+        Fault::Pause,
+        Fault::Restart,
+        Fault::Isolate,
+        Fault::Isolate,
+        Fault::ResetConnections,
+        Fault::WipeDisk,
+        Fault::DiskError,
+        Fault::StallDisk,
+        |_| Fault::Heal,
+        |_| Fault::Heal,
+    ];
+    proptest::collection::vec(
+        (0..12_usize, 0..SERVERS + CLIENTS).prop_map(move |(k, m)| kinds[k](m)),
+        0..16,
+    )
+}
+
+/// Lets each client repeat `step` during the faults, and until all succeed again afterwards. `/node` exists.
+fn run(
+    seed: u64,
+    faults: &[Fault],
+    step: impl AsyncFn(&Client) -> Result<(), Error> + 'static,
+) -> Simulation {
+    let mut simulation = Simulation::new(seed, SERVERS);
+    let step = Rc::new(step);
+    let served = Rc::new(RefCell::new(BTreeSet::new()));
+    for number in 0..CLIENTS {
+        let (servers, step, served) = (
+            simulation.connect_string(),
+            Rc::clone(&step),
+            Rc::clone(&served),
+        );
+        simulation.spawn(move || {
+            let (mut client, step, served) =
+                (start(&servers), Rc::clone(&step), Rc::clone(&served));
+            async move {
+                loop {
+                    pause().await;
+                    if step(&client).await.is_ok() {
+                        served.borrow_mut().insert(number);
+                    } else if let ConnectionState::Over(_) = client.session().state {
+                        client = client.new_session();
+                    }
+                }
+            }
+        });
+    }
+    let servers = simulation.connect_string();
+    let created = simulation
+        .block_on(async move { start(&servers).ensure_path("/node", &Acl::open()).await });
+    created.unwrap();
+    for fault in faults {
+        simulation.run_for(Duration::from_secs(1));
+        simulation.block_on(pause());
+        simulation.inflict(*fault);
+    }
+    simulation.run_for(SESSION_TIMEOUT);
+    simulation.settle();
+    served.borrow_mut().clear();
+    let all_are_served = async move {
+        while served.borrow().len() < CLIENTS {
+            pause().await;
+        }
+    };
+    let recovered = simulation.block_on(runtime::timeout(SESSION_TIMEOUT * 10, all_are_served));
+    assert!(recovered.is_some(), "a client still fails after the faults");
+    simulation
+}
+
+fn start(servers: &str) -> Client {
+    let mut settings = ConnectSettings::default();
+    settings.session_timeout = SESSION_TIMEOUT;
+    Client::start(servers, settings).unwrap()
+}
+
+/// Waits until just after the next half second. So requests and faults come in bursts, in which they race each other.
+async fn pause() {
+    let now = runtime::system_time().duration_since(UNIX_EPOCH).unwrap();
+    let micros =
+        500_000 - now.subsec_micros() % 500_000 + 100 * u32::from(runtime::random_seed()[0]);
+    runtime::sleep(Duration::from_micros(micros.into())).await;
+}
+
+fn next(counter: &Cell<u64>) -> u64 {
+    counter.replace(counter.get() + 1)
+}
