@@ -38,3 +38,11 @@ impl Inspector {
             .send(Event::Restore(steps, RestoreCallback(Box::new(done))));
     }
 }
+
+impl Inspector {
+    /// Proposes one batch of restore operations; see [`replica::Replica::restored`].
+    #[deprecated(note = "use `Inspector::submit_restore`")]
+    pub fn restore(&self, steps: Vec<RestoreStep>) {
+        self.submit_restore(steps, |_| {});
+    }
+}

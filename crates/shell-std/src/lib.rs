@@ -5,36 +5,25 @@
 #[cfg(test)]
 extern crate self as shell_std;
 
-mod addresses;
-mod around;
 mod batch;
-mod by_socket;
-mod clock;
 mod closing;
-mod compat;
 mod connection;
-mod descriptors;
-mod encryption;
-mod event;
-mod failure;
-mod file_updates;
 mod handshakes;
 mod inbox;
 mod inspector;
 mod io_threads;
-mod listening;
-mod look;
 mod pair;
 mod queue;
 mod reactor;
 mod server;
-mod server_loop;
-mod settings;
 mod sockets;
-mod starting;
 mod stream;
 mod tokens;
-mod unsent;
+
+use shell_core::{
+    addresses, around, by_socket, clock, compat, descriptors, encryption, event, failure,
+    file_updates, listening, look, server_loop, settings, starting, unsent,
+};
 
 pub use addresses::Addresses;
 pub use around::{Around, Connection, Listener, PeerKerberosDesk, SocketId};

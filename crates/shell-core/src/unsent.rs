@@ -47,7 +47,7 @@ impl Unsent {
     }
 
     /// The socket is full, though it took all bytes: it encrypts them, and keeps the rest itself.
-    pub(crate) fn blocked(&mut self) {
+    pub fn blocked(&mut self) {
         self.full = true;
     }
 

@@ -54,6 +54,6 @@ impl Clock {
 
 /// Waits for a lock, a port or a descriptor that somebody else has: the system announces none of them.
 #[expect(clippy::disallowed_methods, reason = "there is no event to wait for")]
-pub(crate) fn pause(duration: Duration) {
+pub fn pause(duration: Duration) {
     std::thread::sleep(duration);
 }

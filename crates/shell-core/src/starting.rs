@@ -117,15 +117,13 @@ pub struct Recovered {
     pub disk: FileDisk,
 }
 
-pub(crate) fn set_client_port(config: &mut Config, address: SocketAddr) {
+pub fn set_client_port(config: &mut Config, address: SocketAddr) {
     if config.facts.client_port == 0 {
         config.facts.client_port = i32::from(address.port());
     }
 }
 
-pub(crate) fn peer_ports(
-    listen: Option<PeerListen>,
-) -> impl Iterator<Item = (Listener, SocketAddr)> {
+pub fn peer_ports(listen: Option<PeerListen>) -> impl Iterator<Item = (Listener, SocketAddr)> {
     let both = listen.map(|PeerListen { quorum, election }| {
         [
             (Listener::Peer(PeerPort::Quorum), quorum),
@@ -135,7 +133,7 @@ pub(crate) fn peer_ports(
     both.into_iter().flatten()
 }
 
-pub(crate) fn recover_replica(
+pub fn recover_replica(
     settings: Settings,
     directories: &DataDirectories,
     record: Option<&RecordTo>,

@@ -4,11 +4,11 @@
 use crate::around::SocketId;
 use std::hash::{BuildHasherDefault, Hasher};
 
-pub(crate) type BySocket<T> = hashbrown::HashMap<SocketId, T, BuildHasherDefault<IdHasher>>;
+pub type BySocket<T> = hashbrown::HashMap<SocketId, T, BuildHasherDefault<IdHasher>>;
 
 /// The shell counts the ids, so no client chooses where they fall.
 #[derive(Default)]
-pub(crate) struct IdHasher(u64);
+pub struct IdHasher(u64);
 
 impl Hasher for IdHasher {
     fn write(&mut self, bytes: &[u8]) {

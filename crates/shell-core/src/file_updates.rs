@@ -9,16 +9,16 @@ pub type FileWriter = Arc<dyn Fn(&FileUpdate) -> io::Result<()> + Send + Sync>;
 
 /// A file update that is ready to run; see [`crate::Around::update_file`].
 pub struct FileJob {
-    pub(crate) ticket: FileTicket,
-    pub(crate) update: FileUpdate,
-    pub(crate) writer: FileWriter,
+    pub ticket: FileTicket,
+    pub update: FileUpdate,
+    pub writer: FileWriter,
 }
 
 /// The result of a [`FileJob`], for [`crate::ServerLoop::file_updated`].
 #[derive(Debug)]
 pub struct FileOutcome {
-    pub(crate) ticket: FileTicket,
-    pub(crate) result: io::Result<()>,
+    pub ticket: FileTicket,
+    pub result: io::Result<()>,
 }
 
 impl FileJob {

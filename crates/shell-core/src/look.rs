@@ -6,14 +6,14 @@ use std::fmt;
 use zk_types::Zxid;
 
 /// Something to call with the replica.
-pub(crate) struct Look(Box<dyn FnOnce(&Replica) + Send>);
+pub struct Look(Box<dyn FnOnce(&Replica) + Send>);
 
 impl Look {
-    pub(crate) fn new(look: impl FnOnce(&Replica) + Send + 'static) -> Look {
+    pub fn new(look: impl FnOnce(&Replica) + Send + 'static) -> Look {
         Look(Box::new(look))
     }
 
-    pub(crate) fn at(self, replica: &Replica) {
+    pub fn at(self, replica: &Replica) {
         (self.0)(replica);
     }
 }
@@ -25,10 +25,10 @@ impl fmt::Debug for Look {
 }
 
 /// Receives the outcome of a batch of restore operations.
-pub(crate) struct RestoreCallback(pub(crate) Box<dyn FnOnce(Result<Zxid, RestoreError>) + Send>);
+pub struct RestoreCallback(pub Box<dyn FnOnce(Result<Zxid, RestoreError>) + Send>);
 
 impl RestoreCallback {
-    pub(crate) fn call(self, outcome: Result<Zxid, RestoreError>) {
+    pub fn call(self, outcome: Result<Zxid, RestoreError>) {
         (self.0)(outcome);
     }
 }

@@ -32,7 +32,7 @@ impl Port {
     ///
     /// # Errors
     /// When the address is forbidden, or not of this machine.
-    pub(crate) fn take_or_await(which: Listener, address: SocketAddr) -> Result<Port, BindError> {
+    pub fn take_or_await(which: Listener, address: SocketAddr) -> Result<Port, BindError> {
         let bound = match BoundPort::bind(which, address) {
             Err(error) if error.is_in_use() => None,
             bound => Some(bound?),
@@ -44,7 +44,7 @@ impl Port {
     }
 
     /// A port that [`Port::listen`] will bind.
-    pub(crate) fn unbound(which: Listener, address: SocketAddr) -> Port {
+    pub fn unbound(which: Listener, address: SocketAddr) -> Port {
         Port {
             which,
             role: role_of(which),
@@ -56,7 +56,7 @@ impl Port {
 
     /// The same port, and what it takes.
     #[must_use]
-    pub(crate) fn taking(self, accepts: Accepts) -> Port {
+    pub fn taking(self, accepts: Accepts) -> Port {
         let is_secure = self.role == PortRole::Client && accepts == Accepts::Tls;
         let role = if is_secure {
             PortRole::SecureClient
@@ -72,7 +72,7 @@ impl Port {
 
     /// The same port as `observerMasterPort`.
     #[must_use]
-    pub(crate) fn for_observers(self) -> Port {
+    pub fn for_observers(self) -> Port {
         Port {
             role: PortRole::Observer,
             ..self

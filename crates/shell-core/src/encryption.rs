@@ -42,12 +42,12 @@ impl ClientEncryption {
         })
     }
 
-    pub(crate) fn acceptor(&self) -> &Acceptor {
+    pub fn acceptor(&self) -> &Acceptor {
         &self.acceptor
     }
 
     /// Takes changed files into use for new connections; `None` when nothing changed.
-    pub(crate) fn refresh(&mut self) -> Option<Result<(), TlsError>> {
+    pub fn refresh(&mut self) -> Option<Result<(), TlsError>> {
         self.stores.changed(|_| self.acceptor.reload())
     }
 }
@@ -82,7 +82,7 @@ impl PeerEncryption {
         })
     }
 
-    pub(crate) fn acceptor(&self) -> &Acceptor {
+    pub fn acceptor(&self) -> &Acceptor {
         &self.acceptor
     }
 
@@ -92,12 +92,12 @@ impl PeerEncryption {
     }
 
     /// The connector for dialling other servers by TLS.
-    pub(crate) fn connector(&self) -> Option<PeerConnector> {
+    pub fn connector(&self) -> Option<PeerConnector> {
         self.dials.then(|| self.connector.clone())
     }
 
     /// As [`ClientEncryption::refresh`].
-    pub(crate) fn refresh(&mut self) -> Option<Result<(), TlsError>> {
+    pub fn refresh(&mut self) -> Option<Result<(), TlsError>> {
         self.stores.changed(|_| {
             // Without the lock, so that dialling goes on while the files are read.
             let mut connector = self.connector.lock().clone();
@@ -110,10 +110,10 @@ impl PeerEncryption {
 
 /// Connects to other servers by TLS; replaced when the certificates change.
 #[derive(Clone, Debug)]
-pub(crate) struct PeerConnector(Arc<Mutex<Connector>>);
+pub struct PeerConnector(Arc<Mutex<Connector>>);
 
 impl PeerConnector {
-    pub(crate) fn session(&self, host: &str) -> Result<Session, TlsError> {
+    pub fn session(&self, host: &str) -> Result<Session, TlsError> {
         let connector = self.lock().clone();
         connector.session(host)
     }

@@ -4,13 +4,12 @@
 use crate::around::{Around, Listener, PeerKerberosDesk};
 use crate::event::{self, EventSink, ServerEvent};
 use crate::failure::SpawnError;
-use crate::inspector::Inspector;
 use crate::listening::{BindError, BoundPort};
 use crate::server_loop::{Reporter, ServerLoop};
 use crate::settings::{KerberosDesk, PeerListen, ServerSettings};
 use crate::starting::{self, Recovered};
 use recording::{RecordTo, Recorded};
-use replica::{Command, DialAddress, Event, PeerPort, Replica, RestoreStep};
+use replica::{Command, DialAddress, Event, PeerPort, Replica};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
@@ -79,20 +78,20 @@ impl PeerAddress {
 
 /// The deprecated map of addresses, which replaces those of the config file.
 #[derive(Default)]
-pub(crate) struct PeerOverrides {
+pub struct PeerOverrides {
     peers: BTreeMap<ServerId, PeerAddress>,
     observer_port: Option<u16>,
 }
 
 impl PeerOverrides {
-    pub(crate) fn of(settings: &ServerSettings) -> PeerOverrides {
+    pub fn of(settings: &ServerSettings) -> PeerOverrides {
         PeerOverrides {
             peers: settings.peers.clone(),
             observer_port: settings.observer_port,
         }
     }
 
-    pub(crate) fn apply(
+    pub fn apply(
         &self,
         replica: &Replica,
         (to, port): (ServerId, PeerPort),
@@ -254,13 +253,13 @@ fn only_notices(mut notices: NoticeSink) -> ReportSink {
 
 impl ServerSettings {
     /// Passes an event to [`ServerSettings::events`] and to the deprecated sink.
-    pub(crate) fn report(&mut self, event: ServerEvent) {
+    pub fn report(&mut self, event: ServerEvent) {
         (self.events)(&event);
         (self.reports)(event.into());
     }
 
     /// Takes both sinks out of the settings.
-    pub(crate) fn take_reporter(&mut self) -> Reporter {
+    pub fn take_reporter(&mut self) -> Reporter {
         let mut events: EventSink = mem::replace(&mut self.events, Box::new(|_| {}));
         let mut reports = mem::replace(&mut self.reports, Box::new(|_| {}));
         Box::new(move |event| {
@@ -364,13 +363,5 @@ impl<A: Around> ServerLoop<A> {
         let mut reporter = mem::replace(&mut self.reporter, Box::new(|_| {}));
         let notices = move |notice| reporter(Report::Notice(notice).into());
         (self.into_io(), Box::new(notices))
-    }
-}
-
-impl Inspector {
-    /// Proposes one batch of restore operations; see [`replica::Replica::restored`].
-    #[deprecated(note = "use `Inspector::submit_restore`")]
-    pub fn restore(&self, steps: Vec<RestoreStep>) {
-        self.submit_restore(steps, |_| {});
     }
 }

@@ -32,10 +32,10 @@ pub struct ServerLoop<A: Around> {
     around: A,
     /// The time of this batch.
     now: (Instant, WallTime),
-    pub(crate) reporter: Reporter,
-    pub(crate) kerberos: Option<KerberosDesk>,
-    pub(crate) peer_kerberos: Option<PeerKerberosDesk>,
-    pub(crate) overrides: PeerOverrides,
+    pub reporter: Reporter,
+    pub kerberos: Option<KerberosDesk>,
+    pub peer_kerberos: Option<PeerKerberosDesk>,
+    pub overrides: PeerOverrides,
     file_writer: Option<FileWriter>,
     /// Answers that wait until the replica's outputs are drained.
     answers: Vec<Input<'static>>,
@@ -53,7 +53,7 @@ pub struct ServerLoop<A: Around> {
     peers_accepted: u64,
 }
 
-pub(crate) type Reporter = Box<dyn FnMut(ServerEvent) + Send>;
+pub type Reporter = Box<dyn FnMut(ServerEvent) + Send>;
 
 impl<A: Around> ServerLoop<A> {
     /// Starts the loop, and carries out the first outputs of a replica that [`ServerSettings::recover`] returned.
@@ -66,7 +66,7 @@ impl<A: Around> ServerLoop<A> {
         server.begin()
     }
 
-    pub(crate) fn idle(replica: Recorded, around: A, reporter: Reporter) -> ServerLoop<A> {
+    pub fn idle(replica: Recorded, around: A, reporter: Reporter) -> ServerLoop<A> {
         ServerLoop {
             replica,
             now: around.now(),
@@ -89,7 +89,7 @@ impl<A: Around> ServerLoop<A> {
         }
     }
 
-    pub(crate) fn begin(mut self) -> ServerLoop<A> {
+    pub fn begin(mut self) -> ServerLoop<A> {
         self.obey();
         self.settle();
         self
@@ -106,23 +106,23 @@ impl<A: Around> ServerLoop<A> {
     }
 
     /// The replica, to look at.
-    pub(crate) fn replica(&self) -> &Replica {
+    pub fn replica(&self) -> &Replica {
         self.replica.replica()
     }
 
     /// Passes on an operator's command.
-    pub(crate) fn command(&mut self, command: Command) {
+    pub fn command(&mut self, command: Command) {
         self.tell(Input::Command(command));
     }
 
     /// Proposes one batch of restore operations.
-    pub(crate) fn restore(&mut self, steps: Vec<RestoreStep>, done: RestoreCallback) {
+    pub fn restore(&mut self, steps: Vec<RestoreStep>, done: RestoreCallback) {
         self.restores.push_back(done);
         self.tell(Input::Restore(steps));
     }
 
     /// Whether ended client connections must be reported without delay; see [`Output::ClientsWaiting`].
-    pub(crate) fn has_waiting_clients(&self) -> bool {
+    pub fn has_waiting_clients(&self) -> bool {
         self.has_waiting_clients
     }
 
@@ -322,7 +322,7 @@ impl<A: Around> ServerLoop<A> {
         }
     }
 
-    pub(crate) fn report(&mut self, event: ServerEvent) {
+    pub fn report(&mut self, event: ServerEvent) {
         (self.reporter)(event);
     }
 

@@ -74,11 +74,11 @@ impl fmt::Display for ServerEvent {
 
 // The deprecated report types print the same sentences.
 
-pub(crate) fn accept_failed(f: &mut fmt::Formatter<'_>, error: &io::Error) -> fmt::Result {
+pub fn accept_failed(f: &mut fmt::Formatter<'_>, error: &io::Error) -> fmt::Result {
     write!(f, "cannot accept a connection: {error}")
 }
 
-pub(crate) fn dial_failed(
+pub fn dial_failed(
     f: &mut fmt::Formatter<'_>,
     peer: ServerId,
     port: PeerPort,
@@ -88,7 +88,7 @@ pub(crate) fn dial_failed(
     write!(f, "cannot connect to {port} of server {peer}: {error}")
 }
 
-pub(crate) fn peer_too_slow(f: &mut fmt::Formatter<'_>, link: LinkId) -> fmt::Result {
+pub fn peer_too_slow(f: &mut fmt::Formatter<'_>, link: LinkId) -> fmt::Result {
     write!(
         f,
         "closed peer connection {}: the peer reads too slowly",
@@ -96,11 +96,11 @@ pub(crate) fn peer_too_slow(f: &mut fmt::Formatter<'_>, link: LinkId) -> fmt::Re
     )
 }
 
-pub(crate) fn not_recorded(f: &mut fmt::Formatter<'_>, why: &str) -> fmt::Result {
+pub fn not_recorded(f: &mut fmt::Formatter<'_>, why: &str) -> fmt::Result {
     write!(f, "recording has stopped: {why}")
 }
 
-pub(crate) fn disk_full(f: &mut fmt::Formatter<'_>, error: &DiskError) -> fmt::Result {
+pub fn disk_full(f: &mut fmt::Formatter<'_>, error: &DiskError) -> fmt::Result {
     let (action, path, source) = (error.action, error.path.display(), &error.source);
     write!(
         f,
@@ -109,7 +109,7 @@ pub(crate) fn disk_full(f: &mut fmt::Formatter<'_>, error: &DiskError) -> fmt::R
     )
 }
 
-pub(crate) fn no_handshake(
+pub fn no_handshake(
     f: &mut fmt::Formatter<'_>,
     which: Listener,
     from: SocketAddr,
@@ -118,7 +118,7 @@ pub(crate) fn no_handshake(
     write!(f, "refused {from} on {which}: {error}")
 }
 
-pub(crate) fn certificates(
+pub fn certificates(
     f: &mut fmt::Formatter<'_>,
     outcome: &Result<(), tls::TlsError>,
 ) -> fmt::Result {
