@@ -21,13 +21,13 @@ impl Clock {
         }
     }
 
-    /// The moment it is.
+    /// The monotonic time.
     pub fn now(&self) -> Instant {
         let micros = self.origin.elapsed().as_micros();
         Instant::from_micros(u64::try_from(micros).unwrap_or(u64::MAX))
     }
 
-    /// The wall-clock time it is.
+    /// The wall-clock time.
     #[expect(
         clippy::disallowed_methods,
         reason = "this is the clock module of the shells"
@@ -39,21 +39,14 @@ impl Clock {
         WallTime(i64::try_from(since_1970.as_millis()).unwrap_or(i64::MAX))
     }
 
-    /// The same moment for the timers of the standard library, `None` when it is too far away to
-    /// be one.
+    /// The same moment as a `std` instant; `None` if that would overflow.
     pub fn to_std(&self, instant: Instant) -> Option<std::time::Instant> {
         self.origin
             .checked_add(Duration::from_micros(instant.as_micros()))
     }
 
-    /// How long it is until `instant`; nothing when it has passed.
+    /// The time until `instant`; zero if it has passed.
     pub fn until(&self, instant: Instant) -> Duration {
         instant.since(self.now())
     }
-}
-
-/// Waits for a lock, a port or a descriptor that somebody else has: the system announces none of them.
-#[expect(clippy::disallowed_methods, reason = "there is no event to wait for")]
-pub fn pause(duration: Duration) {
-    std::thread::sleep(duration);
 }

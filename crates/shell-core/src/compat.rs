@@ -1,15 +1,17 @@
 //! Superseded API, as adapters onto [`ServerSettings`] and [`ServerEvent`].
 #![expect(deprecated, reason = "this module defines the deprecated API")]
 
-use crate::around::{Around, Listener, PeerKerberosDesk};
 use crate::event::{self, EventSink, ServerEvent};
 use crate::failure::SpawnError;
-use crate::listening::{BindError, BoundPort};
+use crate::inspector::Inspector;
+use crate::io::{Io, Listener, PeerKerberosHandler};
+use crate::ports::{BindError, BoundPort};
 use crate::server_loop::{Reporter, ServerLoop};
-use crate::settings::{KerberosDesk, PeerListen, ServerSettings};
+use crate::settings::{KerberosHandler, PeerListen, ServerSettings};
 use crate::starting::{self, Recovered};
 use recording::{RecordTo, Recorded};
-use replica::{Command, DialAddress, Event, PeerPort, Replica};
+use replica::io::Input;
+use replica::{Command, DialAddress, Event, PeerPort, Replica, RestoreStep};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
@@ -54,15 +56,15 @@ impl ServerOptions {
     }
 }
 
-/// Where another server is; the name is looked up anew for each dial.
+/// Where another server is; the name is resolved for each dial.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[deprecated(note = "the replica dials the addresses in its member list")]
 pub struct PeerAddress {
     /// Name or address, without brackets.
     pub host: String,
-    /// Where it takes learners.
+    /// The quorum port.
     pub quorum_port: u16,
-    /// Where it takes notifications.
+    /// The election port.
     pub election_port: u16,
 }
 
@@ -78,20 +80,20 @@ impl PeerAddress {
 
 /// The deprecated map of addresses, which replaces those of the config file.
 #[derive(Default)]
-pub struct PeerOverrides {
+pub(crate) struct PeerOverrides {
     peers: BTreeMap<ServerId, PeerAddress>,
     observer_port: Option<u16>,
 }
 
 impl PeerOverrides {
-    pub fn of(settings: &ServerSettings) -> PeerOverrides {
+    pub(crate) fn of(settings: &ServerSettings) -> PeerOverrides {
         PeerOverrides {
             peers: settings.peers.clone(),
             observer_port: settings.observer_port,
         }
     }
 
-    pub fn apply(
+    pub(crate) fn apply(
         &self,
         replica: &Replica,
         (to, port): (ServerId, PeerPort),
@@ -162,6 +164,7 @@ pub enum Report {
     },
     /// The files of certificates changed. New connections use them, or go on with the old ones because
     /// of the error.
+    #[cfg(feature = "tls")]
     Certificates(Result<(), tls::TlsError>),
 }
 
@@ -192,6 +195,7 @@ impl fmt::Display for Report {
             Report::NoHandshake { which, from, error } => {
                 event::no_handshake(f, *which, *from, error)
             }
+            #[cfg(feature = "tls")]
             Report::Certificates(outcome) => event::certificates(f, outcome),
         }
     }
@@ -214,6 +218,7 @@ impl From<Report> for ServerEvent {
             Report::NoHandshake { which, from, error } => {
                 ServerEvent::NoHandshake { which, from, error }
             }
+            #[cfg(feature = "tls")]
             Report::Certificates(outcome) => ServerEvent::Certificates(outcome),
         }
     }
@@ -238,6 +243,7 @@ impl From<ServerEvent> for Report {
             ServerEvent::NoHandshake { which, from, error } => {
                 Report::NoHandshake { which, from, error }
             }
+            #[cfg(feature = "tls")]
             ServerEvent::Certificates(outcome) => Report::Certificates(outcome),
         }
     }
@@ -253,13 +259,13 @@ fn only_notices(mut notices: NoticeSink) -> ReportSink {
 
 impl ServerSettings {
     /// Passes an event to [`ServerSettings::events`] and to the deprecated sink.
-    pub fn report(&mut self, event: ServerEvent) {
+    pub(crate) fn report(&mut self, event: ServerEvent) {
         (self.events)(&event);
         (self.reports)(event.into());
     }
 
     /// Takes both sinks out of the settings.
-    pub fn take_reporter(&mut self) -> Reporter {
+    pub(crate) fn take_reporter(&mut self) -> Reporter {
         let mut events: EventSink = mem::replace(&mut self.events, Box::new(|_| {}));
         let mut reports = mem::replace(&mut self.reports, Box::new(|_| {}));
         Box::new(move |event| {
@@ -312,56 +318,82 @@ pub fn recover(options: &mut ServerOptions) -> Result<Recovered, SpawnError> {
     })
 }
 
-impl<A: Around> ServerLoop<A> {
+impl<I: Io> ServerLoop<I> {
+    /// The shell's I/O.
+    #[deprecated(note = "use `ServerLoop::io`")]
+    pub fn around(&mut self) -> &mut I {
+        self.io()
+    }
+
+    /// A connection could not be accepted.
+    #[deprecated(note = "use `ServerLoop::report`")]
+    pub fn accept_failed(&mut self, error: io::Error) {
+        self.report(ServerEvent::AcceptFailed(error));
+    }
+
+    /// A port could not be opened.
+    #[deprecated(note = "use `ServerLoop::report`")]
+    pub fn port_in_use(&mut self, error: BindError) {
+        self.report(ServerEvent::PortInUse(error));
+    }
+
     /// Starts the loop, and carries out the first outputs of the replica.
     #[deprecated(note = "use `ServerLoop::new`")]
     pub fn start(
         replica: Recorded,
-        around: A,
+        io: I,
         peers: BTreeMap<ServerId, PeerAddress>,
         notices: NoticeSink,
-    ) -> ServerLoop<A> {
-        ServerLoop::reporting(replica, around, peers, only_notices(notices))
+    ) -> ServerLoop<I> {
+        ServerLoop::reporting(replica, io, peers, only_notices(notices))
     }
 
     /// Starts the loop, and carries out the first outputs of the replica.
     #[deprecated(note = "use `ServerLoop::new`")]
     pub fn reporting(
         replica: Recorded,
-        around: A,
+        io: I,
         peers: BTreeMap<ServerId, PeerAddress>,
         mut reports: ReportSink,
-    ) -> ServerLoop<A> {
+    ) -> ServerLoop<I> {
         let reporter = Box::new(move |event: ServerEvent| reports(event.into()));
-        let mut server = ServerLoop::idle(replica, around, reporter);
+        let mut server = ServerLoop::idle(replica, io, reporter);
         server.overrides.peers = peers;
         server.begin()
     }
 
     /// Answers clients' Kerberos tokens from now on.
     #[deprecated(note = "use `ServerSettings::kerberos`")]
-    pub fn set_kerberos(&mut self, desk: Option<KerberosDesk>) {
-        self.kerberos = desk;
+    pub fn set_kerberos(&mut self, handler: Option<KerberosHandler>) {
+        self.kerberos = handler;
     }
 
     /// Answers other servers' Kerberos tokens from now on.
     #[deprecated(note = "use `ServerSettings::peer_kerberos`")]
-    pub fn set_peer_kerberos(&mut self, desk: Option<PeerKerberosDesk>) {
-        self.peer_kerberos = desk;
+    pub fn set_peer_kerberos(&mut self, handler: Option<PeerKerberosHandler>) {
+        self.peer_kerberos = handler;
     }
 
     /// Sets the port that an observer tries when a quorum port is unreachable.
     #[deprecated(note = "use `ServerSettings::observer_port`")]
     pub fn set_observer_port(&mut self, port: Option<u16>) {
         self.overrides.observer_port = port;
-        self.command(Command::SetObserverPort(port));
+        self.step(Input::Command(Command::SetObserverPort(port)));
     }
 
-    /// Closes all connections, and returns the environment and the sink for notices.
+    /// Closes all connections, and returns the shell's I/O and the sink for notices.
     #[deprecated(note = "use `ServerLoop::into_io`")]
-    pub fn into_parts(mut self) -> (A, NoticeSink) {
+    pub fn into_parts(mut self) -> (I, NoticeSink) {
         let mut reporter = mem::replace(&mut self.reporter, Box::new(|_| {}));
         let notices = move |notice| reporter(Report::Notice(notice).into());
         (self.into_io(), Box::new(notices))
+    }
+}
+
+impl Inspector {
+    /// Proposes one batch of restore operations; see [`replica::Replica::restored`].
+    #[deprecated(note = "use `Inspector::submit_restore`")]
+    pub fn restore(&self, steps: Vec<RestoreStep>) {
+        self.submit_restore(steps, |_| {});
     }
 }

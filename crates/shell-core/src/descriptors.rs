@@ -1,12 +1,11 @@
-//! How many file descriptors the process has open, and may have.
+//! The number of open file descriptors, and its limit.
 
 use std::fs;
 use std::thread;
 
-/// Counts them, and tells how many are open and how many there may be. The system says it at once
-/// since Linux 6.2. Before, the directory had no size, and is counted on a thread aside: there may
-/// be many. Nothing is told where the system does not say it.
-pub fn count_descriptors(tell: impl FnOnce(u64, u64) + Send + 'static) {
+/// Calls `report` with the number of open descriptors and their limit, if `/proc` has them. Since Linux 6.2 the number is
+/// the size of a directory. On older kernels another thread counts the entries, because there may be many.
+pub fn count_descriptors(report: impl FnOnce(u64, u64) + Send + 'static) {
     let Some(limit) = limit() else {
         return;
     };
@@ -16,11 +15,11 @@ pub fn count_descriptors(tell: impl FnOnce(u64, u64) + Send + 'static) {
             // Without a thread they are counted the next time.
             let _ = counter.spawn(move || {
                 if let Ok(open) = fs::read_dir(DESCRIPTORS) {
-                    tell(open.count() as u64, limit);
+                    report(open.count() as u64, limit);
                 }
             });
         }
-        Ok(open) => tell(open, limit),
+        Ok(open) => report(open, limit),
         Err(_) => {}
     }
 }

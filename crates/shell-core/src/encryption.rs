@@ -1,37 +1,36 @@
-//! Settings of TLS by port, and the certificates.
+//! The TLS settings of each port, and the certificates.
 
-use std::fmt;
+use crate::ports::Accepts;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
-use tls::{Acceptor, Connector, Session, Stores, TlsError, TlsOptions};
+use tls::{Acceptor, Connector, Stores, TlsError, TlsOptions};
 
 /// What is encrypted. By default nothing is.
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Encryption {
-    /// For clients.
+    /// The client ports.
     pub clients: Option<ClientEncryption>,
-    /// Between servers.
+    /// The quorum and election ports.
     pub peers: Option<PeerEncryption>,
 }
 
-/// How clients are encrypted.
+/// TLS for clients.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct ClientEncryption {
-    /// What [`crate::ServerSettings::client_address`] takes.
+    /// What [`crate::ServerSettings::client_address`] accepts.
     pub client_port: Accepts,
-    /// A port of its own that takes nothing but TLS (`secureClientPort`).
+    /// A second client port that accepts only TLS (`secureClientPort`).
     pub secure_port: Option<SocketAddr>,
     stores: Stores,
     acceptor: Acceptor,
 }
 
 impl ClientEncryption {
-    /// Reads the certificates. The client port takes nothing but TLS until told otherwise.
+    /// Reads the certificates. By default the client port accepts only TLS.
     ///
     /// # Errors
-    /// When a store cannot be used.
+    /// If a store cannot be used.
     pub fn new(options: TlsOptions) -> Result<ClientEncryption, TlsError> {
         let acceptor = Acceptor::new(&options)?;
         Ok(ClientEncryption {
@@ -42,12 +41,13 @@ impl ClientEncryption {
         })
     }
 
+    /// Accepts connections with the current certificates.
     pub fn acceptor(&self) -> &Acceptor {
         &self.acceptor
     }
 
-    /// Takes changed files into use for new connections; `None` when nothing changed.
-    pub fn refresh(&mut self) -> Option<Result<(), TlsError>> {
+    /// Reloads the certificates for new connections. Returns `None` if no file has changed.
+    pub fn reload(&mut self) -> Option<Result<(), TlsError>> {
         self.stores.changed(|_| self.acceptor.reload())
     }
 }
@@ -58,18 +58,18 @@ impl ClientEncryption {
 pub struct PeerEncryption {
     /// Dial other servers by TLS (`sslQuorum`).
     pub dials: bool,
-    /// What the quorum port and the election port take.
+    /// What the quorum port and the election port accept.
     pub accepts: Accepts,
     stores: Stores,
     acceptor: Acceptor,
-    connector: PeerConnector,
+    connector: Connector,
 }
 
 impl PeerEncryption {
-    /// Reads the certificates. There is nothing but TLS between servers until told otherwise.
+    /// Reads the certificates. By default servers use only TLS with each other.
     ///
     /// # Errors
-    /// When a store cannot be used.
+    /// If a store cannot be used.
     pub fn new(options: TlsOptions) -> Result<PeerEncryption, TlsError> {
         let acceptor = Acceptor::for_peers(&options)?;
         let connector = Connector::for_peers(&options)?;
@@ -78,10 +78,11 @@ impl PeerEncryption {
             accepts: Accepts::Tls,
             stores: Stores::new(options),
             acceptor,
-            connector: PeerConnector(Arc::new(Mutex::new(connector))),
+            connector,
         })
     }
 
+    /// Accepts connections with the current certificates.
     pub fn acceptor(&self) -> &Acceptor {
         &self.acceptor
     }
@@ -91,56 +92,14 @@ impl PeerEncryption {
         self.acceptor.checks_peer_hosts(members)
     }
 
-    /// The connector for dialling other servers by TLS.
-    pub fn connector(&self) -> Option<PeerConnector> {
+    /// Connects with the current certificates, if this server dials by TLS.
+    pub fn connector(&self) -> Option<Connector> {
         self.dials.then(|| self.connector.clone())
     }
 
-    /// As [`ClientEncryption::refresh`].
-    pub fn refresh(&mut self) -> Option<Result<(), TlsError>> {
-        self.stores.changed(|_| {
-            // Without the lock, so that dialling goes on while the files are read.
-            let mut connector = self.connector.lock().clone();
-            let outcome = self.acceptor.reload().and(connector.reload());
-            *self.connector.lock() = connector;
-            outcome
-        })
-    }
-}
-
-/// Connects to other servers by TLS; replaced when the certificates change.
-#[derive(Clone, Debug)]
-pub struct PeerConnector(Arc<Mutex<Connector>>);
-
-impl PeerConnector {
-    pub fn session(&self, host: &str) -> Result<Session, TlsError> {
-        let connector = self.lock().clone();
-        connector.session(host)
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, Connector> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-/// What a port takes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Accepts {
-    /// Plain text.
-    #[default]
-    Plain,
-    /// TLS.
-    Tls,
-    /// Either, as the first bytes of a connection say (`portUnification`).
-    Both,
-}
-
-impl fmt::Display for Accepts {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Accepts::Plain => "plain text",
-            Accepts::Tls => "TLS",
-            Accepts::Both => "TLS and plain text",
-        })
+    /// As [`ClientEncryption::reload`].
+    pub fn reload(&mut self) -> Option<Result<(), TlsError>> {
+        let reload = |_: &TlsOptions| self.acceptor.reload().and(self.connector.reload());
+        self.stores.changed(reload)
     }
 }

@@ -1,13 +1,13 @@
 //! What a server reports to its operator.
 
-use crate::around::Listener;
-use crate::listening::BindError;
+use crate::io::Listener;
+use crate::ports::BindError;
 use replica::PeerPort;
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 use wal_fs::DiskError;
-use zab_core::LinkId;
+use zab_core::{LinkId, Role};
 use zk_types::ServerId;
 
 /// Something that an operator may want to know.
@@ -47,11 +47,17 @@ pub enum ServerEvent {
         error: io::Error,
     },
     /// The certificate files changed. New connections use them, or keep using the old ones after an error.
+    #[cfg(feature = "tls")]
     Certificates(Result<(), tls::TlsError>),
 }
 
-/// Receives the events of one server, on the server's thread. It must not block.
+/// Receives the events of one server, in the server loop. It must not block.
 pub type EventSink = Box<dyn FnMut(&ServerEvent) + Send>;
+
+/// Whether a server in this role serves clients.
+pub fn serves(role: Role) -> bool {
+    matches!(role, Role::Leading { .. } | Role::Following { .. })
+}
 
 impl fmt::Display for ServerEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -67,6 +73,7 @@ impl fmt::Display for ServerEvent {
             ServerEvent::NoHandshake { which, from, error } => {
                 no_handshake(f, *which, *from, error)
             }
+            #[cfg(feature = "tls")]
             ServerEvent::Certificates(outcome) => certificates(f, outcome),
         }
     }
@@ -74,11 +81,11 @@ impl fmt::Display for ServerEvent {
 
 // The deprecated report types print the same sentences.
 
-pub fn accept_failed(f: &mut fmt::Formatter<'_>, error: &io::Error) -> fmt::Result {
+pub(crate) fn accept_failed(f: &mut fmt::Formatter<'_>, error: &io::Error) -> fmt::Result {
     write!(f, "cannot accept a connection: {error}")
 }
 
-pub fn dial_failed(
+pub(crate) fn dial_failed(
     f: &mut fmt::Formatter<'_>,
     peer: ServerId,
     port: PeerPort,
@@ -88,7 +95,7 @@ pub fn dial_failed(
     write!(f, "cannot connect to {port} of server {peer}: {error}")
 }
 
-pub fn peer_too_slow(f: &mut fmt::Formatter<'_>, link: LinkId) -> fmt::Result {
+pub(crate) fn peer_too_slow(f: &mut fmt::Formatter<'_>, link: LinkId) -> fmt::Result {
     write!(
         f,
         "closed peer connection {}: the peer reads too slowly",
@@ -96,11 +103,11 @@ pub fn peer_too_slow(f: &mut fmt::Formatter<'_>, link: LinkId) -> fmt::Result {
     )
 }
 
-pub fn not_recorded(f: &mut fmt::Formatter<'_>, why: &str) -> fmt::Result {
+pub(crate) fn not_recorded(f: &mut fmt::Formatter<'_>, why: &str) -> fmt::Result {
     write!(f, "recording has stopped: {why}")
 }
 
-pub fn disk_full(f: &mut fmt::Formatter<'_>, error: &DiskError) -> fmt::Result {
+pub(crate) fn disk_full(f: &mut fmt::Formatter<'_>, error: &DiskError) -> fmt::Result {
     let (action, path, source) = (error.action, error.path.display(), &error.source);
     write!(
         f,
@@ -109,7 +116,7 @@ pub fn disk_full(f: &mut fmt::Formatter<'_>, error: &DiskError) -> fmt::Result {
     )
 }
 
-pub fn no_handshake(
+pub(crate) fn no_handshake(
     f: &mut fmt::Formatter<'_>,
     which: Listener,
     from: SocketAddr,
@@ -118,7 +125,8 @@ pub fn no_handshake(
     write!(f, "refused {from} on {which}: {error}")
 }
 
-pub fn certificates(
+#[cfg(feature = "tls")]
+pub(crate) fn certificates(
     f: &mut fmt::Formatter<'_>,
     outcome: &Result<(), tls::TlsError>,
 ) -> fmt::Result {

@@ -1,19 +1,19 @@
 //! Why a server does not start, or stops by itself.
 
-use crate::listening::BindError;
+use crate::ports::BindError;
 use std::io;
 use wal_fs::DiskError;
 
 /// Why a server did not start.
 #[derive(Debug, thiserror::Error)]
 pub enum SpawnError {
-    /// A port is not to be had.
+    /// A port cannot be bound.
     #[error(transparent)]
     Bind(#[from] BindError),
-    /// A thread or a socket is not to be had.
-    #[error("the system refuses a thread or a socket ({0}): raise its limits for this user")]
+    /// A thread or a socket cannot be created.
+    #[error("cannot create a thread or a socket ({0}); raise this user's limits")]
     System(#[from] io::Error),
-    /// What the disk holds cannot be started from.
+    /// The data on the disk cannot be recovered.
     #[error(transparent)]
     Recovery(#[from] replica::StartError<DiskError>),
     /// A standalone server has damaged data, and no other server has a copy.
@@ -32,7 +32,7 @@ pub enum SpawnError {
 /// Why a running server stopped by itself.
 #[derive(Debug, thiserror::Error)]
 pub enum ServerFailure {
-    /// A file operation failed; what is on the disk decides at the next start.
+    /// A file operation failed; the next start recovers from what is on the disk.
     #[error("{0}")]
     Disk(#[from] DiskError),
     /// A bug: the message of the panic was printed when it happened.

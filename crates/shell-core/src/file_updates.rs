@@ -7,18 +7,18 @@ use std::sync::Arc;
 /// Makes one change durable. It is called off the server's thread, and may run for different files at the same time.
 pub type FileWriter = Arc<dyn Fn(&FileUpdate) -> io::Result<()> + Send + Sync>;
 
-/// A file update that is ready to run; see [`crate::Around::update_file`].
+/// A file update that is ready to run; see [`crate::Io::update_file`].
 pub struct FileJob {
-    pub ticket: FileTicket,
-    pub update: FileUpdate,
-    pub writer: FileWriter,
+    pub(crate) ticket: FileTicket,
+    pub(crate) update: FileUpdate,
+    pub(crate) writer: FileWriter,
 }
 
 /// The result of a [`FileJob`], for [`crate::ServerLoop::file_updated`].
 #[derive(Debug)]
 pub struct FileOutcome {
-    pub ticket: FileTicket,
-    pub result: io::Result<()>,
+    pub(crate) ticket: FileTicket,
+    pub(crate) result: io::Result<()>,
 }
 
 impl FileJob {

@@ -1,23 +1,52 @@
 #![forbid(unsafe_code)]
 #![doc = include_str!("../README.md")]
-#![allow(missing_docs, reason = "items that were private in shell-std")]
 
-pub mod addresses;
-pub mod around;
-pub mod by_socket;
-pub mod clock;
-pub mod compat;
-pub mod descriptors;
-pub mod encryption;
-pub mod event;
-pub mod failure;
-pub mod file_updates;
-pub mod listening;
-pub mod look;
-pub mod server_loop;
-pub mod settings;
-pub mod starting;
-pub mod unsent;
+mod buffered;
+mod clock;
+mod closing;
+mod compat;
+mod descriptors;
+mod dial;
+#[cfg(feature = "tls")]
+mod encryption;
+mod event;
+mod failure;
+mod file_updates;
+mod inspector;
+mod io;
+mod listeners;
+mod mailbox;
+mod ports;
+mod server_loop;
+mod settings;
+mod socket_map;
+mod starting;
+mod unsent;
+mod workers;
 
-pub use around::Listener;
+pub use buffered::{BufferedSocket, Socket};
 pub use clock::Clock;
+pub use closing::Closing;
+#[expect(deprecated, reason = "released names stay")]
+pub use compat::{
+    Notice, NoticeSink, PeerAddress, Report, ReportSink, ServerOptions, bind, recover,
+};
+pub use descriptors::count_descriptors;
+pub use dial::Addresses;
+#[cfg(feature = "tls")]
+pub use encryption::{ClientEncryption, Encryption, PeerEncryption};
+pub use event::{EventSink, ServerEvent, serves};
+pub use failure::{ServerFailure, SpawnError};
+pub use file_updates::{FileJob, FileOutcome, FileWriter};
+pub use inspector::Inspector;
+pub use io::{Connection, Io, Listener, PeerKerberosHandler, Readiness, Received, SocketId};
+pub use listeners::{AcceptFn, Incoming, Listeners};
+pub use mailbox::{Mailbox, Message};
+pub use ports::{Accepts, BindError, BoundPort, PORT_AGAIN, Port};
+pub use recording::RecordTo;
+pub use server_loop::ServerLoop;
+pub use settings::{KerberosHandler, PeerListen, ServerSettings};
+pub use socket_map::SocketMap;
+pub use starting::{Ports, Recovered};
+pub use unsent::Unsent;
+pub use workers::Workers;

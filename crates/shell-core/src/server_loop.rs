@@ -1,21 +1,19 @@
-//! The loop that owns a replica: feeds inputs to the replica and carries out the outputs. A shell
-//! hands over all ready events, and then ends the batch.
+//! The loop that owns a replica: it feeds the replica's inputs and carries out its outputs. A shell
+//! passes in all events that are ready, and then ends the batch.
 
-use crate::around::{Around, Connection, Listener, PeerKerberosDesk, SocketId};
-use crate::by_socket::BySocket;
+mod reading;
+
 use crate::compat::PeerOverrides;
 use crate::event::ServerEvent;
 use crate::failure::ServerFailure;
 use crate::file_updates::{FileJob, FileOutcome, FileWriter};
-use crate::listening::BindError;
-use crate::look::RestoreCallback;
-use crate::settings::{KerberosDesk, ServerSettings};
+use crate::io::{Connection, Io, Listener, PeerKerberosHandler, SocketId};
+use crate::mailbox::{Content, Message, RestoreCallback};
+use crate::settings::{KerberosHandler, ServerSettings};
+use crate::socket_map::SocketMap;
 use recording::Recorded;
 use replica::io::{Input, Output};
-use replica::{
-    Command, ConnId, KerberosAnswer, PeerKerberosAnswer, PeerPort, Replica, RestoreStep,
-    accepted_link,
-};
+use replica::{ConnId, KerberosAnswer, PeerKerberosAnswer, PeerPort, accepted_link};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::mem;
@@ -26,39 +24,43 @@ use wal_fs::DiskReport;
 use zab_core::LinkId;
 use zk_types::{Instant, ServerId, WallTime};
 
-/// One server: a replica, its connections, and its environment.
-pub struct ServerLoop<A: Around> {
+/// One server: a replica, its connections, and its I/O.
+pub struct ServerLoop<I: Io> {
     replica: Recorded,
-    around: A,
+    io: I,
     /// The time of this batch.
     now: (Instant, WallTime),
-    pub reporter: Reporter,
-    pub kerberos: Option<KerberosDesk>,
-    pub peer_kerberos: Option<PeerKerberosDesk>,
-    pub overrides: PeerOverrides,
+    pub(crate) reporter: Reporter,
+    pub(crate) kerberos: Option<KerberosHandler>,
+    pub(crate) peer_kerberos: Option<PeerKerberosHandler>,
+    pub(crate) overrides: PeerOverrides,
     file_writer: Option<FileWriter>,
     /// Answers that wait until the replica's outputs are drained.
     answers: Vec<Input<'static>>,
-    /// Who waits for each [`Output::Restored`], in order.
+    /// The callback for each [`Output::Restored`], in order.
     restores: VecDeque<RestoreCallback>,
+    /// Whether disconnects must be reported without delay; see [`Output::ClientsWaiting`].
     has_waiting_clients: bool,
     is_out_of_space: bool,
-    sockets: BySocket<A::Connection>,
+    sockets: SocketMap<I::Connection>,
     dialling: BTreeMap<LinkId, (ServerId, PeerPort)>,
+    /// Sockets that may have more to read, and get no further readiness event for it.
+    unread: Vec<SocketId>,
+    read_buffer: Vec<u8>,
     /// Sockets with unwritten bytes. Each is written once per batch.
     unflushed: Vec<SocketId>,
-    /// Sockets that ended in this batch. The replica hears of them after the writes of the batch.
+    /// Sockets that ended in this batch. The replica is told after the batch's writes.
     gone: Vec<SocketId>,
     clients_accepted: u64,
     peers_accepted: u64,
 }
 
-pub type Reporter = Box<dyn FnMut(ServerEvent) + Send>;
+pub(crate) type Reporter = Box<dyn FnMut(ServerEvent) + Send>;
 
-impl<A: Around> ServerLoop<A> {
+impl<I: Io> ServerLoop<I> {
     /// Starts the loop, and carries out the first outputs of a replica that [`ServerSettings::recover`] returned.
-    pub fn new(replica: Recorded, around: A, mut settings: ServerSettings) -> ServerLoop<A> {
-        let mut server = ServerLoop::idle(replica, around, settings.take_reporter());
+    pub fn new(replica: Recorded, io: I, mut settings: ServerSettings) -> ServerLoop<I> {
+        let mut server = ServerLoop::idle(replica, io, settings.take_reporter());
         server.overrides = PeerOverrides::of(&settings);
         server.kerberos = settings.kerberos;
         server.peer_kerberos = settings.peer_kerberos;
@@ -66,11 +68,11 @@ impl<A: Around> ServerLoop<A> {
         server.begin()
     }
 
-    pub fn idle(replica: Recorded, around: A, reporter: Reporter) -> ServerLoop<A> {
+    pub(crate) fn idle(replica: Recorded, io: I, reporter: Reporter) -> ServerLoop<I> {
         ServerLoop {
             replica,
-            now: around.now(),
-            around,
+            now: io.now(),
+            io,
             reporter,
             kerberos: None,
             peer_kerberos: None,
@@ -80,8 +82,10 @@ impl<A: Around> ServerLoop<A> {
             restores: VecDeque::new(),
             has_waiting_clients: false,
             is_out_of_space: false,
-            sockets: BySocket::default(),
+            sockets: SocketMap::default(),
             dialling: BTreeMap::new(),
+            unread: Vec::new(),
+            read_buffer: Vec::new(),
             unflushed: Vec::new(),
             gone: Vec::new(),
             clients_accepted: 0,
@@ -89,45 +93,52 @@ impl<A: Around> ServerLoop<A> {
         }
     }
 
-    pub fn begin(mut self) -> ServerLoop<A> {
-        self.obey();
+    pub(crate) fn begin(mut self) -> ServerLoop<I> {
+        self.drain_outputs();
         self.settle();
         self
     }
 
-    /// When the next batch must begin, even if nothing comes.
+    /// When the next batch must begin, even without an event.
     pub fn next_deadline(&self) -> Option<Instant> {
-        self.replica.next_deadline()
+        match self.unread.is_empty() {
+            true => self.replica.next_deadline(),
+            false => Some(self.now.0),
+        }
     }
 
-    /// Its world.
-    pub fn around(&mut self) -> &mut A {
-        &mut self.around
+    /// The shell's I/O.
+    pub fn io(&mut self) -> &mut I {
+        &mut self.io
     }
 
-    /// The replica, to look at.
-    pub fn replica(&self) -> &Replica {
-        self.replica.replica()
+    /// Handles a message from the server's [`crate::Mailbox`].
+    ///
+    /// # Errors
+    /// If the server must stop.
+    pub fn handle(&mut self, Message(content): Message) -> Result<(), ServerFailure> {
+        match content {
+            Content::Event(event) => self.report(event),
+            Content::Disk(report) => self.disk(report)?,
+            Content::Kerberos(link, answer) => self.peer_kerberos_answered(link, answer),
+            Content::FileUpdated(outcome) => self.file_updated(outcome),
+            Content::Descriptors { open, limit } => self.descriptors(open, limit),
+            Content::Inspect(query) => {
+                query(self.replica.replica());
+                // A query may take long.
+                self.begin_batch();
+            }
+            Content::Command(command) => self.step(Input::Command(command)),
+            Content::Restore(steps, done) => {
+                self.restores.push_back(done);
+                self.step(Input::Restore(steps));
+            }
+        }
+        Ok(())
     }
 
-    /// Passes on an operator's command.
-    pub fn command(&mut self, command: Command) {
-        self.tell(Input::Command(command));
-    }
-
-    /// Proposes one batch of restore operations.
-    pub fn restore(&mut self, steps: Vec<RestoreStep>, done: RestoreCallback) {
-        self.restores.push_back(done);
-        self.tell(Input::Restore(steps));
-    }
-
-    /// Whether ended client connections must be reported without delay; see [`Output::ClientsWaiting`].
-    pub fn has_waiting_clients(&self) -> bool {
-        self.has_waiting_clients
-    }
-
-    /// A socket that is in service.
-    pub fn connection(&mut self, id: SocketId) -> Option<&mut A::Connection> {
+    /// An open connection.
+    pub fn connection(&mut self, id: SocketId) -> Option<&mut I::Connection> {
         self.sockets.get_mut(&id)
     }
 
@@ -136,20 +147,20 @@ impl<A: Around> ServerLoop<A> {
         self.sockets.clear();
     }
 
-    /// Closes all connections, and returns the environment.
-    pub fn into_io(self) -> A {
-        self.around
+    /// Closes all connections, and returns the shell's I/O.
+    pub fn into_io(self) -> I {
+        self.io
     }
 
-    /// Takes the time for all that is told before [`ServerLoop::end_batch`].
+    /// Reads the time for all events until [`ServerLoop::end_batch`].
     pub fn begin_batch(&mut self) {
-        self.now = self.around.now();
+        self.now = self.io.now();
     }
 
-    /// A connection came to a port.
-    pub fn accepted(&mut self, which: Listener, stream: A::Stream, from: SocketAddr) {
-        let around = &self.around;
-        let (subject, is_encrypted) = (around.identity(&stream), around.is_encrypted(&stream));
+    /// A connection was accepted, and has completed its TLS handshake if it needs one.
+    pub fn accepted(&mut self, which: Listener, stream: I::Stream, from: SocketAddr) {
+        let io = &self.io;
+        let (subject, is_encrypted) = (io.identity(&stream), io.is_encrypted(&stream));
         let (ip, port) = (from.ip().to_canonical(), from.port());
         let (id, input) = match which {
             Listener::Client => {
@@ -166,67 +177,57 @@ impl<A: Around> ServerLoop<A> {
             }
         };
         if let Err(error) = self.open(id, stream) {
-            return self.accept_failed(error);
+            return self.report(ServerEvent::AcceptFailed(error));
         }
-        self.tell(input);
+        self.step(input);
         let SocketId::Client(conn) = id else { return };
         if is_encrypted {
-            self.tell(Input::ClientEncrypted { conn });
+            self.step(Input::ClientEncrypted { conn });
         }
         if let Some(subject) = &subject {
-            self.tell(Input::ClientCertificate { conn, subject });
+            self.step(Input::ClientCertificate { conn, subject });
         }
     }
 
-    /// A connection could not be accepted.
-    pub fn accept_failed(&mut self, error: io::Error) {
-        self.report(ServerEvent::AcceptFailed(error));
-    }
-
-    /// Another process has a port of this server, which is tried again.
-    pub fn port_in_use(&mut self, error: BindError) {
-        self.report(ServerEvent::PortInUse(error));
-    }
-
-    /// How a dial went. The replica may have given it up in the meantime.
-    pub fn dialled(&mut self, link: LinkId, outcome: io::Result<A::Stream>) {
+    /// The result of [`Io::dial`]. The replica may have abandoned the dial meanwhile.
+    pub fn dialled(&mut self, link: LinkId, outcome: io::Result<I::Stream>) {
         let Some((peer, port)) = self.dialling.remove(&link) else {
             return;
         };
         match outcome.and_then(|stream| self.open(SocketId::Peer(link), stream)) {
             Ok(()) => {
-                self.tell(Input::PeerConnected { link });
+                self.step(Input::PeerConnected { link });
             }
             Err(error) => {
                 self.report(ServerEvent::DialFailed { peer, port, error });
-                self.tell(Input::PeerClosed { link });
+                self.step(Input::PeerClosed { link });
             }
         }
     }
 
-    /// Bytes came.
+    /// Bytes were received.
     pub fn bytes(&mut self, id: SocketId, bytes: &[u8]) {
         if !self.sockets.contains_key(&id) {
             return;
         }
         match id {
-            SocketId::Client(conn) => self.tell(Input::ClientBytes { conn, bytes }),
+            SocketId::Client(conn) => self.step(Input::ClientBytes { conn, bytes }),
             SocketId::Peer(link) => {
-                self.tell(Input::PeerBytes { link, bytes });
+                self.step(Input::PeerBytes { link, bytes });
             }
         }
     }
 
-    /// A socket took bytes that its [`Connection::flush`] did not count.
+    /// A socket accepted bytes that its [`Connection::flush`] did not count.
     pub fn sent(&mut self, id: SocketId, bytes: usize) {
         if let SocketId::Client(conn) = id
             && self.sockets.contains_key(&id)
         {
-            self.tell(Input::ClientSent { conn, bytes });
+            self.step(Input::ClientSent { conn, bytes });
         }
     }
 
-    /// A socket that was full takes bytes again.
+    /// A full socket accepts bytes again.
     pub fn writable(&mut self, id: SocketId) {
         if let Some(connection) = self.sockets.get_mut(&id) {
             connection.writable();
@@ -239,27 +240,27 @@ impl<A: Around> ServerLoop<A> {
         self.gone.push(id);
     }
 
-    /// All connections with other servers ended.
+    /// Closes all links to other servers.
     pub fn lose_peers(&mut self) {
         let is_peer = |id: &&SocketId| matches!(id, SocketId::Peer(_));
-        // In the order of their ids, whatever the size of the table.
+        // Sorted, so that the order does not depend on the hash table.
         let peers: BTreeSet<&SocketId> = self.sockets.keys().filter(is_peer).collect();
         self.gone.extend(peers);
     }
 
-    /// What a lane of the disk says.
+    /// The result of a disk task.
     ///
     /// # Errors
-    /// When the server cannot go on.
+    /// If the server must stop.
     pub fn disk(&mut self, report: DiskReport) -> Result<(), ServerFailure> {
         match report {
             // Precedes every `Full`.
             DiskReport::Done { id, bytes } if id == FreeSpace::TASK => {
                 if let Some(free) = FreeSpace::read(&bytes) {
-                    self.tell(Input::DiskFull(free));
+                    self.step(Input::DiskFull(free));
                 }
             }
-            DiskReport::Done { id, bytes } => self.tell(Input::DiskDone { id, bytes }),
+            DiskReport::Done { id, bytes } => self.step(Input::DiskDone { id, bytes }),
             DiskReport::Full(_, error) => {
                 if self.is_out_of_space {
                     return Err(error.into());
@@ -271,29 +272,29 @@ impl<A: Around> ServerLoop<A> {
         Ok(())
     }
 
-    /// What Kerberos says to the last token of a link; see [`Around::ask_kerberos`].
+    /// The result of [`Io::ask_kerberos`].
     pub fn peer_kerberos_answered(&mut self, link: LinkId, answer: PeerKerberosAnswer) {
-        self.tell(Input::PeerKerberos { link, answer });
+        self.step(Input::PeerKerberos { link, answer });
     }
 
-    /// A job of [`Around::update_file`] has run.
+    /// A job of [`Io::update_file`] has run.
     pub fn file_updated(&mut self, FileOutcome { ticket, result }: FileOutcome) {
         let why = result.err().map(|error| error.to_string());
         let outcome = why.as_deref().map_or(Ok(()), Err);
-        self.tell(Input::FileUpdated { ticket, outcome });
+        self.step(Input::FileUpdated { ticket, outcome });
     }
 
-    /// How many descriptors the process has open, and may have.
+    /// The process's open file descriptors, and their limit.
     pub fn descriptors(&mut self, open: u64, limit: u64) {
         let descriptors = (open, limit);
-        self.tell(Input::Gauges { descriptors });
+        self.step(Input::Gauges { descriptors });
     }
 
-    /// Says that nothing else waits, and writes to each socket once.
+    /// Ends the batch, and writes to each socket once.
     pub fn end_batch(&mut self) {
         let deadline = self.replica.next_deadline();
         if deadline.is_some_and(|deadline| deadline <= self.now.0) {
-            self.tell(Input::Timeout);
+            self.step(Input::Timeout);
         }
         self.settle();
         if let Some(why) = self.replica.take_reason() {
@@ -301,43 +302,47 @@ impl<A: Around> ServerLoop<A> {
         }
     }
 
-    /// Ends batches and writes, until neither gives the other something to do.
+    /// Ends the batch and writes, and repeats that while the writes give the replica more input.
     fn settle(&mut self) {
         loop {
-            self.now = self.around.now();
-            self.tell(Input::BatchEnd);
-            let mut told = !self.answers.is_empty();
+            self.now = self.io.now();
+            self.step(Input::BatchEnd);
+            let mut has_input = !self.answers.is_empty();
             for answer in mem::take(&mut self.answers) {
-                self.tell(answer);
+                self.step(answer);
             }
             for id in mem::take(&mut self.unflushed) {
-                told |= self.flush(id);
+                has_input |= self.flush(id);
             }
             for id in mem::take(&mut self.gone) {
-                told |= self.tell_end(id);
+                has_input |= self.step_end(id);
             }
-            if !told {
+            if !has_input {
                 return;
             }
         }
     }
 
+    /// Passes an event to [`ServerSettings::events`].
     pub fn report(&mut self, event: ServerEvent) {
         (self.reporter)(event);
     }
 
-    fn open(&mut self, id: SocketId, stream: A::Stream) -> io::Result<()> {
-        let connection = self.around.open(id, stream)?;
+    fn open(&mut self, id: SocketId, stream: I::Stream) -> io::Result<()> {
+        let connection = self.io.open(id, stream)?;
+        if connection.is_unread() {
+            self.unread.push(id);
+        }
         self.sockets.insert(id, connection);
         Ok(())
     }
 
-    fn tell(&mut self, input: Input<'_>) {
+    pub(crate) fn step(&mut self, input: Input<'_>) {
         self.replica.step(self.now.0, self.now.1, input);
-        self.obey();
+        self.drain_outputs();
     }
 
-    /// Returns whether the replica was told something.
+    /// Returns whether the replica got an input.
     fn flush(&mut self, id: SocketId) -> bool {
         let Some(connection) = self.sockets.get_mut(&id) else {
             return false;
@@ -345,7 +350,7 @@ impl<A: Around> ServerLoop<A> {
         match (connection.flush(), id) {
             (Ok(0), _) | (Ok(_), SocketId::Peer(_)) => false,
             (Ok(bytes), SocketId::Client(conn)) => {
-                self.tell(Input::ClientSent { conn, bytes });
+                self.step(Input::ClientSent { conn, bytes });
                 true
             }
             (Err(_), _) => {
@@ -355,20 +360,20 @@ impl<A: Around> ServerLoop<A> {
         }
     }
 
-    fn tell_end(&mut self, id: SocketId) -> bool {
+    fn step_end(&mut self, id: SocketId) -> bool {
         if self.sockets.remove(&id).is_none() {
             return false;
         }
         match id {
-            SocketId::Client(conn) => self.tell(Input::ClientClosed { conn }),
+            SocketId::Client(conn) => self.step(Input::ClientClosed { conn }),
             SocketId::Peer(link) => {
-                self.tell(Input::PeerClosed { link });
+                self.step(Input::PeerClosed { link });
             }
         }
         true
     }
 
-    fn obey(&mut self) {
+    fn drain_outputs(&mut self) {
         while let Some(output) = self.replica.poll() {
             self.execute(output);
         }
@@ -382,14 +387,17 @@ impl<A: Around> ServerLoop<A> {
             Output::ClientClose { conn } => {
                 let id = SocketId::Client(conn);
                 if let Some(connection) = self.sockets.remove(&id) {
-                    self.around.close(id, connection);
+                    self.io.close(id, connection);
                 }
             }
             Output::ClientCut { conn } => drop(self.sockets.remove(&SocketId::Client(conn))),
             Output::ClientReading { conn, reading } => {
                 let id = SocketId::Client(conn);
                 if let Some(connection) = self.sockets.get_mut(&id) {
-                    self.around.set_reading(id, connection, reading);
+                    self.io.set_reading(id, connection, reading);
+                    if connection.is_unread() {
+                        self.unread.push(id);
+                    }
                 }
             }
             Output::PeerDial {
@@ -403,8 +411,8 @@ impl<A: Around> ServerLoop<A> {
                     .apply(self.replica.replica(), (to, port), &mut address);
                 let (host, port) = (&address.host, address.port);
                 match address.fallback {
-                    Some(fallback) => self.around.dial_seen(link, host, port, fallback),
-                    None => self.around.dial(link, host, port),
+                    Some(fallback) => self.io.dial_seen(link, host, port, fallback),
+                    None => self.io.dial(link, host, port),
                 }
             }
             Output::PeerSend { link, bytes } => {
@@ -416,15 +424,15 @@ impl<A: Around> ServerLoop<A> {
             Output::PeerClose { link } => {
                 self.dialling.remove(&link);
                 if let Some(mut connection) = self.sockets.remove(&SocketId::Peer(link)) {
-                    // The last messages of a leader say what is committed. What the socket does not take at
-                    // once was meant for a server that is slow or gone.
+                    // A leader's last messages say what is committed. If the socket does not accept them at once,
+                    // the peer is slow or gone.
                     let _ = connection.flush();
                 }
             }
-            Output::PeerHosts(hosts) => self.around.set_peer_hosts(hosts),
-            Output::Listen(ports) => self.around.listen(ports),
+            Output::PeerHosts(hosts) => self.io.set_peer_hosts(hosts),
+            Output::Listen(ports) => self.io.listen(ports),
             Output::UpdateFile { ticket, update } => match self.file_writer.clone() {
-                Some(writer) => self.around.update_file(FileJob {
+                Some(writer) => self.io.update_file(FileJob {
                     ticket,
                     update,
                     writer,
@@ -434,23 +442,23 @@ impl<A: Around> ServerLoop<A> {
                     outcome: Ok(()),
                 }),
             },
-            Output::Disk(task) => self.around.push(task),
+            Output::Disk(task) => self.io.push(task),
             Output::OutOfSpace(_) => self.is_out_of_space = true,
             Output::ClientsWaiting(is_waiting) => self.has_waiting_clients = is_waiting,
             Output::ClientKerberos(token) => {
-                let desk = self.kerberos.as_mut();
-                let answer = desk.map_or(KerberosAnswer::Refused, |desk| desk(&token));
+                let handler = self.kerberos.as_mut();
+                let answer = handler.map_or(KerberosAnswer::Refused, |handler| handler(&token));
                 let conn = token.conn;
                 self.answers.push(Input::ClientKerberos { conn, answer });
             }
             Output::PeerKerberos(token) => {
-                if let Some(desk) = &self.peer_kerberos {
-                    self.around.ask_kerberos(Arc::clone(desk), token);
+                if let Some(handler) = &self.peer_kerberos {
+                    self.io.ask_kerberos(Arc::clone(handler), token);
                 }
             }
             Output::Restored(outcome) => {
                 if let Some(done) = self.restores.pop_front() {
-                    done.call(outcome);
+                    done(outcome);
                 }
             }
             Output::Notice(notice) => self.report(ServerEvent::Replica(notice)),
@@ -469,6 +477,6 @@ impl<A: Around> ServerLoop<A> {
     }
 }
 
-/// Unsent bytes to another server at most: more than one message of the largest kind. The replica
+/// The limit for unsent bytes to another server, which exceeds the largest message. The replica
 /// drops a slow learner long before.
 const PEER_BACKLOG_BYTES_MAX: usize = 1_280 << 20;

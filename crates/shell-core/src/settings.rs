@@ -1,10 +1,9 @@
 //! The settings of a server and its shell.
 
-use crate::around::PeerKerberosDesk;
-use crate::encryption::Encryption;
 use crate::event::{EventSink, ServerEvent};
 use crate::file_updates::FileWriter;
-use crate::listening::BoundPort;
+use crate::io::PeerKerberosHandler;
+use crate::ports::BoundPort;
 use recording::RecordTo;
 use replica::{KerberosAnswer, KerberosToken, Notice, Settings};
 use std::collections::BTreeMap;
@@ -19,17 +18,17 @@ use zk_types::ServerId;
 /// The settings of one server. Start from [`ServerSettings::new`], and change the fields that you need.
 #[non_exhaustive]
 pub struct ServerSettings {
-    /// What the replica is told. A [`replica::Facts::client_port`] of 0 becomes the real port.
+    /// The replica's settings. A [`replica::Facts::client_port`] of 0 becomes the real port.
     pub replica: Settings,
-    /// Where clients connect; port 0 is any free one.
+    /// The address of the client port; port 0 picks a free one.
     pub client_address: SocketAddr,
-    /// Listening addresses for other servers; `None` for a standalone server.
+    /// The addresses of the quorum and election ports; `None` for a standalone server.
     pub peer_listen: Option<PeerListen>,
-    /// A further port that takes learners, on the address of the quorum port (`observerMasterPort`). An observer with
+    /// A second port for learners, on the address of the quorum port (`observerMasterPort`). An observer with
     /// this setting tries it at the other servers when their quorum ports cannot be reached.
     pub observer_port: Option<u16>,
-    /// Tries to bind the election port before the start fails, a second apart
-    /// (`electionPortBindRetry`). `None`: the server starts at once, and tries until the port is
+    /// The attempts to bind the election port, a second apart, before the start fails
+    /// (`electionPortBindRetry`). `None`: the server starts at once, and retries until the port is
     /// free.
     pub election_port_tries: Option<u32>,
     /// Listening addresses for the further addresses of a member that has several, in sorted order.
@@ -40,15 +39,14 @@ pub struct ServerSettings {
     pub peers: BTreeMap<ServerId, crate::compat::PeerAddress>,
     /// Keeps the config file and the other files beside the log up to date. `None` if the server has no such files.
     pub file_writer: Option<FileWriter>,
-    /// Where the files are.
+    /// The data directories.
     pub directories: DataDirectories,
     /// Connections that may wait to be accepted (`clientPortListenBacklog`).
     pub backlog: i32,
-    /// Where everything that happens to the replica is recorded; `None` for nowhere.
+    /// Where to record the replica's inputs, if anywhere.
     pub record: Option<RecordTo>,
-    /// Threads that read and write the sockets of clients (`vivarium.ioThreads`). With 0, the thread of
-    /// the replica does that itself, which is best on one or two processors. Only this crate's own
-    /// [`crate::Server`] has them.
+    /// Threads that read and write client sockets (`vivarium.ioThreads`). With 0 the loop does that itself, which is
+    /// best on one or two cores. Only `shell-std` has them.
     pub io_threads: usize,
     /// Receives the events for the log.
     pub events: EventSink,
@@ -56,18 +54,17 @@ pub struct ServerSettings {
     #[deprecated(note = "use `events`")]
     #[expect(deprecated, reason = "the type is deprecated with the field")]
     pub reports: crate::compat::ReportSink,
-    /// Answers the tokens of clients that prove who they are by Kerberos
-    /// ([`replica::KerberosRules::offered`]), on the thread of the server.
-    pub kerberos: Option<KerberosDesk>,
-    /// Answers the tokens of exchanges with other servers ([`replica::auth::PeerAuthRules::service`]), on threads of
-    /// their own.
-    pub peer_kerberos: Option<PeerKerberosDesk>,
-    /// Which ports speak TLS. Only this crate's own [`crate::Server`] does; a shell that cannot refuses.
-    pub encryption: Encryption,
+    /// Answers clients' Kerberos tokens ([`replica::KerberosRules::offered`]), in the server loop.
+    pub kerberos: Option<KerberosHandler>,
+    /// Answers other servers' Kerberos tokens ([`replica::auth::PeerAuthRules::service`]), on separate threads.
+    pub peer_kerberos: Option<PeerKerberosHandler>,
+    /// Which ports use TLS.
+    #[cfg(feature = "tls")]
+    pub encryption: crate::encryption::Encryption,
 }
 
 impl ServerSettings {
-    /// A server with port 2181 on all addresses for clients, and without a receiver of reports.
+    /// A server with client port 2181 on all addresses, whose events are dropped.
     pub fn new(replica: impl Into<Settings>, directories: DataDirectories) -> ServerSettings {
         ServerSettings {
             replica: replica.into(),
@@ -88,16 +85,26 @@ impl ServerSettings {
             reports: Box::new(|_| {}),
             kerberos: None,
             peer_kerberos: None,
-            encryption: Encryption::default(),
+            #[cfg(feature = "tls")]
+            encryption: Default::default(),
         }
     }
 
-    /// Calls `tell` with each new role of the server, before the report of the change.
-    pub fn on_role(&mut self, mut tell: impl FnMut(Role) + Send + 'static) {
+    /// Whether any port uses TLS. A shell without TLS must refuse to start then.
+    pub fn uses_tls(&self) -> bool {
+        #[cfg(feature = "tls")]
+        if self.encryption.clients.is_some() || self.encryption.peers.is_some() {
+            return true;
+        }
+        false
+    }
+
+    /// Calls `observer` with each new role of the server, before the event for the change.
+    pub fn on_role(&mut self, mut observer: impl FnMut(Role) + Send + 'static) {
         let mut events = mem::replace(&mut self.events, Box::new(|_| {}));
         self.events = Box::new(move |event| {
             if let ServerEvent::Replica(Notice::Role(role)) = event {
-                tell(*role);
+                observer(*role);
             }
             events(event);
         });
@@ -107,21 +114,20 @@ impl ServerSettings {
 /// The two addresses where a server of an ensemble listens for the others.
 #[derive(Clone, Copy, Debug)]
 pub struct PeerListen {
-    /// For learners.
+    /// The quorum port.
     pub quorum: SocketAddr,
-    /// For elections.
+    /// The election port.
     pub election: SocketAddr,
 }
 
-/// Answers a token of a client's connection.
-pub type KerberosDesk = Box<dyn FnMut(&KerberosToken) -> KerberosAnswer + Send>;
+/// Answers a client's Kerberos token.
+pub type KerberosHandler = Box<dyn FnMut(&KerberosToken) -> KerberosAnswer + Send>;
 
 fn processors() -> usize {
     thread::available_parallelism().map_or(1, NonZero::get)
 }
 
-/// The default number of I/O threads. The thread of the replica keeps a processor, and has enough to
-/// do with what eight I/O threads can read and write.
+/// The default number of I/O threads. The loop needs a core of its own, and eight I/O threads saturate it.
 fn io_threads_for(processors: usize) -> usize {
     match processors {
         0..=2 => 0,

@@ -1,12 +1,10 @@
 //! The start of a server: ports, and recovery of the replica from the disk.
 
-use crate::Clock;
-use crate::around::Listener;
-use crate::clock::pause;
-use crate::encryption::{Accepts, Encryption};
+use crate::clock::Clock;
 use crate::event::ServerEvent;
 use crate::failure::SpawnError;
-use crate::listening::{BindError, BoundPort, PORT_AGAIN, Port};
+use crate::io::Listener;
+use crate::ports::{Accepts, BindError, BoundPort, PORT_AGAIN, Port};
 use crate::settings::{PeerListen, ServerSettings};
 use recording::{RecordTo, Recorded, Recorder};
 use replica::{Config, PeerPort, Replica, Settings, StartError};
@@ -16,66 +14,78 @@ use wal_fs::FileDisk;
 use zk_types::Standing;
 
 impl ServerSettings {
-    /// Binds the ports of a server, the client port first. A port for other servers may still be in
+    /// Binds the ports of a server, the client port first. A quorum or election port may still be in
     /// use by another process.
     ///
     /// # Errors
-    /// When a port cannot be taken now or later.
+    /// If a port cannot be bound, and waiting would not help.
     pub fn bind(&mut self) -> Result<Ports, BindError> {
         let clients = BoundPort::bind(Listener::Client, self.client_address)?;
         let client_address = clients.address();
         set_client_port(&mut self.replica.config, client_address);
-        let Encryption {
-            clients: client_encryption,
-            peers,
-        } = &self.encryption;
-        let peers_accept = peers
-            .as_ref()
-            .map(|peers| peers.accepts)
-            .unwrap_or_default();
-        let clients_accept = client_encryption.as_ref();
-        let secure_port = clients_accept.and_then(|clients| clients.secure_port);
-        let clients_accept = clients_accept.map(|clients| clients.client_port);
-        let clients = Port::from(clients).taking(clients_accept.unwrap_or_default());
+        let (client_port_accepts, secure_port, peer_ports_accept) = self.tls_by_port();
+        let clients = Port::from(clients).accepting(client_port_accepts);
         let mut all = vec![clients];
         for (which, address) in peer_ports(self.peer_listen) {
-            all.push(self.take_peer_port(which, address)?.taking(peers_accept));
+            all.push(
+                self.bind_peer_port(which, address)?
+                    .accepting(peer_ports_accept),
+            );
         }
         if let (Some(listen), Some(port)) = (self.peer_listen, self.observer_port)
             && port != listen.quorum.port()
         {
             let address = SocketAddr::new(listen.quorum.ip(), port);
-            let for_observers = Port::take_or_await(Listener::Peer(PeerPort::Quorum), address)?;
-            all.push(for_observers.for_observers().taking(peers_accept));
+            let for_observers = Port::bind_if_free(Listener::Peer(PeerPort::Quorum), address)?;
+            all.push(for_observers.for_observers().accepting(peer_ports_accept));
         }
         if let Some(address) = secure_port {
             let secure = BoundPort::bind(Listener::Client, address)?;
-            all.push(Port::from(secure).taking(Accepts::Tls));
+            all.push(Port::from(secure).accepting(Accepts::Tls));
         }
         // One interface may be down, so these are retried for as long as it takes.
         let more = self
             .more_peer_listen
             .iter()
             .flat_map(|listen| peer_ports(Some(*listen)));
-        all.extend(more.map(|(which, address)| Port::unbound(which, address).taking(peers_accept)));
+        all.extend(
+            more.map(|(which, address)| Port::unbound(which, address).accepting(peer_ports_accept)),
+        );
         self.replica.listen = all.iter().map(Port::listen_address).collect();
         Ok(Ports {
             client_address,
             all,
+            backlog: self.backlog,
         })
     }
 
-    fn take_peer_port(&mut self, which: Listener, address: SocketAddr) -> Result<Port, BindError> {
+    /// What the client port accepts, the secure client port, and what the quorum and election ports accept.
+    fn tls_by_port(&self) -> (Accepts, Option<SocketAddr>, Accepts) {
+        #[cfg(feature = "tls")]
+        {
+            let (clients, peers) = (&self.encryption.clients, &self.encryption.peers);
+            (
+                clients.as_ref().map_or(Accepts::Plain, |it| it.client_port),
+                clients.as_ref().and_then(|it| it.secure_port),
+                peers.as_ref().map_or(Accepts::Plain, |it| it.accepts),
+            )
+        }
+        #[cfg(not(feature = "tls"))]
+        (Accepts::Plain, None, Accepts::Plain)
+    }
+
+    fn bind_peer_port(&mut self, which: Listener, address: SocketAddr) -> Result<Port, BindError> {
         let tries = self.election_port_tries;
         let Some(mut left) = tries.filter(|_| which == Listener::Peer(PeerPort::Election)) else {
-            return Port::take_or_await(which, address);
+            return Port::bind_if_free(which, address);
         };
         loop {
             left = left.saturating_sub(1);
             match BoundPort::bind(which, address) {
                 Err(error) if error.is_in_use() && left > 0 => {
                     self.report(ServerEvent::PortInUse(error));
-                    pause(PORT_AGAIN);
+                    #[expect(clippy::disallowed_methods, reason = "there is no event to wait for")]
+                    std::thread::sleep(PORT_AGAIN);
                 }
                 bound => return Ok(bound?.into()),
             }
@@ -85,7 +95,7 @@ impl ServerSettings {
     /// Recovers the replica from the disk and starts it.
     ///
     /// # Errors
-    /// When that cannot be started from.
+    /// If the data cannot be recovered.
     pub fn recover(&mut self) -> Result<Recovered, SpawnError> {
         self.replica.observer_port = self.observer_port.or(self.replica.observer_port);
         let (replica, record) = (self.replica.clone(), self.record.clone());
@@ -100,30 +110,33 @@ impl ServerSettings {
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Ports {
-    /// Where clients connect, with the real port.
+    /// The address of the client port, with the real port.
     pub client_address: SocketAddr,
-    /// The client port, then the quorum port, the election port and the port for observers, then the client port for
-    /// TLS alone, then the ports of [`ServerSettings::more_peer_listen`].
+    /// The client port, the quorum port, the election port, the observer port, the secure client port, and
+    /// then the ports of [`ServerSettings::more_peer_listen`].
     pub all: Vec<Port>,
+    pub(crate) backlog: i32,
 }
 
 /// The parts of a recovered server.
 pub struct Recovered {
     /// The server itself.
     pub replica: Recorded,
-    /// The clock of the server.
+    /// The server's clock.
     pub clock: Clock,
     /// The disk with the server's data.
     pub disk: FileDisk,
 }
 
-pub fn set_client_port(config: &mut Config, address: SocketAddr) {
+pub(crate) fn set_client_port(config: &mut Config, address: SocketAddr) {
     if config.facts.client_port == 0 {
         config.facts.client_port = i32::from(address.port());
     }
 }
 
-pub fn peer_ports(listen: Option<PeerListen>) -> impl Iterator<Item = (Listener, SocketAddr)> {
+pub(crate) fn peer_ports(
+    listen: Option<PeerListen>,
+) -> impl Iterator<Item = (Listener, SocketAddr)> {
     let both = listen.map(|PeerListen { quorum, election }| {
         [
             (Listener::Peer(PeerPort::Quorum), quorum),
@@ -133,7 +146,7 @@ pub fn peer_ports(listen: Option<PeerListen>) -> impl Iterator<Item = (Listener,
     both.into_iter().flatten()
 }
 
-pub fn recover_replica(
+pub(crate) fn recover_replica(
     settings: Settings,
     directories: &DataDirectories,
     record: Option<&RecordTo>,

@@ -7,9 +7,9 @@ use std::mem;
 #[derive(Debug, Default)]
 pub struct Unsent {
     bytes: Vec<u8>,
-    /// How many of `bytes` the socket has taken.
+    /// How many of `bytes` the socket has accepted.
     taken: usize,
-    /// Whether the socket was full at the last try.
+    /// Whether the socket was full at the last attempt.
     full: bool,
 }
 
@@ -29,32 +29,32 @@ impl Unsent {
         self.taken == self.bytes.len()
     }
 
-    /// Whether the socket was full at the last try. Nothing is written before
+    /// Whether the socket was full at the last attempt. Nothing is written before
     /// [`Unsent::writable`].
     pub fn is_blocked(&self) -> bool {
         self.full
     }
 
-    /// The socket takes bytes again.
+    /// The socket accepts bytes again.
     pub fn writable(&mut self) {
         self.full = false;
     }
 
-    /// Forgets what waits; returns how many bytes that were.
+    /// Drops the waiting bytes, and returns how many there were.
     pub fn discard(&mut self) -> usize {
         let unsent = mem::take(self);
         unsent.bytes.len() - unsent.taken
     }
 
-    /// The socket is full, though it took all bytes: it encrypts them, and keeps the rest itself.
-    pub fn blocked(&mut self) {
+    /// The socket is full although it accepted all bytes, because TLS has a buffer of its own.
+    pub(crate) fn blocked(&mut self) {
         self.full = true;
     }
 
-    /// Offers bytes to `write`, until it has all or would block; returns how many it took.
+    /// Offers bytes to `write`, until it has all or would block; returns how many it accepted.
     ///
     /// # Errors
-    /// As `write`, and when it takes nothing.
+    /// If `write` fails or accepts nothing.
     pub fn write(
         &mut self,
         mut write: impl FnMut(&[u8]) -> io::Result<usize>,

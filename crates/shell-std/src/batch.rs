@@ -1,7 +1,6 @@
-//! What an I/O thread tells the loop at once.
+//! What an I/O thread hands to the loop at once.
 
-use crate::around::SocketId;
-use crate::connection::{Connection, Got};
+use shell_core::{Connection, Received, SocketId};
 use std::mem;
 
 /// Bytes of many clients, one after the other, and what happened to their sockets.
@@ -9,25 +8,25 @@ use std::mem;
 pub(crate) struct Batch {
     buffer: Vec<u8>,
     filled: usize,
-    news: Vec<News>,
+    updates: Vec<Update>,
 }
 
 /// What happened to one socket.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct News {
+pub(crate) struct Update {
     pub(crate) id: SocketId,
-    /// How many bytes came.
+    /// How many bytes were received.
     received: usize,
-    /// How many bytes the socket took since the last news.
+    /// How many bytes were sent since the last update.
     pub(crate) sent: usize,
     /// Whether the connection is over.
     pub(crate) ended: bool,
 }
 
-/// What happened to a socket and the loop was not told.
-#[derive(Debug)]
+/// What happened to a socket since its last update.
+#[derive(Debug, Default)]
 pub(crate) struct Unreported {
-    /// Bytes that the socket took.
+    /// How many bytes were sent.
     pub(crate) sent: usize,
     /// Whether the connection cannot be written to any more.
     pub(crate) is_broken: bool,
@@ -38,22 +37,22 @@ impl Batch {
         Batch {
             buffer: vec![0; BATCH_BYTES],
             filled: 0,
-            news: Vec::new(),
+            updates: Vec::new(),
         }
     }
 
-    /// The news of each socket, with the received bytes.
-    pub(crate) fn news(&self) -> impl Iterator<Item = (News, &[u8])> {
+    /// Each update, with its received bytes.
+    pub(crate) fn updates(&self) -> impl Iterator<Item = (Update, &[u8])> {
         let mut at = 0;
-        self.news.iter().map(move |news| {
-            let bytes = &self.buffer[at..at + news.received];
-            at += news.received;
-            (*news, bytes)
+        self.updates.iter().map(move |update| {
+            let bytes = &self.buffer[at..at + update.received];
+            at += update.received;
+            (*update, bytes)
         })
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.news.is_empty()
+        self.updates.is_empty()
     }
 
     pub(crate) fn is_full(&self) -> bool {
@@ -62,22 +61,27 @@ impl Batch {
 
     pub(crate) fn clear(&mut self) {
         self.filled = 0;
-        self.news.clear();
+        self.updates.clear();
     }
 
-    /// Reads a socket once, and takes what was not reported of it.
-    pub(crate) fn read(&mut self, id: SocketId, from: &mut Connection, other: &mut Unreported) {
+    /// Reads a socket once, and adds an update if there is enough to report.
+    pub(crate) fn read(
+        &mut self,
+        id: SocketId,
+        from: &mut impl Connection,
+        other: &mut Unreported,
+    ) {
         let end = self.buffer.len().min(self.filled + READ_BYTES_MAX);
-        let (received, ended) = match from.read(&mut self.buffer[self.filled..end]) {
-            Got::Nothing => (0, other.is_broken),
-            Got::Bytes(length) => (length, other.is_broken),
-            Got::End => (0, true),
+        let (received, ended) = match from.receive(&mut self.buffer[self.filled..end]) {
+            Received::Nothing => (0, other.is_broken),
+            Received::Bytes(length) => (length, other.is_broken),
+            Received::End | _ => (0, true),
         };
-        if received == 0 && !ended && other.sent < SENT_BYTES_TOLD {
+        if received == 0 && !ended && other.sent < SENT_BYTES_REPORTED {
             return;
         }
         self.filled += received;
-        self.news.push(News {
+        self.updates.push(Update {
             id,
             received,
             sent: mem::take(&mut other.sent),
@@ -89,6 +93,6 @@ impl Batch {
 const BATCH_BYTES: usize = 256 * 1024;
 const READ_BYTES_MAX: usize = 64 * 1024;
 const READ_BYTES_MIN: usize = 16 * 1024;
-/// Smaller counts of sent bytes are told with the next bytes that come: the limits for unread answers
+/// Smaller counts of sent bytes are reported with the next received bytes: the limits for unread replies
 /// are megabytes.
-pub(crate) const SENT_BYTES_TOLD: usize = 16 * 1024;
+pub(crate) const SENT_BYTES_REPORTED: usize = 16 * 1024;

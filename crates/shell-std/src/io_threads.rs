@@ -7,19 +7,20 @@
 
 mod worker;
 
-use crate::around::{self, SocketId};
 use crate::batch::Batch;
-use crate::clock::Clock;
 use crate::inbox::Inbox;
 use crate::queue::Queue;
-use crate::stream::Stream;
+use crate::tokens::WAKER;
 use mio::{Poll, Waker};
 use replica::{ConnId, Reading};
+use shell_core::{Clock, SocketId};
+use shell_tls::Stream;
 use std::io;
 use std::mem;
+use std::net::TcpStream;
 use std::panic;
 use std::thread::{self, JoinHandle};
-use worker::{WAKER, Worker};
+use worker::Worker;
 
 /// The I/O threads of a server; none if the loop serves all sockets itself.
 #[derive(Debug, Default)]
@@ -34,7 +35,7 @@ struct IoThread {
 /// What the loop asks of an I/O thread.
 #[derive(Debug)]
 pub(crate) enum Order {
-    Open(SocketId, Stream),
+    Open(SocketId, Stream<TcpStream>),
     Send(SocketId, Vec<u8>),
     SetReading(SocketId, Reading),
     /// Send what waits, then end the connection.
@@ -53,7 +54,7 @@ impl IoThreads {
             match IoThread::start(number, clock, to_loop.clone()) {
                 Ok(thread) => threads.0.push(thread),
                 Err(error) => {
-                    threads.end();
+                    threads.stop();
                     return Err(error);
                 }
             }
@@ -65,9 +66,9 @@ impl IoThreads {
         self.0.is_empty()
     }
 
-    /// Gives the socket of a client to one of the threads.
-    pub(crate) fn open(&self, conn: ConnId, stream: Stream) -> RemoteSocket {
-        let number = usize::try_from(conn.0).expect("a server meets fewer clients than that");
+    /// Gives a client's socket to one of the threads.
+    pub(crate) fn open(&self, conn: ConnId, stream: Stream<TcpStream>) -> RemoteSocket {
+        let number = usize::try_from(conn.0).expect("connection IDs fit into a usize");
         let orders = self.0[number % self.0.len()].orders.clone();
         let id = SocketId::Client(conn);
         orders.add(Order::Open(id, stream));
@@ -85,14 +86,14 @@ impl IoThreads {
     }
 
     /// Wakes the threads that have orders.
-    pub(crate) fn ring(&self) {
+    pub(crate) fn wake(&self) {
         for thread in &self.0 {
-            thread.orders.ring();
+            thread.orders.notify();
         }
     }
 
     /// Cuts all connections, and ends the threads.
-    pub(crate) fn end(&mut self) {
+    pub(crate) fn stop(&mut self) {
         for thread in &self.0 {
             thread.orders.send(Order::Stop);
         }
@@ -108,7 +109,7 @@ impl IoThreads {
 
 impl Drop for IoThreads {
     fn drop(&mut self) {
-        self.end();
+        self.stop();
     }
 }
 
@@ -137,6 +138,16 @@ pub(crate) struct RemoteSocket {
 }
 
 impl RemoteSocket {
+    /// Buffers bytes until [`RemoteSocket::hand_over`], and returns how many are buffered.
+    pub(crate) fn push(&mut self, mut bytes: Vec<u8>) -> usize {
+        if self.unsent.is_empty() {
+            self.unsent = bytes;
+        } else {
+            self.unsent.append(&mut bytes);
+        }
+        self.unsent.len()
+    }
+
     pub(crate) fn set_reading(&self, reading: Reading) {
         self.orders.add(Order::SetReading(self.id, reading));
     }
@@ -147,7 +158,7 @@ impl RemoteSocket {
         self.last_order = Order::Close;
     }
 
-    fn hand_over(&mut self) {
+    pub(crate) fn hand_over(&mut self) {
         if !self.unsent.is_empty() {
             let bytes = mem::take(&mut self.unsent);
             self.orders.add(Order::Send(self.id, bytes));
@@ -159,23 +170,4 @@ impl Drop for RemoteSocket {
     fn drop(&mut self) {
         self.orders.add((self.last_order)(self.id));
     }
-}
-
-impl around::Connection for RemoteSocket {
-    fn push(&mut self, mut bytes: Vec<u8>) -> usize {
-        if self.unsent.is_empty() {
-            self.unsent = bytes;
-        } else {
-            self.unsent.append(&mut bytes);
-        }
-        self.unsent.len()
-    }
-
-    /// Nothing is sent yet: the thread says later how much the socket took.
-    fn flush(&mut self) -> io::Result<usize> {
-        self.hand_over();
-        Ok(0)
-    }
-
-    fn writable(&mut self) {}
 }

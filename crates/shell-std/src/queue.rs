@@ -4,7 +4,7 @@ use mio::Waker;
 use std::mem;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// A queue from other threads to one. What is sent wakes that thread only if it sleeps.
+/// A queue from other threads to one. Sending only wakes the receiver if it sleeps.
 #[derive(Debug)]
 pub(crate) struct Queue<T> {
     shared: Arc<Mutex<Shared<T>>>,
@@ -29,7 +29,7 @@ impl<T> Clone for Queue<T> {
 impl<T> Queue<T> {
     pub(crate) fn new(waker: Waker) -> Queue<T> {
         let shared = Shared {
-            events: room(),
+            events: buffer(),
             asleep: false,
         };
         Queue {
@@ -49,14 +49,14 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Adds an event and lets the receiver sleep until [`Queue::ring`]: one call of the system then
-    /// serves for many events.
+    /// Adds an event and lets the receiver sleep until [`Queue::notify`]: one system call then
+    /// serves many events.
     pub(crate) fn add(&self, event: T) {
         self.lock().events.push(event);
     }
 
     /// Wakes the receiver if it sleeps and events wait.
-    pub(crate) fn ring(&self) {
+    pub(crate) fn notify(&self) {
         let was_asleep = {
             let mut shared = self.lock();
             !shared.events.is_empty() && mem::take(&mut shared.asleep)
@@ -66,22 +66,22 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Whether there is nothing. Whoever sends from now on wakes the receiver then.
+    /// Returns whether the queue is empty. If it is, the next sender wakes the receiver.
     pub(crate) fn fall_asleep(&self) -> bool {
         let mut shared = self.lock();
         shared.asleep = shared.events.is_empty();
         shared.asleep
     }
 
-    /// All that came, in order. `room` is what the next events are put into.
-    pub(crate) fn take(&self, room: Vec<T>) -> Vec<T> {
+    /// Takes all events, in order. `spare` becomes the buffer for the next ones.
+    pub(crate) fn take(&self, spare: Vec<T>) -> Vec<T> {
         let mut shared = self.lock();
         shared.asleep = false;
-        mem::replace(&mut shared.events, room)
+        mem::replace(&mut shared.events, spare)
     }
 
     fn wake(&self) {
-        // The system refuses only when the receiver is woken already.
+        // This only fails if a wake-up is already pending.
         let _ = self.waker.wake();
     }
 
@@ -90,9 +90,9 @@ impl<T> Queue<T> {
     }
 }
 
-/// Room for more events than usually come at once. Allocators such as mimalloc keep megabytes for
+/// A buffer for more events than usually arrive at once. Allocators such as mimalloc keep megabytes for
 /// each thread that allocates, and threads that only send events should not.
-pub(crate) fn room<T>() -> Vec<T> {
+pub(crate) fn buffer<T>() -> Vec<T> {
     Vec::with_capacity(EVENTS_USUAL)
 }
 

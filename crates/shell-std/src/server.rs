@@ -1,23 +1,15 @@
 //! A server on its own thread, and the handle to it.
 
-use crate::addresses::Addresses;
-use crate::closing::Closing;
-use crate::encryption::PeerEncryption;
-use crate::failure::{ServerFailure, SpawnError};
-use crate::handshakes::TlsAcceptors;
 use crate::inbox::{Event, Inbox};
-use crate::inspector::Inspector;
-use crate::io_threads::IoThreads;
-use crate::pair::Pair;
-use crate::reactor::{self, Reactor};
-use crate::server_loop::ServerLoop;
-use crate::settings::ServerSettings;
+use crate::loop_threads::LoopThreads;
+use crate::reactor::Reactor;
 use crate::sockets::Sockets;
-use crate::starting::{Ports, Recovered};
+use crate::tokens::WAKER;
 use mio::{Poll, Waker};
-use std::convert::Infallible;
+use shell_core::{
+    Inspector, Ports, Recovered, ServerFailure, ServerLoop, ServerSettings, SpawnError, serves,
+};
 use std::io;
-use std::mem;
 use std::net::SocketAddr;
 use std::panic;
 use std::sync::mpsc::{self, Sender};
@@ -25,7 +17,6 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use wal::Disk;
-use wal_fs::DiskThreads;
 use wal_fs::{DiskError, FileDisk};
 use zab_core::Role;
 
@@ -33,16 +24,16 @@ use zab_core::Role;
 #[derive(Debug)]
 pub struct Server {
     client_address: SocketAddr,
-    inbox: Inbox,
+    pub(crate) inbox: Inbox,
     role: Arc<RoleWatch>,
     thread: JoinHandle<Result<(), ServerFailure>>,
 }
 
 impl Server {
-    /// Takes the ports, recovers, and starts to serve on threads of its own.
+    /// Binds the ports, recovers the data, and starts the server's threads.
     ///
     /// # Errors
-    /// When a port, a thread or the data is not to be had; nothing runs then.
+    /// If a port cannot be bound, a thread cannot be started, or the data cannot be recovered.
     pub fn spawn(settings: impl Into<ServerSettings>) -> Result<Server, SpawnError> {
         let mut settings = settings.into();
         let ports = settings.bind()?;
@@ -50,17 +41,13 @@ impl Server {
         let (started, on_started) = mpsc::channel();
         // Recovery runs on the server's thread, too: memory is best freed by the thread that
         // allocated it.
-        let thread =
-            thread::Builder::new()
-                .name("server".to_owned())
-                .spawn(move || match prepare(settings, ports, |disk| disk) {
-                    Ok(pair) => run(pair, &started),
-                    Err(error) => {
-                        // The caller of `spawn` waits for the error.
-                        let _ = started.send(Err(error));
-                        Ok(())
-                    }
-                })?;
+        let thread = thread::Builder::new().name("server".to_owned());
+        let thread = thread.spawn(move || {
+            run(settings, ports, &started).unwrap_or_else(|error| {
+                let _ = started.send(Err(error));
+                Ok(())
+            })
+        })?;
         let panicked = |_| Err(io::Error::other("the server's thread panicked").into());
         let (inbox, client_address) = on_started.recv().unwrap_or_else(panicked)?;
         Ok(Server {
@@ -71,43 +58,24 @@ impl Server {
         })
     }
 
-    /// Where clients connect, with the real port.
+    /// The address that the client port had at the start, with the real port.
     pub fn client_address(&self) -> SocketAddr {
         self.client_address
     }
 
-    /// What the server is now.
+    /// The server's current role.
     pub fn role(&self) -> Role {
         *self.role.lock()
     }
 
-    /// Shows the server to other threads.
+    /// Access to the server's metrics and admin commands.
     pub fn inspector(&self) -> Inspector {
-        Inspector::new(self.inbox.clone())
+        Inspector::new(self.inbox.mailbox())
     }
 
-    /// Waits until the server serves clients, for at most `patience`; returns whether it does.
-    pub fn wait_until_serving(&self, patience: Duration) -> bool {
-        self.role.wait_until_serving(patience)
-    }
-
-    /// Takes the other servers out of the server's reach, and the server out of theirs. Clients still
-    /// reach it. Tests of programs need it.
-    pub fn cut_off(&self) {
-        self.inbox.send(Event::CutOff);
-    }
-
-    /// Ends what [`Server::cut_off`] began.
-    pub fn heal(&self) {
-        self.inbox.send(Event::Heal);
-    }
-
-    /// Stops the server's loop until the result is dropped, as the signal `STOP` would stop the server's
-    /// process: all connections stay open, and nobody is answered. [`Server::stop`] waits for that, too.
-    pub fn pause(&self) -> Pause {
-        let (resumer, resumed) = mpsc::channel();
-        self.inbox.send(Event::Pause(resumed));
-        Pause { _resumer: resumer }
+    /// Waits until the server serves clients, for at most `timeout`; returns whether it does.
+    pub fn wait_until_serving(&self, timeout: Duration) -> bool {
+        self.role.wait_until_serving(timeout)
     }
 
     /// Asks the server to stop, without waiting for it.
@@ -118,25 +86,24 @@ impl Server {
     /// Stops the server and waits until its last file operation is over.
     ///
     /// # Errors
-    /// When it had stopped by itself before.
+    /// If it had already failed.
     pub fn stop(self) -> Result<(), ServerFailure> {
         self.ask_to_stop();
-        self.thread.join().unwrap_or(Err(ServerFailure::Panicked))
+        self.wait()
     }
-}
 
-/// A server stands still as long as this exists.
-#[derive(Debug)]
-#[must_use = "the server goes on when this is dropped"]
-pub struct Pause {
-    _resumer: Sender<Infallible>,
-}
+    /// [`Server::ask_to_stop`] as a function, for use while another thread is in [`Server::wait`].
+    pub fn stopper(&self) -> impl Fn() + Send + Sync + use<> {
+        let inbox = self.inbox.clone();
+        move || inbox.send(Event::Stop)
+    }
 
-/// Whether a server in this role serves clients.
-pub fn serves(role: Role) -> bool {
-    match role {
-        Role::Leading { .. } | Role::Following { .. } => true,
-        Role::Looking | Role::LeadingPrepare { .. } | Role::FollowingPrepare { .. } => false,
+    /// Waits until the server has stopped, and its last file operation is over.
+    ///
+    /// # Errors
+    /// If it has failed.
+    pub fn wait(self) -> Result<(), ServerFailure> {
+        self.thread.join().unwrap_or(Err(ServerFailure::Panicked))
     }
 }
 
@@ -151,19 +118,19 @@ impl RoleWatch {
     /// Watches the server that these settings will make.
     pub(crate) fn over(settings: &mut ServerSettings) -> Arc<RoleWatch> {
         let watch = Arc::new(RoleWatch::default());
-        let told = Arc::clone(&watch);
+        let shared = Arc::clone(&watch);
         settings.on_role(move |role| {
-            *told.lock() = role;
-            told.changed.notify_all();
+            *shared.lock() = role;
+            shared.changed.notify_all();
         });
         watch
     }
 
-    pub(crate) fn wait_until_serving(&self, patience: Duration) -> bool {
+    pub(crate) fn wait_until_serving(&self, timeout: Duration) -> bool {
         let looking = |role: &mut Role| !serves(*role);
         let waited = self
             .changed
-            .wait_timeout_while(self.lock(), patience, looking);
+            .wait_timeout_while(self.lock(), timeout, looking);
         let (role, _) = waited.unwrap_or_else(PoisonError::into_inner);
         serves(*role)
     }
@@ -182,70 +149,47 @@ impl Default for RoleWatch {
     }
 }
 
-/// Recovers. The log is written through what `log_disk` makes of the disk.
+/// What the handle needs to know about a server.
+pub(crate) type Started = (Inbox, SocketAddr);
+
+/// Recovers, and opens the ports. `log_disk` may wrap the disk through which the log is written.
 pub(crate) fn prepare<D: Disk<Error = DiskError> + Clone>(
     mut settings: ServerSettings,
     ports: Ports,
     log_disk: impl FnOnce(FileDisk) -> D,
-) -> Result<Pair<D>, SpawnError> {
+) -> Result<(LoopThreads<D>, Started), SpawnError> {
     let Recovered {
         replica,
         clock,
         disk,
     } = settings.recover()?;
-    let encryption = mem::take(&mut settings.encryption);
     let poll = Poll::new()?;
-    let inbox = Inbox::new(Waker::new(poll.registry(), reactor::WAKER)?);
-    let to_loop = inbox.clone();
-    let report = move |report| to_loop.send(Event::Lane(report));
-    let around = Sockets {
-        clock,
-        registry: poll.registry().try_clone()?,
-        inbox: inbox.clone(),
-        background: DiskThreads::start_background(&disk, report)?,
-        log_tasks: Vec::new(),
-        names: Addresses::default(),
-        io_threads: IoThreads::start(settings.io_threads, clock, &inbox)?,
-        closing: Closing::default(),
-        listen: None,
-        file_jobs: Vec::new(),
-        unread: Vec::new(),
-        peer_hosts: Default::default(),
-        peer_connector: encryption
-            .peers
-            .as_ref()
-            .and_then(PeerEncryption::connector),
-    };
-    let tls_acceptors = TlsAcceptors::start(encryption, clock, &inbox)?;
-    let ports = (ports.all, settings.backlog);
-    let server = ServerLoop::new(replica, around, settings);
-    let reactor = Reactor::new(poll, inbox.clone(), ports, server, tls_acceptors)?;
-    Ok(Pair::new(reactor, inbox, clock, log_disk(disk)))
+    let inbox = Inbox::new(Waker::new(poll.registry(), WAKER)?);
+    let registry = poll.registry().try_clone()?;
+    let io = Sockets::start(&mut settings, ports, (clock, &disk), registry, &inbox)?;
+    let mut server = ServerLoop::new(replica, io, settings);
+    let started = (inbox.clone(), server.io().listeners.client_address());
+    let reactor = Reactor::new(poll, inbox.clone(), server);
+    Ok((LoopThreads::new(reactor, inbox, log_disk(disk)), started))
 }
 
-/// Works for the server on this thread and another, until it is over and the disk has finished.
+/// Runs the server on this thread and a second one, until it has stopped and the disk has finished.
 fn run(
-    pair: Pair<FileDisk>,
-    started: &Sender<Result<(Inbox, SocketAddr), SpawnError>>,
-) -> Result<(), ServerFailure> {
-    let client_address = pair.client_address();
+    settings: ServerSettings,
+    ports: Ports,
+    report_start: &Sender<Result<Started, SpawnError>>,
+) -> Result<Result<(), ServerFailure>, SpawnError> {
+    let (threads, started) = prepare(settings, ports, |disk| disk)?;
     let outcome = thread::scope(|scope| {
-        let other = thread::Builder::new().name("standby".to_owned());
-        let other = match other.spawn_scoped(scope, || pair.assist()) {
-            Ok(other) => other,
-            Err(error) => {
-                let _ = started.send(Err(error.into()));
-                return Ok(());
-            }
-        };
-        let _ = started.send(Ok((pair.inbox(), client_address)));
-        let here = pair.work();
-        let there = other
+        let standby = thread::Builder::new().name("standby".to_owned());
+        let standby = standby.spawn_scoped(scope, || threads.assist())?;
+        let _ = report_start.send(Ok(started));
+        let here = threads.work();
+        let there = standby
             .join()
             .unwrap_or_else(|panic| panic::resume_unwind(panic));
-        here.or(there)
-            .expect("one of them ran the loop until it ended")
+        Ok(here.or(there).expect("one thread ran the loop to its end"))
     });
-    pair.into_reactor().finish();
+    threads.into_reactor().finish();
     outcome
 }

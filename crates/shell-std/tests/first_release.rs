@@ -1,6 +1,5 @@
 //! A program written for the first release. Struct literals have every field, and matches every
 //! variant: a new field or variant breaks the build.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 #![expect(deprecated, reason = "this program uses the deprecated API")]
 
 use replica::{
@@ -8,7 +7,8 @@ use replica::{
     Replica, SessionRules,
 };
 use shell_std::{DataDirectories, FileDisk, Notice, Server, ServerOptions, WhenMissing};
-use std::net::{Ipv4Addr, SocketAddr};
+use std::io::{self, Write};
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::sync::mpsc;
 use std::time::Duration;
 use zab_core::{Note, Role};
@@ -151,4 +151,46 @@ fn a_shell_of_the_first_release_drives_a_replica() {
         drain(&mut server);
     }
     assert_eq!(answer, b"imok");
+}
+
+/// Every released path, most of which are now re-exports.
+#[expect(unused_imports, reason = "the imports are the test")]
+mod released_paths {
+    use shell_std::{
+        Accepts, Addresses, Around, BindError, BoundPort, ClientEncryption, Clock, Connection,
+        DataDirectories, DirectoryError, DiskError, Encryption, FileDisk, Inspector, KerberosDesk,
+        LaneReport, Lanes, Listener, Notice, NoticeSink, PORT_AGAIN, Pause, PeerAddress,
+        PeerEncryption, PeerKerberosDesk, PeerListen, Port, Ports, RecordTo, Recovered, Report,
+        ReportSink, Server, ServerFailure, ServerLoop, ServerOptions, ServerSettings, SocketId,
+        SpawnError, Unsent, WhenMissing, bind, count_descriptors, recover, serves, tls,
+    };
+
+    mod tokio {
+        use shell_tokio::{
+            BindError, Clock, DataDirectories, DirectoryError, DiskError, FileDisk, Notice,
+            NoticeSink, PeerAddress, PeerListen, RecordTo, Report, ReportSink, Server,
+            ServerFailure, ServerOptions, ServerSettings, SpawnError, WhenMissing, serves,
+        };
+    }
+
+    const fn keeps_auto_traits<T: Send + Sync + Unpin + std::panic::RefUnwindSafe>() {}
+    const _: () = keeps_auto_traits::<(Inspector, Pause, FileDisk, Ports)>();
+}
+
+#[test]
+fn the_tokio_shell_of_the_first_release_outlives_the_callers_runtime() {
+    let home = tempfile::tempdir().unwrap();
+    let runtime = || {
+        tokio::runtime::Builder::new_current_thread()
+            .build()
+            .unwrap()
+    };
+    let settings: shell_tokio::ServerSettings = crate::support::settings::standalone(home.path());
+    let spawned = runtime().block_on(shell_tokio::Server::spawn(settings));
+    let mut server = spawned.unwrap();
+    runtime().block_on(server.wait_until_serving()).unwrap();
+    let mut client = TcpStream::connect(server.client_address()).unwrap();
+    client.write_all(b"ruok").unwrap();
+    assert_eq!(io::read_to_string(client).unwrap(), "imok");
+    runtime().block_on(server.stop()).unwrap();
 }

@@ -1,5 +1,4 @@
 //! An observer's choice between the quorum port and `observerMasterPort`, when dials are refused, dropped or closed.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 #![expect(
     deprecated,
     reason = "this also tests the deprecated way to start a loop"

@@ -1,14 +1,10 @@
 //! Runs the shells' loop with a simulated network, disk and clock. Inputs and outputs of the
 //! replica must equal those in the simulator's own host.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 use recording::{RecordTo, beginning_of, for_each_event, record, restart, runs};
 use replica::io::Input;
 use replica::{PeerKerberosAnswer, Reading};
-use shell_std::{
-    Around, Connection, DataDirectories, FileJob, LaneReport, Listener, ServerLoop, ServerSettings,
-    SocketId, WhenMissing,
-};
+use shell_core::{Connection, FileJob, Io, Listener, ServerLoop, ServerSettings, SocketId};
 use sim::{Options, Profile, Trace};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -18,6 +14,7 @@ use std::path::Path;
 use std::rc::Rc;
 use std::sync::{Arc, Mutex};
 use wal::{DiskTask, FreeSpace};
+use wal_fs::{DataDirectories, DiskReport, WhenMissing};
 use zab_core::LinkId;
 use zk_types::{Instant, WallTime};
 
@@ -41,9 +38,9 @@ struct Socket {
 }
 
 /// Programs may hold the environment as a trait object.
-const _: Option<&dyn Around<Stream = (), Connection = Socket>> = None;
+const _: Option<&dyn Io<Stream = (), Connection = Socket>> = None;
 
-impl Around for Scripted {
+impl Io for Scripted {
     type Stream = ();
     type Connection = Socket;
 
@@ -92,7 +89,7 @@ enum Event {
     Bytes(SocketId, Vec<u8>),
     Writable(SocketId),
     Gone(SocketId),
-    Lane(LaneReport),
+    Disk(DiskReport),
     Descriptors(u64, u64),
     Kerberos(LinkId, PeerKerberosAnswer),
     FileUpdated(io::Result<()>),
@@ -187,7 +184,7 @@ fn drive(run: &Path, again: &Path) -> u64 {
                 Event::Bytes(id, bytes) => server.bytes(id, &bytes),
                 Event::Writable(id) => server.writable(id),
                 Event::Gone(id) => server.gone(id),
-                Event::Lane(report) => server.disk(report).unwrap(),
+                Event::Disk(report) => server.disk(report).unwrap(),
                 Event::Descriptors(open, limit) => server.descriptors(open, limit),
                 Event::Kerberos(link, answer) => server.peer_kerberos_answered(link, answer),
                 Event::FileUpdated(outcome) => {
@@ -275,14 +272,14 @@ fn event(input: &Input<'_>, up: &BTreeSet<LinkId>) -> Option<Event> {
         Input::PeerClosed { link } => {
             Event::Dialled(*link, Err(io::ErrorKind::ConnectionRefused.into()))
         }
-        Input::DiskDone { id, bytes } => Event::Lane(LaneReport::Done {
+        Input::DiskDone { id, bytes } => Event::Disk(DiskReport::Done {
             id: *id,
             bytes: bytes.clone(),
         }),
         Input::Gauges {
             descriptors: (open, limit),
         } => Event::Descriptors(*open, *limit),
-        Input::DiskFull(free) => Event::Lane(LaneReport::Done {
+        Input::DiskFull(free) => Event::Disk(DiskReport::Done {
             id: FreeSpace::TASK,
             bytes: free.to_bytes(),
         }),

@@ -1,35 +1,39 @@
-//! Events from tasks and the disk to the loop of a server.
+//! Events for the server's task.
 
-use replica::PeerKerberosAnswer;
-use shell_std::{BindError, FileOutcome, LaneReport, Listener, SocketId};
-use std::io;
-use std::net::SocketAddr;
-use tokio::net::TcpStream;
-use zab_core::LinkId;
+use shell_core::{Mailbox, Message, Readiness, SocketId};
+use shell_tls::Established;
+use std::task::Waker;
+use tokio::sync::mpsc::UnboundedSender;
+use waker_fn::waker_fn;
 
-/// One thing that happened.
 #[derive(Debug)]
 pub(crate) enum Event {
-    Accepted(Listener, TcpStream, SocketAddr),
-    AcceptFailed(io::Error),
-    PortInUse(BindError),
-    Dialled(LinkId, io::Result<TcpStream>),
-    Socket(SocketId, Told),
-    /// What Kerberos says to the last token of a link.
-    Kerberos(LinkId, PeerKerberosAnswer),
-    Lane(LaneReport),
-    FileUpdated(FileOutcome),
-    Descriptors(u64, u64),
+    Ready(SocketId, Readiness),
+    /// A connection waits at the listener with this index.
+    Incoming(usize),
+    Established(Established),
+    Message(Message),
     Stop,
 }
 
-/// What the task of a socket says.
-#[derive(Debug)]
-pub(crate) enum Told {
-    /// Bytes came.
-    Bytes(Vec<u8>),
-    /// A socket that was full takes bytes again.
-    Writable,
-    /// The connection is gone.
-    Gone,
+/// The queue needs no bound: it holds no received bytes, and a socket is only reported again after the task has used it.
+#[derive(Clone, Debug)]
+pub(crate) struct Inbox(pub(crate) UnboundedSender<Event>);
+
+impl Inbox {
+    pub(crate) fn send(&self, event: Event) {
+        // A server that has stopped needs no events.
+        let _ = self.0.send(event);
+    }
+
+    pub(crate) fn mailbox(&self) -> Mailbox {
+        let inbox = self.clone();
+        Mailbox::new(move |message| inbox.send(Event::Message(message)))
+    }
+
+    /// A waker that sends an event, so that one task can serve all sockets without polling the idle ones.
+    pub(crate) fn waker(&self, event: impl Fn() -> Event + Send + Sync + 'static) -> Waker {
+        let inbox = self.clone();
+        waker_fn(move || inbox.send(event()))
+    }
 }

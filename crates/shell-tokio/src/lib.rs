@@ -1,17 +1,18 @@
 #![forbid(unsafe_code)]
 #![doc = include_str!("../README.md")]
 
-mod connection;
+mod compat;
 mod inbox;
-mod listeners;
+mod io;
 mod server;
-mod sockets;
-mod world;
+mod socket;
 
 pub use server::Server;
-pub use shell_std::{
-    BindError, Clock, DataDirectories, DirectoryError, DiskError, EventSink, FileDisk, PeerListen,
-    RecordTo, ServerEvent, ServerFailure, ServerSettings, SpawnError, WhenMissing, serves,
+pub use shell_core::{
+    Accepts, BindError, ClientEncryption, Clock, Encryption, EventSink, Inspector, PeerEncryption,
+    PeerListen, RecordTo, ServerEvent, ServerFailure, ServerSettings, SpawnError, serves,
 };
 #[expect(deprecated, reason = "released names stay")]
-pub use shell_std::{Notice, NoticeSink, PeerAddress, Report, ReportSink, ServerOptions};
+pub use shell_core::{Notice, NoticeSink, PeerAddress, Report, ReportSink, ServerOptions};
+pub use tls;
+pub use wal_fs::{DataDirectories, DirectoryError, DiskError, FileDisk, WhenMissing};

@@ -2,7 +2,7 @@
 
 use kerberos::{Exchange, KerberosError, Keytab, Login, ServiceExchange, ServiceStep, Step};
 use replica::{ConnId, KerberosAnswer, KerberosToken, PeerKerberosAnswer, PeerKerberosToken};
-use shell_std::{KerberosDesk, PeerKerberosDesk};
+use shell_std::{KerberosHandler, PeerKerberosHandler};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use vivarium_log::Log;
@@ -12,7 +12,7 @@ use zoo_cfg::{KerberosSettings, PeerKerberosSettings, TicketSource};
 ///
 /// # Errors
 /// When the system has no library of Kerberos, or the file no such key.
-pub fn desk(settings: &KerberosSettings, log: Log) -> Result<KerberosDesk, KerberosError> {
+pub fn desk(settings: &KerberosSettings, log: Log) -> Result<KerberosHandler, KerberosError> {
     let keytab = Keytab::open(&settings.keytab, Some(&settings.principal))?;
     let mut exchanges: BTreeMap<ConnId, Exchange> = BTreeMap::new();
     Ok(Box::new(move |KerberosToken { conn, token, .. }| {
@@ -38,7 +38,7 @@ pub fn desk(settings: &KerberosSettings, log: Log) -> Result<KerberosDesk, Kerbe
 ///
 /// # Errors
 /// As [`desk`].
-pub fn peer_desk(settings: &PeerKerberosSettings) -> Result<PeerKerberosDesk, KerberosError> {
+pub fn peer_desk(settings: &PeerKerberosSettings) -> Result<PeerKerberosHandler, KerberosError> {
     let keytab = settings.server.as_ref();
     let keytab = keytab.map(|own| Keytab::open(&own.keytab, Some(&own.principal)));
     let keytab = keytab.transpose()?;

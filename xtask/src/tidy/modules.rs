@@ -11,11 +11,12 @@ use std::fs;
 use xtask::root;
 
 /// Crates whose modules are checked.
-const ORDERED: [&str; 12] = [
+const ORDERED: [&str; 13] = [
     "replica",
     "znode-tree",
     "zab-core",
     "zab-node",
+    "shell-core",
     "shell-std",
     "watch",
     "wal",

@@ -1,20 +1,17 @@
 //! The work of one I/O thread.
 
 use super::Order;
-use crate::around::{Connection as _, SocketId};
-use crate::batch::{Batch, SENT_BYTES_TOLD, Unreported};
-use crate::by_socket::BySocket;
-use crate::clock::Clock;
-use crate::closing::Closing;
-use crate::connection::Connection;
+use crate::batch::{Batch, SENT_BYTES_REPORTED, Unreported};
 use crate::inbox::{Event, Inbox};
 use crate::queue::{self, Queue};
-use crate::stream::Stream;
-use crate::tokens::{register, socket_of};
-use mio::{Events, Poll, Token};
+use crate::tokens::{MioStream, WAKER, decode, register};
+use mio::{Events, Poll};
+use shell_core::{BufferedSocket, Clock, Closing, Connection, SocketId, SocketMap};
+use shell_tls::Stream;
 use std::collections::VecDeque;
 use std::io;
 use std::mem;
+use std::net::TcpStream;
 use std::ops::ControlFlow;
 use std::thread;
 use std::time::Duration;
@@ -25,9 +22,9 @@ pub(super) struct Worker {
     clock: Clock,
     orders: Queue<Order>,
     to_loop: Inbox,
-    sockets: BySocket<Socket>,
-    closing: Closing,
-    /// Sockets that may have news for the loop, each once, in the order of their turns.
+    sockets: SocketMap<Socket>,
+    closing: Closing<MioStream>,
+    /// Sockets that may have an update for the loop, each once, in the order of their turns.
     due: VecDeque<SocketId>,
     /// Sockets that have new bytes to send.
     unflushed: Vec<SocketId>,
@@ -35,10 +32,10 @@ pub(super) struct Worker {
     batches: Vec<Batch>,
 }
 
-/// A socket of a client.
+/// A client's socket.
 #[derive(Debug)]
 struct Socket {
-    connection: Connection,
+    connection: BufferedSocket<MioStream>,
     unreported: Unreported,
     /// Whether the socket is in [`Worker::due`].
     is_due: bool,
@@ -58,7 +55,7 @@ impl Worker {
             clock,
             orders,
             to_loop,
-            sockets: BySocket::default(),
+            sockets: SocketMap::default(),
             closing: Closing::default(),
             due: VecDeque::new(),
             unflushed: Vec::new(),
@@ -68,26 +65,26 @@ impl Worker {
 
     /// Works until [`Order::Stop`].
     pub(super) fn work(mut self) {
-        let _ends_the_server = EndsTheServer(self.to_loop.clone());
+        let _stop_on_panic = StopOnPanic(self.to_loop.clone());
         let mut events = Events::with_capacity(EVENTS_MAX);
-        let mut room = queue::room();
+        let mut spare = queue::buffer();
         loop {
             self.wait(&mut events);
             for event in &events {
                 if event.token() != WAKER {
-                    self.hear(event);
+                    self.set_ready(event);
                 }
             }
-            let mut orders = self.orders.take(room);
+            let mut orders = self.orders.take(spare);
             for order in orders.drain(..) {
-                if self.carry_out(order).is_break() {
+                if self.execute(order).is_break() {
                     return;
                 }
             }
-            room = orders;
+            spare = orders;
             // Reads go first, so that the loop decides while this thread writes. The next answers are
             // then ready before this thread would sleep, and the loop need not wake it.
-            self.tell_news();
+            self.send_updates();
             for id in mem::take(&mut self.unflushed) {
                 self.flush(id);
             }
@@ -96,31 +93,31 @@ impl Worker {
 
     fn wait(&mut self, events: &mut Events) {
         let now = self.clock.now();
-        let mut patience = self.closing.cut_late(now).map(|at| at.since(now));
+        let mut timeout = self.closing.expire(now).map(|at| at.since(now));
         let can_read = !self.due.is_empty() && !self.batches.is_empty();
         if can_read || !self.orders.fall_asleep() {
-            patience = Some(Duration::ZERO);
+            timeout = Some(Duration::ZERO);
         }
-        if let Err(error) = self.poll.poll(events, patience) {
+        if let Err(error) = self.poll.poll(events, timeout) {
             // A signal interrupts the wait, and causes one more turn.
             assert_eq!(error.kind(), io::ErrorKind::Interrupted, "{error}");
         }
     }
 
-    fn hear(&mut self, event: &mio::event::Event) {
-        let id = socket_of(event.token());
+    fn set_ready(&mut self, event: &mio::event::Event) {
+        let (id, readiness) = decode(event);
         let Some(socket) = self.sockets.get_mut(&id) else {
-            self.closing.heard(self.clock.now(), id, event);
+            self.closing.set_ready(self.clock.now(), id, readiness);
             return;
         };
-        if socket.connection.heard(event) {
+        if socket.connection.set_ready(readiness) {
             socket.connection.writable();
             self.unflushed.push(id);
         }
-        self.give_turn(id);
+        self.schedule(id);
     }
 
-    fn carry_out(&mut self, order: Order) -> ControlFlow<()> {
+    fn execute(&mut self, order: Order) -> ControlFlow<()> {
         match order {
             Order::Open(id, stream) => self.open(id, stream),
             Order::Send(id, bytes) => {
@@ -132,7 +129,7 @@ impl Worker {
             Order::SetReading(id, reading) => {
                 if let Some(socket) = self.sockets.get_mut(&id) {
                     socket.connection.set_reading(reading);
-                    self.give_turn(id);
+                    self.schedule(id);
                 }
             }
             Order::Close(id) => {
@@ -155,33 +152,35 @@ impl Worker {
         ControlFlow::Continue(())
     }
 
-    fn open(&mut self, id: SocketId, mut stream: Stream) {
-        let is_broken = register(self.poll.registry(), id, &mut stream).is_err();
+    fn open(&mut self, id: SocketId, stream: Stream<TcpStream>) {
+        let Ok(connection) = register(self.poll.registry(), id, stream) else {
+            return self.to_loop.send(Event::Lost(id));
+        };
         let socket = Socket {
-            connection: Connection::new(stream),
-            unreported: Unreported { sent: 0, is_broken },
+            connection,
+            unreported: Unreported::default(),
             is_due: false,
         };
         self.sockets.insert(id, socket);
-        self.give_turn(id);
+        self.schedule(id);
     }
 
     fn flush(&mut self, id: SocketId) {
         let Some(socket) = self.sockets.get_mut(&id) else {
             return;
         };
-        let news = &mut socket.unreported;
+        let unreported = &mut socket.unreported;
         match socket.connection.flush() {
-            Ok(bytes) => news.sent += bytes,
-            Err(_) => news.is_broken = true,
+            Ok(bytes) => unreported.sent += bytes,
+            Err(_) => unreported.is_broken = true,
         }
-        if news.is_broken || news.sent >= SENT_BYTES_TOLD {
-            self.give_turn(id);
+        if unreported.is_broken || unreported.sent >= SENT_BYTES_REPORTED {
+            self.schedule(id);
         }
     }
 
-    /// Has the loop told of a socket, once it is the socket's turn.
-    fn give_turn(&mut self, id: SocketId) {
+    /// Queues a socket for the next batch, unless it is queued.
+    fn schedule(&mut self, id: SocketId) {
         if let Some(socket) = self.sockets.get_mut(&id)
             && !mem::replace(&mut socket.is_due, true)
         {
@@ -189,8 +188,8 @@ impl Worker {
         }
     }
 
-    /// Reads each socket that is due once, and hands all news to the loop.
-    fn tell_news(&mut self) {
+    /// Reads each socket that is due once, and hands the updates to the loop.
+    fn send_updates(&mut self) {
         if self.due.is_empty() {
             return;
         }
@@ -206,7 +205,7 @@ impl Worker {
                 socket.is_due = false;
                 batch.read(id, &mut socket.connection, &mut socket.unreported);
                 if socket.connection.is_unread() {
-                    self.give_turn(id);
+                    self.schedule(id);
                 }
             }
         }
@@ -218,10 +217,10 @@ impl Worker {
     }
 }
 
-/// Ends the server when its I/O thread panics; whoever joins the thread hears of it.
-struct EndsTheServer(Inbox);
+/// Stops the server if its I/O thread panics. Joining the thread passes the panic on.
+struct StopOnPanic(Inbox);
 
-impl Drop for EndsTheServer {
+impl Drop for StopOnPanic {
     fn drop(&mut self) {
         if thread::panicking() {
             self.0.send(Event::Stop);
@@ -229,5 +228,4 @@ impl Drop for EndsTheServer {
     }
 }
 
-pub(super) const WAKER: Token = Token(usize::MAX);
 const EVENTS_MAX: usize = 1024;

@@ -1,0 +1,178 @@
+//! The listening sockets of a server: opening, moving and accepting.
+
+use crate::clock::Clock;
+use crate::event::ServerEvent;
+use crate::io::Listener;
+use crate::mailbox::Mailbox;
+use crate::ports::{Accepts, BindError, PORT_AGAIN, Port};
+use crate::starting::Ports;
+use replica::ListenAddress;
+use std::io;
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::time::Duration;
+use zk_types::Instant;
+
+/// Accepts one connection as a non-blocking socket. After `WouldBlock`, the shell must call [`Listeners::set_ready`]
+/// once a connection waits.
+pub type AcceptFn = Box<dyn FnMut() -> io::Result<(TcpStream, SocketAddr)> + Send>;
+
+type Register = Box<dyn Fn(TcpListener, usize) -> io::Result<AcceptFn> + Send>;
+
+/// All listening sockets of a server. A port that cannot be opened is retried.
+pub struct Listeners {
+    ports: Vec<Listening>,
+    backlog: i32,
+    clock: Clock,
+    mailbox: Mailbox,
+    register: Register,
+}
+
+/// A connection that was just accepted.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Incoming {
+    /// The kind of port that it came to.
+    pub which: Listener,
+    /// Whether that port expects TLS.
+    pub accepts: Accepts,
+    /// The non-blocking socket.
+    pub socket: TcpStream,
+    /// The peer's address.
+    pub from: SocketAddr,
+}
+
+struct Listening {
+    port: Port,
+    /// `None` until the port is open.
+    accept: Option<AcceptFn>,
+    /// When to try opening or accepting next; `None` while no connection waits.
+    due: Option<Instant>,
+}
+
+impl From<Port> for Listening {
+    fn from(port: Port) -> Listening {
+        Listening {
+            port,
+            accept: None,
+            due: Some(Instant::ZERO),
+        }
+    }
+}
+
+impl Listeners {
+    /// Opens the client ports now, and the others in the first [`Listeners::accept`]. `register` hands a non-blocking
+    /// listener to the shell's runtime, with its index for [`Listeners::set_ready`].
+    ///
+    /// # Errors
+    /// If a client port cannot be opened.
+    pub fn new(
+        ports: Ports,
+        clock: Clock,
+        mailbox: Mailbox,
+        register: impl Fn(TcpListener, usize) -> io::Result<AcceptFn> + Send + 'static,
+    ) -> Result<Listeners, BindError> {
+        let mut listeners = Listeners {
+            ports: ports.all.into_iter().map(Listening::from).collect(),
+            backlog: ports.backlog,
+            clock,
+            mailbox,
+            register: Box::new(register),
+        };
+        for index in 0..listeners.ports.len() {
+            if listeners.ports[index].port.which() == Listener::Client {
+                listeners.open(index)?;
+            }
+        }
+        Ok(listeners)
+    }
+
+    /// The address of the client port. Panics after all ports were closed.
+    pub fn client_address(&self) -> SocketAddr {
+        self.ports[0].port.listen_address().address
+    }
+
+    /// Implements [`crate::Io::listen`]. Accepted connections stay open.
+    pub fn set(&mut self, wanted: &[ListenAddress]) {
+        self.ports.truncate(wanted.len());
+        for (index, wanted) in wanted.iter().enumerate() {
+            let mut ports = self.ports.iter().map(|open| &open.port);
+            let model = ports.find(|port| port.listen_address().role == wanted.role);
+            let model = model.expect("only configured kinds of ports move");
+            let port = model.moved(wanted.address);
+            match self.ports.get_mut(index) {
+                Some(open) if open.port.listen_address() == *wanted => {}
+                Some(open) => *open = port.into(),
+                None => self.ports.push(port.into()),
+            }
+        }
+    }
+
+    /// A connection waits at the listener with this index. Returns false if there is no such listener.
+    pub fn set_ready(&mut self, index: usize) -> bool {
+        let due = self.ports.get_mut(index).map(|port| &mut port.due);
+        due.map(|due| due.get_or_insert(Instant::ZERO)).is_some()
+    }
+
+    /// When [`Listeners::accept`] must be called, even without an event.
+    pub fn next_deadline(&self) -> Option<Instant> {
+        self.ports.iter().filter_map(|port| port.due).min()
+    }
+
+    /// Opens the ports that are due, and accepts a limited number of connections from each.
+    pub fn accept(&mut self) -> Vec<Incoming> {
+        let mut incoming = Vec::new();
+        for index in 0..self.ports.len() {
+            for _ in 0..ACCEPTED_MAX {
+                let due = self.ports[index].due;
+                if due.is_none_or(|due| due > self.clock.now()) {
+                    break;
+                }
+                incoming.extend(self.advance(index));
+            }
+        }
+        incoming
+    }
+
+    /// Opens a port, or accepts one connection.
+    fn advance(&mut self, index: usize) -> Option<Incoming> {
+        let Listening { port, accept, due } = &mut self.ports[index];
+        let (event, pause) = match accept.as_mut().map(|accept| accept()) {
+            None => (ServerEvent::PortInUse(self.open(index).err()?), PORT_AGAIN),
+            Some(Ok((socket, from))) => {
+                return Some(Incoming {
+                    which: port.which(),
+                    accepts: port.accepts(),
+                    socket,
+                    from,
+                });
+            }
+            Some(Err(error)) if error.kind() == io::ErrorKind::WouldBlock => {
+                *due = None;
+                return None;
+            }
+            // Most likely no descriptor is left, and an immediate retry would spin.
+            Some(Err(error)) => (ServerEvent::AcceptFailed(error), PAUSE_AFTER_FAILURE),
+        };
+        self.ports[index].due = Some(self.clock.now() + pause);
+        self.mailbox.report(event);
+        None
+    }
+
+    fn open(&mut self, index: usize) -> Result<(), BindError> {
+        let Listening { port, accept, .. } = &mut self.ports[index];
+        let listener = port.listen(self.backlog)?;
+        let registered = listener.set_nonblocking(true);
+        let registered = registered.and_then(|()| (self.register)(listener, index));
+        *accept = Some(registered.map_err(|source| BindError {
+            which: port.which(),
+            address: port.listen_address().address,
+            source,
+        })?);
+        Ok(())
+    }
+}
+
+/// Connections accepted from one port in one batch. Each takes about 10 µs to open and 20 µs to close, and all replies
+/// wait for the end of the batch.
+const ACCEPTED_MAX: usize = 16;
+const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(100);

@@ -1,0 +1,322 @@
+//! Ports. A port is bound before recovery, so that a port in use is reported at once,
+//! and listens after recovery, so that no client waits for a server that recovers.
+
+use crate::io::Listener;
+use replica::{ListenAddress, PeerPort, PortRole};
+use socket2::{Domain, Protocol, Socket, Type};
+use std::fmt;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
+use std::time::Duration;
+
+/// A port that belongs to this process and does not listen yet.
+#[derive(Debug)]
+pub struct BoundPort {
+    socket: Socket,
+    which: Listener,
+    address: SocketAddr,
+}
+
+/// A port that a server needs. Another process may still have it when the server starts.
+#[derive(Debug)]
+pub struct Port {
+    which: Listener,
+    role: PortRole,
+    address: SocketAddr,
+    bound: Option<BoundPort>,
+    accepts: Accepts,
+}
+
+impl Port {
+    /// Binds the address, or leaves that to [`Port::listen`] while another process has it.
+    ///
+    /// # Errors
+    /// If the address is forbidden or not local.
+    pub(crate) fn bind_if_free(which: Listener, address: SocketAddr) -> Result<Port, BindError> {
+        let bound = match BoundPort::bind(which, address) {
+            Err(error) if error.is_in_use() => None,
+            bound => Some(bound?),
+        };
+        Ok(Port {
+            bound,
+            ..Port::unbound(which, address)
+        })
+    }
+
+    /// A port that [`Port::listen`] will bind.
+    pub(crate) fn unbound(which: Listener, address: SocketAddr) -> Port {
+        Port {
+            which,
+            role: role_of(which),
+            address,
+            bound: None,
+            accepts: Accepts::Plain,
+        }
+    }
+
+    /// The same port, for TLS or plain text.
+    #[must_use]
+    pub(crate) fn accepting(self, accepts: Accepts) -> Port {
+        let is_secure = self.role == PortRole::Client && accepts == Accepts::Tls;
+        let role = if is_secure {
+            PortRole::SecureClient
+        } else {
+            self.role
+        };
+        Port {
+            role,
+            accepts,
+            ..self
+        }
+    }
+
+    /// The same port as `observerMasterPort`.
+    #[must_use]
+    pub(crate) fn for_observers(self) -> Port {
+        Port {
+            role: PortRole::Observer,
+            ..self
+        }
+    }
+
+    /// Its role and address.
+    pub(crate) fn listen_address(&self) -> ListenAddress {
+        ListenAddress::new(self.role, self.address)
+    }
+
+    /// A port for the same purpose at this address, which [`Port::listen`] will bind.
+    #[must_use]
+    pub(crate) fn moved(&self, address: SocketAddr) -> Port {
+        Port {
+            address,
+            bound: None,
+            ..*self
+        }
+    }
+
+    /// Whether the port accepts plain text, TLS or both.
+    pub fn accepts(&self) -> Accepts {
+        self.accepts
+    }
+
+    /// What the port is for.
+    pub fn which(&self) -> Listener {
+        self.which
+    }
+
+    /// Starts to listen, with a queue of `backlog` connections.
+    ///
+    /// # Errors
+    /// While another process has the port. The call may be repeated.
+    pub fn listen(&mut self, backlog: i32) -> Result<TcpListener, BindError> {
+        let bound = self.bound.take();
+        let bound = bound.map_or_else(|| BoundPort::bind(self.which, self.address), Ok)?;
+        bound.listen(backlog)
+    }
+}
+
+impl From<BoundPort> for Port {
+    fn from(bound: BoundPort) -> Port {
+        let port = Port::unbound(bound.which, bound.address);
+        Port {
+            bound: Some(bound),
+            ..port
+        }
+    }
+}
+
+fn role_of(which: Listener) -> PortRole {
+    match which {
+        Listener::Client => PortRole::Client,
+        Listener::Peer(PeerPort::Quorum) => PortRole::Quorum,
+        Listener::Peer(PeerPort::Election) => PortRole::Election,
+    }
+}
+
+/// Whether a port expects TLS.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Accepts {
+    /// Plain text.
+    #[default]
+    Plain,
+    /// TLS.
+    Tls,
+    /// Either, depending on a connection's first byte (`portUnification`).
+    Both,
+}
+
+impl fmt::Display for Accepts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Accepts::Plain => "plain text",
+            Accepts::Tls => "TLS",
+            Accepts::Both => "TLS and plain text",
+        })
+    }
+}
+
+/// Why a port could not be bound.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot listen on {which} {address}: {}", why(source, *which, *address))]
+pub struct BindError {
+    /// What the port is for.
+    pub which: Listener,
+    /// The address.
+    pub address: SocketAddr,
+    /// The system's error.
+    pub source: io::Error,
+}
+
+impl BindError {
+    /// Whether another process has the port now.
+    pub fn is_in_use(&self) -> bool {
+        in_use(&self.source)
+    }
+}
+
+impl BoundPort {
+    /// Binds `address`; port 0 picks a free one. The IPv6 wildcard includes IPv4, and falls back to
+    /// the IPv4 wildcard where there is no IPv6.
+    ///
+    /// # Errors
+    /// If the port is in use or forbidden, or the address is not local.
+    pub fn bind(which: Listener, address: SocketAddr) -> Result<BoundPort, BindError> {
+        let fail = |source| BindError {
+            which,
+            address,
+            source,
+        };
+        let socket = match bind(address) {
+            Err(error) if address.ip() == IpAddr::V6(Ipv6Addr::UNSPECIFIED) && !in_use(&error) => {
+                bind(SocketAddr::new(
+                    IpAddr::V4(Ipv4Addr::UNSPECIFIED),
+                    address.port(),
+                ))
+            }
+            other => other,
+        };
+        let socket = socket.map_err(fail)?;
+        let bound = socket.local_addr().map_err(fail)?;
+        let address = bound
+            .as_socket()
+            .expect("an internet socket has an internet address");
+        Ok(BoundPort {
+            socket,
+            which,
+            address,
+        })
+    }
+
+    /// The wildcard address with `port`.
+    pub fn wildcard(port: u16) -> SocketAddr {
+        SocketAddr::new(IpAddr::V6(Ipv6Addr::UNSPECIFIED), port)
+    }
+
+    /// The bound address, with the real port.
+    pub fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// Starts to listen, with a queue of `backlog` connections.
+    ///
+    /// # Errors
+    /// If another process started to listen on the port after it was bound.
+    pub fn listen(self, backlog: i32) -> Result<TcpListener, BindError> {
+        let BoundPort {
+            socket,
+            which,
+            address,
+        } = self;
+        match socket.listen(backlog) {
+            Ok(()) => Ok(socket.into()),
+            Err(source) => Err(BindError {
+                which,
+                address,
+                source,
+            }),
+        }
+    }
+}
+
+/// The time between two attempts to open a port.
+pub const PORT_AGAIN: Duration = Duration::from_secs(1);
+
+fn bind(address: SocketAddr) -> io::Result<Socket> {
+    let socket = Socket::new(
+        Domain::for_address(address),
+        Type::STREAM,
+        Some(Protocol::TCP),
+    )?;
+    if address.is_ipv6() {
+        socket.set_only_v6(address.ip() != IpAddr::V6(Ipv6Addr::UNSPECIFIED))?;
+    }
+    // A restart must not wait for connections of the last run to time out.
+    socket.set_reuse_address(true)?;
+    socket.bind(&address.into())?;
+    Ok(socket)
+}
+
+fn in_use(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::AddrInUse
+}
+
+fn why(error: &io::Error, which: Listener, address: SocketAddr) -> String {
+    let (ip, port) = (address.ip(), address.port());
+    if in_use(error) {
+        format!(
+            "port {port} is in use by another process; stop that one, or configure another port"
+        )
+    } else if error.kind() == io::ErrorKind::PermissionDenied {
+        format!("port {port} needs rights this user does not have; use one above 1023")
+    } else if error.kind() == io::ErrorKind::AddrNotAvailable {
+        let remedy = match which {
+            Listener::Client => "configure one that is, or none for all",
+            Listener::Peer(_) => {
+                "if the other servers reach this one there all the same, set quorumListenOnAllIPs=true; otherwise \
+                 correct the line `server.N` of this server, or what its name resolves to"
+            }
+        };
+        format!("{ip} is not an address of this machine; {remedy}")
+    } else {
+        error.to_string()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_port_in_use_is_known_at_once_and_said_so() {
+        let first =
+            BoundPort::bind(Listener::Client, SocketAddr::from(([127, 0, 0, 1], 0))).unwrap();
+        let address = first.address();
+        let _listening = first.listen(1).unwrap();
+        let refused = BoundPort::bind(Listener::Client, address).unwrap_err();
+        let sentence = refused.to_string();
+        assert!(sentence.contains("in use by another process"), "{sentence}");
+    }
+
+    #[test]
+    fn an_address_that_the_machine_lacks_has_another_remedy_for_each_kind_of_port() {
+        let sentence = |which| {
+            let address = SocketAddr::from(([192, 0, 2, 1], 3888));
+            let source = io::ErrorKind::AddrNotAvailable.into();
+            let error = BindError {
+                which,
+                address,
+                source,
+            };
+            error.to_string()
+        };
+        assert!(sentence(Listener::Client).contains("none for all"));
+        let election = sentence(Listener::Peer(PeerPort::Election));
+        assert!(election.contains("quorumListenOnAllIPs"), "{election}");
+    }
+
+    #[test]
+    fn port_zero_becomes_a_real_one() {
+        let port = BoundPort::bind(Listener::Client, BoundPort::wildcard(0)).unwrap();
+        assert_ne!(port.address().port(), 0);
+    }
+}

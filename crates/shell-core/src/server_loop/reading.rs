@@ -1,0 +1,65 @@
+//! Reading in the loop, for shells whose runtime reports readiness.
+
+use super::ServerLoop;
+use crate::io::{Connection, Io, Readiness, Received, SocketId};
+use std::mem;
+
+impl<I: Io> ServerLoop<I> {
+    /// Records a readiness event. Returns false if the loop no longer has the socket; see [`crate::Closing`].
+    pub fn set_ready(&mut self, id: SocketId, readiness: Readiness) -> bool {
+        let Some(connection) = self.sockets.get_mut(&id) else {
+            return false;
+        };
+        if connection.set_ready(readiness) {
+            connection.writable();
+            self.unflushed.push(id);
+        }
+        if connection.is_unread() {
+            self.unread.push(id);
+        }
+        true
+    }
+
+    /// Reads each readable socket once. A socket that may have more is read again in the next batch.
+    pub fn read_sockets(&mut self) {
+        // One buffer serves all sockets, so that idle connections hold no memory.
+        let mut buffer = mem::take(&mut self.read_buffer);
+        buffer.resize(READ_BYTES, 0);
+        let mut unread = mem::take(&mut self.unread);
+        unread.sort_unstable();
+        unread.dedup();
+        let mut endings_left = match self.has_waiting_clients {
+            true => unread.len(),
+            false => ENDINGS_MIN.max(unread.len() / READS_PER_ENDING),
+        };
+        for id in unread {
+            let Some(connection) = self.sockets.get_mut(&id) else {
+                continue;
+            };
+            // The end of a link is never put off: the loss of a leader starts an election.
+            if connection.is_ending() && matches!(id, SocketId::Client(_)) {
+                if endings_left == 0 {
+                    self.unread.push(id);
+                    continue;
+                }
+                endings_left -= 1;
+            }
+            let received = connection.receive(&mut buffer);
+            if connection.is_unread() {
+                self.unread.push(id);
+            }
+            match received {
+                Received::Nothing => {}
+                Received::Bytes(length) => self.bytes(id, &buffer[..length]),
+                Received::End => self.gone(id),
+            }
+        }
+        self.read_buffer = buffer;
+    }
+}
+
+const READ_BYTES: usize = 64 * 1024;
+/// A batch handles one disconnected client per this many sockets, so that a mass disconnect does not delay replies.
+const READS_PER_ENDING: usize = 64;
+/// The disconnected clients that a batch handles, however few sockets it reads.
+const ENDINGS_MIN: usize = 4;

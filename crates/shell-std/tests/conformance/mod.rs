@@ -1,0 +1,67 @@
+//! What every shell must do, tested over real sockets.
+
+mod encrypted;
+mod plain_text;
+mod shells;
+
+use shells::Shell;
+
+/// Makes a test of each function in `$part`, for one shell.
+macro_rules! tests {
+    ($shell:expr, $part:ident: $($name:ident),+ $(,)?) => {$(
+        #[test]
+        fn $name() {
+            super::block_on(Box::pin(super::$part::$name($shell)));
+        }
+    )+};
+}
+
+macro_rules! plain_text {
+    ($shell:expr) => {
+        tests!($shell, plain_text:
+            a_half_closed_client_gets_its_four_letter_word,
+            silent_connections_delay_nobody,
+            a_client_that_does_not_read_is_throttled_and_later_gets_every_reply,
+            writes_survive_a_restart,
+            a_directory_or_port_in_use_is_refused_until_its_server_has_stopped,
+            a_client_may_replace_all_connections_that_its_address_may_have,
+            a_server_serves_while_another_process_has_its_quorum_port,
+            the_last_message_to_a_peer_arrives_before_its_link_closes,
+            a_reconfiguration_moves_the_ports_and_updates_the_member_file,
+            an_ensemble_replicates_and_survives_the_loss_of_a_server,
+            an_inspector_reads_metrics,
+        );
+    };
+}
+
+macro_rules! encrypted {
+    ($shell:expr) => {
+        tests!($shell, encrypted:
+            a_certificate_is_an_identity_and_plain_text_shares_its_port,
+            replies_that_exceed_the_socket_buffers_arrive_over_tls,
+            the_secure_port_refuses_plain_text_and_reports_it,
+            an_ensemble_replicates_over_tls,
+        );
+    };
+}
+
+fn block_on(test: std::pin::Pin<Box<dyn Future<Output = ()>>>) {
+    let runtime = shells::runtime();
+    let limited = async { tokio::time::timeout(crate::support::settings::TIMEOUT, test).await };
+    runtime.block_on(limited).unwrap();
+}
+
+mod on_std {
+    plain_text!(super::Shell::Std { io_threads: 0 });
+    encrypted!(super::Shell::Std { io_threads: 0 });
+}
+
+mod on_std_with_io_threads {
+    plain_text!(super::Shell::Std { io_threads: 2 });
+    encrypted!(super::Shell::Std { io_threads: 2 });
+}
+
+mod on_tokio {
+    plain_text!(super::Shell::Tokio);
+    encrypted!(super::Shell::Tokio);
+}

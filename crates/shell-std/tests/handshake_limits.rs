@@ -1,0 +1,77 @@
+//! Which TLS handshakes are evicted when too many are unfinished. All shells share this code.
+
+use crate::support::tls::{TlsClient, connector, stores, with_tls};
+use crate::support::{reserve_port, settings};
+use shell_std::{PeerEncryption, PeerListen, ServerSettings};
+use std::io::{Read, Write};
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use tls::Connector;
+
+fn serve(settings: ServerSettings) -> shell_std::Server {
+    let server = shell_std::Server::spawn(settings).unwrap();
+    assert!(server.wait_until_serving(settings::TIMEOUT));
+    server
+}
+
+/// Opens more silent connections than the server allows, and returns once the first has been evicted.
+fn crowd(address: SocketAddr) -> Vec<TcpStream> {
+    let crowd = (0..1_100).map(|_| TcpStream::connect(address).unwrap());
+    let mut crowd: Vec<TcpStream> = crowd.collect();
+    assert_eq!(crowd[0].read(&mut [0]).unwrap(), 0);
+    crowd
+}
+
+/// Sends the ClientHello, and waits for the server's answer.
+fn begin_handshake(address: SocketAddr, connector: &Connector) -> TlsClient {
+    let mut client = TlsClient::new(address, connector);
+    client.flush().unwrap();
+    client.socket.peek(&mut [0]).unwrap();
+    client
+}
+
+/// As when another server stops, and all its clients come here.
+#[test]
+fn a_handshake_that_has_begun_is_not_evicted_by_new_connections() {
+    let home = tempfile::tempdir().unwrap();
+    let server = serve(with_tls(home.path()));
+    let client = begin_handshake(server.client_address(), &connector());
+    let _crowd = crowd(server.client_address());
+    let mut client = client.handshake().unwrap();
+    client.write_all(b"ruok").unwrap();
+    let mut reply = [0; 4];
+    client.read_exact(&mut reply).unwrap();
+    assert_eq!(&reply, b"imok");
+    server.stop().unwrap();
+}
+
+#[test]
+fn handshakes_that_never_finish_keep_nobody_out() {
+    let home = tempfile::tempdir().unwrap();
+    let server = serve(with_tls(home.path()));
+    let (address, connector) = (server.client_address(), connector());
+    let begin = |_| begin_handshake(address, &connector).socket;
+    let _begun: Vec<TcpStream> = (0..1_000).map(begin).collect();
+
+    let client = TlsClient::new(address, &connector);
+    let connect = |_| TcpStream::connect(address).unwrap();
+    let _later: Vec<TcpStream> = (0..20).map(connect).collect();
+    client.handshake().unwrap();
+    server.stop().unwrap();
+}
+
+#[test]
+fn a_crowd_of_clients_keeps_no_other_server_out() {
+    let (home, quorum) = (tempfile::tempdir().unwrap(), reserve_port());
+    let mut settings = with_tls(home.path());
+    settings.peer_listen = Some(PeerListen {
+        quorum: quorum.address(),
+        election: (Ipv4Addr::LOCALHOST, 0).into(),
+    });
+    let peers = PeerEncryption::new(stores("server.jks", "trust.jks"));
+    settings.encryption.peers = Some(peers.unwrap());
+    let server = serve(settings);
+    let peer = TlsClient::new(quorum.address(), &connector());
+    let _crowd = crowd(server.client_address());
+    peer.handshake().unwrap();
+    server.stop().unwrap();
+}

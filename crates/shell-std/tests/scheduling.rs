@@ -1,0 +1,108 @@
+//! On which thread, and in which batch, a shell does its work.
+
+use crate::support::settings::{TIMEOUT, standalone};
+use crate::support::{reserve_port, with_quorum_port};
+use shell_std::{Server, ServerSettings};
+use std::io::{Read, Write};
+use std::net::{Shutdown, TcpStream};
+use std::sync::mpsc::{self, Sender};
+use std::thread;
+use tokio::sync::oneshot;
+
+fn serve(settings: ServerSettings) -> Server {
+    let server = Server::spawn(settings).unwrap();
+    assert!(server.wait_until_serving(TIMEOUT));
+    server
+}
+
+#[tokio::test]
+async fn the_tokio_shell_runs_on_the_callers_runtime() {
+    let home = tempfile::tempdir().unwrap();
+    let started = shell_tokio::Server::start(standalone(home.path())).await;
+    let mut server = started.unwrap();
+    server.wait_until_serving().await.unwrap();
+    let (answer, answered) = oneshot::channel();
+    let inspector = server.inspector();
+    inspector.inspect(move |_| answer.send(thread::current().id()).unwrap());
+    assert_eq!(answered.await.unwrap(), thread::current().id());
+    server.stop().await.unwrap();
+}
+
+#[test]
+fn with_io_threads_the_loop_stays_on_the_thread_called_server() {
+    let home = tempfile::tempdir().unwrap();
+    let mut settings = standalone(home.path());
+    settings.io_threads = 2;
+    let server = serve(settings);
+    let (answer, answered) = mpsc::channel();
+    let name = || thread::current().name().map(str::to_owned);
+    let inspector = server.inspector();
+    inspector.inspect(move |_| answer.send(name()).unwrap());
+    assert_eq!(answered.recv().unwrap().as_deref(), Some("server"));
+    server.stop().unwrap();
+}
+
+/// More than the server lets go in two batches.
+const CROWD: usize = 40;
+
+#[test]
+fn ended_connections_make_room_at_once_for_one_that_waits() {
+    let home = tempfile::tempdir().unwrap();
+    let mut settings = standalone(home.path());
+    settings.replica.config.connections_per_ip_max = u32::try_from(CROWD).unwrap();
+    let server = serve(settings);
+    let old = crowd(&server);
+    let (pause, _) = next_batch(&server, None);
+    drop(old);
+    let new = TcpStream::connect(server.client_address()).unwrap();
+    let (pause, _) = next_batch(&server, Some(pause));
+    let (pause, ports) = next_batch(&server, Some(pause));
+    assert_eq!(ports, [new.local_addr().unwrap().port()]);
+    drop(pause);
+    server.stop().unwrap();
+}
+
+#[test]
+fn another_server_is_heard_while_a_crowd_of_clients_leaves() {
+    let home = tempfile::tempdir().unwrap();
+    let quorum = reserve_port();
+    let server = serve(with_quorum_port(home.path(), &quorum));
+    let mut other = TcpStream::connect(quorum.address()).unwrap();
+    let clients = crowd(&server);
+    let (pause, _) = next_batch(&server, None);
+    other.write_all(b"no token").unwrap();
+    other.shutdown(Shutdown::Write).unwrap();
+    drop(clients);
+    let (pause, _) = next_batch(&server, Some(pause));
+    let (pause, _) = next_batch(&server, Some(pause));
+    // The batch in which the server heard of all of them has ended, so the refusal has left.
+    other.set_nonblocking(true).unwrap();
+    other.read_exact(&mut [0; 16]).unwrap();
+    drop(pause);
+    server.stop().unwrap();
+}
+
+/// Silent clients that the server has accepted.
+fn crowd(server: &Server) -> Vec<TcpStream> {
+    let connect = |_| TcpStream::connect(server.client_address()).unwrap();
+    let clients: Vec<_> = (0..CROWD).map(connect).collect();
+    while next_batch(server, None).1.len() < CROWD {}
+    clients
+}
+
+/// Lets the server go on from `before`, and stops it in its next batch, when it has heard its sockets, until the sender is
+/// dropped. Returns the ports of its clients, too.
+fn next_batch(server: &Server, before: Option<Sender<()>>) -> (Sender<()>, Vec<u16>) {
+    let (stop, stopped) = mpsc::channel();
+    let (resume, resumed) = mpsc::channel();
+    server.inspector().inspect(move |replica| {
+        let clients = replica.client_connections();
+        let ports: Vec<u16> = clients.iter().map(|client| client.port).collect();
+        stop.send(ports).unwrap();
+        // No message ever comes; the end of the channel ends the wait.
+        let _ = resumed.recv();
+    });
+    drop(before);
+    let ports = stopped.recv().unwrap();
+    (resume, ports)
+}

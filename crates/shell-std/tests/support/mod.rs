@@ -1,0 +1,41 @@
+//! Settings, ports and raw clients for the tests.
+
+pub(crate) mod settings;
+pub(crate) mod tls;
+
+use settings::standalone;
+use shell_core::{BoundPort, Listener, PeerListen, ServerSettings};
+use std::net::Ipv4Addr;
+use std::path::Path;
+
+/// A free port. While this exists, only a server of this process can take it.
+pub(crate) fn reserve_port() -> BoundPort {
+    BoundPort::bind(Listener::Client, (Ipv4Addr::LOCALHOST, 0).into()).unwrap()
+}
+
+/// A standalone server that listens on this quorum port, and requires other servers to authenticate.
+pub(crate) fn with_quorum_port(home: &Path, quorum: &BoundPort) -> ServerSettings {
+    let mut settings = standalone(home);
+    settings.peer_listen = Some(PeerListen {
+        quorum: quorum.address(),
+        election: (Ipv4Addr::LOCALHOST, 0).into(),
+    });
+    settings.replica.peer_auth.required = true;
+    settings
+}
+
+pub(crate) fn framed(body: &[u8]) -> Vec<u8> {
+    [&u32::try_from(body.len()).unwrap().to_be_bytes(), body].concat()
+}
+
+/// Protocol 0, no zxid seen, 30 s, session 0, a password of 16 zeros, not read-only.
+pub(crate) fn connect_request() -> Vec<u8> {
+    let (timeout, password) = (30_000_i32.to_be_bytes(), 16_i32.to_be_bytes());
+    framed(&[&[0; 12][..], &timeout, &[0; 8], &password, &[0; 17]].concat())
+}
+
+/// `getData("/large")` without a watch.
+pub(crate) fn get_large(xid: i32) -> Vec<u8> {
+    let header = [xid, 4, 6].map(i32::to_be_bytes);
+    framed(&[header.as_flattened(), b"/large\0"].concat())
+}

@@ -1,0 +1,341 @@
+//! A thread that completes the handshakes of accepted connections. A handshake costs as much as hundreds of requests,
+//! and some connections never finish theirs.
+
+use crate::established::{Established, EstablishedSink};
+use crate::stream::Stream;
+use mio::net::TcpStream;
+use mio::{Events, Interest, Poll, Token, Waker};
+use shell_core::{
+    Accepts, ClientEncryption, Clock, Incoming, Listener, Mailbox, PeerEncryption, ServerEvent,
+};
+use std::collections::BTreeMap;
+use std::io;
+use std::net::SocketAddr;
+use std::panic;
+use std::sync::mpsc::{self, Receiver, Sender, TryRecvError};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+use tls::{Acceptor, Connector, HostLookup, Session, TlsError, is_tls};
+use zk_types::Instant;
+
+/// The connector for dials, which is replaced when the certificates change.
+pub(crate) type SharedConnector = Arc<Mutex<Option<Connector>>>;
+
+/// The certificates of the ports that one thread serves.
+pub(crate) enum Certificates {
+    Clients(ClientEncryption),
+    Peers(PeerEncryption, SharedConnector),
+}
+
+impl Certificates {
+    fn acceptor(&self) -> &Acceptor {
+        match self {
+            Certificates::Clients(clients) => clients.acceptor(),
+            Certificates::Peers(peers, _) => peers.acceptor(),
+        }
+    }
+
+    fn reload(&mut self) -> Option<Result<(), TlsError>> {
+        match self {
+            Certificates::Clients(clients) => clients.reload(),
+            Certificates::Peers(peers, connector) => peers.reload().inspect(|_| {
+                *connector.lock().unwrap_or_else(PoisonError::into_inner) = peers.connector();
+            }),
+        }
+    }
+}
+
+pub(crate) struct AcceptorThread {
+    incoming: Sender<(Incoming, Arc<[String]>)>,
+    waker: Waker,
+    thread: JoinHandle<()>,
+}
+
+impl AcceptorThread {
+    pub(crate) fn start(
+        certificates: Certificates,
+        mailbox: &Mailbox,
+        done: &EstablishedSink,
+    ) -> io::Result<AcceptorThread> {
+        let poll = Poll::new()?;
+        let waker = Waker::new(poll.registry(), WAKER)?;
+        let (sender, incoming) = mpsc::channel();
+        let mut worker = Worker {
+            poll,
+            incoming,
+            certificates,
+            clock: Clock::start(),
+            mailbox: mailbox.clone(),
+            done: Arc::clone(done),
+            pending: BTreeMap::new(),
+            next: 0,
+            lookups: Arc::new(()),
+        };
+        let thread = thread::Builder::new().name("handshakes".to_owned());
+        Ok(AcceptorThread {
+            incoming: sender,
+            waker,
+            thread: thread.spawn(move || worker.work())?,
+        })
+    }
+
+    /// Takes over a connection until it is authenticated. `members` are the hosts of all known members.
+    pub(crate) fn start_handshake(&self, incoming: Incoming, members: Arc<[String]>) {
+        let sent = self.incoming.send((incoming, members));
+        sent.expect("the thread outlives its sender");
+        // This only fails if a wake-up is already pending.
+        let _ = self.waker.wake();
+    }
+
+    pub(crate) fn close(self) {
+        drop(self.incoming);
+        let _ = self.waker.wake();
+        if let Err(panic) = self.thread.join() {
+            panic::resume_unwind(panic);
+        }
+    }
+}
+
+struct Worker {
+    poll: Poll,
+    incoming: Receiver<(Incoming, Arc<[String]>)>,
+    certificates: Certificates,
+    clock: Clock,
+    mailbox: Mailbox,
+    done: EstablishedSink,
+    /// The oldest first.
+    pending: BTreeMap<Token, Pending>,
+    next: usize,
+    /// Each thread that waits for DNS holds a clone.
+    lookups: Arc<()>,
+}
+
+/// A connection whose handshake is unfinished.
+struct Pending {
+    which: Listener,
+    stream: TcpStream,
+    from: SocketAddr,
+    members: Arc<[String]>,
+    /// `None` until the first byte has arrived.
+    session: Option<Session>,
+    since: Instant,
+}
+
+impl Pending {
+    fn has_begun(&self) -> bool {
+        self.session.as_ref().is_some_and(Session::has_begun)
+    }
+}
+
+impl Worker {
+    /// Works until the sender is gone.
+    fn work(&mut self) {
+        if let Certificates::Clients(_) = self.certificates {
+            yield_to_others();
+        }
+        let mut events = Events::with_capacity(EVENTS_MAX);
+        let mut reload_due = self.clock.now() + RELOAD_INTERVAL;
+        loop {
+            let now = self.clock.now();
+            if reload_due <= now {
+                if let Some(outcome) = self.certificates.reload() {
+                    self.mailbox.report(ServerEvent::Certificates(outcome));
+                }
+                reload_due = now + RELOAD_INTERVAL;
+            }
+            self.time_out(now);
+            let oldest = self.pending.values().next();
+            let time_left = oldest.map_or(RELOAD_INTERVAL, |connection| time_left(connection, now));
+            let time_left = time_left.min(reload_due.since(now));
+            if let Err(error) = self.poll.poll(&mut events, Some(time_left)) {
+                // A signal interrupts the wait and causes one more turn.
+                assert_eq!(error.kind(), io::ErrorKind::Interrupted, "{error}");
+            }
+            for event in &events {
+                self.advance(event.token());
+            }
+            loop {
+                match self.incoming.try_recv() {
+                    Ok((incoming, members)) => self.register(incoming, members),
+                    Err(TryRecvError::Empty) => break,
+                    Err(TryRecvError::Disconnected) => return,
+                }
+            }
+        }
+    }
+
+    fn register(&mut self, incoming: Incoming, members: Arc<[String]>) {
+        let token = Token(self.next);
+        self.next += 1;
+        let mut stream = TcpStream::from_std(incoming.socket);
+        let both = Interest::READABLE | Interest::WRITABLE;
+        if let Err(error) = self.poll.registry().register(&mut stream, token, both) {
+            return self.mailbox.report(ServerEvent::AcceptFailed(error));
+        }
+        let acceptor = self.certificates.acceptor();
+        let connection = Pending {
+            which: incoming.which,
+            stream,
+            from: incoming.from,
+            members,
+            session: (incoming.accepts == Accepts::Tls).then(|| acceptor.session()),
+            since: self.clock.now(),
+        };
+        if self.pending.len() >= PENDING_MAX {
+            self.make_room();
+        }
+        // The poll reports the socket at once. Starting the handshake here would delay those under way, and connections
+        // may arrive faster than handshakes finish.
+        self.pending.insert(token, connection);
+    }
+
+    /// Closes the oldest connection that has not begun its handshake. Thousands of clients may arrive at once when another
+    /// server stops. If they displaced each other's handshakes, each would retry, and none would ever get in.
+    ///
+    /// If few connections have not begun, the oldest of the others goes: an attacker may begin handshakes and never finish
+    /// them, and new connections would be closed before their ClientHello is read.
+    fn make_room(&mut self) {
+        let waiting = self
+            .pending
+            .values()
+            .filter(|connection| !connection.has_begun());
+        let has_begun = waiting.count() < WAITING_MIN;
+        let mut pending = self.pending.iter();
+        let gone = pending.find(|(_, connection)| connection.has_begun() == has_begun);
+        if let Some(token) = gone.map(|(token, _)| *token) {
+            self.pending.remove(&token);
+        }
+    }
+
+    fn advance(&mut self, token: Token) {
+        let Some(mut connection) = self.pending.remove(&token) else {
+            return;
+        };
+        match self.handshake(&mut connection) {
+            Ok(lookup) => self.admit(connection, lookup),
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                self.pending.insert(token, connection);
+            }
+            Err(error) => {
+                let Pending { which, from, .. } = connection;
+                self.mailbox
+                    .report(ServerEvent::NoHandshake { which, from, error });
+            }
+        }
+    }
+
+    /// Continues a handshake; a plaintext connection needs none. Returns what DNS still has to confirm.
+    fn handshake(&self, connection: &mut Pending) -> io::Result<Option<HostLookup>> {
+        let acceptor = self.certificates.acceptor();
+        if connection.session.is_none() && speaks_tls(&connection.stream)? {
+            connection.session = Some(acceptor.session());
+        }
+        let Some(session) = &mut connection.session else {
+            return Ok(None);
+        };
+        session.shake_hands(&mut connection.stream)?;
+        acceptor.check_host(session, connection.from.ip(), &connection.members)
+    }
+
+    /// Passes a connection to the loop, once the lookup has succeeded. A lookup runs on a thread of its own, because slow
+    /// DNS must not delay other handshakes.
+    fn admit(&self, mut connection: Pending, lookup: Option<HostLookup>) {
+        let registry = self.poll.registry();
+        if let Err(error) = registry.deregister(&mut connection.stream) {
+            return self.mailbox.report(ServerEvent::AcceptFailed(error));
+        }
+        let Pending { which, from, .. } = connection;
+        let stream = Stream::new(connection.stream.into(), connection.session);
+        let accepted = Established::Accepted(which, stream, from);
+        let Some(lookup) = lookup else {
+            return (self.done)(accepted);
+        };
+        let refused = move |error| ServerEvent::NoHandshake { which, from, error };
+        if Arc::strong_count(&self.lookups) > LOOKUPS_MAX {
+            let why = "its host cannot be verified, because too many DNS lookups are waiting; check the DNS server";
+            return self.mailbox.report(refused(io::Error::other(why)));
+        }
+        let (mailbox, done) = (self.mailbox.clone(), Arc::clone(&self.done));
+        let counted = Arc::clone(&self.lookups);
+        let started = thread::Builder::new().spawn(move || {
+            match lookup.run() {
+                Ok(()) => done(accepted),
+                Err(error) => mailbox.report(refused(error)),
+            }
+            drop(counted);
+        });
+        if let Err(error) = started {
+            self.mailbox.report(refused(error));
+        }
+    }
+
+    /// Ends handshakes that take too long. A silent connection to a port for both is taken for plain
+    /// text, as Apache does.
+    fn time_out(&mut self, now: Instant) {
+        while let Some(oldest) = self.pending.first_entry() {
+            if !time_left(oldest.get(), now).is_zero() {
+                return;
+            }
+            let connection = oldest.remove();
+            if connection.session.is_none() {
+                self.admit(connection, None);
+            }
+        }
+    }
+}
+
+/// How long a connection may still take.
+fn time_left(connection: &Pending, now: Instant) -> Duration {
+    (connection.since + HANDSHAKE_TIMEOUT).since(now)
+}
+
+/// Peeks at the first byte.
+fn speaks_tls(stream: &TcpStream) -> io::Result<bool> {
+    let mut first = [0];
+    match stream.peek(&mut first)? {
+        0 => Err(io::ErrorKind::UnexpectedEof.into()),
+        _ => Ok(is_tls(first[0])),
+    }
+}
+
+/// Lowers the priority of the thread that calls it: many handshakes at once must not slow down the clients that are
+/// connected. On a busy machine the thread still gets about a tenth of a processor.
+fn yield_to_others() {
+    // Only Linux has a priority for each thread; elsewhere the call would slow down the whole server. If the system
+    // refuses, the thread keeps its priority.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::process::nice(10);
+}
+
+const WAKER: Token = Token(usize::MAX);
+const EVENTS_MAX: usize = 256;
+/// How long a handshake may take (`ssl.handshakeDetectionTimeoutMillis`).
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum number of handshakes at a time.
+const PENDING_MAX: usize = 1_000;
+/// How many of these may always wait for the answer to their ClientHello.
+const WAITING_MIN: usize = 100;
+/// Maximum number of connections that wait for DNS.
+const LOOKUPS_MAX: usize = 32;
+/// How often the stores are checked for changes.
+const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
+
+#[cfg(all(test, target_os = "linux"))]
+#[allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+mod tests {
+    use super::*;
+    use rustix::process::{getpriority_process, nice};
+
+    #[test]
+    fn handshakes_give_way_by_as_much_whatever_the_priority_of_the_server() {
+        // On a thread of its own, because few may raise a priority again.
+        let priorities = thread::spawn(|| {
+            let own = nice(5).unwrap();
+            yield_to_others();
+            (own, getpriority_process(None).unwrap())
+        });
+        let (own, after) = priorities.join().unwrap();
+        assert_eq!(after, (own + 10).min(19));
+    }
+}

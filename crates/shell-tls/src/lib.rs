@@ -1,0 +1,11 @@
+#![forbid(unsafe_code)]
+#![doc = include_str!("../README.md")]
+
+mod acceptor;
+mod established;
+mod handshaker;
+mod stream;
+
+pub use established::Established;
+pub use handshaker::Handshaker;
+pub use stream::Stream;

@@ -1,0 +1,142 @@
+//! A non-blocking socket that may be encrypted.
+
+use shell_core::Socket;
+use socket2::SockRef;
+use std::io::{self, Read, Write};
+use std::net::Shutdown;
+use std::os::fd::AsFd;
+use tls::Session;
+
+/// A socket, with its TLS session if it has one. It reads and writes plain text.
+pub struct Stream<S> {
+    socket: S,
+    session: Option<Session>,
+}
+
+impl<S> Stream<S> {
+    pub(crate) fn new(socket: S, session: Option<Session>) -> Stream<S> {
+        Stream { socket, session }
+    }
+
+    /// Converts the socket, such as into a runtime's type.
+    ///
+    /// # Errors
+    /// If `convert` fails.
+    pub fn try_map<T>(self, convert: impl FnOnce(S) -> io::Result<T>) -> io::Result<Stream<T>> {
+        Ok(Stream::new(convert(self.socket)?, self.session))
+    }
+
+    /// Whether it uses TLS.
+    pub fn is_encrypted(&self) -> bool {
+        self.session.is_some()
+    }
+
+    /// The subject of the peer's certificate.
+    pub fn identity(&self) -> Option<String> {
+        self.session.as_ref()?.peer()
+    }
+}
+
+impl<S: Read + Write> Read for Stream<S> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        match &mut self.session {
+            None => self.socket.read(buffer),
+            Some(session) => session.read(&mut Turn::of(&mut self.socket), buffer),
+        }
+    }
+}
+
+impl<S: Write> Write for Stream<S> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        match &mut self.session {
+            None => self.socket.write(bytes),
+            Some(session) => session.write(&mut self.socket, bytes),
+        }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        match &mut self.session {
+            None => Ok(()),
+            Some(session) => session.flush(&mut self.socket),
+        }
+    }
+}
+
+impl<S: Read + Write + AsFd> Socket for Stream<S> {
+    fn end_sending(&mut self) -> io::Result<()> {
+        if let Some(session) = &mut self.session {
+            session.close(&mut self.socket);
+        }
+        SockRef::from(&self.socket).shutdown(Shutdown::Write)
+    }
+
+    fn has_unsent(&self) -> bool {
+        self.session.as_ref().is_some_and(Session::is_unsent)
+    }
+}
+
+/// Limits one turn of the loop to [`TURN_BYTES`] from a socket. A session reads until it has plain text, so a
+/// peer could otherwise occupy the loop with empty records.
+struct Turn<'s, S> {
+    socket: &'s mut S,
+    left: usize,
+}
+
+/// Several TLS records of the maximum size.
+const TURN_BYTES: usize = 64 << 10;
+
+impl<'s, S> Turn<'s, S> {
+    fn of(socket: &'s mut S) -> Self {
+        Turn {
+            socket,
+            left: TURN_BYTES,
+        }
+    }
+}
+
+impl<S: Read> Read for Turn<'_, S> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.left == 0 {
+            // The socket may have more, so it counts as readable in the next turn, too.
+            return Err(io::ErrorKind::Interrupted.into());
+        }
+        let most = buffer.len().min(self.left);
+        let read = self.socket.read(&mut buffer[..most])?;
+        self.left -= read;
+        Ok(read)
+    }
+}
+
+impl<S: Write> Write for Turn<'_, S> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.socket.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.socket.flush()
+    }
+}
+
+impl<S> std::fmt::Debug for Stream<S> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let encryption = if self.is_encrypted() { "TLS" } else { "plain" };
+        write!(f, "Stream({encryption})")
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_turn_ends_after_so_many_bytes_and_the_next_one_goes_on() {
+        let mut socket = io::Cursor::new(vec![7_u8; TURN_BYTES + 1]);
+        let mut buffer = vec![0_u8; 2 * TURN_BYTES];
+        let mut turn = Turn::of(&mut socket);
+        assert_eq!(turn.read(&mut buffer).unwrap(), TURN_BYTES);
+        let error = turn.read(&mut buffer).unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::Interrupted);
+        assert_eq!(Turn::of(&mut socket).read(&mut buffer).unwrap(), 1);
+    }
+}
