@@ -12,7 +12,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::time::Duration;
 use zk_types::Instant;
 
-/// Accepts one connection as a non-blocking socket. After `WouldBlock`, the shell must call [`Listeners::set_ready`]
+/// Accepts one connection. After `WouldBlock`, the shell must call [`Listeners::set_ready`]
 /// once a connection waits.
 pub type AcceptFn = Box<dyn FnMut() -> io::Result<(TcpStream, SocketAddr)> + Send>;
 
@@ -35,7 +35,7 @@ pub struct Incoming {
     pub which: Listener,
     /// Whether that port expects TLS.
     pub accepts: Accepts,
-    /// The non-blocking socket.
+    /// The socket. `shell-tls` needs it to be non-blocking.
     pub socket: TcpStream,
     /// The peer's address.
     pub from: SocketAddr,

@@ -65,3 +65,14 @@ mod on_tokio {
     plain_text!(super::Shell::Tokio);
     encrypted!(super::Shell::Tokio);
 }
+
+mod on_smol {
+    plain_text!(super::Shell::Smol);
+
+    #[test]
+    fn tls_settings_are_refused() {
+        let home = tempfile::tempdir().unwrap();
+        let started = super::Shell::Smol.start(crate::support::tls::with_tls(home.path()));
+        assert!(started.unwrap_err().to_string().contains("has no TLS"));
+    }
+}

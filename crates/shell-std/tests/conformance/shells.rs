@@ -13,6 +13,7 @@ use zab_core::Role;
 pub(crate) enum Shell {
     Std { io_threads: usize },
     Tokio,
+    Smol,
 }
 
 /// A server on a thread of its own, so that a test may block.
@@ -72,6 +73,11 @@ impl Shell {
                 let _ = stop.await;
                 Ok(server.stop().await)
             }),
+            Shell::Smol => {
+                let (server, address, inspector) = shell_smol::Server::new(settings)?;
+                started(address, inspector);
+                Ok(async_io::block_on(server.serve(async { _ = stop.await })))
+            }
         }
     }
 }
