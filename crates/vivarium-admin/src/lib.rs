@@ -11,8 +11,8 @@ pub use server_handle::ServerHandle;
 
 use admin::ProcessInfo;
 use metrics::Certificates;
-use shell_std::DataDirectories;
 use vivarium_log::Log;
+use wal_fs::DataDirectories;
 use zoo_cfg::{AdminPort, Configured, MetricsPort};
 
 /// The admin and metrics ports of one server, before they are opened.

@@ -3,7 +3,7 @@
 use crate::http::Response;
 use replica::io::RestoreError;
 use replica::{Command, Replica, RestoreStep};
-use shell_std::{Clock, Inspector};
+use shell_core::{Clock, Inspector};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::{Mutex, oneshot};
@@ -178,8 +178,9 @@ const PAUSE_PER_PRIVILEGED: u32 = 3;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shell_std::{DataDirectories, ServerSettings, WhenMissing};
+    use shell_core::ServerSettings;
     use vivarium_server::Hosted;
+    use wal_fs::{DataDirectories, WhenMissing};
     use zk_types::ServerId;
 
     #[tokio::test]

@@ -7,7 +7,7 @@ pub use date::Date;
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use serde_json::json;
-use shell_std::Clock;
+use shell_core::Clock;
 use std::fmt;
 use std::io::{self, Write};
 use std::os::fd::AsFd;

@@ -77,12 +77,12 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
     settings.election_port_tries = election_port_tries;
     let refused = |error: KerberosError| ServeError::Arguments(error.to_string());
     if peer_kerberos != PeerKerberosSettings::default() {
-        let desk = kerberos::peer_desk(&peer_kerberos).map_err(refused)?;
-        settings.peer_kerberos = Some(desk);
+        let handler = kerberos::peer_desk(&peer_kerberos).map_err(refused)?;
+        settings.peer_kerberos = Some(handler);
     }
     if let Some(own) = kerberos {
-        let desk = kerberos::desk(&own, log).map_err(refused)?;
-        settings.kerberos = Some(desk);
+        let handler = kerberos::desk(&own, log).map_err(refused)?;
+        settings.kerberos = Some(handler);
         settings.replica.kerberos.offered = true;
         settings.replica.kerberos.realm = own.realm();
     }
@@ -105,9 +105,8 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
     Ok(settings)
 }
 
-/// Waits until the name in the server's own line leads to this machine, as long as for a port that is taken: containers
-/// start before their names are known, and names may lead to the address of the last run for a while. A name that stays
-/// wrong ends the start afterwards.
+/// Waits until the host in the server's own line resolves to a local address, for as long as it would wait for a port.
+/// Containers start before DNS knows them, or while it still has their old address. If the host stays wrong, binding fails.
 #[expect(
     clippy::disallowed_methods,
     reason = "no event tells that a name is known"
@@ -121,7 +120,7 @@ fn await_own_name(config: &ServerConfig, tries: Option<u32>, log: Log) {
     };
     let mut left = tries;
     while left != Some(0)
-        && let Err(why) = leads_here(&line.host)
+        && let Err(why) = check_local(&line.host)
     {
         log.warn(format_args!("{why}; trying again every second"));
         thread::sleep(Duration::from_secs(1));
@@ -130,13 +129,13 @@ fn await_own_name(config: &ServerConfig, tries: Option<u32>, log: Log) {
 }
 
 /// Why a host is not this machine, if it is not.
-fn leads_here(host: &str) -> Result<(), String> {
+fn check_local(host: &str) -> Result<(), String> {
     let address = resolve(host, 0).map_err(|error| error.to_string())?;
     match TcpListener::bind(address) {
         Err(error) if error.kind() == io::ErrorKind::AddrNotAvailable => {
             let ip = address.ip();
             Err(format!(
-                "{host} leads to {ip}, which is no address of this machine"
+                "{host} resolves to {ip}, which is not a local address"
             ))
         }
         // Whatever else is wrong is said when the ports are taken.
@@ -144,7 +143,7 @@ fn leads_here(host: &str) -> Result<(), String> {
     }
 }
 
-/// A warning if the host in the server's own line leads to this machine alone, and hosts of others lead elsewhere. Many
+/// A warning if the host in the server's own line resolves to a loopback address, and another server's does not. Many
 /// systems have such an entry for their own name in `/etc/hosts`.
 fn reached_by_nobody(config: &ServerConfig) -> Option<String> {
     let PeerListenOn::OwnAddress = config.peer_listen else {
@@ -158,7 +157,7 @@ fn reached_by_nobody(config: &ServerConfig) -> Option<String> {
     has_others.then(|| {
         format!(
             "other machines cannot connect to this server: {}, the host in its own line server.{}, \
-             leads to {ip} here; correct /etc/hosts, or set quorumListenOnAllIPs=true",
+             resolves to {ip} here; correct /etc/hosts, or set quorumListenOnAllIPs=true",
             own.host, own.id
         )
     })
@@ -192,16 +191,16 @@ fn more_peer_listen(members: &Membership, config: &ServerConfig, log: Log) -> Ve
 /// The settings that follow from the basic keys of the config file. Locks the data directories.
 pub(crate) fn basic_settings(config: ServerConfig, log: Log) -> Result<ServerSettings, ServeError> {
     let (data_dir, log_dir) = (&config.data_dir, &config.data_log_dir);
-    let patience = |directory: &Path| {
+    let timeout = |directory: &Path| {
         log.warn(format_args!(
             "another server uses {}: waiting up to {} s for it to end",
             directory.display(),
-            LOCK_PATIENCE.as_secs()
+            LOCK_TIMEOUT.as_secs()
         ));
-        LOCK_PATIENCE
+        LOCK_TIMEOUT
     };
     let directories =
-        DataDirectories::open_patiently(data_dir, log_dir, config.when_missing, patience)
+        DataDirectories::open_patiently(data_dir, log_dir, config.when_missing, timeout)
             .inspect_err(|error| {
                 if let DirectoryError::HoldsApacheData(_) = error {
                     log.info(apache::how_to_import(data_dir, log_dir));
@@ -341,8 +340,7 @@ fn facts_of(config: &ServerConfig) -> Facts {
     }
 }
 
-/// Where other servers connect. On all addresses in place of its own, strangers could reach ports that ask nobody who
-/// they are.
+/// Where other servers connect. Listening on all addresses would expose these unauthenticated ports, so it needs a setting.
 fn listen_at(listen: PeerListenOn, host: &str, port: u16) -> Result<SocketAddr, ServeError> {
     match listen {
         PeerListenOn::OwnAddress if !is_wildcard_host(host) => resolve(host, port),
@@ -363,7 +361,7 @@ fn resolve(host: &str, port: u16) -> Result<SocketAddr, ServeError> {
 }
 
 /// A server that was killed ends once the system has taken its memory back.
-const LOCK_PATIENCE: Duration = Duration::from_secs(5);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 const DESCRIPTORS_WANTED: u64 = 4_096;
 /// What is left for files and other servers.
 const DESCRIPTORS_KEPT: u64 = 200;
@@ -382,14 +380,14 @@ mod tests {
 
     #[test]
     fn an_address_that_another_machine_has_by_now_is_noticed() {
-        assert_eq!(leads_here("127.0.0.1"), Ok(()));
+        assert_eq!(check_local("127.0.0.1"), Ok(()));
         // An address for documentation, which no machine has.
-        let why = leads_here("192.0.2.1").unwrap_err();
-        assert!(why.contains("no address of this machine"), "{why}");
+        let why = check_local("192.0.2.1").unwrap_err();
+        assert!(why.contains("not a local address"), "{why}");
     }
 
     #[test]
-    fn a_host_that_leads_to_this_machine_alone_is_noticed_where_others_lead_elsewhere() {
+    fn a_loopback_host_is_noticed_if_other_servers_are_remote() {
         let warning = |hosts: [&str; 2], more: &str| {
             let [own, other] = hosts;
             let file = format!(
@@ -403,7 +401,7 @@ mod tests {
             reached_by_nobody(&config)
         };
         let said = warning(["127.0.1.1", "192.0.2.1"], "").unwrap();
-        assert!(said.contains("server.1, leads to 127.0.1.1"), "{said}");
+        assert!(said.contains("server.1, resolves to 127.0.1.1"), "{said}");
         let all = "quorumListenOnAllIPs=true";
         assert_eq!(warning(["127.0.1.1", "192.0.2.1"], all), None);
         assert_eq!(warning(["127.0.0.1", "127.0.0.2"], ""), None);

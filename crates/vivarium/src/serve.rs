@@ -3,13 +3,14 @@
 use crate::cli::ServeArguments;
 use crate::outcome::ServeError;
 use crate::running::{self, StopSignals};
-use shell_std::RecordTo;
+use shell_std::{RecordTo, Server};
 use std::io::{self, Write};
 use std::thread;
+use std::time::Duration;
 use tokio::sync::oneshot;
+use tokio::time;
 use vivarium_admin::HttpPorts;
 use vivarium_log::Log;
-use vivarium_server::Hosted;
 use zoo_cfg::{ServerConfig, Warning};
 
 pub use zoo_cfg::Configured;
@@ -57,7 +58,7 @@ pub fn serve(arguments: &ServeArguments, log: Log) -> Result<(), ServeError> {
     let start = move || {
         let mut settings = running::server_settings(configured, log)?;
         settings.record = record;
-        Ok::<_, ServeError>(Hosted::start(settings)?)
+        Ok::<_, ServeError>(Server::spawn(settings)?)
     };
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -66,13 +67,10 @@ pub fn serve(arguments: &ServeArguments, log: Log) -> Result<(), ServeError> {
         let mut signals = StopSignals::listen()?;
         running::outlive_quit(log)?;
         let handle = ports.open(log);
-        // Names and recovery may take long, and that may end anywhere.
-        let (started, on_started) = oneshot::channel();
-        thread::Builder::new()
-            .name("start".to_owned())
-            .spawn(move || started.send(start()))?;
-        let mut server = tokio::select! {
-            server = on_started => server.expect("a start that fails says why")?,
+        // DNS and recovery may take long, and are safe to abandon.
+        let starting = on_thread("start", start)?;
+        let server = tokio::select! {
+            server = starting => server.expect("a start that fails returns an error")?,
             () = signals.asked() => {
                 log.info("stopping before startup has finished");
                 return Ok(());
@@ -87,11 +85,30 @@ pub fn serve(arguments: &ServeArguments, log: Log) -> Result<(), ServeError> {
         if any_port {
             writeln!(io::stdout(), "client port: {}", address.port())?;
         }
-        tokio::select! {
-            () = server.ended() => {}
-            () = signals.asked() => log.info("stopping"),
-        }
-        server.stop().await?;
-        Ok(())
+        let stop = server.stopper();
+        let mut stopped = on_thread("wait", move || server.wait())?;
+        let outcome = tokio::select! {
+            outcome = &mut stopped => outcome,
+            () = signals.asked() => {
+                log.info("stopping");
+                stop();
+                time::timeout(STOP_TIMEOUT, stopped).await.unwrap_or(Ok(Ok(())))
+            }
+        };
+        Ok(outcome.expect("waiting does not panic")?)
     })
 }
+
+/// Unlike `spawn_blocking`, this does not keep the process from exiting.
+fn on_thread<T: Send + 'static>(
+    name: &str,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> io::Result<oneshot::Receiver<T>> {
+    let (done, result) = oneshot::channel();
+    let thread = thread::Builder::new().name(name.to_owned());
+    thread.spawn(move || _ = done.send(work()))?;
+    Ok(result)
+}
+
+/// Acknowledged writes are already on disk, so the process need not wait for a disk that hangs.
+const STOP_TIMEOUT: Duration = Duration::from_millis(900);

@@ -5,9 +5,9 @@
 use super::encryption::PortTls;
 use super::settings::{ConfigError, Settings, Warning};
 use super::values::{number, rule};
-use shell_std::Accepts;
-use shell_std::tls::{ClientAuth, TlsOptions};
+use shell_core::Accepts;
 use std::time::Duration;
+use tls::{ClientAuth, TlsOptions};
 use zk_types::is_wildcard_host;
 
 /// The HTTP port for operators (`admin.*`).

@@ -7,9 +7,9 @@ use super::server_config::ServerConfig;
 use super::settings::{ConfigError, Settings, Warning};
 use super::values::{rule, strict_boolean};
 use replica::{CertificateRules, ServerLine};
-use shell_std::tls::{ClientAuth, TlsOptions};
-use shell_std::{Accepts, ClientEncryption, Encryption, PeerEncryption};
+use shell_core::{Accepts, ClientEncryption, Encryption, PeerEncryption};
 use std::net::SocketAddr;
+use tls::{ClientAuth, TlsOptions};
 
 /// What the settings say of TLS. No file has been read.
 #[derive(Clone, Debug, Default)]
@@ -155,7 +155,7 @@ impl EncryptionSettings {
     ///
     /// # Errors
     /// When a store cannot be used, or the address is not known.
-    pub fn load<E: From<shell_std::tls::TlsError>>(
+    pub fn load<E: From<tls::TlsError>>(
         &self,
         resolve: impl Fn(Option<&str>, u16) -> Result<SocketAddr, E>,
     ) -> Result<Encryption, E> {

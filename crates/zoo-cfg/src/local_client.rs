@@ -5,8 +5,8 @@ use super::secure_port::secure_address;
 use super::server_config::client_address;
 use super::settings::{ConfigError, Settings};
 use super::values::{ReadFile, rule};
-use shell_std::tls::TlsOptions;
 use std::path::Path;
+use tls::TlsOptions;
 use zk_types::is_wildcard_host;
 
 /// The client port as `host:port`, with TLS settings if the server has no plaintext port. The tool then presents the

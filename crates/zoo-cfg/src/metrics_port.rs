@@ -5,7 +5,7 @@
 use super::encryption::PortTls;
 use super::settings::{ConfigError, Settings, Warning};
 use super::values::{number, strict_boolean};
-use shell_std::Accepts;
+use shell_core::Accepts;
 use zk_types::is_wildcard_host;
 
 /// A port for Prometheus (`metricsProvider.*`).
@@ -88,7 +88,7 @@ const NULL: &str = "org.apache.zookeeper.metrics.impl.NullMetricsProvider";
 mod tests {
     use super::*;
     use crate::parse_properties;
-    use shell_std::tls::ClientAuth;
+    use tls::ClientAuth;
 
     fn build(file: &str) -> Result<(Vec<MetricsPort>, Vec<Warning>), ConfigError> {
         let properties = parse_properties(file.as_bytes()).unwrap();

@@ -3,7 +3,7 @@
 
 use super::tests::build_with;
 use super::{ConfigError, EncryptionSettings, ServerConfig, Settings, Warning, parse_properties};
-use shell_std::Accepts;
+use shell_core::Accepts;
 use zk_types::ServerId;
 
 /// The server, and the warnings.

@@ -11,11 +11,11 @@ use replica::{
     Config, FourLetterWords, LocalSessions, PeerRole, ReadOnlyMode, ReaperRules, ReconfigRules,
     ServerLine, SessionRules,
 };
-use shell_std::WhenMissing;
 use std::io;
 use std::net::ToSocketAddrs;
 use std::path::PathBuf;
 use std::time::Duration;
+use wal_fs::WhenMissing;
 use zk_types::{ServerId, is_wildcard_host};
 
 /// The configuration of a server.

@@ -13,13 +13,13 @@ use crate::{
     Warning, find_key, parse_properties,
 };
 use replica::auth::PeerAuthRules;
-use shell_std::DataDirectories;
-use shell_std::tls::TlsOptions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use tls::TlsOptions;
+use wal_fs::DataDirectories;
 use zk_types::Membership;
 
 /// A server as its arguments, its environment and its files describe it.

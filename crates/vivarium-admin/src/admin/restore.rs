@@ -8,7 +8,7 @@ use apache_convert::{NO_BACKUP, may_be_backup, read_backup};
 use ops_core::restore::{Failure, Input, Limits, Output, Progress, Restore};
 use replica::Restoration;
 use replica::io::RestoreError;
-use shell_std::Clock;
+use shell_core::Clock;
 use std::io;
 use std::sync::{Arc, Mutex};
 use tokio::time::{sleep, timeout};

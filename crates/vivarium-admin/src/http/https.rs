@@ -1,10 +1,10 @@
 //! TLS on an HTTP port.
 
 use super::request::CertifiedClient;
-use shell_std::Accepts;
-use shell_std::tls::{Acceptor, Stores, TlsError, is_tls};
+use shell_core::Accepts;
 use std::io;
 use std::sync::{Mutex, PoisonError};
+use tls::{Acceptor, Stores, TlsError, is_tls};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;

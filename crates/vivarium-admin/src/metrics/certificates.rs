@@ -1,7 +1,7 @@
 //! When the certificates in use expire.
 
 use server_metrics::prometheus::Page;
-use shell_std::tls::Expiry;
+use tls::Expiry;
 use zoo_cfg::Configured;
 
 /// The expiry time of each port that has TLS.

@@ -1,7 +1,8 @@
 use super::*;
 use replica::{Config, Replica};
-use shell_std::{Clock, DataDirectories, FileDisk, WhenMissing};
+use shell_core::Clock;
 use std::collections::BTreeMap;
+use wal_fs::{DataDirectories, FileDisk, WhenMissing};
 use zk_types::ServerId;
 
 /// The pages of a server that has just started.
