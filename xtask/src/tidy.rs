@@ -16,7 +16,7 @@ use lexopt::Parser;
 use std::process::ExitCode;
 
 const HELP: &str = "\
-Check formatting, dependencies, layering, links, no_std builds, lints and docs.
+Check formatting, dependencies, layering, links, no_std builds, packaging, lints and docs.
 
 Usage: cargo xtask tidy [--quick]
 
@@ -104,8 +104,10 @@ pub(crate) fn check(depth: Depth) -> Result<bool> {
         ("simulator rules", claims::check_rules),
     ];
     let lints: (&str, Check) = ("clippy", tools::check_clippy);
-    let slow: [(&str, Check); 2] = [
-        ("pure crates build without std", no_std::check),
+    let slow: [(&str, Check); 4] = [
+        ("pure crates build for 32 bits without std", no_std::check),
+        ("a shell builds without TLS", tools::check_without_tls),
+        ("packages", tools::check_packages),
         ("documentation", tools::check_documentation),
     ];
     let checks: Vec<(&str, Check)> = match depth {

@@ -262,6 +262,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[cfg(target_pointer_width = "64")]
     fn the_watcher_of_a_path_takes_two_words() {
         assert_eq!(size_of::<Watchers<u64>>(), 16);
     }

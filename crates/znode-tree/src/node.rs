@@ -42,6 +42,7 @@ pub(crate) struct Node {
     pub(crate) path_hash: u32,
 }
 
+#[cfg(target_pointer_width = "64")]
 const _: () = assert!(size_of::<Option<Node>>() == 128, "two cache lines");
 
 impl Node {

@@ -147,7 +147,21 @@ const INSTEAD: [(&str, &str, &str); 15] = [
     ),
 ];
 
+/// What a crate must not make its users compile, even indirectly.
+const KEPT_OUT: [(&str, &[&str]); 3] = [
+    ("wal-fs", &["replica", "mio", "rustls", "tokio"]),
+    ("shell-smol", &["mio", "ring", "rustls", "tokio"]),
+    ("shell-tokio", &["shell-std"]),
+];
+
 pub(super) fn check(findings: &mut Findings) -> Result<()> {
+    for (name, kept_out) in KEPT_OUT {
+        let tree = ["tree", "--quiet", "--edges", "normal", "--prefix", "none"];
+        let all = names(&output(cargo().args(tree).args(["--package", name]))?);
+        for found in kept_out.iter().filter(|other| all.contains(**other)) {
+            findings.error(format!("{name} must not depend on {found}"));
+        }
+    }
     let members = members()?;
     for name in PURE {
         let allowed = LAYERS

@@ -1,5 +1,5 @@
-//! Pure crates build where there is no std: for a bare target when it is installed, and otherwise
-//! against a sysroot of this machine that holds core and alloc and nothing else.
+//! Pure crates build for a 32-bit target without std. That needs the target or Rust's source; without
+//! either, they are built for this machine against a sysroot that holds only core and alloc.
 
 use super::{Findings, PURE};
 use anyhow::{Context, Result, ensure};
@@ -8,46 +8,42 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use xtask::{cargo, output, program, run, target};
 
-const BARE: &str = "x86_64-unknown-none";
+/// 32-bit pointers, no operating system, and no 64-bit atomics.
+const BARE: &str = "thumbv7em-none-eabihf";
 
 /// The only libraries that a pure crate may link with.
 const LIBRARIES: [&str; 3] = ["libcore-", "liballoc-", "libcompiler_builtins-"];
 
 pub(super) fn check(findings: &mut Findings) -> Result<()> {
     let toolchain = PathBuf::from(rustc(&["--print", "sysroot"])?);
+    let source = std::env::var_os("RUST_SRC_PATH").map(PathBuf::from);
+    let source = source.unwrap_or_else(|| toolchain.join("lib/rustlib/src/rust/library"));
+    let mut command = cargo();
+    command.args(["check", "--quiet", "--lib", "--keep-going"]);
+    command.args(PURE.iter().flat_map(|name| ["--package", name]));
     if libraries(&toolchain, BARE).is_dir() {
-        println!("tidy: building for {BARE}");
-        build(BARE, None, findings)
+        command.args(["--target", BARE]);
+    } else if source.is_dir() {
+        // Both settings are unstable, but the toolchain is pinned.
+        command.args(["--target", BARE, "-Zbuild-std=core,alloc"]);
+        command.env("RUSTC_BOOTSTRAP", "1");
+        command.env("__CARGO_TESTS_ONLY_SRC_ROOT", source);
     } else {
+        findings.warning(format!(
+            "the 32-bit build was not checked; run `rustup target add {BARE}`, or set RUST_SRC_PATH \
+             to the `library` directory of this Rust version's source"
+        ));
         let host = rustc(&["--print", "host-tuple"])?;
-        println!("tidy: {BARE} is not installed; building for {host} with core and alloc only");
         let sysroot = target().join("no-std").join("sysroot");
         strip(&toolchain, &host, &sysroot)?;
-        build(&host, Some(&sysroot), findings)
-    }
-}
-
-fn build(triple: &str, sysroot: Option<&Path>, findings: &mut Findings) -> Result<()> {
-    let mut command = cargo();
-    command.args([
-        "check",
-        "--quiet",
-        "--lib",
-        "--keep-going",
-        "--target",
-        triple,
-    ]);
-    for name in PURE {
-        command.args(["--package", name]);
-    }
-    if let Some(sysroot) = sysroot {
         // With an explicit target these flags reach no build script and no procedural macro.
         let mut flags = OsString::from("--sysroot\u{1f}");
         flags.push(sysroot);
+        command.args(["--target", &host]);
         command.env("CARGO_ENCODED_RUSTFLAGS", flags);
     }
     if run(&mut command).is_err() {
-        findings.error("a pure crate, or something it depends on, needs std");
+        findings.error("a pure crate, or one of its dependencies, needs std or 64-bit pointers");
     }
     Ok(())
 }

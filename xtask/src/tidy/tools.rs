@@ -27,6 +27,26 @@ pub(super) fn check_clippy(findings: &mut Findings) -> Result<()> {
     Ok(())
 }
 
+/// Workspace builds turn on the `tls` feature of `shell-core`, so they cannot show this.
+pub(super) fn check_without_tls(findings: &mut Findings) -> Result<()> {
+    if run(cargo().args(["check", "--quiet", "--package", "shell-smol"])).is_err() {
+        findings.error("shell-core does not build without its tls feature");
+    }
+    Ok(())
+}
+
+/// Builds nothing, and reads no registry: the archives of this workspace stand in for published crates.
+pub(super) fn check_packages(findings: &mut Findings) -> Result<()> {
+    let mut command = cargo();
+    command.args(["package", "--quiet", "--workspace", "--no-verify"]);
+    // `workbench` depends on `xtask`, which is not published.
+    command.args(["--allow-dirty", "--offline", "--exclude", "workbench"]);
+    if run(&mut command).is_err() {
+        findings.error("cargo package fails");
+    }
+    Ok(())
+}
+
 pub(super) fn check_documentation(findings: &mut Findings) -> Result<()> {
     let arguments = ["doc", "--quiet", "--workspace", "--no-deps"];
     if run(cargo()
