@@ -12,6 +12,7 @@ pub(crate) mod closes;
 pub(crate) mod council;
 pub(crate) mod durability;
 pub(crate) mod evidence;
+pub(crate) mod failover;
 pub(crate) mod history;
 pub(crate) mod image;
 pub(crate) mod keeper;

@@ -4,6 +4,7 @@ mod beyond;
 mod breakage;
 mod catalogue;
 mod disks;
+mod failover;
 mod golden;
 mod members;
 mod migration;

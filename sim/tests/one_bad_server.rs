@@ -9,7 +9,7 @@ const SECOND: u64 = 1_000_000;
 /// A tick of a stage.
 const TICK: u64 = 200_000;
 
-fn create(path: String) -> ClientRequest {
+pub(crate) fn create(path: String) -> ClientRequest {
     ClientRequest::Create(Create {
         path,
         data: None,

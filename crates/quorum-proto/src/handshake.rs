@@ -7,7 +7,7 @@ use zab_core::DiskMark;
 use zk_types::ServerId;
 
 /// The version of everything in this crate. See `docs/formats/peer-wire.md` for when it rises.
-pub const PROTOCOL_VERSION: u16 = 4;
+pub const PROTOCOL_VERSION: u16 = 5;
 
 /// The oldest supported version.
 const PROTOCOL_VERSION_OLDEST: u16 = 1;
@@ -99,6 +99,8 @@ pub struct Handshake {
     pub members_version: Option<u64>,
     /// The address that the sender's data last ran at, if the sender now runs at another. Since version 4.
     pub former_address: Option<String>,
+    /// Whether the sender understands [`zab_core::io::Message::Heartbeat`]. Version 5 says this, and adds no bytes.
+    pub reads_heartbeats: bool,
 }
 
 impl Handshake {
@@ -113,11 +115,14 @@ impl Handshake {
             mark: DiskMark::None,
             members_version: None,
             former_address: None,
+            reads_heartbeats: false,
         }
     }
 
     fn version(&self) -> u16 {
-        if self.members_version.is_some() || self.former_address.is_some() {
+        if self.reads_heartbeats {
+            5
+        } else if self.members_version.is_some() || self.former_address.is_some() {
             4
         } else if self.mark == DiskMark::New {
             3
@@ -193,6 +198,7 @@ impl Handshake {
             let address = address.ok_or(DecodeError::Payload("handshake"))?;
             handshake.former_address = (!address.is_empty()).then(|| address.into());
         }
+        handshake.reads_heartbeats = version >= 5;
         Ok(handshake)
     }
 }

@@ -66,7 +66,8 @@ pub struct Replica {
     role: Role,
     /// Whether followers may feed observers.
     has_observer_masters: bool,
-    observer_snapshots_max: core::num::NonZeroUsize,
+    /// What `zab` is started with, apart from what it finds on the disk.
+    zab_settings: zab_core::Settings,
     routes: Routes,
     links: Links,
     endpoints: Endpoints,

@@ -70,6 +70,14 @@ pub struct Settings {
     /// default.
     #[serde(default)]
     pub root_age: i32,
+    /// The silence after which the followers of this server replace it (`vivarium.failoverTimeout`); one second by default. With
+    /// `None`, only [`Config::sync_limit`] applies.
+    #[serde(default)]
+    pub failover_timeout: Option<Duration>,
+    /// Whether the server applies what a quorum has committed before its own disk has it, so that a slow disk delays no
+    /// client. True by default, and false in recordings of earlier releases.
+    #[serde(default)]
+    pub applies_ahead_of_disk: bool,
 }
 
 fn observer_snapshots_default() -> NonZeroUsize {
@@ -105,6 +113,8 @@ impl From<Config> for Settings {
             address_history: Vec::new(),
             watch_history_bytes: watch_history_default(),
             root_age: 0,
+            failover_timeout: Some(Duration::from_secs(1)),
+            applies_ahead_of_disk: true,
         }
     }
 }

@@ -41,6 +41,7 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
         migrate_from,
         observer_port,
         observer_snapshots_max,
+        failover_timeout,
         kerberos,
         audit,
         io_threads,
@@ -68,6 +69,7 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
     settings.encryption = loaded;
     settings.replica.peer_auth = peer_auth;
     settings.replica.migrate_from = migrate_from;
+    settings.replica.failover_timeout = failover_timeout;
     settings.replica.observer_masters = observer_port.is_some();
     if let Some(most) = observer_snapshots_max.and_then(|most| usize::try_from(most).ok()) {
         let most = NonZeroUsize::new(most).unwrap_or(NonZeroUsize::MAX);

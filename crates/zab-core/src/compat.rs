@@ -367,6 +367,7 @@ impl Config {
             tick: self.tick,
             init_limit: self.init_limit,
             sync_limit: self.sync_limit,
+            failover_timeout: None,
             finalize_wait: self.finalize_wait,
             notification_interval: self.notification_interval,
             window_bytes_max: self.window_bytes_max,

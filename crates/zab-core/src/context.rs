@@ -1,6 +1,7 @@
 //! What every role works with: configuration, store, timers, outputs.
 
 use crate::configs::Configs;
+use crate::disk_watch::DiskWatch;
 use crate::interface::{CloseReason, DiskMark, LinkId, Recovered, Role, Ticket};
 use crate::io::{Note, Output};
 use crate::message::{Message, Notification, PeerState, Vote};
@@ -37,8 +38,9 @@ pub(crate) struct Context {
     pub(crate) hinted: BTreeSet<ServerId>,
     /// Whose disks are marked as new.
     pub(crate) marks: Marks,
-    /// The disk was too slow to lead with, and has not caught up.
-    pub(crate) disk_is_stalled: bool,
+    pub(crate) disk_watch: DiskWatch,
+    /// The disk was too slow for the last role, and has not caught up.
+    disk_is_stalled: bool,
     /// The last leader that could not be followed to the end, and how often in a row.
     pub(crate) failures: (Option<ServerId>, u32),
     /// Failed reigns in a row, of any leader.
@@ -100,6 +102,9 @@ impl Context {
             "limits are whole ticks"
         );
         let mut store = Store::new(recovered, configs, settings.window_bytes_max);
+        if settings.delivers_ahead_of_disk {
+            store.ahead_bytes_max = settings.learner_backlog_bytes_max;
+        }
         let mut outbox = Outbox::new();
         store.deliver(&mut outbox);
         Context {
@@ -116,6 +121,7 @@ impl Context {
             links_dialled: 0,
             hinted: BTreeSet::new(),
             marks: Marks::default(),
+            disk_watch: DiskWatch::default(),
             disk_is_stalled: false,
             failures: (None, 0),
             reigns_failed: 0,
@@ -182,6 +188,13 @@ impl Context {
         self.store.on_persisted(ticket);
         if self.store.log_is_settled() && self.store.promise_is_settled() {
             self.disk_is_stalled = false;
+        }
+    }
+
+    /// Gives up voting until the disk has caught up.
+    pub(crate) fn on_disk_stalled(&mut self) {
+        if !core::mem::replace(&mut self.disk_is_stalled, true) {
+            self.note(Note::DiskStalled);
         }
     }
 

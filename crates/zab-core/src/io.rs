@@ -25,6 +25,17 @@ pub enum Input {
         /// The server at the other end.
         peer: ServerId,
     },
+    /// The learner that dialled this link understands [`Message::Heartbeat`]. Directly follows [`Input::Connected`].
+    /// While a learner without this follows, only [`crate::Settings::sync_limit`] detects a silent leader.
+    ReadsHeartbeats {
+        /// The link.
+        link: LinkId,
+    },
+    /// Part of a message came over a quorum link. Without this, a long message on a slow link looks like silence.
+    Receiving {
+        /// The link.
+        link: LinkId,
+    },
     /// A quorum link is gone, or could not be dialled.
     Disconnected {
         /// The link.
@@ -229,7 +240,8 @@ pub enum Output {
         /// What it must stand for.
         meta: SnapshotMeta,
     },
-    /// The next committed record, to be applied now; also after a start, from the base on.
+    /// The next committed record, to be applied now; also after a start, from the base on. It is durable here, unless
+    /// [`crate::Settings::delivers_ahead_of_disk`] is set.
     Deliver(Record),
     /// The role or its phase changed; everything of the earlier one is over. Requests that were
     /// proposed and not delivered will not be answered by this term.
@@ -289,7 +301,17 @@ pub enum Note {
     },
     /// The counter of the epoch has run out; the leader starts a new one.
     CounterExhausted,
-    /// The leader's own disk finished no write for too long; it steps down, and is no candidate until
-    /// the disk has caught up.
+    /// This server's role ends while its disk is far behind the others. It neither votes nor follows until the disk
+    /// has caught up. Precedes the [`Output::Role`].
     DiskStalled,
+    /// The leader has been silent for the failover timeout; this server asks the other voters about it.
+    LeaderSilent {
+        /// The leader.
+        leader: ServerId,
+    },
+    /// This server leaves its silent leader: a quorum has lost it too, or this server is an observer.
+    LeaderAbandoned {
+        /// The leader.
+        leader: ServerId,
+    },
 }

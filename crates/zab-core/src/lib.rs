@@ -12,6 +12,7 @@ mod compat;
 mod config_record;
 mod configs;
 mod context;
+mod disk_watch;
 mod election;
 mod follower;
 mod interface;

@@ -140,7 +140,14 @@ impl Looking {
         self.unreachable.remove(from);
         let tell = self.election.on_notification(from, said);
         cx.round = self.election.round();
+        // A follower that suspects its leader learns that this server has none either.
+        let is_question = (said.state, said.vote, said.standing)
+            == (PeerState::Looking, None, Standing::Member)
+            && cx.settings.failover_timeout_in_effect().is_some();
         match tell {
+            Tell::Nobody if is_question && self.election.vote().is_some() => {
+                cx.notify(from, self.election.vote(), PeerState::Looking);
+            }
             Tell::Nobody => {}
             Tell::One(server) => cx.notify(server, self.election.vote(), PeerState::Looking),
             Tell::All => cx.notify_all(self.election.vote(), PeerState::Looking),
@@ -230,7 +237,8 @@ impl Looking {
             | Timer::Prepare
             | Timer::Pulse
             | Timer::Renew
-            | Timer::Feed => unreachable!("a role that begins clears the timers of others"),
+            | Timer::Feed
+            | Timer::Heartbeat => unreachable!("a role that begins clears the timers of others"),
         }
     }
 
@@ -238,8 +246,14 @@ impl Looking {
         if self.dialled(link) {
             return self.seeking.on_connected(cx, link);
         }
-        if let Some(older) = self.waiting.insert(peer, Waiting { link, info: None }) {
+        if let Some(older) = self.waiting.insert(peer, Waiting::new(link)) {
             cx.close(older.link, CloseReason::Replaced);
+        }
+    }
+
+    pub(crate) fn on_reads_heartbeats(&mut self, link: LinkId) {
+        for waiting in self.waiting.values_mut() {
+            waiting.reads_heartbeats |= waiting.link == link;
         }
     }
 

@@ -170,6 +170,13 @@ pub enum Message {
         #[serde(with = "zk_types::blob")]
         bytes: Bytes,
     },
+    /// Leader: I am alive. Sent only after [`crate::io::Input::ReadsHeartbeats`].
+    Heartbeat {
+        /// The silence after which the learner should suspect the leader; 0 if only `sync_limit` applies.
+        timeout_ms: u32,
+    },
+    /// Voter: I hear you.
+    HeartbeatAck,
 }
 
 impl Message {
@@ -196,6 +203,8 @@ impl Message {
             Message::Sync { .. } => "SYNC",
             Message::SyncDone { .. } => "SYNCDONE",
             Message::App { .. } => "APP",
+            Message::Heartbeat { .. } => "HEARTBEAT",
+            Message::HeartbeatAck => "HEARTBEATACK",
         }
     }
 }

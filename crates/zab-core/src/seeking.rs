@@ -174,7 +174,8 @@ impl Seeking {
             | Timer::Prepare
             | Timer::Pulse
             | Timer::Renew
-            | Timer::Feed => unreachable!("a role that begins clears the timers of others"),
+            | Timer::Feed
+            | Timer::Heartbeat => unreachable!("a role that begins clears the timers of others"),
         }
     }
 

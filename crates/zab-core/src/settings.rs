@@ -6,6 +6,9 @@ use core::num::NonZeroUsize;
 use core::time::Duration;
 use zk_types::{Membership, ServerId};
 
+/// A leader sends so many heartbeats within [`Settings::failover_timeout`].
+pub(crate) const HEARTBEATS_PER_TIMEOUT: u32 = 4;
+
 /// The ensemble that a server is configured for.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -46,6 +49,13 @@ pub struct Settings {
     pub init_limit: u32,
     /// Ticks that a peer may stay silent afterwards.
     pub sync_limit: u32,
+    /// While this server leads, its followers replace it after so much silence, if a quorum of them agrees. With `None`,
+    /// less than a millisecond, or at least `sync_limit` ticks, only `sync_limit` applies.
+    pub failover_timeout: Option<Duration>,
+    /// Whether committed records are delivered before this server's own disk has them, so that a slow disk delays
+    /// nobody. The caller must then complete a snapshot only once its last record is durable. Delivery runs at most
+    /// about `learner_backlog_bytes_max` ahead.
+    pub delivers_ahead_of_disk: bool,
     /// How long an elected vote waits for a better one. Skipped when every voter has voted.
     pub finalize_wait: Duration,
     /// First and longest pause between repeated notifications.
@@ -77,6 +87,8 @@ impl Settings {
             tick: Duration::from_secs(2),
             init_limit: 10,
             sync_limit: 5,
+            failover_timeout: Some(Duration::from_secs(1)),
+            delivers_ahead_of_disk: false,
             finalize_wait: Duration::from_millis(200),
             notification_interval: (Duration::from_millis(200), Duration::from_secs(2)),
             window_bytes_max: 16 << 20,
@@ -84,5 +96,12 @@ impl Settings {
             learner_backlog_bytes_max: 16 << 20,
             counter_max: u32::MAX - 65_536,
         }
+    }
+
+    /// [`Settings::failover_timeout`], unless only `sync_limit` applies.
+    pub fn failover_timeout_in_effect(&self) -> Option<Duration> {
+        let useful = Duration::from_millis(1)..self.tick * self.sync_limit;
+        self.failover_timeout
+            .filter(|timeout| useful.contains(timeout))
     }
 }

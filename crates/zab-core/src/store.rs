@@ -7,7 +7,7 @@
 use crate::configs::Configs;
 use crate::interface::{Recovered, Ticket};
 use crate::io::Output;
-use crate::log::Log;
+use crate::log::{self, Log};
 use crate::plan::Position;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -54,6 +54,9 @@ pub(crate) struct Store {
     committed: Zxid,
     delivered: Zxid,
     durable: Zxid,
+    /// Bytes of the records that are delivered and not durable, and the amount at which delivery waits for the disk.
+    ahead_bytes: usize,
+    pub(crate) ahead_bytes_max: usize,
     log_writes: VecDeque<(Ticket, LogWrite)>,
     /// How many of them cut the log.
     cuts_under_way: usize,
@@ -93,6 +96,8 @@ impl Store {
             ),
             delivered: base,
             durable: log.last(),
+            ahead_bytes: 0,
+            ahead_bytes_max: 0,
             log_writes: VecDeque::new(),
             cuts_under_way: 0,
             promise: recovered.promise,
@@ -245,6 +250,7 @@ impl Store {
                 self.promise_durable = promise;
             }
         } else {
+            let was_durable = self.durable;
             while self
                 .log_writes
                 .front()
@@ -262,6 +268,7 @@ impl Store {
             if self.cuts_under_way > 0 {
                 self.durable = self.durable_after_cuts();
             }
+            self.ahead_bytes -= self.bytes_between(was_durable, self.durable.min(self.delivered));
         }
     }
 
@@ -283,10 +290,31 @@ impl Store {
         self.configs.commit(self.committed);
     }
 
-    /// Delivers committed and durable records in order.
+    /// Whether committed records are delivered without waiting for this server's disk. New members wait for it: the
+    /// layer above writes them to files, which must not be ahead of the log.
+    pub(crate) fn may_deliver_ahead(&self) -> bool {
+        self.ahead_bytes < self.ahead_bytes_max && self.configs.at() <= self.durable
+    }
+
+    /// Whether the others have committed without this disk, where delivery is not meant to wait for it.
+    pub(crate) fn is_behind_commit(&self) -> bool {
+        self.ahead_bytes_max > 0 && self.committed > self.durable
+    }
+
+    fn bytes_between(&self, after: Zxid, upto: Zxid) -> usize {
+        if after >= upto {
+            return 0;
+        }
+        self.log.between(after, upto).map(log::cost).sum()
+    }
+
+    /// Delivers committed records in order.
     pub(crate) fn deliver(&mut self, outbox: &mut Outbox) {
-        let durable = mutant!("deliver-before-durable", self.durable, self.log.last());
-        let upto = self.committed.min(durable);
+        let mut upto = self.committed.min(self.durable);
+        if upto < self.committed && mutant!("waits-for-own-disk", self.may_deliver_ahead(), false) {
+            self.ahead_bytes += self.bytes_between(upto.max(self.delivered), self.committed);
+            upto = self.committed;
+        }
         let first = outbox.len();
         if self.delivered < upto {
             let records = self.log.between(self.delivered, upto);

@@ -23,9 +23,11 @@ pub(crate) enum Timer {
     Renew,
     /// Observer master: the pause between two rounds of records is over.
     Feed,
+    /// Leader: the next heartbeat is due. Learner: it is overdue.
+    Heartbeat,
 }
 
-const ALL: [Timer; 9] = [
+const ALL: [Timer; 10] = [
     Timer::Resend,
     Timer::Finalize,
     Timer::Dial,
@@ -35,6 +37,7 @@ const ALL: [Timer; 9] = [
     Timer::Pulse,
     Timer::Renew,
     Timer::Feed,
+    Timer::Heartbeat,
 ];
 
 /// The table of deadlines.

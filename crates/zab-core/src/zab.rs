@@ -6,8 +6,10 @@ mod start;
 
 use crate::context::{Context, Next};
 use crate::follower::Follower;
+use crate::interface::LinkId;
 use crate::io::{Input, Note, Output};
 use crate::leader::Leader;
+use crate::learners::learner::Learner;
 use crate::learners::{Learners, Waiting};
 use crate::looking::Looking;
 use crate::quorum::QuorumRule;
@@ -49,6 +51,10 @@ impl RoleState {
             RoleState::Following(follower) => Some(&follower.master.learners),
             RoleState::Looking(_) | RoleState::Seeking(_) => None,
         }
+    }
+
+    fn learner_mut(&mut self, link: LinkId) -> Option<&mut Learner> {
+        self.learners_mut()?.by_link.get_mut(&link)
     }
 
     fn learners_mut(&mut self) -> Option<&mut Learners> {
@@ -182,10 +188,16 @@ impl Zab {
     /// Changes roles until one stays. The old role's links are closed before the new one begins.
     fn go(&mut self, now: Instant, mut next: Next) {
         loop {
+            if let Next::Lead { .. } | Next::Follow { .. } | Next::Learn { .. } = next {
+                self.cx.disk_watch.restart(now);
+            }
             next = match next {
                 Next::Stay => return,
                 Next::Look { unreachable } => {
                     self.end_role(now);
+                    if self.cx.disk_watch.lags(&self.cx.store, now) {
+                        self.cx.on_disk_stalled();
+                    }
                     let (role, next) = look(&mut self.cx, now, unreachable);
                     self.role = role;
                     next

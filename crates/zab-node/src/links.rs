@@ -379,17 +379,28 @@ impl Links {
         if let Some(link) = self.links.get_mut(&id) {
             link.decoder.push(bytes);
         }
+        let mut is_partial = !bytes.is_empty();
         loop {
             let Some(link) = self.links.get_mut(&id) else {
                 return;
             };
             match link.decoder.next_frame() {
                 Ok(Some(frame)) => {
+                    is_partial = false;
                     if let Err(why) = self.on_frame(now, id, frame) {
                         return self.reject(id, why);
                     }
                 }
-                Ok(None) => return,
+                Ok(None) => {
+                    if is_partial
+                        && let Purpose::QuorumOut { protocol, .. }
+                        | Purpose::QuorumIn { protocol, .. } = link.purpose
+                    {
+                        let input = ZabInput::Receiving { link: protocol };
+                        self.effects.push_back(Effect::Zab(input));
+                    }
+                    return;
+                }
                 Err(error) => return self.reject(id, Rejection::Other(error.to_string())),
             }
         }
@@ -460,6 +471,10 @@ impl Links {
                     link: protocol,
                     peer: hello.sender,
                 }));
+                if handshake.reads_heartbeats {
+                    let input = ZabInput::ReadsHeartbeats { link: protocol };
+                    self.effects.push_back(Effect::Zab(input));
+                }
             }
             (Purpose::ElectionIn { from: Some(from) }, PeerFrame::Notification(notification)) => {
                 if self.mesh.contains_key(&from) {

@@ -8,6 +8,7 @@ mod client_login;
 mod compat;
 pub mod dynamic_config;
 mod encryption;
+mod failover;
 mod files;
 mod jaas;
 mod kerberos;

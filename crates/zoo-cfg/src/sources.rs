@@ -1,5 +1,6 @@
 //! Where settings come from: the command line, the environment, and the files of the machine.
 
+use crate::failover::failover_timeout;
 use crate::local_client::local_client;
 use crate::members::listed_members;
 use crate::migration::migrate_from;
@@ -18,6 +19,7 @@ use std::env;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use tls::TlsOptions;
 use wal_fs::DataDirectories;
 use zk_types::Membership;
@@ -44,6 +46,8 @@ pub struct Configured {
     pub observer_port: Option<u16>,
     /// How many observers are sent a snapshot at once; `None` for the default (`leader.maxConcurrentSnapSyncs`).
     pub observer_snapshots_max: Option<u32>,
+    /// The silence after which a leader is replaced; `None` if only `syncLimit` applies (`vivarium.failoverTimeout`).
+    pub failover_timeout: Option<Duration>,
     /// The key to which clients prove who they are by Kerberos.
     pub kerberos: Option<KerberosSettings>,
     /// Where the audit log goes; `None` without one.
@@ -127,6 +131,7 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
         migrate_from,
         observer_port,
         observer_snapshots_max: settings.count("leader.maxConcurrentSnapSyncs"),
+        failover_timeout: failover_timeout(&settings).map_err(wrong)?,
         kerberos,
         audit,
         path: match arguments {

@@ -62,6 +62,8 @@ pub(crate) struct Durability {
     readmitted: Option<(usize, u32)>,
     /// Servers that are not in recovery. Recovery may make the rest of a batch durable, long after its beginning.
     recovered: Servers,
+    /// Whether servers apply committed records before their own disks have them.
+    pub(crate) applies_ahead: bool,
     /// The rules about rare situations that were applied.
     pub(crate) exercised: SortedSet<&'static str>,
 }
@@ -104,6 +106,7 @@ impl Durability {
             commits: Commits::default(),
             readmitted: None,
             recovered: 0,
+            applies_ahead: false,
             exercised: SortedSet::new(),
         }
     }

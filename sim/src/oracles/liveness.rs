@@ -158,17 +158,18 @@ pub(crate) fn one_leader_stays(before: Activity, now: Activity) -> Result<(), Br
 }
 
 /// While nothing is proposed, disks are not written to, and servers say no more to each other than
-/// pings and their answers: at most 24 messages to each learner within two ticks.
+/// pings, heartbeats and their answers: at most 24 messages with each learner within two ticks, and three more for each
+/// of the `heartbeats` in that time.
 pub(crate) fn idle_servers_are_quiet(
     before: Activity,
     now: Activity,
-    learners: u64,
+    (learners, heartbeats): (u64, u64),
 ) -> Result<(), Broken> {
     if (now.txns, now.logged) != (before.txns, before.logged) {
         return Ok(());
     }
     let (writes, messages) = (now.writes - before.writes, now.messages - before.messages);
-    if writes == 0 && messages <= 24 * learners {
+    if writes == 0 && messages <= (24 + 3 * heartbeats) * learners {
         return Ok(());
     }
     let seen = format!("{writes} writes to disks and {messages} messages in two ticks");
@@ -249,9 +250,9 @@ mod tests {
             messages,
             ..before
         };
-        assert!(idle_servers_are_quiet(before, after(5, 116), 2).is_ok());
-        assert!(idle_servers_are_quiet(before, after(6, 116), 2).is_err());
-        assert!(idle_servers_are_quiet(before, after(5, 200), 2).is_err());
+        assert!(idle_servers_are_quiet(before, after(5, 116), (2, 0)).is_ok());
+        assert!(idle_servers_are_quiet(before, after(6, 116), (2, 0)).is_err());
+        assert!(idle_servers_are_quiet(before, after(5, 200), (2, 0)).is_err());
         let more = Activity {
             epochs: 3,
             ..before

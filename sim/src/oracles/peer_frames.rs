@@ -20,6 +20,7 @@ pub(crate) enum Said {
     UpToDate { committed: u64 },
     Ping { round: u64, committed: u64 },
     Pong { round: u64 },
+    Heartbeat { timeout_ms: u64 },
     Notification(Notification),
     Other,
 }
@@ -150,6 +151,9 @@ fn message(bytes: &mut Bytes<'_>) -> Result<Said, Malformed> {
         },
         16 => Said::Pong {
             round: bytes.number()?,
+        },
+        20 => Said::Heartbeat {
+            timeout_ms: bytes.number()?,
         },
         _ => Said::Other,
     })

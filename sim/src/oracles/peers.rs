@@ -7,6 +7,7 @@ use crate::oracles::chains::{follows, is_marker};
 use crate::oracles::council::Known;
 use crate::oracles::durability::{Commit, Durability};
 use crate::oracles::evidence::{ConnNumber, Micros, Port, Side};
+use crate::oracles::failover::Failover;
 use crate::oracles::image::{DurableStanding, Image};
 use crate::oracles::peer_frames::{Notification, PeerState, Reader, Said};
 use std::collections::VecDeque;
@@ -107,6 +108,7 @@ pub(crate) struct Peers {
     outside: Outside,
     stalled: Stalled,
     pub(crate) support: Support,
+    pub(crate) failover: Failover,
     /// How many messages there were.
     pub(crate) messages: u64,
     /// In the order of their answers.
@@ -227,6 +229,8 @@ impl Peers {
                     .acknowledged(sending.to, link.epoch, sending.from);
                 if is_first {
                     self.outside.follows(sending.to, sending.from);
+                    let led = (sending.to, link.epoch.unwrap_or_default());
+                    self.failover.follows(sending.from, sending.conn, led);
                     disks.synchronised(sending.from);
                 }
                 Ok(())
@@ -261,6 +265,11 @@ impl Peers {
                         });
                     }
                 }
+                Ok(())
+            }
+            Said::Heartbeat { timeout_ms } => {
+                self.failover
+                    .heartbeat(sending.conn, sending.from, timeout_ms * 1_000);
                 Ok(())
             }
             Said::Notification(notification) => voted(&notification, sending, &holding),

@@ -50,14 +50,22 @@ impl Votes {
         self.ears[server].was_told = true;
     }
 
-    /// Bytes of an election have reached a server. Malformed bytes are not judged here.
-    pub(crate) fn heard(&mut self, conn: ConnNumber, (from, to): (usize, usize), bytes: &[u8]) {
+    /// Bytes of an election have reached a server; returns the notifications in them. Malformed bytes are not judged here.
+    pub(crate) fn heard(
+        &mut self,
+        conn: ConnNumber,
+        (from, to): (usize, usize),
+        bytes: &[u8],
+    ) -> Vec<Notification> {
         let reader = self.readers.entry(conn).or_default();
+        let mut heard = Vec::new();
         for said in reader.push(bytes).unwrap_or_default() {
             if let Said::Notification(notification) = said {
                 self.ears[to].heard(from, &notification);
+                heard.push(notification);
             }
         }
+        heard
     }
 
     /// A server has taken a step: if the step ended an election, a quorum of the heard votes must agree. `listed` are

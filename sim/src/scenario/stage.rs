@@ -55,6 +55,10 @@ pub struct Sizes {
     pub minority: Minority,
     /// Whether faults have no budget.
     pub beyond: bool,
+    /// `syncLimit`, in ticks of 200 ms; as drawn if `None`.
+    pub sync_limit: Option<u32>,
+    /// The failover timeout; `None` without heartbeats.
+    pub failover_ms: Option<u64>,
 }
 
 impl Default for Sizes {
@@ -73,6 +77,8 @@ impl Default for Sizes {
             locality: Locality::Global,
             minority: Minority::Silent,
             beyond: false,
+            sync_limit: None,
+            failover_ms: None,
         }
     }
 }
@@ -109,6 +115,9 @@ impl Stage {
         swarm.connects_max = 0;
         swarm.demands_proof = false;
         swarm.tick = 200_000;
+        swarm.failover_timeout = sizes.failover_ms.map(|ms| ms * 1_000);
+        swarm.sync_limit = sizes.sync_limit.unwrap_or(swarm.sync_limit);
+        swarm.applies_ahead = true;
         swarm.session_timeout = (1_000_000, 4_000_000);
         swarm.net.latency_max = swarm.net.latency_max.min(4_000);
         swarm.think = 10_000;

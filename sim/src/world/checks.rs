@@ -3,6 +3,7 @@
 
 mod budget;
 mod end;
+mod failover;
 mod migration;
 mod operator;
 
@@ -50,6 +51,8 @@ pub(crate) struct Checks {
     throttles: Throttles,
     /// The longest `syncLimit` of any server, as a time.
     sync_timeout: Micros,
+    failover_timeout: Option<Micros>,
+    backlog_bytes_max: usize,
     /// `None` if peers need not authenticate.
     unauthenticated: Option<Unauthenticated>,
     /// When each server started.
@@ -72,9 +75,11 @@ impl Checks {
         let ms = |time: Micros| i32::try_from(time / 1_000).expect("some seconds");
         let mut ledger = Ledger::new(servers);
         ledger.root_age = swarm.work.root_age;
+        let mut durability = Durability::new(servers, Rule::of(&listed(swarm)));
+        durability.applies_ahead = swarm.applies_ahead;
         Checks {
             ledger,
-            durability: Durability::new(servers, Rule::of(&listed(swarm))),
+            durability,
             peers: Peers::default(),
             votes: Votes::new(servers),
             leaders: SortedMap::new(),
@@ -87,6 +92,8 @@ impl Checks {
             },
             throttles: swarm.throttles,
             sync_timeout: swarm.tick * u64::from(swarm.sync_limit),
+            failover_timeout: swarm.failover_timeout,
+            backlog_bytes_max: swarm.backlog_bytes_max,
             unauthenticated: (swarm.peer_proofs != PeerProofs::Nothing)
                 .then(Unauthenticated::default),
             starts: vec![Vec::new(); servers],
@@ -145,8 +152,11 @@ impl Checks {
         if let (Some(unauthenticated), Side::Dialler) = (&mut self.unauthenticated, side) {
             unauthenticated.read(conn, bytes);
         }
+        self.peers.failover.heard(server, conn, now);
         if let Some(from) = self.peers.heard((conn, side), now) {
-            self.votes.heard(conn, (from, server), bytes);
+            for said in self.votes.heard(conn, (from, server), bytes) {
+                self.peers.failover.notified(server, from, &said);
+            }
         }
     }
 
@@ -183,6 +193,7 @@ impl Checks {
             let epoch = epoch.0;
             self.peers.turned_away(server, (*learner, epoch), now);
         }
+        self.noted_silence(server, note, now)?;
         let (Note::IllegalMessage { .. } | Note::Contradiction { .. }) = note else {
             return Ok(());
         };
@@ -296,7 +307,8 @@ impl Checks {
         self.steps[server] = (now, resumed);
         self.durability.council.batch_ends(server);
         let clock_rate = hosts[server].clock_rate();
-        if !hosts[server].is_active() {
+        let is_active = hosts[server].is_active();
+        if !is_active {
             // A paused leader cannot step down.
             self.peers.support.follows(server);
         }
@@ -334,6 +346,10 @@ impl Checks {
         let applied = observed.applied.0;
         self.durability
             .stepped(server, disk, &observed.zab, applied)?;
+        self.check_disk_lag(server, &observed.zab)?;
+        if is_active {
+            self.check_failover(server, &observed.zab, now)?;
+        }
         let committed = observed.zab.committed.0;
         let was = self.roles[server].replace(role);
         // Where members may change, a server also asks voters who leads, and needs no election.

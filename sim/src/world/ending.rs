@@ -142,10 +142,12 @@ impl World {
             one_leader_stays(well, now)?;
         }
         let learners = u64::try_from(self.hosts.len() - 1).expect("few servers");
+        let (tick, timeout) = (self.swarm.tick, self.swarm.failover_timeout);
+        let heartbeats = timeout.map_or(0, |timeout| (tick * 10).div_ceil(timeout));
         let running = self.hosts.iter().enumerate();
         let left_over =
             running.filter_map(|(index, host)| host.replica().map(|one| (index, one.left_over())));
-        Ok(idle_servers_are_quiet(idle, now, learners)
+        Ok(idle_servers_are_quiet(idle, now, (learners, heartbeats))
             .and_then(|()| idle_servers_have_forgotten(left_over)))
     }
 

@@ -311,6 +311,9 @@ impl Host {
         settings.observer_snapshots_max = core::num::NonZeroUsize::MIN;
         settings.watch_history_bytes =
             64 * usize::try_from(around.swarm.snapshot_txns).unwrap_or(0);
+        let failover_timeout = around.swarm.failover_timeout;
+        settings.failover_timeout = failover_timeout.map(core::time::Duration::from_micros);
+        settings.applies_ahead_of_disk = around.swarm.applies_ahead;
         settings.root_age = around.swarm.work.root_age;
         settings.peer_auth = around.swarm.peer_proofs.rules();
         security::configure(&mut settings, around.swarm);

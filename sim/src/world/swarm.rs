@@ -80,6 +80,10 @@ pub struct Swarm {
     pub(crate) tick: Micros,
     pub(crate) init_limit: u32,
     pub(crate) sync_limit: u32,
+    /// `None` without heartbeats.
+    pub(crate) failover_timeout: Option<Micros>,
+    /// Whether servers apply committed records before their own disks have them.
+    pub(crate) applies_ahead: bool,
     pub(crate) segment_bytes: u64,
     pub(crate) snapshot_txns: u32,
     pub(crate) snapshot_nodes_per_txn: u32,
@@ -244,6 +248,8 @@ impl Swarm {
             tick,
             init_limit: u32::try_from(dice.range(5, 10)).expect("small"),
             sync_limit: u32::try_from(dice.range(2, 6)).expect("small"),
+            failover_timeout: None,
+            applies_ahead: mishaps::applies_ahead(seed),
             segment_bytes: if small {
                 4_096
             } else {
@@ -317,6 +323,7 @@ impl Swarm {
             migration: None,
         };
         swarm.add_mishaps(seed);
+        swarm.add_heartbeats(seed);
         swarm.go_to_extremes(seed, profile);
         disk_faults::add(seed, servers, &mut swarm.faults);
         if swarm.beyond {

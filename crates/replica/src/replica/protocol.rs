@@ -70,7 +70,7 @@ impl Replica {
         self.leader.submit(submission, &basis);
     }
 
-    /// A record is committed and on this server's disk.
+    /// A record is committed. This server's disk may not have it yet.
     fn deliver(&mut self, record: &Record) {
         self.order.on_commit(record.zxid);
         self.carry();
@@ -138,6 +138,7 @@ impl Replica {
         self.abandon_restore();
         if let Role::Leading { .. } = role {
             self.leader.begin_term(self.now, self.state.sessions());
+            self.outwait_previous_leader();
         }
         self.state.on_role(role);
         self.clients.on_role(self.now, role);
@@ -148,6 +149,17 @@ impl Replica {
         self.notify(Notice::Role(role));
         self.routes.clear();
         self.offer_to_relay();
+    }
+
+    /// A previous leader that was cut off may still serve its clients, and no session may expire before they know
+    /// better. Only session timeouts shorter than this wait are affected. Source: `zab.md` §10.1.
+    fn outwait_previous_leader(&mut self) {
+        if let Some(timeout) = self.zab_settings.failover_timeout_in_effect()
+            && self.members.voters().count() > 1
+            && !self.state.sessions().is_empty()
+        {
+            self.leader.postpone_expiry(self.now + timeout * 4);
+        }
     }
 
     /// Whoever was served has to go on elsewhere, or to wait.

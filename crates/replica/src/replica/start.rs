@@ -21,7 +21,6 @@ use crate::state::{self, Found, Purpose, State, StateConfig};
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use auth::AuthRules;
-use core::num::NonZeroUsize;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 use session::IdGenerator;
@@ -89,6 +88,8 @@ impl Replica {
             observer_snapshots_max,
             watch_history_bytes,
             root_age,
+            failover_timeout,
+            applies_ahead_of_disk,
             listen: _,
             observer_port: _,
             address_history: _,
@@ -122,6 +123,10 @@ impl Replica {
         let mut limits = zab_settings(&config, Ensemble::Members(members.clone()), has_peers);
         limits.mark = mark;
         limits.reconfigurable = config.reconfig != ReconfigRules::Disabled;
+        limits.observer_masters = observer_masters;
+        limits.observer_snapshots_max = observer_snapshots_max;
+        limits.failover_timeout = failover_timeout;
+        limits.delivers_ahead_of_disk = applies_ahead_of_disk;
         let parts = StateConfig {
             wal: wal_config(&config),
             snapshots: snapshot_policy(&config, &limits, jitter),
@@ -171,8 +176,7 @@ impl Replica {
         } else {
             let members = (&listed, state.members().cloned());
             let found = (zab_recovered, mark, ran_standalone);
-            let observers = (observer_masters, observer_snapshots_max);
-            protocol(&config, observers, members, found, rng, now)
+            protocol(&config, &limits, members, found, rng, now)
         };
         let migrator = is_migrating.then(|| {
             state.begin_migration();
@@ -207,7 +211,7 @@ impl Replica {
             migrator,
             role: Role::Looking,
             has_observer_masters: observer_masters,
-            observer_snapshots_max,
+            zab_settings: limits,
             routes: Routes::default(),
             config,
             members,
@@ -239,7 +243,7 @@ impl Replica {
         rng.set_stream(BEGINNING_STREAM);
         protocol(
             &self.config,
-            (self.has_observer_masters, self.observer_snapshots_max),
+            &self.zab_settings,
             (&self.members, None),
             (recovered, DiskMark::None, false),
             rng,
@@ -251,7 +255,7 @@ impl Replica {
 /// The protocol of an ensemble, or of a server that stands alone if there are no members.
 fn protocol(
     config: &Config,
-    (has_observer_masters, observer_snapshots_max): (bool, NonZeroUsize),
+    limits: &zab_core::Settings,
     (listed, stated): (&Membership, Option<Membership>),
     (recovered, mark, ran_standalone): (zab_core::Recovered, DiskMark, bool),
     rng: ChaCha8Rng,
@@ -261,13 +265,11 @@ fn protocol(
         let settings = zab_settings(config, Ensemble::Standalone, false);
         return Zab::start(settings, recovered, rng, now);
     }
-    let mut settings = zab_settings(config, Ensemble::Members(listed.clone()), true);
+    let mut settings = limits.clone();
+    settings.ensemble = Ensemble::Members(listed.clone());
     settings.snapshot_members = stated;
     settings.mark = mark;
     settings.ran_standalone = ran_standalone;
-    settings.reconfigurable = config.reconfig != ReconfigRules::Disabled;
-    settings.observer_masters = has_observer_masters;
-    settings.observer_snapshots_max = observer_snapshots_max;
     Zab::start(settings, recovered, rng, now)
 }
 

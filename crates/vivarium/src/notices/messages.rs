@@ -204,7 +204,21 @@ pub(super) fn note_sentence(note: &Note) -> (Level, String) {
         ),
         Note::DiskStalled => (
             Level::Warn,
-            "is stepping down as leader: its disk is stalled".to_owned(),
+            "has stopped serving: its disk is far behind the other servers; it rejoins when the disk has caught up"
+                .to_owned(),
+        ),
+        Note::LeaderSilent { leader } => (
+            Level::Warn,
+            format!(
+                "has heard nothing from leader {leader} for vivarium.failoverTimeout, and is asking the other voters about it"
+            ),
+        ),
+        Note::LeaderAbandoned { leader } => (
+            Level::Warn,
+            format!(
+                "is leaving leader {leader}, which is silent; if that server only paused, consider raising \
+                 vivarium.failoverTimeout"
+            ),
         ),
         _ => (Level::Info, UNDESCRIBED.to_owned()),
     }

@@ -252,6 +252,12 @@ impl Wal {
         self.settled.pop_front()
     }
 
+    /// Whether a record is durable or in the batch being written, and not older than the newest snapshot. A snapshot of
+    /// it may then begin: the manifest that names it is written after that batch.
+    pub fn has_issued(&self, zxid: Zxid) -> bool {
+        self.history.find(zxid).is_some()
+    }
+
     /// Bytes of records after the newest snapshot, gathered ones included.
     pub fn log_bytes_since_snapshot(&self) -> u64 {
         let gathered: u64 = self.queue.iter().map(gathered_bytes).sum();

@@ -50,9 +50,11 @@ impl Follower {
         now: Instant,
         waiting: Vec<(ServerId, Waiting)>,
     ) {
-        for (peer, Waiting { link, info }) in waiting {
+        for (peer, waiting) in waiting {
+            let link = waiting.link;
             self.on_observer_connected(cx, now, link, peer);
-            if let Some((accepted, standing)) = info {
+            self.master.learners.adopt(&waiting);
+            if let Some((accepted, standing)) = waiting.info {
                 let info = Message::FollowerInfo { accepted, standing };
                 self.on_observer_message(cx, now, link, info);
             }
@@ -165,7 +167,11 @@ impl Follower {
                 cx.outbox.push_back(Output::App { from, bytes });
                 Ok(())
             }
+            // An observer that was just promoted.
+            Message::HeartbeatAck if learner.reads_heartbeats => Ok(()),
             Message::App { .. }
+            | Message::HeartbeatAck
+            | Message::Heartbeat { .. }
             | Message::LeaderInfo { .. }
             | Message::Diff
             | Message::Trunc { .. }

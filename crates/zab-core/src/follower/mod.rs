@@ -13,6 +13,7 @@ mod connection;
 mod discovery;
 mod download;
 mod feeding;
+mod heartbeat;
 mod master;
 mod synchronisation;
 
@@ -28,6 +29,7 @@ use crate::timers::Timer;
 use alloc::collections::VecDeque;
 use core::time::Duration;
 use download::Download;
+use heartbeat::Heartbeats;
 use master::Master;
 use zk_types::{Epoch, Instant, ServerId, Zxid};
 
@@ -51,6 +53,8 @@ pub(crate) struct Follower {
     readmission: Readmission,
     syncs: VecDeque<PendingSync>,
     sync_serial: u64,
+    /// `None` while only `sync_limit` applies.
+    heartbeats: Option<Heartbeats>,
     pub(crate) master: Master,
 }
 
@@ -139,6 +143,7 @@ impl Follower {
             readmission: Readmission::None,
             syncs: VecDeque::new(),
             sync_serial: 0,
+            heartbeats: None,
             master: Master::default(),
         }
     }
@@ -219,6 +224,9 @@ impl Follower {
         from: ServerId,
         said: &Notification,
     ) -> Next {
+        if self.suspects_leader() {
+            return self.on_opinion(cx, from, said);
+        }
         cx.answer(from, said, self.vote, PeerState::Following);
         let waits = matches!(
             self.stage,
@@ -250,6 +258,11 @@ impl Follower {
         if matches!(self.stage, Stage::Dialling) {
             return Next::Stay;
         }
+        if let Message::Ping { .. } | Message::Heartbeat { .. } = message
+            && cx.disk_watch.holds_up_delivery(&cx.store, now)
+        {
+            return Next::LOOK;
+        }
         let what = message.name();
         let taken = match message {
             Message::LeaderInfo { epoch } => self.on_leader_info(cx, epoch),
@@ -270,7 +283,9 @@ impl Follower {
             Message::Ping { round, committed } => self.on_ping(cx, round, committed),
             Message::SyncDone { serial } => self.on_sync_done(cx, now, serial),
             Message::App { bytes } => self.on_app(cx, bytes),
-            Message::FollowerInfo { .. }
+            Message::Heartbeat { timeout_ms } => self.on_heartbeat(cx, now, timeout_ms),
+            Message::HeartbeatAck
+            | Message::FollowerInfo { .. }
             | Message::AckEpoch { .. }
             | Message::SnapWant { .. }
             | Message::SnapDone { .. }
@@ -281,6 +296,7 @@ impl Follower {
         match taken {
             Ok(()) => {
                 self.arm_silence(cx, now);
+                self.on_leader_heard(cx, now);
                 if cx.settings.observer_masters {
                     self.tend_observers(cx, now);
                 }
@@ -320,12 +336,9 @@ impl Follower {
                     cx.out_of_reach.0.insert(self.vote.leader);
                     cx.out_of_reach.1 = now + cx.patience() * 2;
                 }
-                if self.link != LinkId(0) {
-                    cx.close(self.link, CloseReason::Silence);
-                    self.link = LinkId(0);
-                }
-                self.give_up()
+                self.close_silent_link(cx)
             }
+            Timer::Heartbeat => self.on_heartbeat_missed(cx, now),
             Timer::Pulse => {
                 self.on_pulse(cx, now);
                 Next::Stay
@@ -338,6 +351,14 @@ impl Follower {
                 unreachable!("a role that begins clears the timers of others")
             }
         }
+    }
+
+    fn close_silent_link(&mut self, cx: &mut Context) -> Next {
+        if self.link != LinkId(0) {
+            cx.close(self.link, CloseReason::Silence);
+            self.link = LinkId(0);
+        }
+        self.give_up()
     }
 
     /// Looks for another leader, unless the present one answers.

@@ -232,6 +232,7 @@ impl Leader {
         if may_know && matches!(learner.stage, LearnerStage::Informed) {
             learner.stage = LearnerStage::EpochSent;
             cx.send(link, Message::LeaderInfo { epoch });
+            self.begin_heartbeats(cx, now, link);
         }
     }
 

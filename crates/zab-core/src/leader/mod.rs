@@ -9,6 +9,7 @@
 mod broadcast;
 mod confirm;
 mod discovery;
+mod heartbeat;
 mod members;
 mod pulse;
 mod synchronisation;
@@ -52,8 +53,8 @@ pub(crate) struct Leader {
     syncs: VecDeque<PendingSync>,
     /// When the epoch was established; before that, when the reign began.
     established_at: Instant,
-    /// The last record when all earlier ones were durable, and the time.
-    awaited: (Zxid, Instant),
+    /// Heartbeats in a row at which a quorum was silent.
+    isolated_heartbeats: u32,
     /// The highest commit point that a record of this leader states.
     stated: Zxid,
     /// Until when a quorum of the members in force is support enough: a follower has fed the new voters so far, and they
@@ -100,7 +101,7 @@ impl Leader {
             learners: Learners::default(),
             syncs: VecDeque::new(),
             established_at: now,
-            awaited: (Zxid::ZERO, now),
+            isolated_heartbeats: 0,
             stated: Zxid::ZERO,
             awaits_voters: None,
         };
@@ -109,6 +110,7 @@ impl Leader {
         let mut next = leader.advance(cx, now);
         for (peer, waiting) in waiting {
             leader.on_connected(cx, now, waiting.link, peer);
+            leader.learners.adopt(&waiting);
             if let (Some((accepted, standing)), Next::Stay) = (waiting.info, next) {
                 next = leader.on_follower_info(cx, now, waiting.link, accepted, standing);
             }
@@ -225,7 +227,10 @@ impl Leader {
             Message::Pong { round } => self.on_pong(cx, now, link, round),
             Message::Sync { serial } => self.on_learner_sync(cx, link, serial),
             Message::App { bytes } => self.on_app(cx, link, bytes),
-            Message::LeaderInfo { .. }
+            Message::HeartbeatAck if learner.reads_heartbeats => Ok(Next::Stay),
+            Message::HeartbeatAck
+            | Message::Heartbeat { .. }
+            | Message::LeaderInfo { .. }
             | Message::Diff
             | Message::Trunc { .. }
             | Message::Snap { .. }
@@ -277,6 +282,10 @@ impl Leader {
     pub(crate) fn on_timer(&mut self, cx: &mut Context, now: Instant, timer: Timer) -> Next {
         match timer {
             Timer::Prepare => Next::LOOK,
+            Timer::Heartbeat | Timer::Pulse if cx.disk_watch.holds_up_delivery(&cx.store, now) => {
+                Next::LOOK
+            }
+            Timer::Heartbeat => self.on_heartbeat_due(cx, now),
             Timer::Pulse => self.on_pulse(cx, now),
             Timer::Renew => Next::LOOK,
             Timer::Resend

@@ -3,7 +3,6 @@
 
 use crate::context::{Context, Next};
 use crate::interface::{CloseReason, LinkId};
-use crate::io::Note;
 use crate::leader::{Leader, Stage};
 use crate::learners::learner::{Learner, Readmission};
 use crate::timers::Timer;
@@ -14,8 +13,7 @@ impl Leader {
     pub(super) fn on_pulse(&mut self, cx: &mut Context, now: Instant) -> Next {
         cx.set_timer(Timer::Pulse, now + cx.settings.tick / 2);
         if self.disk_stalls(cx, now) {
-            cx.disk_is_stalled = true;
-            cx.note(Note::DiskStalled);
+            cx.on_disk_stalled();
             return Next::LOOK;
         }
         let doomed: Vec<(LinkId, CloseReason)> = self
@@ -49,23 +47,19 @@ impl Leader {
     }
 
     /// Whether a write waits for longer than a follower may owe it, and the followers committed it
-    /// without this server: clients would wait, and ever more records would stay in memory. Where
+    /// without this server: every commit then needs one more follower than it should. Where
     /// all disks are as slow another leader would be no better, and nobody could take the place of
     /// one that is alone.
-    fn disk_stalls(&mut self, cx: &Context, now: Instant) -> bool {
-        if cx.store.promise_is_settled() && cx.store.durable() >= self.awaited.0 {
-            self.awaited = (cx.store.log.last(), now);
-        }
+    fn disk_stalls(&self, cx: &mut Context, now: Instant) -> bool {
+        let waited = cx.disk_watch.sample(&cx.store, now);
         let goes_on_without = match self.stage {
-            Stage::Broadcasting(_) => cx.store.committed() >= self.awaited.0,
+            Stage::Broadcasting(_) => cx.store.committed() >= cx.disk_watch.awaited,
             Stage::Choosing
             | Stage::Promising(_)
             | Stage::Collecting(_)
             | Stage::Synchronising(_) => true,
         };
-        goes_on_without
-            && cx.voters().len() > 1
-            && now.since(self.awaited.1) > cx.ticks(cx.settings.sync_limit)
+        goes_on_without && cx.voters().len() > 1 && waited > cx.ticks(cx.settings.sync_limit)
     }
 
     /// Why a learner has to go, if it has. Before the epoch is chosen and promised nobody can be synchronised.

@@ -20,6 +20,8 @@ pub(crate) struct Learner {
     /// The highest epoch that it has promised.
     pub(crate) accepted: Epoch,
     pub(crate) heard_at: Instant,
+    /// See [`crate::io::Input::ReadsHeartbeats`].
+    pub(crate) reads_heartbeats: bool,
     /// When it last came nearer to being synchronised.
     pub(crate) progress_at: Instant,
     /// The last ping round it answered.
@@ -117,6 +119,7 @@ impl Learner {
             standing: Standing::Amnesiac,
             accepted: Epoch(0),
             heard_at: now,
+            reads_heartbeats: false,
             progress_at: now,
             pong: 0,
             staged: None,
@@ -303,6 +306,13 @@ impl Learner {
             committed = stream.told;
         }
         cx.send(link, Message::Ping { round, committed });
+    }
+
+    /// Sends a heartbeat, if the learner can read it.
+    pub(crate) fn send_heartbeat(&self, cx: &mut Context, timeout_ms: u32) {
+        if self.reads_heartbeats && self.is_pinged() {
+            cx.send(self.link, Message::Heartbeat { timeout_ms });
+        }
     }
 
     /// The answer to the ping of this round proves that earlier bytes have arrived; then the

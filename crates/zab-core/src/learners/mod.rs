@@ -17,6 +17,17 @@ use zk_types::{Epoch, Instant, ServerId, Standing, Zxid};
 pub(crate) struct Waiting {
     pub(crate) link: LinkId,
     pub(crate) info: Option<(Epoch, Standing)>,
+    pub(crate) reads_heartbeats: bool,
+}
+
+impl Waiting {
+    pub(crate) fn new(link: LinkId) -> Self {
+        Waiting {
+            link,
+            info: None,
+            reads_heartbeats: false,
+        }
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -141,6 +152,19 @@ impl Learners {
         self.ping_round += 1;
         for learner in self.by_link.values_mut() {
             learner.ping(cx, self.ping_round);
+        }
+    }
+
+    pub(crate) fn send_heartbeats(&self, cx: &mut Context, timeout_ms: u32) {
+        for learner in self.by_link.values() {
+            learner.send_heartbeat(cx, timeout_ms);
+        }
+    }
+
+    /// Takes over what was learned of a link while this server looked for a leader.
+    pub(crate) fn adopt(&mut self, waiting: &Waiting) {
+        if let Some(learner) = self.by_link.get_mut(&waiting.link) {
+            learner.reads_heartbeats = waiting.reads_heartbeats;
         }
     }
 

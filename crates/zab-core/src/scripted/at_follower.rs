@@ -31,7 +31,7 @@ fn synchronising() -> (Machine, LinkId) {
 }
 
 /// The records that the leader has behind those of the follower.
-fn proposal(counter: u32) -> Message {
+pub(super) fn proposal(counter: u32) -> Message {
     let mut zxids = std::vec![z(1, 0), z(1, 1)];
     zxids.extend((0..=counter).map(|counter| z(2, counter)));
     let record = records(&zxids).0.pop().expect("there is a last one");
@@ -51,7 +51,7 @@ fn acknowledged() -> (Machine, LinkId) {
     (machine, link)
 }
 
-fn following() -> (Machine, LinkId) {
+pub(super) fn following() -> (Machine, LinkId) {
     let (mut machine, link) = acknowledged();
     let committed = z(2, 0);
     machine.say(link, Message::UpToDate { committed });
@@ -106,6 +106,7 @@ fn before_the_epoch_is_told_nothing_else_may_be() {
                 committed: Zxid::ZERO
             },
             Message::Readmitted,
+            Message::Heartbeat { timeout_ms: 1 },
         ],
     );
     let (machine, link) = informed();

@@ -2,6 +2,7 @@
 
 mod at_follower;
 mod at_leader;
+mod heartbeats;
 mod masters;
 mod observers;
 mod patience;

@@ -17,6 +17,24 @@ impl Zab {
                 Next::Stay
             }
             Input::Connected { link, peer } => self.on_connected(now, link, peer),
+            Input::ReadsHeartbeats { link } => {
+                if let RoleState::Looking(looking) = &mut self.role {
+                    looking.on_reads_heartbeats(link);
+                } else if let Some(learner) = self.role.learner_mut(link) {
+                    learner.reads_heartbeats = true;
+                }
+                Next::Stay
+            }
+            Input::Receiving { link } => {
+                if let RoleState::Following(follower) = &mut self.role
+                    && follower.dialled(link)
+                {
+                    follower.on_leader_heard(cx, now);
+                } else if let Some(learner) = self.role.learner_mut(link) {
+                    learner.heard_at = now;
+                }
+                Next::Stay
+            }
             Input::Disconnected { link } => match &mut self.role {
                 RoleState::Looking(looking) => {
                     looking.on_disconnected(link);

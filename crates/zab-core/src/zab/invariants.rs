@@ -25,8 +25,8 @@ pub(crate) fn check(zab: &Zab) {
 
 pub(crate) fn what_is_delivered_is_committed_and_durable(zab: &Zab) -> bool {
     let store = &zab.cx.store;
-    let durable = zk_types::mutant!("deliver-before-durable", store.durable(), store.log.last());
-    store.delivered() <= store.committed() && store.delivered() <= durable
+    store.delivered() <= store.committed()
+        && (zab.cx.settings.delivers_ahead_of_disk || store.delivered() <= store.durable())
 }
 
 pub(crate) fn what_is_committed_is_in_the_log(zab: &Zab) -> bool {

@@ -53,6 +53,7 @@ impl Links {
         handshake.members_sum = Some(members_sum(&self.members, [self.me, recipient]));
         handshake.mark = self.mark;
         handshake.members_version = Some(self.newest.version());
+        handshake.reads_heartbeats = true;
         handshake.former_address = self.addresses.former.get(&recipient).cloned();
         PeerFrame::Handshake(handshake).encode(&mut link.out);
         self.waiting.insert(id);

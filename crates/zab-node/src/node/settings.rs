@@ -120,6 +120,7 @@ impl Settings {
         protocol.finalize_wait = protocol.finalize_wait.min(tick);
         let (first, _) = protocol.notification_interval;
         protocol.notification_interval = (first.min(tick), self.peer_timeout);
+        protocol.failover_timeout = None;
         protocol.reconfigurable = true;
         protocol.window_bytes_max = self.window_bytes;
         protocol.chunk_bytes = self.chunk_bytes;

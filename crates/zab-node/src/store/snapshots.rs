@@ -115,7 +115,9 @@ impl Store {
             Taking::Writing { .. } | Taking::Finishing { .. } => false,
         };
         // The log of a state that a leader's snapshot is about to replace may be gone already.
-        if begins && self.installing.is_none() {
+        // A state that is ahead of the log waits for the next batch, so that no snapshot holds what a crash takes from the
+        // log.
+        if begins && self.installing.is_none() && self.wal.has_issued(self.applied.zxid) {
             self.records_since_snapshot = 0;
             self.wal
                 .try_begin_snapshot(self.applied.clone())

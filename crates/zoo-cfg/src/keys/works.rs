@@ -69,6 +69,14 @@ pub const TOPICS: &[Topic] = &[
                 "required in an ensemble",
                 "Ticks of silence after which the leader and a follower disconnect.",
             ),
+            property(
+                "vivarium.failoverTimeout",
+                Reads::Strictly,
+                "1000",
+                "Milliseconds of silence after which the followers [replace their leader](zab.md#101-silent-leaders), if \
+                 a quorum of them agrees; at least 100. With `0`, or a time longer than `syncLimit`, only `syncLimit` \
+                 applies. Raise it if servers or the network often pause. Set the same value on every server.",
+            ),
             file(
                 "quorumListenOnAllIPs",
                 "false",

@@ -106,6 +106,8 @@ pub(crate) fn swarm(seed: u64) -> Swarm {
         observers: lite.observers,
         clients: usize::try_from(clients).expect("few"),
         tick,
+        failover_timeout: lite.failover_timeout.map(|_| tick * 2),
+        applies_ahead: lite.applies_ahead,
         segment_bytes: lite.segment_bytes,
         snapshot_txns: lite.snapshot_txns,
         window_bytes_max: lite.window_bytes_max,

@@ -220,8 +220,8 @@ impl Durability {
         rules.leads = false;
     }
 
-    /// Records that a server applied are committed and on its own disk. Records that a server believes to be durable
-    /// are on its disk. The server's commit point never falls.
+    /// Records that a server applied are committed, and on its own disk unless it applies ahead. Records that a server
+    /// believes to be durable are on its disk. The server's commit point never falls.
     pub(super) fn applied_is_durable(
         &mut self,
         server: usize,
@@ -252,7 +252,8 @@ impl Durability {
         // of it.
         let is_replaced = !now.settled && image.base.0 > 0 && image.last() == image.base.0;
         let durable = (!is_replaced).then_some(now.durable.0);
-        for zxid in [Some(applied), durable].into_iter().flatten() {
+        let applied = (!self.applies_ahead).then_some(applied);
+        for zxid in [applied, durable].into_iter().flatten() {
             if !image.has(zxid) && !self.lost[server] {
                 let last = zxid_name(image.last());
                 let seen = format!("relies on {}, and its disk ends at {last}", zxid_name(zxid));

@@ -21,6 +21,13 @@ impl Support {
         self.heard_at.insert((leader, learner), time);
     }
 
+    /// A leader, and the learners from which it has read since then.
+    pub(crate) fn heard_since(&self, leader: usize, since: Micros) -> Servers {
+        let own = self.heard_at.range((leader, 0)..(leader + 1, 0));
+        let heard = own.filter(|(_, time)| **time >= since);
+        heard.fold(bit(leader), |set, ((_, learner), _)| set | bit(*learner))
+    }
+
     /// A server does not lead, or cannot act.
     pub(crate) fn follows(&mut self, server: usize) {
         self.late.remove(&server);
@@ -34,10 +41,7 @@ impl Support {
         (now, tick, timeout): (Micros, Micros, Micros),
     ) -> Result<(), Broken> {
         // Clocks may be off by a few percent.
-        let is_recent = |time: Micros| now - time <= timeout + timeout / 20;
-        let own = self.heard_at.range((leader, 0)..(leader + 1, 0));
-        let heard = own.filter(|(_, time)| is_recent(**time));
-        let heard: Servers = heard.fold(bit(leader), |set, ((_, learner), _)| set | bit(*learner));
+        let heard = self.heard_since(leader, now.saturating_sub(timeout + timeout / 20));
         if rules.iter().any(|rule| rule.is_quorum(heard)) {
             self.late.remove(&leader);
             return Ok(());

@@ -87,6 +87,7 @@ fn said_words(said: &Said) -> Saying {
         Said::Ping { round, committed } => {
             Saying::of(format!("ping {round}, committed {}", zxid_name(committed)))
         }
+        Said::Heartbeat { timeout_ms } => Saying::of(format!("heartbeat, timeout {timeout_ms} ms")),
         Said::Pong { round } => Saying::of(format!("pong {round}")),
         Said::Notification(notification) => {
             let looking = if notification.state == PeerState::Looking {

@@ -82,8 +82,13 @@ impl Checks {
             clock_rates: hosts.iter().map(Host::clock_rate).collect(),
         };
         sessions::judge_homes(&timeline, taps, &homes)?;
-        let resumed =
-            |(host, (_, stepped)): (&Host, &(Micros, Micros))| host.resumed_at.max(*stepped);
+        // A new leader also gives the previous one time to notice that it was replaced.
+        let led_since = self.leaders.last_key_value().map(|(_, term)| term.since);
+        let outwaited = led_since.zip(self.failover_timeout);
+        let outwaited = outwaited.map_or(0, |(since, timeout)| since + 4 * timeout);
+        let resumed = |(host, (_, stepped)): (&Host, &(Micros, Micros))| {
+            host.resumed_at.max(*stepped).max(outwaited)
+        };
         let resumed: Vec<Micros> = hosts.iter().zip(&self.steps).map(resumed).collect();
         if is_well {
             let reigns = (&self.leaders, &resumed[..]);

@@ -29,6 +29,8 @@ pub(super) enum Apart {
     RootAge = 20,
     Roaming = 21,
     Following = 22,
+    Failover = 30,
+    AppliesAhead = 31,
     Security = 40,
     Throttles = 41,
     Groups = 42,

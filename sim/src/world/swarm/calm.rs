@@ -26,6 +26,8 @@ impl Default for Swarm {
             tick,
             init_limit: 10,
             sync_limit: 5,
+            failover_timeout: None,
+            applies_ahead: false,
             segment_bytes: 65_536,
             snapshot_txns: 10_000,
             snapshot_nodes_per_txn: 0,

@@ -25,6 +25,11 @@ pub(super) fn backlog(seed: u64) -> usize {
     }
 }
 
+/// In a few runs servers wait for their own disks, as those of earlier releases do.
+pub(super) fn applies_ahead(seed: u64) -> bool {
+    Apart::AppliesAhead.dice(seed).percent(90)
+}
+
 /// For how many nodes a snapshot waits for a transaction: the number is low, so that small trees are affected too.
 pub(super) fn snapshot_nodes_per_txn(seed: u64) -> u32 {
     let dice = &mut Apart::LargeTrees.dice(seed);
@@ -44,6 +49,18 @@ impl Swarm {
                 let fault = Fault::Mishap(kind);
                 self.faults.push((fault, fault.weight()));
             }
+        }
+    }
+
+    /// Heartbeats multiply the events of a run, so only some runs have them. Their sync limit is longer, or it would
+    /// notice most silences first.
+    pub(super) fn add_heartbeats(&mut self, seed: u64) {
+        let dice = &mut Apart::Failover.dice(seed);
+        let tick_ms = self.tick / 1_000;
+        let timeout_ms = dice.range(tick_ms * 5 / 4, tick_ms * 2 - 1);
+        if dice.percent(30) {
+            self.failover_timeout = Some(timeout_ms * 1_000);
+            self.sync_limit += 3;
         }
     }
 

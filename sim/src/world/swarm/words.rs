@@ -30,6 +30,7 @@ impl Swarm {
         let has_peer_auth = self.peer_proofs != PeerProofs::Nothing;
         let follows_members = self.member_lists == MemberLists::Followed;
         let features = [
+            (self.failover_timeout.is_some(), "heartbeats"),
             (self.masters, "observer masters"),
             (!self.weights.is_empty(), "weights"),
             (self.groups > 1, "groups"),

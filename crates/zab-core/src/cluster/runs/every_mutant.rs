@@ -7,7 +7,7 @@ use super::{
 };
 
 /// Wrong variants of this crate's own code, to be noticed by some run.
-const MUTANTS: [&str; 21] = [
+const MUTANTS: [&str; 20] = [
     "founded-by-a-quorum",
     "quorum-off-by-one",
     "vote-compares-zxid-before-epoch",
@@ -22,7 +22,6 @@ const MUTANTS: [&str; 21] = [
     "truncate-forgotten",
     "commit-earlier-epoch-by-count",
     "leader-ack-before-durable",
-    "deliver-before-durable",
     "forgetful-disks-counted",
     "readmitted-without-all",
     "sync-without-quorum",

@@ -440,6 +440,8 @@ impl World {
                     | Note::LockedOut { .. }
                     | Note::CounterExhausted
                     | Note::DiskStalled
+                    | Note::LeaderSilent { .. }
+                    | Note::LeaderAbandoned { .. }
                     | Note::IllegalMessage { .. }
                     | Note::Contradiction { .. } => {
                         format!("{note:?}").split(' ').next().unwrap().into()
@@ -477,7 +479,9 @@ impl World {
             | Note::Standing(_)
             | Note::LockedOut { .. }
             | Note::CounterExhausted
-            | Note::DiskStalled => {}
+            | Note::DiskStalled
+            | Note::LeaderSilent { .. }
+            | Note::LeaderAbandoned { .. } => {}
         }
     }
 
@@ -520,7 +524,9 @@ impl World {
             | Message::Pong { .. }
             | Message::Sync { .. }
             | Message::SyncDone { .. }
-            | Message::App { .. } => {}
+            | Message::App { .. }
+            | Message::Heartbeat { .. }
+            | Message::HeartbeatAck => {}
         }
     }
 

@@ -1,0 +1,152 @@
+//! Failure detection at a learner. A voter that misses its leader's heartbeats asks the other voters, and leaves only
+//! if a quorum has no leader either. Source: `zab.md` §10.1.
+//!
+//! Silence is counted in expired timers, not read off the clock: a server that was paused has missed one heartbeat,
+//! however long the pause was.
+
+use crate::context::{Context, Next};
+use crate::follower::{Follower, Refusal, Stage};
+use crate::io::Note;
+use crate::message::{Message, Notification, PeerState};
+use crate::quorum::Quorum;
+use crate::server_set::ServerSet;
+use crate::settings::HEARTBEATS_PER_TIMEOUT;
+use crate::timers::Timer;
+use core::time::Duration;
+use zk_types::{Instant, ServerId, Standing, mutant};
+
+/// What a learner knows of a leader that sends heartbeats.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Heartbeats {
+    /// The leader's failover timeout.
+    timeout_ms: u32,
+    /// Intervals of silence that will have passed when the timer expires.
+    missed: u32,
+    /// When the leader is next told that it is heard.
+    ack_due: Instant,
+    /// Voters that have said that they lack this leader, since it was last heard.
+    leaderless: ServerSet,
+}
+
+impl Heartbeats {
+    fn intervals(&self, count: u32) -> Duration {
+        let micros = u64::from(self.timeout_ms) * u64::from(count * 1_000 / HEARTBEATS_PER_TIMEOUT);
+        Duration::from_micros(micros)
+    }
+
+    fn has_timed_out(&self) -> bool {
+        self.missed > HEARTBEATS_PER_TIMEOUT
+    }
+}
+
+impl Follower {
+    pub(super) fn on_heartbeat(
+        &mut self,
+        cx: &mut Context,
+        now: Instant,
+        timeout_ms: u32,
+    ) -> Result<(), Refusal> {
+        if let Stage::Dialling | Stage::Informing | Stage::Informed = self.stage {
+            return Err(Refusal::Illegal);
+        }
+        if timeout_ms == 0 {
+            self.heartbeats = None;
+            cx.timers.clear(Timer::Heartbeat);
+            self.master.learners.send_heartbeats(cx, 0);
+        } else {
+            self.heartbeats = Some(Heartbeats {
+                timeout_ms,
+                missed: 0,
+                ack_due: self.heartbeats.map_or(now, |known| known.ack_due),
+                leaderless: ServerSet::EMPTY,
+            });
+        }
+        Ok(())
+    }
+
+    /// Any bytes from the leader count as a heartbeat, and are acknowledged as one: a real one may be queued behind
+    /// megabytes of proposals.
+    pub(crate) fn on_leader_heard(&mut self, cx: &mut Context, now: Instant) {
+        let Some(heartbeats) = &mut self.heartbeats else {
+            return;
+        };
+        // The first timer spans two intervals, so that it never expires while heartbeats arrive.
+        heartbeats.missed = 2;
+        cx.set_timer(Timer::Heartbeat, now + heartbeats.intervals(2));
+        if now >= heartbeats.ack_due && cx.votes(cx.me) {
+            heartbeats.ack_due = now + heartbeats.intervals(1) / 2;
+            cx.send(self.link, Message::HeartbeatAck);
+            let timeout_ms = heartbeats.timeout_ms;
+            self.master.learners.send_heartbeats(cx, timeout_ms);
+        }
+    }
+
+    pub(super) fn on_heartbeat_missed(&mut self, cx: &mut Context, now: Instant) -> Next {
+        let heartbeats = self.heartbeats.as_mut().expect("heartbeats set the timer");
+        cx.set_timer(Timer::Heartbeat, now + heartbeats.intervals(1));
+        let was_waiting = !heartbeats.has_timed_out();
+        heartbeats.missed = heartbeats.missed.saturating_add(1);
+        if !mutant!("silent-leader-kept", heartbeats.has_timed_out(), false) {
+            return Next::Stay;
+        }
+        if !cx.votes(cx.me) {
+            // An observer has no election links, and its departure costs no quorum.
+            return self.leave_silent_leader(cx);
+        }
+        if was_waiting {
+            heartbeats.leaderless = ServerSet::EMPTY;
+            let leader = self.vote.leader;
+            cx.note(Note::LeaderSilent { leader });
+        }
+        // Every release answers this with its role, and counts it as no vote.
+        cx.notify_all(None, PeerState::Looking);
+        self.leave_if_agreed(cx)
+    }
+
+    /// Whether this server is asking the other voters about its leader.
+    pub(super) fn suspects_leader(&self) -> bool {
+        self.heartbeats.is_some_and(|known| known.has_timed_out())
+    }
+
+    /// Counts what a voter says while the leader is suspected. It gets no answer: this server repeats its own question.
+    pub(super) fn on_opinion(
+        &mut self,
+        cx: &mut Context,
+        from: ServerId,
+        said: &Notification,
+    ) -> Next {
+        let its_leader = said.vote.filter(|_| said.state != PeerState::Looking);
+        if its_leader.is_some_and(|vote| vote.epoch > self.epoch) {
+            return self.leave_silent_leader(cx);
+        }
+        let lacks_leader = said.state == PeerState::Looking
+            || its_leader.is_some_and(|vote| vote.leader != self.vote.leader);
+        let heartbeats = self.heartbeats.as_mut().expect("the leader is suspected");
+        if lacks_leader && said.standing == Standing::Member {
+            heartbeats.leaderless.insert(from);
+        } else {
+            heartbeats.leaderless.remove(from);
+        }
+        self.leave_if_agreed(cx)
+    }
+
+    fn leave_if_agreed(&mut self, cx: &mut Context) -> Next {
+        let mut agreed = self.heartbeats.expect("the leader is suspected").leaderless;
+        // Only members could elect a successor.
+        if cx.standing() == Standing::Member {
+            agreed.insert(cx.me);
+        }
+        let is_agreed = cx.quorum().is_quorum(agreed);
+        if mutant!("election-forced-by-one-follower", is_agreed, true) {
+            self.leave_silent_leader(cx)
+        } else {
+            Next::Stay
+        }
+    }
+
+    fn leave_silent_leader(&mut self, cx: &mut Context) -> Next {
+        let leader = self.vote.leader;
+        cx.note(Note::LeaderAbandoned { leader });
+        self.close_silent_link(cx)
+    }
+}

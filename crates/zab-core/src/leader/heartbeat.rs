@@ -1,0 +1,74 @@
+//! Heartbeats at the leader. Followers replace a silent leader within the failover timeout, so a leader that is cut off
+//! must notice almost as soon, or its clients would trust sessions that its successor has expired. Source: `zab.md`
+//! §10.1.
+
+use crate::context::{Context, Next};
+use crate::interface::LinkId;
+use crate::io::Note;
+use crate::leader::{Leader, Stage};
+use crate::settings::HEARTBEATS_PER_TIMEOUT;
+use crate::timers::Timer;
+use core::time::Duration;
+use zk_types::{Instant, mutant};
+
+/// A leader steps down when it finds itself isolated at so many heartbeats in a row. After a pause of the whole
+/// machine, its followers thus have two intervals to answer.
+const ISOLATED_HEARTBEATS_MAX: u32 = 3;
+
+impl Leader {
+    /// Starts the heartbeats of a learner that was just told the epoch.
+    pub(super) fn begin_heartbeats(&mut self, cx: &mut Context, now: Instant, link: LinkId) {
+        let timeout_ms = self.timeout_ms(cx);
+        let learner = &self.learners.by_link[&link];
+        if let Some(timeout) = cx.settings.failover_timeout_in_effect()
+            && learner.reads_heartbeats
+        {
+            learner.send_heartbeat(cx, timeout_ms);
+            if !cx.timers.is_set(Timer::Heartbeat) {
+                cx.set_timer(Timer::Heartbeat, now + timeout / HEARTBEATS_PER_TIMEOUT);
+            }
+        }
+    }
+
+    pub(super) fn on_heartbeat_due(&mut self, cx: &mut Context, now: Instant) -> Next {
+        let timeout = cx.settings.failover_timeout_in_effect();
+        let timeout = timeout.expect("heartbeats set the timer");
+        cx.set_timer(Timer::Heartbeat, now + timeout / HEARTBEATS_PER_TIMEOUT);
+        let timeout_ms = self.timeout_ms(cx);
+        self.learners.send_heartbeats(cx, timeout_ms);
+        if timeout_ms > 0 && self.is_isolated(cx, now, timeout * 3 / 2) {
+            self.isolated_heartbeats += 1;
+        } else {
+            self.isolated_heartbeats = 0;
+        }
+        let steps_down = self.isolated_heartbeats >= ISOLATED_HEARTBEATS_MAX;
+        if mutant!("isolated-leader-stays", steps_down, false) {
+            cx.note(Note::QuorumLost);
+            return Next::LOOK;
+        }
+        Next::Stay
+    }
+
+    /// The timeout that heartbeats announce. It is 0 while a learner of an earlier release follows: that one would go on
+    /// serving its clients for `sync_limit`, while a new leader expires their sessions.
+    fn timeout_ms(&self, cx: &Context) -> u32 {
+        let mut learners = self.learners.by_link.values();
+        let has_older = learners.any(|learner| learner.is_pinged() && !learner.reads_heartbeats);
+        let timeout = cx.settings.failover_timeout_in_effect();
+        let timeout = timeout.filter(|_| !has_older).unwrap_or_default();
+        u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX)
+    }
+
+    /// Whether the voters that have been silent for so long could elect another leader.
+    fn is_isolated(&self, cx: &Context, now: Instant, silence: Duration) -> bool {
+        let mut silent = cx.voters();
+        silent.remove(cx.me);
+        for learner in self.learners.by_link.values() {
+            if now.since(learner.heard_at) < silence {
+                silent.remove(learner.server);
+            }
+        }
+        matches!(self.stage, Stage::Broadcasting(_))
+            && cx.store.configs().is_quorum_in_force(silent)
+    }
+}

@@ -1,0 +1,153 @@
+//! What clients see of a silent leader, and of a bad disk.
+
+use crate::one_bad_server::create;
+use sim::{Action, Machine, Rift, Sizes, Stage};
+
+const MS: u64 = 1_000;
+const TIMEOUT: u64 = 400 * MS;
+const SYNC_LIMIT: u64 = 3_000 * MS;
+/// Time for an election, and for a client to reconnect.
+const SLACK: u64 = 300 * MS;
+
+fn stage(servers: usize, observers: usize, masters: bool) -> Stage {
+    let sizes = Sizes {
+        servers,
+        observers,
+        masters,
+        clients: 6,
+        snapshot_txns: 20,
+        sync_limit: Some(15),
+        failover_ms: Some(TIMEOUT / MS),
+        ..Sizes::default()
+    };
+    let mut stage = Stage::new(17, sizes);
+    stage.settle();
+    stage.pass_ms(500);
+    stage
+}
+
+fn client_of(stage: &Stage, server: usize) -> Option<usize> {
+    (0..6).find(|client| stage.server_of(*client) == Some(server))
+}
+
+fn epochs(stage: &Stage) -> usize {
+    stage.noted("is leading epoch")
+}
+
+fn pause(server: usize, length: u64) -> Action {
+    Action::Pause { server, length }
+}
+
+fn isolate(server: usize, length: u64) -> Action {
+    let rift = Rift::Around(server);
+    Action::Block { rift, length }
+}
+
+#[test]
+fn everybody_follows_a_new_leader_soon_after_the_old_one_falls_silent() {
+    for (servers, observers, masters) in [(3, 0, false), (5, 0, false), (4, 1, false), (4, 1, true)]
+    {
+        for silence in [pause, isolate] {
+            let mut stage = stage(servers, observers, masters);
+            let (old, followed) = (stage.leader(), stage.noted("is following"));
+            assert!(stage.inflict(silence(old, SYNC_LIMIT)));
+            stage.pass_ms((TIMEOUT + SLACK) / MS);
+            assert_eq!(epochs(&stage), 2, "{servers} servers");
+            let following = stage.noted("is following") - followed;
+            assert_eq!(following, servers - 2, "{servers} servers");
+        }
+    }
+}
+
+#[test]
+fn a_follower_that_missed_the_election_finds_the_new_leader() {
+    let mut stage = stage(5, 0, false);
+    let (old, late) = (stage.leader(), stage.follower());
+    assert!(stage.inflict(isolate(old, SYNC_LIMIT)));
+    assert!(stage.inflict(pause(late, TIMEOUT * 2)));
+    stage.pass_ms(TIMEOUT * 2 / MS);
+    assert_eq!(epochs(&stage), 2);
+    let followed = stage.noted("is following");
+    stage.pass_ms((TIMEOUT + SLACK) / MS);
+    assert_eq!(stage.noted("is following"), followed + 1);
+}
+
+#[test]
+fn an_isolated_leader_gives_up_its_clients_before_their_sessions_expire() {
+    let mut stage = stage(3, 0, false);
+    let (old, sessions) = (stage.leader(), stage.sessions());
+    assert!(client_of(&stage, old).is_some());
+    assert!(stage.inflict(isolate(old, SYNC_LIMIT * 3)));
+    stage.pass_ms(TIMEOUT * 9 / 4 / MS + 10);
+    assert_eq!(stage.noted("QuorumLost"), 1);
+    stage.pass_ms(SYNC_LIMIT * 2 / MS);
+    assert_eq!(client_of(&stage, old), None);
+    assert_eq!(stage.sessions(), sessions);
+    assert_eq!(stage.noted("expired"), 0);
+    stage.finish();
+}
+
+#[test]
+fn neither_one_follower_nor_a_pause_of_all_servers_causes_an_election() {
+    let mut stage = stage(3, 0, false);
+    let (leader, follower) = (stage.leader(), stage.follower());
+    let (from, to) = (Machine::Server(leader), Machine::Server(follower));
+    let (rift, length) = (Rift::OneWay { from, to }, TIMEOUT * 5);
+    let followed = stage.noted("is following");
+    for faults in [
+        vec![Action::Block { rift, length }],
+        vec![pause(follower, length)],
+        vec![pause(0, length), pause(1, length), pause(2, length)],
+    ] {
+        for fault in faults {
+            assert!(stage.inflict(fault));
+        }
+        stage.pass_ms(length * 2 / MS);
+    }
+    assert_eq!(stage.noted("LeaderSilent"), 1);
+    assert_eq!((epochs(&stage), stage.noted("is following")), (1, followed));
+}
+
+#[test]
+fn the_clients_of_a_server_whose_disk_hangs_wait_at_most_once() {
+    for is_leader in [true, false] {
+        let mut stage = stage(3, 0, false);
+        let leader = stage.leader();
+        let mut servers = (0..3).filter(|server| (*server == leader) == is_leader);
+        let bad = servers.find_map(|server| Some((server, client_of(&stage, server)?)));
+        let (server, client) = bad.expect("it has a client");
+        let (length, began) = (SYNC_LIMIT * 3, stage.now());
+        assert!(stage.inflict(Action::StallDisk { server, length }));
+        let mut waits = Vec::new();
+        while stage.now() < began + length {
+            let asked = stage.now();
+            while stage
+                .ask(client, create(format!("/{}", stage.now())))
+                .is_err()
+            {}
+            if stage.now() - asked > 100 * MS {
+                waits.push(stage.now() - asked);
+            }
+            stage.pass_ms(100);
+        }
+        assert!(matches!(waits[..], [] | [0..1_000_000]), "{waits:?}");
+        assert_ne!(stage.server_of(client), Some(server));
+        // The disk ends far behind what its server has applied.
+        stage.cut_power(server);
+        stage.start(server);
+        stage.finish();
+    }
+}
+
+#[test]
+fn an_ensemble_whose_disks_are_all_slow_keeps_its_leader() {
+    let mut stage = stage(3, 0, false);
+    for round in 0..4 {
+        for server in 0..3 {
+            let length = 1_500 * MS + 100 * MS * u64::try_from((server + round) % 3).unwrap();
+            assert!(stage.inflict(Action::StallDisk { server, length }));
+        }
+        stage.work_ms(1_800);
+    }
+    assert_eq!((epochs(&stage), stage.noted("DiskStalled")), (1, 0));
+}
