@@ -205,7 +205,7 @@ pub(super) async fn replicate(shell: Shell, adjust: fn(&mut ServerSettings)) {
         inspect(&servers[leader], |it| it.role()).await,
         Role::Leading { .. }
     ) {
-        leader += 1;
+        leader = (leader + 1) % servers.len();
     }
     servers.remove(leader).stop();
     servers.iter().for_each(Server::wait_until_serving);
