@@ -109,6 +109,11 @@ fn an_isolated_leader_reports_unknown_outcomes_and_serves_no_read() {
     assert_eq!(cluster.settle().sold, 1);
 }
 
+fn contents(cluster: &mut Cluster<Tickets>, node: usize) -> Vec<Vec<u8>> {
+    let files = cluster.environment.disk(node).durable_files();
+    files.map(|(_, bytes)| bytes.to_vec()).collect()
+}
+
 #[test]
 fn each_disk_in_turn_is_wiped_or_corrupted_and_nothing_is_lost() {
     for (seed, fault) in (0..).zip([Fault::WipeDisk, Fault::CorruptDisk]) {
@@ -116,7 +121,10 @@ fn each_disk_in_turn_is_wiped_or_corrupted_and_nothing_is_lost() {
         for node in 0..3 {
             (0..20).for_each(|_| cluster.submit_everywhere(Buy));
             cluster.settle();
+            cluster.inflict(Fault::PowerLoss(node));
+            let before = contents(&mut cluster, node);
             cluster.inflict(fault(node));
+            assert_ne!(contents(&mut cluster, node), before);
             cluster.inflict(fault((node + 1) % 3));
             let damaged = cluster.hosts.iter().map(|host| host.is_damaged);
             assert!(damaged.eq((0..3).map(|other| other == node)));

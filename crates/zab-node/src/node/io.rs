@@ -218,13 +218,16 @@ impl fmt::Display for Notice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Notice::Role(Role::Looking) => f.write_str("looking for a leader"),
-            Notice::Role(Role::LeadingPrepare { .. }) => f.write_str("preparing to lead"),
-            Notice::Role(Role::Leading { epoch }) => write!(f, "leading in epoch {}", epoch.0),
+            Notice::Role(Role::LeadingPrepare { epoch: None }) => f.write_str("elected as leader"),
+            Notice::Role(Role::LeadingPrepare { epoch: Some(epoch) }) => {
+                write!(f, "synchronising followers for epoch {epoch}")
+            }
+            Notice::Role(Role::Leading { epoch }) => write!(f, "leading in epoch {epoch}"),
             Notice::Role(Role::FollowingPrepare { leader }) => {
                 write!(f, "synchronising with node {leader}")
             }
             Notice::Role(Role::Following { leader, epoch }) => {
-                write!(f, "following node {leader} in epoch {}", epoch.0)
+                write!(f, "following node {leader} in epoch {epoch}")
             }
             Notice::Waiting(waiting) => {
                 write!(f, "no leader for {} s", waiting.waited.as_secs())?;
