@@ -18,7 +18,7 @@ const CLIENTS: usize = 3;
 const SESSION_TIMEOUT: Duration = Duration::from_secs(4);
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 16, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(config())]
 
     /// Writes, and reads after a `sync`, take effect in one order, which agrees with real time.
     #[test]
@@ -102,12 +102,12 @@ fn writes_are_linearizable_under(seed: u64, faults: &[Fault]) {
 
 fn each_session_is_fifo_under(seed: u64, faults: &[Fault]) {
     let values = Cell::new(0_u64);
-    // By znode: the latest value that its session knows to be written.
-    let known = RefCell::new(BTreeMap::<String, Vec<u8>>::new());
+    // Each session has a znode. These are the values that it may hold after the session's requests so far.
+    let possible = RefCell::new(BTreeMap::<String, Vec<Vec<u8>>>::new());
     run(seed, faults, async move |client| {
-        client.sync("/").await?;
+        client.exists("/").await?;
         let path = &format!("/node/{}", client.session().id.0);
-        if !known.borrow().contains_key(path) {
+        if !possible.borrow().contains_key(path) {
             client.ensure_path(path, &Acl::open()).await?;
         }
         let values = [(); 3].map(|()| next(&values).to_be_bytes().to_vec());
@@ -115,24 +115,25 @@ fn each_session_is_fifo_under(seed: u64, faults: &[Fault]) {
         let write_and_read =
             |value| join(client.set_data(path, value, None), client.get_data(path));
         let replies = join_all(values.iter().map(Vec::as_slice).map(write_and_read)).await;
-        let mut known = known.borrow_mut();
-        let known = known.entry(path.clone()).or_default();
+        let mut possible = possible.borrow_mut();
+        let possible = possible.entry(path.clone()).or_insert(vec![Vec::new()]);
+        let mut outcome = Ok(());
         for (value, (written, read)) in values.iter().zip(replies) {
+            // A write without a reply takes effect before the next request, or never.
             if written.is_ok() {
-                known.clone_from(value);
+                possible.clear();
             }
-            let read = read?.data;
-            assert!(
-                read >= *known,
-                "a read missed an earlier write: {read:?} after {known:?}"
-            );
-            assert!(
-                read <= *value,
-                "a read saw a later write: {read:?} after {value:?}"
-            );
-            *known = read;
+            possible.push(value.clone());
+            outcome = read.map(|read| {
+                assert!(
+                    possible.contains(&read.data),
+                    "read {:?}, not one of {possible:?}",
+                    read.data
+                );
+                *possible = vec![read.data];
+            });
         }
-        Ok(())
+        outcome
     });
 }
 
@@ -184,26 +185,19 @@ fn a_watch_fires_first_under(seed: u64, faults: &[Fault]) {
     });
 }
 
+/// A few cases, unless `PROPTEST_CASES` asks for more.
+fn config() -> ProptestConfig {
+    let mut config = ProptestConfig::default();
+    if std::env::var_os("PROPTEST_CASES").is_none() {
+        config.cases = 16;
+    }
+    config.failure_persistence = None;
+    config
+}
+
 /// Faults of servers and clients.
 fn faults() -> impl Strategy<Value = Vec<Fault>> {
-    let kinds: [fn(usize) -> Fault; 12] = [
-        Fault::Crash,
-        Fault::PowerLoss,
-        Fault::Pause,
-        Fault::Restart,
-        Fault::Isolate,
-        Fault::Isolate,
-        Fault::ResetConnections,
-        Fault::WipeDisk,
-        Fault::DiskError,
-        Fault::StallDisk,
-        |_| Fault::Heal,
-        |_| Fault::Heal,
-    ];
-    proptest::collection::vec(
-        (0..12_usize, 0..SERVERS + CLIENTS).prop_map(move |(k, m)| kinds[k](m)),
-        0..16,
-    )
+    sim_core::faults(SERVERS + CLIENTS, 0..16)
 }
 
 /// Lets each client repeat `step` during the faults, and until all succeed again afterwards. `/node` exists.

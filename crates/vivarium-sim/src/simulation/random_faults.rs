@@ -92,6 +92,7 @@ impl Simulation {
                     Fault::DiskError(server),
                     Fault::StallDisk(server),
                     Fault::WipeDisk(server),
+                    Fault::CorruptDisk(server),
                 ])
             }
         };
