@@ -4,13 +4,13 @@
 #![expect(clippy::print_stdout, reason = "an example shows what happens")]
 
 use vivarium_client::recipes::{Discovery, Instance};
-use vivarium_client::{Client, ConnectOptions, ValueError};
+use vivarium_client::{Client, ConnectSettings, ValueError};
 use vivarium_server::Ensemble;
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let ensemble = Ensemble::start(1).await?;
-    let client = Client::open(&ensemble.connect_string(), ConnectOptions::default()).await?;
+    let client = Client::open(&ensemble.connect_string(), ConnectSettings::default()).await?;
     let services = Discovery::new(&client, "/services");
     let _one = services
         .register(&Instance::new("search", "10.0.0.1", 8080))

@@ -15,7 +15,7 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::{self, Instant};
 use vivarium_client::recipes::{Delivery, Election, Group, Lock, Queue};
-use vivarium_client::{Acl, Client, ConnectOptions, CreateMode, Error, ErrorCode};
+use vivarium_client::{Acl, Client, ConnectSettings, CreateMode, Error, ErrorCode};
 
 type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
 
@@ -29,7 +29,7 @@ async fn main() -> Outcome<()> {
             "usage: shared_recipes HOST:PORT,... SECONDS [COMMAND ARGUMENT... --]...".into(),
         );
     };
-    let client = Client::open(hosts, ConnectOptions::default()).await?;
+    let client = Client::open(hosts, ConnectSettings::default()).await?;
     let client = client.repeating_reads();
     for path in [
         "locked",

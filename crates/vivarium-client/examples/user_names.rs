@@ -4,15 +4,15 @@
 #![expect(clippy::print_stdout, reason = "an example shows what happens")]
 
 use futures::StreamExt;
-use vivarium_client::{Acl, Client, ConnectOptions, CreateMode, Error, ErrorCode};
+use vivarium_client::{Acl, Client, ConnectSettings, CreateMode, Error, ErrorCode};
 use vivarium_server::Ensemble;
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let ensemble = Ensemble::start(1).await?;
     let server = ensemble.connect_string();
-    let first = Client::open(&server, ConnectOptions::default()).await?;
-    let second = Client::open(&server, ConnectOptions::default()).await?;
+    let first = Client::open(&server, ConnectSettings::default()).await?;
+    let second = Client::open(&server, ConnectSettings::default()).await?;
     first.ensure_path("/players", &Acl::open()).await?;
 
     println!(

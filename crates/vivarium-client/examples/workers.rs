@@ -4,7 +4,7 @@
 #![expect(clippy::print_stdout, reason = "an example shows what happens")]
 
 use vivarium_client::recipes::{CachedTree, Election, Group};
-use vivarium_client::{Acl, Client, ConnectOptions, CreateMode};
+use vivarium_client::{Acl, Client, ConnectSettings, CreateMode};
 use vivarium_server::Ensemble;
 
 type Outcome = Result<(), Box<dyn std::error::Error + Send + Sync>>;
@@ -13,7 +13,7 @@ type Outcome = Result<(), Box<dyn std::error::Error + Send + Sync>>;
 async fn main() -> Outcome {
     let ensemble = Ensemble::start(3).await?;
     let servers = ensemble.connect_string();
-    let client = Client::open(&servers, ConnectOptions::default()).await?;
+    let client = Client::open(&servers, ConnectSettings::default()).await?;
     client.ensure_path("/app", &Acl::open()).await?;
     let mode = CreateMode::Persistent;
     client
@@ -37,7 +37,7 @@ async fn main() -> Outcome {
 
 /// Waits for a new greeting, then leads for a moment.
 async fn work(servers: String, name: &str) -> Outcome {
-    let client = Client::open(&servers, ConnectOptions::default()).await?;
+    let client = Client::open(&servers, ConnectSettings::default()).await?;
     let mut settings = CachedTree::node(&client, "/app/greeting").await?;
     let _membership = Group::new(&client, "/app/workers").join(name, b"").await?;
     while settings

@@ -15,10 +15,10 @@ use tokio::time;
 /// for the answer of a call.
 ///
 /// ```no_run
-/// use vivarium_client::{BlockingClient, ConnectOptions};
+/// use vivarium_client::{BlockingClient, ConnectSettings};
 ///
 /// # fn example() -> Result<(), Box<dyn std::error::Error>> {
-/// let zk = BlockingClient::open("127.0.0.1:2181", ConnectOptions::default())?;
+/// let zk = BlockingClient::open("127.0.0.1:2181", ConnectSettings::default())?;
 /// let children = zk.wait(zk.get_children("/"))?;
 /// println!("{:?}", children.names);
 /// # Ok(())

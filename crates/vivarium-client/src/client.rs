@@ -15,12 +15,12 @@ pub(crate) use self::writes::path_of;
 use self::origin::Origin;
 use crate::below;
 use crate::driver::{Answer, Command, Known, Listen, Session};
-use crate::error::{ConnectError, Error, OpenError};
+use crate::error::{Error, OpenError};
 use crate::fault::{Reason, ServerFault};
 use crate::observe::{observe, subject};
 use crate::runtime::Handle;
 use crate::status::{self, Status};
-use crate::{ConnectOptions, ConnectSettings, Events, Tls, Watch};
+use crate::{ConnectSettings, Events, Tls, Watch};
 use client_core::{
     Auth, Chroot, ClientError, ClientRequest, ConnectionState, End, PageEnd, Response,
 };
@@ -108,27 +108,8 @@ impl Client {
         }
     }
 
-    /// Begins a session like [`Client::open`], but goes on trying for [`ConnectOptions::connect_within`]. Useful to
-    /// programs that start together with their ensemble. Those with [`ConnectSettings`] use [`Client::start`].
-    ///
-    /// # Errors
-    /// A malformed address, no server in time, or a session that was refused.
-    pub async fn connect(addresses: &str, options: ConnectOptions) -> Result<Self, ConnectError> {
-        // With a generic type in place of the options, `Default::default()` would not compile as an argument.
-        let connect_within = options.connect_within;
-        let client = Client::launch(addresses, options.into())?;
-        match client
-            .runtime()
-            .timeout(connect_within, client.first_state())
-            .await
-        {
-            Some(ConnectionState::Over(end)) => Err(ConnectError::Refused(end)),
-            Some(_) => Ok(client),
-            None => Err(ConnectError::NoServer),
-        }
-    }
-
-    /// A client that looks for a server in the background. Requests wait until a server serves the client.
+    /// As [`Client::open`], but connects in the background and never stops trying, for programs that may start before
+    /// their ensemble. Requests wait for the connection.
     ///
     /// # Errors
     /// [`OpenError::Address`] and [`OpenError::SessionTimeout`].
@@ -136,7 +117,7 @@ impl Client {
     /// # Panics
     /// Outside a [runtime](crate::runtime): such a program uses [`crate::BlockingClient::start`].
     pub fn start(addresses: &str, settings: impl Into<ConnectSettings>) -> Result<Self, OpenError> {
-        Ok(Client::launch(addresses, settings.into())?)
+        Client::launch(addresses, settings.into())
     }
 
     /// Another handle on the session, which sees `path` as the root of the tree. A part of a program can so be
@@ -260,16 +241,6 @@ impl Client {
         let _ = known.wait_for(is_over).await;
     }
 
-    async fn first_state(&self) -> ConnectionState {
-        let is_decided = |known: &Known| known.session.state != ConnectionState::Connecting;
-        let mut known = self.known.clone();
-        let known = known.wait_for(is_decided).await;
-        known
-            .expect("the task runs as long as there is a handle")
-            .session
-            .state
-    }
-
     async fn ask(
         &self,
         operation: &'static str,
@@ -326,6 +297,17 @@ impl Client {
         let (operation, path) = subject(&request);
         let path = path.to_owned();
         observe(operation, &path, self.exchange(request, listen)).await
+    }
+
+    /// Waits until the client is connected, or its session is over.
+    pub(crate) async fn first_state(&self) -> ConnectionState {
+        let mut known = self.known.clone();
+        let known = known
+            .wait_for(|known| known.session.state != ConnectionState::Connecting)
+            .await;
+        known.map_or(ConnectionState::Over(End::Closed), |known| {
+            known.session.state
+        })
     }
 
     pub(crate) fn runtime(&self) -> &Handle {

@@ -96,17 +96,6 @@ pub enum OpenError {
     Closed,
 }
 
-impl From<ConnectError> for OpenError {
-    fn from(error: ConnectError) -> OpenError {
-        match error {
-            ConnectError::Address(error) => OpenError::Address(error),
-            ConnectError::SessionTimeout => OpenError::SessionTimeout,
-            ConnectError::NoServer => OpenError::Unserved(Vec::new()),
-            ConnectError::Refused(end) => end.into(),
-        }
-    }
-}
-
 impl From<End> for OpenError {
     fn from(end: End) -> OpenError {
         match end {
@@ -120,31 +109,6 @@ impl From<End> for OpenError {
 fn list(faults: &[ServerFault]) -> String {
     let faults = faults.iter().map(ServerFault::to_string);
     faults.collect::<Vec<_>>().join("; ")
-}
-
-/// Why a client could not be made.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ConnectError {
-    /// The connection string is malformed.
-    #[error(transparent)]
-    Address(#[from] AddressError),
-    /// The options are out of range.
-    #[error("the session timeout must be between 1 and 2147483647 ms")]
-    SessionTimeout,
-    /// No server was found in time. [`OpenError::Unserved`] names the servers and reasons.
-    #[error("timed out before any server accepted the session")]
-    NoServer,
-    /// A server rejected the session permanently.
-    #[error("cannot open a session: {}", refusal(*.0))]
-    Refused(End),
-}
-
-fn refusal(end: End) -> &'static str {
-    match end {
-        End::Expired => "the session has expired",
-        End::AuthFailed => "authentication failed",
-        End::Closed => "the client was closed",
-    }
 }
 
 /// The space before a path.

@@ -6,6 +6,7 @@ mod below;
 mod blocking;
 mod client;
 mod clock;
+mod compat;
 mod driver;
 mod error;
 mod fault;
@@ -30,10 +31,12 @@ pub use client_core::{
     EventKind, KeeperState, MultiOp, MultiReadOp, PageEnd, PartError, PartResponse,
     ReadOnlyServers, SavedSession, Unreachable, WatchedEvent, WatcherType,
 };
+#[expect(deprecated, reason = "released names keep their paths")]
+pub use compat::{ConnectError, ConnectOptions};
 pub use driver::Session;
-pub use error::{ConnectError, Error, MultiError, OpenError};
+pub use error::{Error, MultiError, OpenError};
 pub use fault::{Reason, ServerFault};
-pub use options::{ConnectOptions, ConnectSettings, ServerList};
+pub use options::{ConnectSettings, ServerList};
 pub use secure::Tls;
 pub use tls;
 pub use watch::{Events, Watch};

@@ -4,45 +4,7 @@ use crate::Tls;
 use client_core::{Auth, ClientConfig, ReadOnlyServers, SavedSession, Unreachable};
 use std::time::Duration;
 
-/// The settings of a client.
-#[derive(Clone, Debug)]
-pub struct ConnectOptions {
-    /// Session timeout to ask for; the server has the last word. Default ten seconds.
-    pub session_timeout: Duration,
-    /// How long [`crate::Client::connect`] and [`crate::Client::open`] look for a server. Default thirty seconds.
-    pub connect_within: Duration,
-    /// Whether a read-only server will do. Default no.
-    pub read_only_servers: ReadOnlyServers,
-    /// What to do when no server is found for long. Default to give the session up.
-    pub unreachable: Unreachable,
-    /// Identities to prove on every connection, for instance [`Auth::sasl`]. Default none.
-    pub auths: Vec<Auth>,
-    /// A session to take up instead of beginning one. Default none.
-    pub session: Option<SavedSession>,
-    /// Most requests without an answer. Default ten thousand.
-    pub requests_max: usize,
-    /// Longest request, in bytes (`jute.maxbuffer`). Default 1 048 575. Replies may be 64 times as long.
-    pub frame_bytes_max: usize,
-}
-
-impl Default for ConnectOptions {
-    fn default() -> Self {
-        let config = ClientConfig::new(1);
-        ConnectOptions {
-            session_timeout: config.session_timeout,
-            connect_within: Duration::from_secs(30),
-            read_only_servers: config.read_only_servers,
-            unreachable: config.unreachable,
-            auths: config.auths,
-            session: config.session,
-            requests_max: config.requests_max,
-            frame_bytes_max: config.frame_bytes_max,
-        }
-    }
-}
-
-/// The settings of a client: those of [`ConnectOptions`], and newer settings. [`crate::Client::open`] and
-/// [`crate::Client::start`] take either type. Later settings become fields here.
+/// The settings of a client. Start from the default, and change what you need:
 ///
 /// ```no_run
 /// use vivarium_client::tls::{Store, TlsOptions};
@@ -61,21 +23,21 @@ impl Default for ConnectOptions {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ConnectSettings {
-    /// As [`ConnectOptions::session_timeout`].
+    /// The session timeout to ask for; the server may grant another. Default ten seconds.
     pub session_timeout: Duration,
     /// How long [`crate::Client::open`] looks for a server. Default thirty seconds.
     pub connect_within: Duration,
-    /// As [`ConnectOptions::read_only_servers`].
+    /// Whether to accept a read-only server. Default no.
     pub read_only_servers: ReadOnlyServers,
-    /// As [`ConnectOptions::unreachable`].
+    /// What to do when no server is reachable for long. Default to give the session up.
     pub unreachable: Unreachable,
-    /// As [`ConnectOptions::auths`].
+    /// Credentials to send on every connection, such as [`Auth::sasl`]. Default none.
     pub auths: Vec<Auth>,
-    /// As [`ConnectOptions::session`].
+    /// A session to resume in place of a new one. Default none.
     pub session: Option<SavedSession>,
-    /// As [`ConnectOptions::requests_max`].
+    /// The most requests in flight. Default 10,000.
     pub requests_max: usize,
-    /// As [`ConnectOptions::frame_bytes_max`].
+    /// The longest request, in bytes (`jute.maxbuffer`). Default 1,048,575. Replies may be 64 times as long.
     pub frame_bytes_max: usize,
     /// TLS to the servers. Default plain text.
     pub tls: Option<Tls>,
@@ -96,21 +58,16 @@ pub enum ServerList {
 
 impl Default for ConnectSettings {
     fn default() -> Self {
-        ConnectOptions::default().into()
-    }
-}
-
-impl From<ConnectOptions> for ConnectSettings {
-    fn from(options: ConnectOptions) -> Self {
+        let config = ClientConfig::new(1);
         ConnectSettings {
-            session_timeout: options.session_timeout,
-            connect_within: options.connect_within,
-            read_only_servers: options.read_only_servers,
-            unreachable: options.unreachable,
-            auths: options.auths,
-            session: options.session,
-            requests_max: options.requests_max,
-            frame_bytes_max: options.frame_bytes_max,
+            session_timeout: config.session_timeout,
+            connect_within: Duration::from_secs(30),
+            read_only_servers: config.read_only_servers,
+            unreachable: config.unreachable,
+            auths: config.auths,
+            session: config.session,
+            requests_max: config.requests_max,
+            frame_bytes_max: config.frame_bytes_max,
             tls: None,
             server_list: ServerList::Given,
         }

@@ -5,10 +5,10 @@
 //!
 //! ```no_run
 //! use vivarium_client::recipes::Lock;
-//! use vivarium_client::{Client, ConnectOptions};
+//! use vivarium_client::{Client, ConnectSettings};
 //!
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
-//! let client = Client::open("127.0.0.1:2181", ConnectOptions::default()).await?;
+//! let client = Client::open("127.0.0.1:2181", ConnectSettings::default()).await?;
 //! let lock = Lock::new(&client, "/locks/printer").named("worker-1");
 //! let guard = lock.acquire().await?;
 //! if guard.is_held() {

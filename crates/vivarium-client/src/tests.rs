@@ -11,7 +11,7 @@ use std::time::Duration;
 use zk_proto::{ChildrenPage, OpCode, Request, WatcherEvent, reply};
 
 async fn connect(server: &FakeServer) -> Client {
-    Client::connect(&server.address(), ConnectOptions::default())
+    Client::open(&server.address(), ConnectSettings::default())
         .await
         .unwrap()
 }
@@ -182,7 +182,7 @@ async fn a_server_that_is_not_there_is_passed_over() {
     let absent = FakeServer::absent().await;
     let addresses = format!("{absent},{}", server.address());
     for _ in 0..4 {
-        let client = Client::connect(&addresses, ConnectOptions::default())
+        let client = Client::open(&addresses, ConnectSettings::default())
             .await
             .unwrap();
         assert!(client.get_data("/a").await.is_ok());
@@ -193,20 +193,20 @@ async fn a_server_that_is_not_there_is_passed_over() {
 async fn no_server_at_all_is_an_error_in_time() {
     let absent = FakeServer::absent().await;
     let connect_within = Duration::from_millis(50);
-    let options = ConnectOptions {
+    let options = ConnectSettings {
         connect_within,
-        ..ConnectOptions::default()
+        ..ConnectSettings::default()
     };
-    let error = Client::connect(&absent, options).await.unwrap_err();
-    assert_eq!(error, ConnectError::NoServer);
-    let error = Client::connect("", ConnectOptions::default())
+    let error = Client::open(&absent, options).await.unwrap_err();
+    assert!(matches!(error, OpenError::Unserved(_)), "{error}");
+    let error = Client::open("", ConnectSettings::default())
         .await
         .unwrap_err();
-    assert_eq!(error, ConnectError::Address(AddressError::Empty));
+    assert_eq!(error, OpenError::Address(AddressError::Empty));
 }
 
 async fn reason(servers: &str) -> Reason {
-    let error = Client::open(servers, ConnectOptions::default()).await;
+    let error = Client::open(servers, ConnectSettings::default()).await;
     let Err(OpenError::Unserved(faults)) = error else {
         panic!("{error:?}")
     };
@@ -239,7 +239,7 @@ async fn the_reason_of_each_server_is_named_at_once() {
     let mail = FakeServer::unserving("220 mail.example.org ESMTP\r\n", "").await;
     assert_eq!(reason(&mail).await, Reason::OtherProtocol);
     let both = format!("{absent},{mail}");
-    let error = Client::open(&both, ConnectOptions::default())
+    let error = Client::open(&both, ConnectSettings::default())
         .await
         .unwrap_err();
     let expected = format!(
@@ -254,9 +254,9 @@ async fn a_silent_port_and_a_short_time_have_a_reason_too() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let silent = listener.local_addr().unwrap().to_string();
     assert_eq!(reason(&silent).await, Reason::NoAnswer);
-    let options = ConnectOptions {
+    let options = ConnectSettings {
         connect_within: Duration::from_millis(50),
-        ..ConnectOptions::default()
+        ..ConnectSettings::default()
     };
     let error = Client::open(&silent, options).await.unwrap_err();
     assert!(error.to_string().contains(&silent), "{error}");
@@ -265,7 +265,7 @@ async fn a_silent_port_and_a_short_time_have_a_reason_too() {
 #[tokio::test]
 async fn a_client_goes_on_trying_after_all_servers_failed() {
     let absent = FakeServer::absent().await;
-    let client = Client::start(&absent, ConnectOptions::default()).unwrap();
+    let client = Client::start(&absent, ConnectSettings::default()).unwrap();
     client.connected().await.unwrap_err();
     let server = FakeServer::start_at(&absent, obliging).await;
     assert!(client.get_data("/a").await.is_ok());
@@ -289,14 +289,12 @@ async fn a_refused_session_is_an_error() {
         id: SessionId(9),
         password: vec![0; 16],
     };
-    let options = ConnectOptions {
+    let options = ConnectSettings {
         session: Some(saved),
-        ..ConnectOptions::default()
+        ..ConnectSettings::default()
     };
-    let error = Client::connect(&server.address(), options)
-        .await
-        .unwrap_err();
-    assert_eq!(error, ConnectError::Refused(End::Expired));
+    let error = Client::open(&server.address(), options).await.unwrap_err();
+    assert_eq!(error, OpenError::Expired);
 }
 
 #[tokio::test]
@@ -402,7 +400,7 @@ fn paging(seen: &server::Seen<'_>, out: &mut Vec<u8>) -> Reaction {
 async fn many_children_are_listed_in_pages_by_a_server_that_knows_them() {
     let server = FakeServer::start(paging).await;
     let address = format!("{}/app", server.address());
-    let client = Client::connect(&address, ConnectOptions::default())
+    let client = Client::open(&address, ConnectSettings::default())
         .await
         .unwrap();
     let children = client.get_many_children("/d").await.unwrap();

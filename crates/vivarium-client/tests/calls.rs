@@ -6,7 +6,7 @@ use futures::StreamExt;
 use std::time::Duration;
 use vivarium_client::recipes::Lock;
 use vivarium_client::{
-    Acl, Auth, BlockingClient, Client, ConnectOptions, CreateMode, ErrorCode, MultiError,
+    Acl, Auth, BlockingClient, Client, ConnectSettings, CreateMode, ErrorCode, MultiError,
     OpenError, Perms, ZnodePath,
 };
 use vivarium_server::Ensemble;
@@ -22,7 +22,7 @@ async fn a_session_begins_and_ends_in_a_task_of_its_own() {
     let ensemble = Ensemble::start(1).await.unwrap();
     let server = ensemble.connect_string();
     let task = tokio::spawn(async move {
-        let client = Client::open(&server, ConnectOptions::default()).await;
+        let client = Client::open(&server, ConnectSettings::default()).await;
         let client = client.unwrap();
         client.connected().await.unwrap();
         assert!(client.faults().await.is_empty());
@@ -61,7 +61,7 @@ async fn the_root_that_the_connection_string_names_is_created_as_well() {
     let ensemble = Ensemble::start(1).await.unwrap();
     let below = async |root: &str| {
         let address = ensemble.connect_string() + root;
-        let client = Client::connect(&address, ConnectOptions::default()).await;
+        let client = Client::open(&address, ConnectSettings::default()).await;
         client.unwrap()
     };
     let one = below("/one").await;
@@ -174,10 +174,8 @@ async fn a_user_is_proved_by_sasl_and_a_wrong_password_is_named() {
     });
     let ensemble = builder.start().await.unwrap();
     let open = async |password| {
-        let options = ConnectOptions {
-            auths: vec![Auth::sasl("bob", password)],
-            ..ConnectOptions::default()
-        };
+        let mut options = ConnectSettings::default();
+        options.auths = vec![Auth::sasl("bob", password)];
         Client::open(&ensemble.connect_string(), options).await
     };
     let client = open("secret").await.unwrap();
@@ -190,10 +188,8 @@ async fn a_user_is_proved_by_sasl_and_a_wrong_password_is_named() {
 #[test]
 fn a_blocking_client_needs_no_runtime() {
     let ensemble = Ensemble::start_blocking(1).unwrap();
-    let options = ConnectOptions {
-        session_timeout: Duration::from_millis(200),
-        ..ConnectOptions::default()
-    };
+    let mut options = ConnectSettings::default();
+    options.session_timeout = Duration::from_millis(200);
     let zk = BlockingClient::open(&ensemble.connect_string(), options.clone()).unwrap();
     let mode = CreateMode::Ephemeral;
     zk.wait(zk.create("/here", b"", mode, &Acl::open()))
@@ -208,7 +204,7 @@ fn a_blocking_client_needs_no_runtime() {
 #[test]
 fn a_blocking_client_begins_a_session_that_outlasts_the_first() {
     let ensemble = Ensemble::start_blocking(1).unwrap();
-    let first = BlockingClient::open(&ensemble.connect_string(), ConnectOptions::default());
+    let first = BlockingClient::open(&ensemble.connect_string(), ConnectSettings::default());
     let first = first.unwrap();
     let before = first.session().id;
     let next = first.new_session();
@@ -220,7 +216,7 @@ fn a_blocking_client_begins_a_session_that_outlasts_the_first() {
 #[test]
 fn a_handle_of_a_blocking_client_begins_a_session_outside_the_runtime() {
     let ensemble = Ensemble::start_blocking(1).unwrap();
-    let zk = BlockingClient::open(&ensemble.connect_string(), ConnectOptions::default());
+    let zk = BlockingClient::open(&ensemble.connect_string(), ConnectSettings::default());
     let zk = zk.unwrap();
     let next = zk.repeating_reads().new_session();
     assert!(zk.wait(next.exists("/")).unwrap().is_some());

@@ -9,7 +9,7 @@ use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Subscriber};
 use vivarium_client::recipes::{Discovery, Instance, Queue};
-use vivarium_client::{Acl, Client, ClientError, ConnectOptions, CreateMode, Error, ValueError};
+use vivarium_client::{Acl, Client, ClientError, ConnectSettings, CreateMode, Error, ValueError};
 use vivarium_server::Ensemble;
 
 #[tokio::test]
@@ -64,11 +64,9 @@ async fn instances_of_a_service_are_found_in_curators_form() {
 #[tokio::test]
 async fn services_are_found_after_the_end_of_the_session() {
     let mut ensemble = Ensemble::start(1).await.unwrap();
-    let options = ConnectOptions {
-        session_timeout: Duration::from_millis(400),
-        ..ConnectOptions::default()
-    };
-    let client = Client::connect(&ensemble.connect_string(), options).await;
+    let mut options = ConnectSettings::default();
+    options.session_timeout = Duration::from_millis(400);
+    let client = Client::open(&ensemble.connect_string(), options).await;
     let client = client.unwrap();
     let services = Discovery::new(&client, "/services");
     let other = Discovery::new(&connect(&ensemble).await, "/services");

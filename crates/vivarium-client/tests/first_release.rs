@@ -1,7 +1,8 @@
 //! What programs written for the first release rely on: these tests have to compile.
 
 use std::panic::{RefUnwindSafe, UnwindSafe};
-use vivarium_client::Client;
+use std::time::Duration;
+use vivarium_client::{AddressError, Client};
 use vivarium_server::Ensemble;
 
 #[test]
@@ -11,8 +12,23 @@ fn a_client_may_be_used_where_panics_are_caught() {
 }
 
 #[tokio::test]
-async fn a_client_connects_with_default_options() {
+#[expect(deprecated, reason = "this is the test of the adapters")]
+async fn the_deprecated_ways_to_connect_still_work() {
+    use vivarium_client::{ConnectError, ConnectOptions};
     let ensemble = Ensemble::start(1).await.unwrap();
     let client = Client::connect(&ensemble.connect_string(), Default::default()).await;
     assert!(client.unwrap().exists("/").await.unwrap().is_some());
+    let client = Client::open(&ensemble.connect_string(), ConnectOptions::default()).await;
+    assert!(client.is_ok());
+
+    let error = Client::connect("", Default::default()).await.unwrap_err();
+    assert_eq!(error, ConnectError::Address(AddressError::Empty));
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = silent.local_addr().unwrap().to_string();
+    let options = ConnectOptions {
+        connect_within: Duration::from_millis(20),
+        ..Default::default()
+    };
+    let error = Client::connect(&address, options).await.unwrap_err();
+    assert_eq!(error, ConnectError::NoServer);
 }

@@ -8,11 +8,11 @@ mod moving;
 mod recipes;
 mod sharing;
 
-use vivarium_client::{Client, ConnectOptions};
+use vivarium_client::{Client, ConnectSettings};
 use vivarium_server::Ensemble;
 
 async fn connect(ensemble: &Ensemble) -> Client {
-    let options = ConnectOptions::default();
-    let client = Client::connect(&ensemble.connect_string(), options).await;
+    let options = ConnectSettings::default();
+    let client = Client::open(&ensemble.connect_string(), options).await;
     client.unwrap()
 }

@@ -4,7 +4,7 @@ use crate::connect;
 use replica::ReconfigRules;
 use std::time::Duration;
 use vivarium_client::{
-    Acl, AddressError, Client, ConnectOptions, ConnectSettings, CreateMode, OpenError, ServerList,
+    Acl, AddressError, Client, ConnectSettings, CreateMode, OpenError, ServerList,
 };
 use vivarium_server::Ensemble;
 
@@ -17,7 +17,9 @@ fn addresses(ensemble: &Ensemble, servers: &[u64]) -> Vec<String> {
 async fn a_session_moves_to_the_servers_that_the_program_names() {
     let mut ensemble = Ensemble::start(3).await.unwrap();
     let old = addresses(&ensemble, &[1]).join(",") + "/app";
-    let client = Client::open(&old, ConnectOptions::default()).await.unwrap();
+    let client = Client::open(&old, ConnectSettings::default())
+        .await
+        .unwrap();
     let (mode, open) = (CreateMode::Ephemeral, Acl::open());
     client.ensure_path("/", &open).await.unwrap();
     client.create("/here", b"", mode, &open).await.unwrap();
@@ -42,7 +44,7 @@ async fn faults_name_the_present_servers_alone() {
     ensemble.kill(1);
     ensemble.kill(2);
     let [old, new] = [1, 2].map(|server| ensemble.client_address(server).to_string());
-    let client = Client::start(&old, ConnectOptions::default()).unwrap();
+    let client = Client::start(&old, ConnectSettings::default()).unwrap();
     client.connected().await.unwrap_err();
     client.set_servers(&new).await.unwrap();
     let Err(OpenError::Unserved(faults)) = client.connected().await else {

@@ -6,16 +6,14 @@ use tokio::time::Instant;
 use vivarium_client::recipes::{
     CachedTree, Election, Group, Lock, LockGuard, Member, Queue, ReadWriteLock,
 };
-use vivarium_client::{Acl, Client, ConnectOptions, CreateMode, Perms};
+use vivarium_client::{Acl, Client, ConnectSettings, CreateMode, Perms};
 use vivarium_server::Ensemble;
 
 /// A client whose session ends soon after the last request.
 async fn short_lived(ensemble: &Ensemble) -> Client {
-    let options = ConnectOptions {
-        session_timeout: Duration::from_millis(400),
-        ..ConnectOptions::default()
-    };
-    let client = Client::connect(&ensemble.connect_string(), options).await;
+    let mut options = ConnectSettings::default();
+    options.session_timeout = Duration::from_millis(400);
+    let client = Client::open(&ensemble.connect_string(), options).await;
     client.unwrap()
 }
 
@@ -122,11 +120,9 @@ async fn a_holder_without_servers_knows_that_the_lock_is_uncertain() {
 async fn a_holder_that_only_reads_stays_certain_of_its_lock() {
     let ensemble = Ensemble::start(1).await.unwrap();
     let session_timeout = Duration::from_secs(1);
-    let options = ConnectOptions {
-        session_timeout,
-        ..ConnectOptions::default()
-    };
-    let client = Client::connect(&ensemble.connect_string(), options).await;
+    let mut options = ConnectSettings::default();
+    options.session_timeout = session_timeout;
+    let client = Client::open(&ensemble.connect_string(), options).await;
     let client = client.unwrap();
     let guard = Lock::new(&client, "/lock").acquire().await.unwrap();
     let acquired = Instant::now();
@@ -142,12 +138,10 @@ async fn a_holder_that_only_reads_stays_certain_of_its_lock() {
 #[tokio::test]
 async fn one_question_to_the_leader_serves_all_locks_of_a_session() {
     let mut ensemble = Ensemble::start(1).await.unwrap();
-    let options = ConnectOptions {
-        session_timeout: Duration::from_secs(2),
-        requests_max: 4,
-        ..ConnectOptions::default()
-    };
-    let client = Client::connect(&ensemble.connect_string(), options).await;
+    let mut options = ConnectSettings::default();
+    options.session_timeout = Duration::from_secs(2);
+    options.requests_max = 4;
+    let client = Client::open(&ensemble.connect_string(), options).await;
     let client = client.unwrap().repeating_reads();
     let mut guards = Vec::new();
     for lock in 0..8 {
@@ -190,11 +184,9 @@ async fn a_lock_is_waited_for_whose_holder_may_not_be_read() {
 async fn a_lock_is_given_back_although_its_client_has_too_much_to_ask() {
     let mut ensemble = Ensemble::start(1).await.unwrap();
     let other = connect(&ensemble).await;
-    let options = ConnectOptions {
-        requests_max: 1,
-        ..ConnectOptions::default()
-    };
-    let client = Client::connect(&ensemble.connect_string(), options).await;
+    let mut options = ConnectSettings::default();
+    options.requests_max = 1;
+    let client = Client::open(&ensemble.connect_string(), options).await;
     let client = client.unwrap();
     let guard = Lock::new(&client, "/lock").acquire().await.unwrap();
     ensemble.pause(1);

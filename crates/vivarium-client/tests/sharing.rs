@@ -6,7 +6,7 @@ use vivarium_client::recipes::{
     Barrier, Counter, CounterError, DoubleBarrier, KeptNode, Lease, Semaphore, Transaction,
 };
 use vivarium_client::{
-    Acl, Client, ClientError, ConnectOptions, CreateMode, Error, ErrorCode, MultiError, Perms,
+    Acl, Client, ClientError, ConnectSettings, CreateMode, Error, ErrorCode, MultiError, Perms,
     SessionId, WatcherType,
 };
 use vivarium_server::Ensemble;
@@ -161,11 +161,9 @@ async fn a_transaction_is_done_as_a_whole_and_leaves_no_mark() {
 #[tokio::test]
 async fn a_kept_node_outlasts_its_session() {
     let mut ensemble = Ensemble::start(1).await.unwrap();
-    let options = ConnectOptions {
-        session_timeout: Duration::from_millis(400),
-        ..ConnectOptions::default()
-    };
-    let client = Client::connect(&ensemble.connect_string(), options).await;
+    let mut options = ConnectSettings::default();
+    options.session_timeout = Duration::from_millis(400);
+    let client = Client::open(&ensemble.connect_string(), options).await;
     let client = client.unwrap();
     let node = KeptNode::create(&client, "/here/me", b"1", &Acl::open()).await;
     let node = node.unwrap();
@@ -189,11 +187,9 @@ async fn a_kept_node_outlasts_its_session() {
 #[tokio::test]
 async fn a_kept_node_is_deleted_also_when_all_servers_are_gone() {
     let ensemble = Ensemble::start(1).await.unwrap();
-    let options = ConnectOptions {
-        session_timeout: Duration::from_millis(400),
-        ..ConnectOptions::default()
-    };
-    let client = Client::connect(&ensemble.connect_string(), options).await;
+    let mut options = ConnectSettings::default();
+    options.session_timeout = Duration::from_millis(400);
+    let client = Client::open(&ensemble.connect_string(), options).await;
     let client = client.unwrap();
     let node = KeptNode::create(&client, "/here", b"", &Acl::open()).await;
     let node = node.unwrap();
@@ -217,11 +213,9 @@ async fn next_owner(client: &Client, path: &str, before: SessionId) -> SessionId
 #[tokio::test]
 async fn kept_nodes_go_on_in_one_session_with_its_identities() {
     let mut ensemble = Ensemble::start(1).await.unwrap();
-    let options = ConnectOptions {
-        session_timeout: Duration::from_millis(400),
-        ..ConnectOptions::default()
-    };
-    let client = Client::connect(&ensemble.connect_string(), options).await;
+    let mut options = ConnectSettings::default();
+    options.session_timeout = Duration::from_millis(400);
+    let client = Client::open(&ensemble.connect_string(), options).await;
     let client = client.unwrap();
     client.add_auth("digest", b"ann:secret").await;
     // Only a client that has proved who it is can create such a node.

@@ -1,12 +1,12 @@
 //! Faults that a test gives to servers.
 
 use std::time::Duration;
-use vivarium_client::{Acl, Client, ConnectOptions, CreateMode, OpenError, Reason};
+use vivarium_client::{Acl, Client, ConnectSettings, CreateMode, OpenError, Reason};
 use vivarium_server::Ensemble;
 
 async fn connect(ensemble: &Ensemble) -> Client {
-    let options = ConnectOptions::default();
-    let client = Client::connect(&ensemble.connect_string(), options).await;
+    let options = ConnectSettings::default();
+    let client = Client::open(&ensemble.connect_string(), options).await;
     client.unwrap().repeating_reads()
 }
 
@@ -31,7 +31,7 @@ async fn a_killed_server_comes_back_with_its_data_on_its_port() {
     ensemble.restart(killed).unwrap();
     ensemble.serving().await.unwrap();
     assert_eq!(ensemble.client_address(killed), address);
-    let options = ConnectOptions::default();
+    let options = ConnectSettings::default();
     let client = Client::open(&address.to_string(), options).await.unwrap();
     assert!(client.exists("/before").await.unwrap().is_some());
 }
@@ -51,7 +51,7 @@ async fn a_paused_leader_is_replaced_and_follows_once_it_goes_on() {
     ensemble.resume(paused);
     ensemble.serving().await.unwrap();
     let address = ensemble.client_address(paused).to_string();
-    let client = Client::connect(&address, ConnectOptions::default()).await;
+    let client = Client::start(&address, ConnectSettings::default());
     let client = client.unwrap();
     client.sync("/").await.unwrap();
     assert!(client.exists("/a").await.unwrap().is_some());
@@ -65,7 +65,7 @@ async fn a_server_that_is_cut_off_has_no_quorum_until_it_is_healed() {
     ensemble.serving().await.unwrap();
     assert_ne!(ensemble.leader().unwrap(), lonely);
     let address = ensemble.client_address(lonely).to_string();
-    let refused = Client::open(&address, ConnectOptions::default()).await;
+    let refused = Client::open(&address, ConnectSettings::default()).await;
     let Err(OpenError::Unserved(faults)) = refused else {
         panic!("{refused:?}")
     };
@@ -73,7 +73,7 @@ async fn a_server_that_is_cut_off_has_no_quorum_until_it_is_healed() {
 
     ensemble.heal();
     ensemble.serving().await.unwrap();
-    let client = Client::open(&address, ConnectOptions::default()).await;
+    let client = Client::open(&address, ConnectSettings::default()).await;
     client.unwrap().sync("/").await.unwrap();
 }
 

@@ -3,13 +3,13 @@
 use std::net::TcpStream;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
-use vivarium_client::{Acl, BlockingClient, Client, ConnectOptions, CreateMode};
+use vivarium_client::{Acl, BlockingClient, Client, ConnectSettings, CreateMode};
 use vivarium_server::{Ensemble, EnsembleError};
 
 #[tokio::test]
 async fn three_lines_are_a_test_with_an_ensemble() {
     let ensemble = Ensemble::start(3).await.unwrap();
-    let client = Client::open(&ensemble.connect_string(), ConnectOptions::default()).await;
+    let client = Client::open(&ensemble.connect_string(), ConnectSettings::default()).await;
     assert!(client.unwrap().exists("/").await.unwrap().is_some());
 }
 
@@ -22,7 +22,7 @@ fn an_ensemble_needs_no_runtime_and_leaves_nothing_behind() {
     });
     let ensemble = builder.start_blocking().unwrap();
     let address = ensemble.client_address(1);
-    let zk = BlockingClient::open(&address.to_string(), ConnectOptions::default()).unwrap();
+    let zk = BlockingClient::open(&address.to_string(), ConnectSettings::default()).unwrap();
     assert!(zk.wait(zk.exists("/")).unwrap().is_some());
     let directory = directory.lock().unwrap().clone();
     assert!(directory.exists());
@@ -38,7 +38,7 @@ async fn a_directory_of_its_own_keeps_the_data_and_the_size() {
     for round in 0..2 {
         let builder = Ensemble::builder(3).data_dir(home.path());
         let ensemble = builder.start().await.unwrap();
-        let client = Client::open(&ensemble.connect_string(), ConnectOptions::default()).await;
+        let client = Client::open(&ensemble.connect_string(), ConnectSettings::default()).await;
         let client = client.unwrap();
         client.sync("/").await.unwrap();
         assert_eq!(client.exists("/kept").await.unwrap().is_some(), round == 1);

@@ -8,7 +8,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
 use std::path::Path;
 use std::thread;
-use vivarium_client::{Acl, Client, ConnectOptions, CreateMode};
+use vivarium_client::{Acl, Client, ConnectSettings, CreateMode};
 
 const SETTINGS: &str = "admin.enableServer=true\nadmin.serverPort=0\n\
     DigestAuthenticationProvider.superDigest=super:lK75jTNcA+U9vtVEw5vB51mj/w4=\n";
@@ -93,7 +93,7 @@ async fn a_backup_under_writes_is_exactly_one_moment() {
     let home = Home::new();
     let mut one = Administered::start(&home);
     let (address, acl) = (one.server.address(), Acl::open());
-    let client = Client::open(&address, ConnectOptions::default());
+    let client = Client::open(&address, ConnectSettings::default());
     let client = client.await.unwrap();
     for place in 0..10 {
         let (path, data) = (format!("/{place}"), place.to_string());

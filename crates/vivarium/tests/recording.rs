@@ -4,7 +4,7 @@ use crate::support::{Home, Running, free_ports, shell};
 use recording::{Ending, ReadError, ReplayError, Replayed, replay, runs};
 use std::fs;
 use std::path::{Path, PathBuf};
-use vivarium_client::{Acl, Auth, Client, ConnectOptions, CreateMode, Perms};
+use vivarium_client::{Acl, Auth, Client, ConnectSettings, CreateMode, Perms};
 
 #[tokio::test]
 async fn every_run_of_an_ensemble_with_a_killed_server_replays_without_a_difference() {
@@ -19,18 +19,14 @@ async fn every_run_of_an_ensemble_with_a_killed_server_replays_without_a_differe
         .map(|(home, config)| serve(home, config))
         .collect();
     let all: Vec<String> = servers.iter().map(Running::address).collect();
-    let client = Client::connect(&all.join(","), ConnectOptions::default())
-        .await
-        .unwrap();
+    let client = Client::start(&all.join(","), ConnectSettings::default()).unwrap();
     traffic(&client, "/before").await;
     for victim in 0..3 {
         wait_for_bytes(&homes[victim], 1);
         servers[victim].kill();
         servers[victim] = serve(&homes[victim], &configs[victim]);
         // The first client may have moved to another server, so another client connects to the victim.
-        let again = Client::connect(&servers[victim].address(), ConnectOptions::default())
-            .await
-            .unwrap();
+        let again = Client::start(&servers[victim].address(), ConnectSettings::default()).unwrap();
         traffic(&again, &format!("/after-{victim}")).await;
         again.close().await;
     }
@@ -49,7 +45,7 @@ async fn every_run_of_an_ensemble_with_a_killed_server_replays_without_a_differe
 async fn a_flipped_byte_in_a_recording_is_found_wherever_it_is() {
     let home = Home::new();
     let mut server = serve(&home, &home.standalone(""));
-    let client = Client::connect(&server.address(), ConnectOptions::default())
+    let client = Client::open(&server.address(), ConnectSettings::default())
         .await
         .unwrap();
     traffic(&client, "/a").await;
@@ -81,11 +77,9 @@ async fn a_recording_has_no_password_and_replays_what_was_proved() {
         &home,
         &home.standalone(&format!("sasl.usersFile={}", users.display())),
     );
-    let options = ConnectOptions {
-        auths: vec![Auth::sasl("bob", "first-secret")],
-        ..ConnectOptions::default()
-    };
-    let client = Client::connect(&server.address(), options).await.unwrap();
+    let mut options = ConnectSettings::default();
+    options.auths = vec![Auth::sasl("bob", "first-secret")];
+    let client = Client::open(&server.address(), options).await.unwrap();
     client.add_auth("digest", b"eve:second-secret").await;
     let mine = [Acl {
         perms: Perms::ALL,
@@ -133,7 +127,7 @@ async fn a_recording_that_is_full_ends_and_the_server_goes_on() {
     let record = ["--record", &directory, "--record-mib-max", "1"];
     let mut server = Running::start(&[&["serve", config.as_str()][..], &record].concat());
     let address = format!("127.0.0.1:{}", server.wait_for("client port: "));
-    let client = Client::connect(&address, ConnectOptions::default())
+    let client = Client::open(&address, ConnectSettings::default())
         .await
         .unwrap();
     let open = [Acl::world(Perms::ALL)];

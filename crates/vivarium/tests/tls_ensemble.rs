@@ -6,7 +6,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 use vivarium::certs::Authority;
-use vivarium_client::{Acl, BlockingClient, ConnectOptions, ConnectionState, CreateMode};
+use vivarium_client::{Acl, BlockingClient, ConnectSettings, ConnectionState, CreateMode};
 
 struct Ensemble {
     homes: [Home; 3],
@@ -81,10 +81,8 @@ fn servers_change_to_tls_and_to_other_certificates_without_the_loss_of_a_session
     let mut ensemble = Ensemble::start();
     let [a, b, c] = ensemble.clients;
     let all = format!("127.0.0.1:{a},127.0.0.1:{b},127.0.0.1:{c}");
-    let options = ConnectOptions {
-        session_timeout: Duration::from_secs(4),
-        ..ConnectOptions::default()
-    };
+    let mut options = ConnectSettings::default();
+    options.session_timeout = Duration::from_secs(4);
     let client = BlockingClient::open(&all, options).unwrap();
     let acl = Acl::open();
     let lock = client.create("/lock", b"", CreateMode::Ephemeral, &acl);

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
-use vivarium_client::{Acl, Client, ConnectOptions, CreateMode};
+use vivarium_client::{Acl, Client, ConnectSettings, CreateMode};
 use wal_fs::{DataDirectories, DirectoryError, WhenMissing};
 use zab_core::Role;
 use zk_types::{Membership, ServerId};
@@ -273,7 +273,7 @@ async fn inspect<T: Send + 'static>(server: &Server, query: fn(&replica::Replica
 
 pub(super) async fn connect(server: &Server) -> Client {
     let address = server.address.to_string();
-    Client::open(&address, ConnectOptions::default())
+    Client::open(&address, ConnectSettings::default())
         .await
         .unwrap()
 }

@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 use vivarium_client::{
-    Acl, Auth, Client, ConnectOptions, CreateMode, Error, ErrorCode, PageEnd, Perms, Stat,
+    Acl, Auth, Client, ConnectSettings, CreateMode, Error, ErrorCode, PageEnd, Perms, Stat,
 };
 use vivarium_shell::acl;
 use vivarium_shell::four_letter;
@@ -355,11 +355,9 @@ async fn is_connected(client: &Client) -> bool {
 }
 
 async fn open(server: &str, auths: Vec<Auth>) -> Result<Client, (u16, String)> {
-    let options = ConnectOptions {
-        connect_within: TIMEOUT,
-        auths,
-        ..ConnectOptions::default()
-    };
+    let mut options = ConnectSettings::default();
+    options.connect_within = TIMEOUT;
+    options.auths = auths;
     let opened = Client::open(server, options).await;
     opened.map_err(|error| (503, error.to_string()))
 }

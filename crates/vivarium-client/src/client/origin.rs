@@ -2,7 +2,7 @@
 
 use super::Client;
 use crate::driver::{Command, Driver, Known};
-use crate::error::ConnectError;
+use crate::error::OpenError;
 use crate::runtime::Handle;
 use crate::{Addresses, ConnectSettings, ServerList};
 use client_core::{Auth, Chroot, ConnectionState, End, Roster};
@@ -73,11 +73,11 @@ impl Origin {
 }
 
 impl Client {
-    pub(super) fn launch(addresses: &str, settings: ConnectSettings) -> Result<Self, ConnectError> {
+    pub(super) fn launch(addresses: &str, settings: ConnectSettings) -> Result<Self, OpenError> {
         let addresses = Addresses::parse(addresses)?;
         let millis = settings.session_timeout.as_millis();
         if i32::try_from(millis).is_err() || millis == 0 {
-            return Err(ConnectError::SessionTimeout);
+            return Err(OpenError::SessionTimeout);
         }
         let roster = watch::Sender::new(Roster::new(&addresses.servers));
         let origin = Origin::new(addresses, roster, settings, Handle::current());

@@ -213,7 +213,7 @@ const WITHOUT_QUORUM: Duration = Duration::from_millis(500);
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{BlockingClient, ConnectOptions};
+    use crate::{BlockingClient, ConnectSettings};
     use std::pin::pin;
     use std::sync::{Arc, mpsc};
     use std::task::{Context, Wake, Waker};
@@ -240,7 +240,7 @@ mod tests {
     #[test]
     fn the_end_of_a_session_right_after_a_seat_is_not_missed() {
         let ensemble = Ensemble::start_blocking(1).unwrap();
-        let zk = BlockingClient::open(&ensemble.connect_string(), ConnectOptions::default());
+        let zk = BlockingClient::open(&ensemble.connect_string(), ConnectSettings::default());
         let zk = zk.unwrap();
         let (_wish, wishes) = watch::channel(Wish {
             data: Vec::new(),

@@ -3,7 +3,7 @@
 use crate::acl::AclError;
 use crate::zkcli::commands::CallError;
 use serde_json::{Value, json};
-use vivarium_client::{ConnectError, Error, ErrorCode, MultiError, OpenError, Reason, ServerFault};
+use vivarium_client::{Error, ErrorCode, MultiError, OpenError, Reason, ServerFault};
 
 /// Why a command failed.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -27,7 +27,11 @@ pub enum Failure {
     },
     /// No session.
     #[error(transparent)]
-    Connect(#[from] ConnectError),
+    #[allow(
+        deprecated,
+        reason = "the variant is released, although nothing returns it"
+    )]
+    Connect(#[from] vivarium_client::ConnectError),
     /// Any other reason, as a sentence.
     #[error("{0}")]
     Sentence(String),

@@ -90,14 +90,14 @@ const NEW_MAX: usize = 1_000;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ConnectOptions;
+    use crate::ConnectSettings;
     use crate::recipes::Queue;
     use vivarium_server::Ensemble;
 
     #[tokio::test]
     async fn names_of_a_long_queue_are_kept_until_an_item_comes_before_them() {
         let ensemble = Ensemble::start(1).await.unwrap();
-        let client = Client::connect(&ensemble.connect_string(), ConnectOptions::default()).await;
+        let client = Client::open(&ensemble.connect_string(), ConnectSettings::default()).await;
         let client = client.unwrap();
         let queue = Queue::new(&client, "/queue");
         for _ in 0..FREE_MAX + 10 {
