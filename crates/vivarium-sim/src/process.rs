@@ -23,8 +23,6 @@ pub(crate) struct Process {
     sockets: BTreeMap<SocketId, SocketEnd>,
     /// Numbers tasks and timers.
     last_id: u64,
-    /// The number of writes to sockets so far.
-    sends: u64,
 }
 
 impl Process {
@@ -36,7 +34,6 @@ impl Process {
             timers: BTreeMap::new(),
             sockets: BTreeMap::new(),
             last_id: 0,
-            sends: 0,
         }
     }
 
@@ -48,10 +45,6 @@ impl Process {
         let waker = Waker::from(Arc::new(TaskWaker { runtime, id }));
         waker.wake_by_ref();
         self.tasks.insert(id, (Box::pin(task), waker));
-    }
-
-    pub(crate) fn sends(&self) -> u64 {
-        self.sends
     }
 
     /// Whether it has something to do, perhaps because another machine's task woke one of its own.
@@ -137,10 +130,7 @@ impl Process {
                     self.sockets.insert(id, end);
                     environment.dial(self.machine, id, server, Port::Client);
                 }
-                Request::Send(id, bytes) => {
-                    self.sends += 1;
-                    environment.send(self.machine, id, bytes);
-                }
+                Request::Send(id, bytes) => environment.send(self.machine, id, bytes),
                 Request::Close(id) => {
                     self.sockets.remove(&id);
                     environment.close(self.machine, id);

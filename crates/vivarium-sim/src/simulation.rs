@@ -35,6 +35,8 @@ pub struct Simulation {
     applications: BTreeMap<usize, Application>,
     /// The machine of [`Simulation::block_on`].
     test_machine: Option<usize>,
+    /// The application whose tasks ran last.
+    last_active: Option<usize>,
 }
 
 type Main = dyn FnMut() -> LocalBoxFuture<'static, ()>;
@@ -60,6 +62,7 @@ impl Simulation {
             servers: (0..servers).map(|it| Server::new(it, servers)).collect(),
             applications: BTreeMap::new(),
             test_machine: None,
+            last_active: None,
         };
         simulation.wait_until_serving();
         simulation
@@ -203,6 +206,7 @@ impl Simulation {
             process.handle(event, &mut self.environment);
         }
         if runs_tasks {
+            self.last_active = Some(machine);
             self.wake_applications();
         }
     }

@@ -1,7 +1,6 @@
 //! Faults that the seed chooses.
 
 use super::Simulation;
-use crate::process::Process;
 use crate::server::Server;
 use sim_core::Fault;
 use sim_core::internal::{Micros, SECOND};
@@ -53,10 +52,13 @@ impl Simulation {
             .iter()
             .filter(|(_, it)| !it.has_returned.get());
         let targets: Vec<usize> = targets.map(|(machine, _)| *machine).collect();
-        let application = (!targets.is_empty()).then(|| self.rng.pick(&targets));
-        if let Some(application) = application.filter(|_| self.rng.percent(50)) {
-            self.wait_for_request(application, end);
-        }
+        let active = if self.rng.percent(60) {
+            self.wait_for_activity(end)
+        } else {
+            None
+        };
+        let active = active.filter(|machine| targets.contains(machine));
+        let application = active.or_else(|| (!targets.is_empty()).then(|| self.rng.pick(&targets)));
         let servers = self.servers.len();
         let leader = self.leader().filter(|_| self.rng.percent(50));
         let server = leader.unwrap_or_else(|| self.rng.index(servers));
@@ -99,19 +101,17 @@ impl Simulation {
         self.inflict(fault);
     }
 
-    /// Runs until a request of this application is probably in flight. A fault at a random time would rarely hit one,
-    /// and so rarely leave the application with an unknown outcome.
-    fn wait_for_request(&mut self, machine: usize, end: Micros) {
-        let sends = |it: &Simulation| {
-            it.applications[&machine]
-                .process
-                .as_ref()
-                .map(Process::sends)
-        };
-        let before = sends(self);
-        let deadline = end.min(self.environment.now() + 2 * SECOND);
-        self.run_until(deadline, &|it| sends(it) != before);
-        let flight = self.rng.log_uniform(100, 20_000);
-        self.pass(flight, end);
+    /// Runs until just after an application has done something, and returns its machine. A fault at a random time would
+    /// rarely hit a request in flight, or the short wait between a check and the write that relies on it.
+    fn wait_for_activity(&mut self, end: Micros) -> Option<usize> {
+        let deadline = end.min(self.environment.now() + 5 * SECOND);
+        for _ in 0..self.rng.range(1, 8) {
+            self.last_active = None;
+            self.run_until(deadline, &|it| it.last_active.is_some());
+        }
+        let active = self.last_active;
+        let delay = self.rng.log_uniform(10, 20_000);
+        self.pass(delay, end);
+        active
     }
 }
