@@ -7,6 +7,8 @@ mod first_release;
 mod moving;
 mod recipes;
 mod sharing;
+#[path = "../examples/smol.rs"]
+mod smol;
 
 use vivarium_client::{Client, ConnectSettings};
 use vivarium_server::Ensemble;
