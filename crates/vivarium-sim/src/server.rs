@@ -72,6 +72,8 @@ impl Server {
         let machine = self.machine;
         let mut settings = Settings::new(ServerId(machine as u64 + 1));
         settings.members = self.members.clone();
+        // The heartbeats of fast failover would be most of a run's work.
+        settings.failover_timeout = None;
         let config = &mut settings.config;
         config.seed = environment.random_seed();
         // The timing of Apache's sample `zoo.cfg`.
