@@ -388,6 +388,7 @@ impl Replica {
                 }
                 self.ask_leader(question);
             }
+            order::Effect::Refused(tag) => self.audit.on_refused(tag),
             order::Effect::Sync(tag) if self.is_hosted() => {
                 let migrator = self.migrator.as_mut().expect("the server is migrating");
                 migrator.sync(tag);

@@ -1,6 +1,6 @@
 //! Answers in the order of the requests.
 
-use super::certainty::{About, CERTAINTY, Statement};
+use super::certainty::CERTAINTY;
 use super::line::{Entry, OwnWrites, UNREAD_BYTES_MAX, UNSENT_BYTES_MAX, Waiting, closes};
 use super::outcomes::Due;
 use super::reads::budget::READ_BYTES_MAX;
@@ -55,10 +55,11 @@ impl Order {
         }
     }
 
-    /// A record was committed: earlier statements of the leader are certain.
-    pub(crate) fn on_commit(&mut self, record: Zxid) {
+    /// A record was committed, and is about to be applied: earlier statements of the leader are certain.
+    #[inline]
+    pub(crate) fn on_commit(&mut self, record: Zxid, view: &mut View<'_>) {
         while let Some(statement) = self.uncertain.pop_before(record) {
-            self.trust(statement);
+            self.trust(statement, view);
         }
     }
 
@@ -69,20 +70,11 @@ impl Order {
             if mutant!("refusal-before-its-state", is_early, false) {
                 return;
             }
-            match self.outcomes.due.pop_front().expect("it is the front") {
-                (after, Due::Refusal(tag, refusal)) => {
-                    self.answer_refused(tag, &refusal, after, view);
-                }
-                (after, Due::Expired(conn)) => {
-                    let about = About::Session;
-                    self.uncertain.push(Statement { conn, after, about });
-                }
-                (_, Due::Reads(conn)) => {
-                    if let Some(line) = self.lines.get_mut(conn) {
-                        line.own_writes = OwnWrites::Applied;
-                        self.answer_in_turn(conn, view);
-                    }
-                }
+            let (after, statement) = self.outcomes.due.pop_front().expect("it is the front");
+            if self.is_certain(&statement, after < view.applied) {
+                self.trust(statement, view);
+            } else {
+                self.uncertain.push(after, statement);
             }
         }
     }
@@ -113,7 +105,7 @@ impl Order {
         if tag == CERTAINTY {
             for _ in 0..self.uncertain.on_sync_done() {
                 if let Some(statement) = self.uncertain.pop() {
-                    self.trust(statement);
+                    self.trust(statement, view);
                 }
             }
             return;
@@ -155,26 +147,39 @@ impl Order {
         line.is_some_and(|line| line.opening.is_some())
     }
 
-    fn trust(&mut self, statement: Statement) {
-        let conn = statement.conn;
-        match statement.about {
-            About::Answers => {
-                if let Some(line) = self.lines.get_mut(conn) {
-                    let after = line.trust();
-                    self.after_answer(conn, after);
-                }
+    /// Whether a statement may be acted on without asking whether the leader still leads.
+    fn is_certain(&self, statement: &Due, has_later_record: bool) -> bool {
+        let is_confirmed = has_later_record || !self.has_peers;
+        match statement {
+            Due::Reads(_) | Due::Refusal(_, Refusal::Error(ErrorCode::SessionMoved)) => true,
+            Due::Refusal(tag, _) => {
+                let is_unheard = || self.outcomes.conn_of(*tag).is_none();
+                mutant!("refusal-by-a-deposed-leader", is_confirmed, true) || is_unheard()
             }
-            About::Session => self.effects.push_back(Effect::Expired(conn)),
+            Due::Expired(_) => false,
         }
     }
 
-    fn answer_refused(
+    fn trust(&mut self, statement: Due, view: &mut View<'_>) {
+        match statement {
+            Due::Refusal(tag, refusal) => self.answer_refused(tag, &refusal, view),
+            Due::Expired(conn) => self.effects.push_back(Effect::Expired(conn)),
+            Due::Reads(conn) => {
+                if let Some(line) = self.lines.get_mut(conn) {
+                    line.own_writes = OwnWrites::Applied;
+                    self.answer_in_turn(conn, view);
+                }
+            }
+        }
+    }
+
+    pub(super) fn answer_refused(
         &mut self,
         tag: RequestTag,
         refusal: &Refusal,
-        after: Zxid,
         view: &mut View<'_>,
     ) {
+        self.effects.push_back(Effect::Refused(tag));
         let Some(conn) = self.outcomes.settle(tag) else {
             return;
         };
@@ -183,12 +188,6 @@ impl Order {
             return self.close(conn);
         }
         let applied = view.applied;
-        if after == applied && mutant!("refusal-by-a-deposed-leader", self.has_peers, false) {
-            let line = self.lines.get_mut(conn);
-            line.expect("a closed connection awaits nothing").doubt();
-            let about = About::Answers;
-            self.uncertain.push(Statement { conn, after, about });
-        }
         self.answer_write((conn, tag), view, |xid, _, out| match refusal {
             Refusal::Error(code) => reply::error(out, xid, applied, *code),
             Refusal::Multi(codes) => {
@@ -417,12 +416,7 @@ impl Order {
     pub(super) fn after_answer(&mut self, conn: ConnId, after: AfterAnswer) {
         match after {
             AfterAnswer::KeepOpen => self.lines.mark_unflushed(conn),
-            AfterAnswer::Close => {
-                let line = self.lines.get_mut(conn);
-                if line.is_some_and(|line| line.may_end()) {
-                    self.close(conn);
-                }
-            }
+            AfterAnswer::Close => self.close(conn),
         }
     }
 }

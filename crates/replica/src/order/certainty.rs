@@ -2,10 +2,10 @@
 //!
 //! A leader that was deposed but has yet to learn of its successor refuses writes by an old state, and does not know
 //! younger sessions. So clients hear of a refusal, and of the end of a session, only when the leader certainly still
-//! led: a record that was proposed later is committed, or a sync that was asked for later is done. Requests are
-//! answered in their places meanwhile, and only the bytes wait.
+//! led: a record that was proposed later is committed, or a sync that was asked for later is done. Nothing is applied
+//! meanwhile, so the reads behind a refusal still see the state that it was decided on.
 
-use crate::api::ConnId;
+use super::outcomes::Due;
 use alloc::collections::VecDeque;
 use zab_core::SyncTag;
 use zk_types::Zxid;
@@ -16,27 +16,10 @@ pub(super) const CERTAINTY: SyncTag = SyncTag(0);
 /// Statements of the leader that are uncertain, oldest first.
 #[derive(Clone, Default)]
 pub(super) struct Uncertain {
-    waiting: VecDeque<Statement>,
+    /// Each with the last record at the time of the statement.
+    waiting: VecDeque<(Zxid, Due)>,
     /// The number of statements that the sync under way will make certain.
     asked: Option<usize>,
-}
-
-/// Something the leader said.
-#[derive(Clone, Copy)]
-pub(super) struct Statement {
-    pub(super) conn: ConnId,
-    /// The last record at the time of the statement.
-    pub(super) after: Zxid,
-    pub(super) about: About,
-}
-
-/// What a statement of the leader is about.
-#[derive(Clone, Copy)]
-pub(super) enum About {
-    /// The answers to a connection from a place on that its line knows.
-    Answers,
-    /// The session that a connection asks for: it is over.
-    Session,
 }
 
 impl Uncertain {
@@ -46,8 +29,8 @@ impl Uncertain {
     }
 
     /// The leader said something.
-    pub(super) fn push(&mut self, statement: Statement) {
-        self.waiting.push_back(statement);
+    pub(super) fn push(&mut self, after: Zxid, statement: Due) {
+        self.waiting.push_back((after, statement));
     }
 
     /// Whether a sync has to be asked for, for everything that was said since the last one.
@@ -65,15 +48,16 @@ impl Uncertain {
     }
 
     /// Takes the oldest statement.
-    pub(super) fn pop(&mut self) -> Option<Statement> {
-        let statement = self.waiting.pop_front()?;
+    pub(super) fn pop(&mut self) -> Option<Due> {
+        let (_, statement) = self.waiting.pop_front()?;
         self.asked = self.asked.map(|asked| asked.saturating_sub(1));
         Some(statement)
     }
 
     /// Takes the oldest statement if it was made before this record was proposed.
-    pub(super) fn pop_before(&mut self, record: Zxid) -> Option<Statement> {
-        let is_certain = self.waiting.front()?.after < record;
+    pub(super) fn pop_before(&mut self, record: Zxid) -> Option<Due> {
+        let (after, _) = self.waiting.front()?;
+        let is_certain = *after < record;
         if is_certain { self.pop() } else { None }
     }
 }

@@ -52,10 +52,6 @@ pub(super) struct Line {
     pub(super) answers: Answers,
     /// Whether the answer to the client's first frame has left.
     pub(super) is_greeted: bool,
-    /// Places in `out` at which uncertain answers begin.
-    uncertain: VecDeque<usize>,
-    /// The fate of the connection once all answers are certain.
-    after_certainty: AfterAnswer,
 }
 
 /// Whether the writes that the session sent over earlier connections are applied here.
@@ -128,8 +124,6 @@ impl Line {
             cost: ReadCost::default(),
             answers: Answers::default(),
             is_greeted: false,
-            uncertain: VecDeque::new(),
-            after_certainty: AfterAnswer::KeepOpen,
         }
     }
 
@@ -180,56 +174,24 @@ impl Line {
     /// the connection. None may behind a sync under way either: a write there could be applied
     /// before the sync is answered, and reads between them would see it.
     fn may_be_followed(&self) -> bool {
-        let ends = |after| after == AfterAnswer::Close;
-        !ends(self.after_certainty)
-            && self.queue.back().is_none_or(|last| match last.waiting {
-                Waiting::Sync { .. } => false,
-                Waiting::Answered { after, .. } => !ends(after) && !closes(last.op),
-                Waiting::Write { .. }
-                | Waiting::Synced { .. }
-                | Waiting::Turn { .. }
-                | Waiting::Refused { .. } => !closes(last.op),
-            })
-    }
-
-    /// Answers are uncertain from here on.
-    pub(super) fn doubt(&mut self) {
-        self.uncertain.push_back(self.out.len());
-    }
-
-    /// The oldest uncertainty has gone; says what follows now.
-    pub(super) fn trust(&mut self) -> AfterAnswer {
-        self.uncertain.pop_front();
-        if self.uncertain.is_empty() {
-            self.after_certainty
-        } else {
-            AfterAnswer::KeepOpen
-        }
-    }
-
-    /// Whether the connection may be closed now without losing answers; otherwise the connection is closed once the
-    /// answers are certain.
-    pub(super) fn may_end(&mut self) -> bool {
-        self.after_certainty = AfterAnswer::Close;
-        self.uncertain.is_empty()
+        self.queue.back().is_none_or(|last| match last.waiting {
+            Waiting::Sync { .. } => false,
+            Waiting::Answered { after, .. } => after == AfterAnswer::KeepOpen && !closes(last.op),
+            Waiting::Write { .. }
+            | Waiting::Synced { .. }
+            | Waiting::Turn { .. }
+            | Waiting::Refused { .. } => !closes(last.op),
+        })
     }
 
     /// Drops what is to be handed over, and says how many bytes that were.
     pub(super) fn drop_out(&mut self) -> usize {
-        self.uncertain.clear();
         core::mem::take(&mut self.out).len()
     }
 
-    /// Takes what is to be handed over; uncertain answers stay.
+    /// Takes what is to be handed over.
     pub(super) fn take_out(&mut self) -> Vec<u8> {
         self.flush = Flush::Done;
-        if let Some(certain) = self.uncertain.front().copied() {
-            self.uncertain
-                .iter_mut()
-                .for_each(|place| *place -= certain);
-            let rest = self.out.split_off(certain);
-            return core::mem::replace(&mut self.out, rest);
-        }
         self.out_bytes_before = self.out.len().min(OUT_BYTES_AHEAD_MAX);
         core::mem::take(&mut self.out)
     }

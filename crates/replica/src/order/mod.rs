@@ -64,6 +64,8 @@ pub(crate) enum Effect {
     World(Output),
     /// Of the leader.
     Ask(ToLeader),
+    /// A request is refused for certain.
+    Refused(RequestTag),
     /// Of the protocol: everything committed before now, see [`Order::on_sync_done`].
     Sync(SyncTag),
     /// The session of a connection, which this server alone knows, is to be known to all.

@@ -144,7 +144,8 @@ impl Replica {
         let (header, txn) = (&transaction.header, &transaction.txn);
         let migrator = self.migrator.as_mut().expect("the server is migrating");
         let tag = migrator.take_asked(transaction);
-        self.order.on_commit(header.zxid);
+        let (order, mut view) = self.order();
+        order.on_commit(header.zxid, &mut view);
         self.carry();
         if let Some(refusal) = refusal_of(txn) {
             self.state.pass_over(header);
@@ -153,7 +154,6 @@ impl Replica {
             if let Some(tag) = tag {
                 // The refusal has a place in the history, so it is certain.
                 order.on_refused(tag, refusal, Zxid::ZERO, &mut view);
-                self.audit.on_refused(tag);
             }
             return;
         }

@@ -72,7 +72,8 @@ impl Replica {
 
     /// A record is committed. This server's disk may not have it yet.
     fn deliver(&mut self, record: &Record) {
-        self.order.on_commit(record.zxid);
+        let (order, mut view) = self.order();
+        order.on_commit(record.zxid, &mut view);
         self.carry();
         self.state.on_record(record);
         match &record.body {

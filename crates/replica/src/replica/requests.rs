@@ -158,7 +158,6 @@ impl Replica {
                 refusal,
                 after,
             } => {
-                self.audit.on_refused(tag);
                 let refusal = Refusal::try_from(refusal)
                     .unwrap_or(Refusal::Error(ErrorCode::MarshallingError));
                 if let Refusal::Error(code) = refusal
