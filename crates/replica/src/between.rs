@@ -5,7 +5,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use zk_proto::OpCode;
-use zk_types::{Bytes, ErrorCode, Identity, SessionId, Zxid};
+use zk_types::{Bytes, Epoch, ErrorCode, Identity, SessionId, Zxid};
 use znode_tree::Refusal;
 
 /// Names one request at the server it came to; never used twice, across restarts either.
@@ -55,6 +55,19 @@ impl ForwardedRequest {
             body: Bytes::from(timeout_ms.to_be_bytes()),
         }
     }
+
+    /// A request that a server makes on its own behalf, such as [`RESTORE`].
+    pub(crate) fn of_server(tag: RequestTag, opcode: i32, body: &impl Serialize) -> Self {
+        ForwardedRequest {
+            tag,
+            session: SessionId::NONE,
+            scope: Scope::Global,
+            cxid: 0,
+            opcode,
+            identities: Arc::new([]),
+            body: encode(body),
+        }
+    }
 }
 
 /// Added to a forwarded opcode: TTL nodes may be created, whatever `extendedTypesEnabled` says, because
@@ -65,6 +78,10 @@ pub(crate) const TTL_NODES: i32 = 1 << 30;
 /// The forwarded opcode of steps towards a backup, a list of [`znode_tree::RestoreStep`]. No client can send
 /// it. A leader from before this does not know it, and answers `Unimplemented`.
 pub(crate) const RESTORE: i32 = -1_000;
+
+/// The forwarded opcode with which a server begins a term. The body lists the sessions of its held connections, each
+/// with its timeout in milliseconds. A leader that does not log the moves of sessions answers `Unimplemented`.
+pub(crate) const REJOIN: i32 = -1_001;
 
 /// Which servers know a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -123,6 +140,15 @@ pub(crate) enum FromLeader {
     Moved {
         /// The session.
         session: SessionId,
+    },
+    /// The answer to [`REJOIN`]: the sessions are renewed.
+    Rejoined {
+        /// Which request.
+        tag: RequestTag,
+        /// This leader, and all leaders since this epoch, log the moves of sessions.
+        logged_since: Epoch,
+        /// The last record that was proposed.
+        after: Zxid,
     },
 }
 

@@ -6,8 +6,9 @@
 use crate::between::RequestTag;
 use alloc::vec::Vec;
 use jute::{DecodeError, Reader, Writer};
+use zab_core::ConfigRecord;
 use zk_proto::{decode_txn, encode_txn};
-use zk_types::{Bytes, ServerId, Txn, TxnHeader, WallTime};
+use zk_types::{Bytes, Record, RecordBody, ServerId, Txn, TxnHeader, WallTime};
 
 /// Where the answer to a transaction is awaited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,10 +38,9 @@ pub(crate) fn open_members(payload: &[u8]) -> Option<(Origin, WallTime)> {
         return None;
     }
     let mut reader = Reader::new(payload, payload.len());
-    let server = ServerId(reader.long("origin").ok()?.cast_unsigned());
-    let tag = RequestTag(reader.long("tag").ok()?.cast_unsigned());
+    let origin = read_origin(&mut reader).ok()?;
     let time = WallTime(reader.long("time").ok()?);
-    Some((Origin { server, tag }, time))
+    Some((origin, time))
 }
 
 /// What a scratch buffer keeps; larger payloads are rare.
@@ -63,11 +63,25 @@ pub(crate) fn server_of(payload: &[u8]) -> Option<ServerId> {
     Some(ServerId(u64::from_be_bytes(*payload.first_chunk()?)))
 }
 
+/// Where the answer to a record is awaited, if a request is behind it.
+pub(crate) fn origin_of(record: &Record) -> Option<Origin> {
+    match &record.body {
+        RecordBody::Txn(payload) => read_origin(&mut Reader::new(payload, payload.len())).ok(),
+        RecordBody::Config(body) => Some(open_members(ConfigRecord::decode(body)?.payload)?.0),
+        RecordBody::Marker => None,
+    }
+}
+
+fn read_origin(reader: &mut Reader<'_>) -> Result<Origin, DecodeError> {
+    let server = ServerId(reader.long("origin")?.cast_unsigned());
+    let tag = RequestTag(reader.long("tag")?.cast_unsigned());
+    Ok(Origin { server, tag })
+}
+
 /// The transaction of a payload.
 pub(crate) fn open(payload: &[u8]) -> Result<(Origin, TxnHeader, Txn), DecodeError> {
     let mut reader = Reader::new(payload, payload.len());
-    let server = ServerId(reader.long("origin")?.cast_unsigned());
-    let tag = RequestTag(reader.long("tag")?.cast_unsigned());
+    let origin = read_origin(&mut reader)?;
     let (header, txn) = decode_txn(reader.rest())?;
-    Ok((Origin { server, tag }, header, txn))
+    Ok((origin, header, txn))
 }

@@ -45,7 +45,7 @@ pub use compat::{Event, Input, Output, Restored};
 pub use kerberos::{KerberosAnswer, KerberosToken};
 pub use limits::{ConnectLimits, LargeRequestLimits, Limits, RandomDrops, WhenStale};
 pub use migration::is_old_server;
-pub use notice::{Migration, Notice, Unserved};
+pub use notice::{HoldFailure, Migration, Notice, Unserved};
 #[doc(hidden)]
 pub use replica::Hooks;
 pub use replica::{Observation, Replica, StartError};

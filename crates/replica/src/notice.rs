@@ -80,6 +80,24 @@ pub enum Notice {
         /// How many there are.
         count: usize,
     },
+    /// Connections were held while this server had no leader, and are served again
+    /// ([`crate::Settings::holds_connections`]).
+    ConnectionsKept {
+        /// How many.
+        connections: usize,
+        /// How many of their writes were lost with the old leader, and sent to the new one.
+        resubmitted: usize,
+        /// For how long they were held.
+        waited: Duration,
+    },
+    /// Connections could not be held until this server had a leader again. Reported once per reason, when no
+    /// connection is held any more.
+    ConnectionsClosed {
+        /// How many.
+        connections: usize,
+        /// Why.
+        why: HoldFailure,
+    },
     /// A change for the audit log; only with [`crate::Settings::audits`].
     Audit(AuditEntry),
     /// Entries of the audit log were lost, because the shell did not take them.
@@ -176,6 +194,29 @@ impl Notice {
             count: sessions.len(),
         })
     }
+}
+
+/// Why a connection was not kept through a change of leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
+#[non_exhaustive]
+pub enum HoldFailure {
+    /// The connection's deadline came.
+    #[error("this server was without a leader for too much of the session timeout")]
+    Timeout,
+    /// A snapshot does not show what became of requests.
+    #[error("this server caught up from a snapshot, which does not show the outcomes of requests")]
+    Snapshot,
+    /// A refusal or a session's move was lost, or an observer's requests may still be on their way.
+    #[error("the outcome of a request cannot be determined")]
+    UnknownOutcome,
+    /// A leader is not known to have logged the moves of sessions.
+    #[error(
+        "a leader runs an older version, has vivarium.holdConnections=false, or was replaced too soon to tell"
+    )]
+    UnsupportedLeader,
+    /// The server was removed from the ensemble or became read-only, or its disk has stalled.
+    #[error("this server no longer accepts writes")]
+    NotServing,
 }
 
 /// Why a client cannot be served.

@@ -7,6 +7,7 @@
 mod commands;
 mod compat;
 mod endpoints;
+mod holding;
 mod hooks;
 mod inspect;
 mod members;
@@ -30,7 +31,7 @@ use crate::endpoints::Endpoints;
 use crate::io::{Input, Output};
 use crate::leader::{self, Leader, Submission};
 use crate::migration::Migrator;
-use crate::notice::Notice;
+use crate::notice::{HoldFailure, Notice};
 use crate::order::{self, Order};
 use crate::report::{Mode, Report};
 use crate::state::{self, State};
@@ -45,7 +46,7 @@ use wal::{Directory, Finding, FreeSpace};
 use zab_core::io::Input as ZabInput;
 use zab_core::{Role, Zab};
 use zab_node::links::Links;
-use zk_types::{Instant, Membership, WallTime, mutant};
+use zk_types::{Instant, Membership, WallTime};
 
 /// One whole server, as a state machine. The crate's front page describes how to drive it.
 #[derive(Clone)]
@@ -64,6 +65,8 @@ pub struct Replica {
     zab_rests: bool,
     migrator: Option<Migrator>,
     role: Role,
+    /// See [`crate::Settings::holds_connections`].
+    holds_connections: bool,
     /// Whether followers may feed observers.
     has_observer_masters: bool,
     /// What `zab` is started with, apart from what it finds on the disk.
@@ -200,6 +203,7 @@ impl Replica {
             self.clients.next_deadline(),
             self.leader.next_deadline(),
             self.order.awaits_turn().then_some(self.now),
+            self.order.hold_deadline(),
             self.dismisses_at,
         ]
         .into_iter()
@@ -255,19 +259,19 @@ impl Replica {
         self.links.on_timeout(now);
         self.endpoints.on_timeout(now);
         self.clients.on_timeout(now);
+        self.order.close_overdue(now);
         self.carry();
         let (order, mut view) = self.order();
         order.begin_turn(&mut view);
         if self.leader.leads() || self.clients.has_touched(now) {
-            let order = &self.order;
-            let sessions = self.clients.take_touched(now, |conn| order.is_read(conn));
-            if mutant!("touches-kept-back", true, self.leader.leads()) && !sessions.is_empty() {
-                self.ask_leader(ToLeader::Touched { sessions });
-            }
+            self.report_sessions();
         }
         let zab = &self.zab;
         self.clients
             .serve_readers_if_due(now, || zab.summary().standing);
+        if self.clients.mode() == Mode::ReadOnly {
+            self.order.close_held(HoldFailure::NotServing);
+        }
         if self.leader.leads() && !self.zab.hears_a_quorum(now) {
             // Without a quorum the leader does not hear the sessions of its followers either.
             self.leader.postpone_expiry(now + self.config.tick);
@@ -388,6 +392,9 @@ impl Replica {
                 }
                 self.ask_leader(question);
             }
+            order::Effect::Resubmit(conn, request) => self.resubmit(conn, request),
+            order::Effect::Reopen(conn) => self.clients.reopen(self.now, conn),
+            order::Effect::HoldEnded => self.audit_abandoned(),
             order::Effect::Refused(tag) => self.audit.on_refused(tag),
             order::Effect::Sync(tag) if self.is_hosted() => {
                 let migrator = self.migrator.as_mut().expect("the server is migrating");
@@ -472,6 +479,7 @@ impl Replica {
             state::Effect::Zab(input) => self.work.push_back(Work::Zab(input)),
             state::Effect::Founded(foundation) => self.on_founded(foundation),
             state::Effect::Replaced => {
+                self.order.on_state_replaced();
                 if self.clients.mode() == Mode::ReadOnly {
                     self.order.end_term();
                 }

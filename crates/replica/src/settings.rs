@@ -78,6 +78,10 @@ pub struct Settings {
     /// client. True by default, and false in recordings of earlier releases.
     #[serde(default)]
     pub applies_ahead_of_disk: bool,
+    /// Whether client connections stay open through a change of leader (`vivarium.holdConnections`); on by default. It takes
+    /// effect only under leaders that have it on too.
+    #[serde(default)]
+    pub holds_connections: bool,
 }
 
 fn observer_snapshots_default() -> NonZeroUsize {
@@ -115,6 +119,7 @@ impl From<Config> for Settings {
             root_age: 0,
             failover_timeout: Some(Duration::from_secs(1)),
             applies_ahead_of_disk: true,
+            holds_connections: true,
         }
     }
 }

@@ -36,6 +36,8 @@ pub struct OrderCounts {
     pub sent: u64,
     pub response_bytes: u64,
     pub large_rejected: u64,
+    pub held: u64,
+    pub held_closed: u64,
     pub watch_gaps: u64,
     pub responses: Sizes,
     pub latency: Latency,

@@ -111,6 +111,16 @@ impl Expiry {
         }
     }
 
+    /// Restarts the timeout of a known session at `now`, and raises it to `timeout_ms` milliseconds
+    /// if it is shorter.
+    pub fn extend(&mut self, id: SessionId, timeout_ms: i32, now: Instant) {
+        if let Some(&slot) = self.index.get(&id) {
+            let timeout_micros = &mut self.slots[at(slot)].timeout_micros;
+            *timeout_micros = (u64::try_from(timeout_ms).unwrap_or(0) * 1_000).max(*timeout_micros);
+            self.touch(id, now);
+        }
+    }
+
     /// Restarts the session's timeout at `now`. Returns whether the session is live, that is,
     /// neither unknown nor closing.
     pub fn touch(&mut self, id: SessionId, now: Instant) -> bool {

@@ -4,8 +4,8 @@ mod messages;
 mod repeats;
 
 use messages::{
-    UNDESCRIBED, expired_sentence, expired_sentences, finding_level, need_sentence, note_sentence,
-    quota_sentence, role_sentence, servers, unproven_sentence, unserved_sentence,
+    UNDESCRIBED, counted, expired_sentence, expired_sentences, finding_level, need_sentence,
+    note_sentence, quota_sentence, role_sentence, servers, unproven_sentence, unserved_sentence,
 };
 use repeats::{Kinds, seldom};
 use replica::{FileUpdate, Migration, Notice, PeerPort, is_old_server};
@@ -107,6 +107,24 @@ impl History {
             }
             Notice::SessionsExpired { first, count } => {
                 (Level::Info, expired_sentence(first, *count))
+            }
+            Notice::ConnectionsKept {
+                connections,
+                resubmitted,
+                waited,
+            } => {
+                let text = format!(
+                    "kept {} open during {} ms without a leader, and resubmitted {}",
+                    counted(*connections, "client connection"),
+                    waited.as_millis(),
+                    counted(*resubmitted, "write")
+                );
+                (Level::Info, text)
+            }
+            Notice::ConnectionsClosed { connections, why } => {
+                let connections = counted(*connections, "client connection");
+                let text = format!("closed {connections} after losing its leader: {why}");
+                (Level::Warn, text)
             }
             // Both go to the audit log, if `audit.enable=true`.
             Notice::Audit(_) | Notice::AuditLost { .. } => {

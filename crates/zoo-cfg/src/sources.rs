@@ -8,6 +8,7 @@ use crate::observer_port::observer_port;
 use crate::peer_auth::peer_auth_rules;
 use crate::settings::shown;
 use crate::text::misunderstood_path;
+use crate::values::strict_boolean;
 use crate::{
     AdminPort, AuditSettings, Class, ConfigError, Define, EncryptionSettings, KerberosSettings,
     MetricsPort, Origin, PeerKerberosSettings, PropertiesError, Property, ServerConfig, Settings,
@@ -48,6 +49,8 @@ pub struct Configured {
     pub observer_snapshots_max: Option<u32>,
     /// The silence after which a leader is replaced; `None` if only `syncLimit` applies (`vivarium.failoverTimeout`).
     pub failover_timeout: Option<Duration>,
+    /// Whether client connections stay open through an election (`vivarium.holdConnections`).
+    pub holds_connections: bool,
     /// The key to which clients prove who they are by Kerberos.
     pub kerberos: Option<KerberosSettings>,
     /// Where the audit log goes; `None` without one.
@@ -115,6 +118,7 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
     let observer_port = observer_port(&settings).map_err(wrong)?;
     let kerberos = KerberosSettings::build(&settings, &read).map_err(wrong)?;
     let audit = AuditSettings::build(&settings).map_err(wrong)?;
+    let holds_connections = strict_boolean(&settings, "vivarium.holdConnections").map_err(wrong)?;
     let tries = settings.count("electionPortBindRetry");
     let metrics = MetricsPort::build(&settings, &mut warnings).map_err(wrong)?;
     let admin = AdminPort::build(&settings, &mut warnings).map_err(wrong)?;
@@ -132,6 +136,7 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
         observer_port,
         observer_snapshots_max: settings.count("leader.maxConcurrentSnapSyncs"),
         failover_timeout: failover_timeout(&settings).map_err(wrong)?,
+        holds_connections: holds_connections != Some(false),
         kerberos,
         audit,
         path: match arguments {

@@ -4,7 +4,7 @@
 //! Source: `operations.md` §11; Apache `AuditHelper.java`.
 
 use crate::audit_entry::{AuditEntry, AuditResult};
-use crate::between::{ForwardedRequest, RequestTag, TTL_NODES};
+use crate::between::{ForwardedRequest, REJOIN, RequestTag, TTL_NODES};
 use crate::notice::Notice;
 use alloc::borrow::ToOwned;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -65,7 +65,7 @@ impl Audit {
             opcode @ TTL_NODES.. => opcode - TTL_NODES,
             opcode => opcode,
         };
-        if !self.is_on || opcode == OpCode::CreateSession.code() {
+        if !self.is_on || [OpCode::CreateSession.code(), REJOIN].contains(&opcode) {
             return;
         }
         let asked = Asked {
@@ -119,10 +119,11 @@ impl Audit {
         }
     }
 
-    /// The term is over, and the outcome of its requests stays unknown.
-    pub(crate) fn end_term(&mut self) {
-        for asked in core::mem::take(&mut self.asked).into_values() {
-            self.tell(&asked, None, AuditResult::Invoked);
+    /// The outcome of the requests that are no longer awaited stays unknown.
+    pub(crate) fn drop_abandoned(&mut self, is_awaited: impl Fn(RequestTag) -> bool) {
+        let tags = self.asked.keys().copied();
+        for tag in tags.filter(|tag| !is_awaited(*tag)).collect::<Vec<_>>() {
+            self.on_dropped(tag);
         }
     }
 

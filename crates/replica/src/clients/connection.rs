@@ -64,6 +64,8 @@ pub(super) enum Phase {
 pub(super) struct Opening {
     pub(super) session: SessionId,
     pub(super) timeout_ms: i32,
+    /// Whether the session is created, and not resumed.
+    pub(super) is_new: bool,
     /// Whether the answer carries the read-only byte.
     pub(super) read_only: Option<bool>,
 }

@@ -83,6 +83,11 @@ impl Connections {
         self.all.iter().map(|(_, connection)| connection)
     }
 
+    /// All connections in no order.
+    pub(super) fn iter_unordered(&self) -> impl Iterator<Item = &Connection> {
+        self.all.iter_unordered().map(|(_, connection)| connection)
+    }
+
     /// All connections in no order, to change.
     pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Connection> {
         self.all.values_mut()

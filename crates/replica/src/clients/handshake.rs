@@ -72,6 +72,7 @@ impl Clients {
             let opening = Opening {
                 session,
                 timeout_ms,
+                is_new: true,
                 read_only: request.read_only.map(|_| false),
             };
             self.open_session(now, conn, opening);
@@ -84,6 +85,15 @@ impl Clients {
     pub(crate) fn on_opened(&mut self, now: Instant, conn: ConnId) {
         if let Some(opening) = self.opening_of(conn) {
             self.welcome(now, conn, opening);
+        }
+    }
+
+    /// The leader that a connection asked for its session is gone: asks the new one.
+    pub(crate) fn reopen(&mut self, now: Instant, conn: ConnId) {
+        match self.opening_of(conn) {
+            Some(opening) if opening.is_new => self.open_session(now, conn, opening),
+            Some(opening) => self.revalidate(now, conn, opening),
+            None => {}
         }
     }
 
@@ -188,8 +198,14 @@ impl Clients {
         let opening = Opening {
             session,
             timeout_ms,
+            is_new: false,
             read_only,
         };
+        self.revalidate(now, conn, opening);
+    }
+
+    fn revalidate(&mut self, now: Instant, conn: ConnId, opening: Opening) {
+        let (session, timeout_ms) = (opening.session, opening.timeout_ms);
         self.connections.set_phase(conn, Phase::Opening(opening));
         let scope = self.rights_of(session).scope();
         if scope == Scope::Local {
@@ -234,6 +250,7 @@ impl Clients {
         let opening = Opening {
             session,
             timeout_ms,
+            is_new: request.session == SessionId::NONE,
             read_only: Some(true),
         };
         self.welcome(now, conn, opening);
@@ -245,6 +262,7 @@ impl Clients {
             session,
             timeout_ms,
             read_only,
+            ..
         } = opening;
         self.connections.set_phase(conn, Phase::Open { session });
         if let Some(connection) = self.connections.get_mut(conn) {

@@ -55,7 +55,7 @@ impl Clients {
         }
     }
 
-    /// The role is another one: whoever was served before has been turned away.
+    /// The role is another one: whoever was served before is held, or has been turned away.
     pub(crate) fn on_role(&mut self, now: Instant, role: Role) {
         if self.mode() == Mode::Open {
             self.touches.clear();

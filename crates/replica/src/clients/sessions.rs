@@ -4,6 +4,7 @@
 //! of it when it first wants an ephemeral node. Source: `client-protocol.md` §2.8.
 
 use super::Clients;
+use super::connection::Phase;
 use super::service::Service;
 use crate::api::{ConnId, Reading};
 use crate::between::{ForwardedRequest, RequestTag, ToLeader};
@@ -11,7 +12,8 @@ use crate::report::SessionSet;
 use crate::request::SessionRights;
 use crate::rules::LocalSessions;
 use alloc::vec::Vec;
-use session::Bucket;
+use core::time::Duration;
+use session::{Bucket, Sessions};
 use zk_types::{Instant, SessionId, Txn, TxnHeader};
 
 impl Clients {
@@ -28,6 +30,26 @@ impl Clients {
     /// Whether this server has a local session, or has announced it.
     pub(crate) fn knows_local(&self, session: SessionId) -> bool {
         self.locals.knows(session)
+    }
+
+    /// Whether a session is local, and not announced.
+    pub(crate) fn is_local(&self, session: SessionId) -> bool {
+        self.locals.contains(session)
+    }
+
+    /// The connections that have or await a session, each with the shortest timeout that a leader may go by: a new
+    /// leader knows only the one that the session was created with.
+    pub(crate) fn timeouts(&self, sessions: &Sessions) -> impl Iterator<Item = (ConnId, Duration)> {
+        self.connections.iter_unordered().filter_map(|connection| {
+            let (session, granted_ms) = match connection.phase {
+                Phase::Greeting { .. } => return None,
+                Phase::Opening(opening) => (opening.session, opening.timeout_ms),
+                Phase::Open { session } => (session, connection.timeout_ms),
+            };
+            let created_ms = sessions.timeout_ms(session).unwrap_or(granted_ms);
+            let timeout_ms = u64::try_from(granted_ms.min(created_ms)).unwrap_or(0);
+            Some((connection.conn, Duration::from_millis(timeout_ms)))
+        })
     }
 
     /// How many sessions are local.

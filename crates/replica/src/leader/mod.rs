@@ -1,10 +1,11 @@
 //! What only a leader does: requests become transactions, sessions expire, containers are reaped.
 //!
-//! `submit.rs` makes transactions, `reconfig.rs` judges requests to change the members, and `reaper.rs`
-//! paces how containers go.
+//! `submit.rs` makes transactions, `sessions.rs` resumes and renews sessions, `reconfig.rs` judges requests to change the
+//! members, and `reaper.rs` paces how containers go.
 
 mod reaper;
 mod reconfig;
+mod sessions;
 mod submit;
 
 pub(crate) use submit::{Basis, Submission};
@@ -19,7 +20,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use reaper::Reaper;
 use session::{Expiry, Owners, Sessions};
-use zk_types::{Bytes, Instant, Membership, ServerId, Txn, TxnHeader, WallTime, Zxid};
+use zk_types::{Bytes, Epoch, Instant, Membership, ServerId, Txn, TxnHeader, WallTime, Zxid};
 use znode_tree::{Pending, Tree};
 
 /// Bytes of proposals that may wait for this server's disk, as a multiple of what may wait for a
@@ -48,6 +49,8 @@ struct Term {
     proposed_bytes: usize,
     expiry: Expiry,
     owners: Owners,
+    /// The epoch since which all leaders have logged the moves of sessions; `None` if this one does not.
+    logged_since: Option<Epoch>,
     reaper: Reaper,
     /// Nothing expires before: what clients said while this server was not running must be read
     /// first.
@@ -110,7 +113,12 @@ impl Leader {
     }
 
     /// This server leads from now on: sessions have their full timeout, and no owner yet.
-    pub(crate) fn begin_term(&mut self, now: Instant, sessions: &Sessions) {
+    pub(crate) fn begin_term(
+        &mut self,
+        now: Instant,
+        sessions: &Sessions,
+        logged_since: Option<Epoch>,
+    ) {
         let mut expiry = Expiry::new(self.config.tick, now);
         expiry.restart_all(sessions, now);
         self.term = Some(Term {
@@ -119,6 +127,7 @@ impl Leader {
             proposed_bytes: 0,
             expiry,
             owners: Owners::new(),
+            logged_since,
             reaper: Reaper::new(self.config.reaper, now),
             expire_from: now,
             renew_effort_at: now,

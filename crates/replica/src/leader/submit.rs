@@ -2,7 +2,7 @@
 
 use super::{Effect, Leader, Proposed, Term, cost, reconfig};
 use crate::between::{
-    ForwardedRequest, FromLeader, RESTORE, RequestTag, Scope, TTL_NODES, Verdict, WireRefusal,
+    ForwardedRequest, FromLeader, REJOIN, RESTORE, RequestTag, Scope, TTL_NODES, WireRefusal,
     decode,
 };
 use crate::envelope::{self, Origin};
@@ -18,7 +18,7 @@ use zk_types::{
     CreateOp, ErrorCode, Instant, Membership, Op, ServerId, SessionId, Txn, TxnHeader, WallTime,
     Zxid,
 };
-use znode_tree::{EphemeralRight, Refusal, Requester, RestoreStep, Tree};
+use znode_tree::{EphemeralRight, Pending, Refusal, Requester, RestoreStep, Tree};
 
 /// How often requests may have many nodes looked at.
 const EFFORT_RENEWED: Duration = Duration::from_secs(1);
@@ -66,7 +66,33 @@ pub(crate) struct Basis<'b> {
     pub(crate) is_local: &'b dyn Fn(SessionId) -> bool,
 }
 
+impl Basis<'_> {
+    /// The last record that was proposed.
+    pub(super) fn last(&self) -> Zxid {
+        Zxid(self.next.0 - 1)
+    }
+}
+
 impl Leader {
+    /// The refusal that any leader would give to a write of a live session, if it came next in this tree. `None` if the
+    /// write would succeed, or if that depends on more than the tree.
+    pub(crate) fn refusal_of(
+        &self,
+        request: &ForwardedRequest,
+        tree: &Tree,
+        moment: (Zxid, WallTime),
+    ) -> Option<Refusal> {
+        if request.opcode == OpCode::Reconfig.code() {
+            return None;
+        }
+        let (op, ttl_nodes) = match operation_of(request, self.config.frame_bytes_max) {
+            Ok(decoded) => decoded,
+            Err(code) => return Some(Refusal::Error(code)),
+        };
+        let (pending, requester) = (&mut Pending::new(), requester_of(request, Ok(())));
+        prepare(tree, pending, &requester, moment, (&op, ttl_nodes)).err()
+    }
+
     /// Makes a transaction of a request, or refuses it.
     pub(crate) fn submit(&mut self, submission: Submission, basis: &Basis<'_>) {
         if self.term.is_none() {
@@ -86,63 +112,18 @@ impl Leader {
                 timeout_ms,
                 scope,
             } => {
-                let verdict = match scope {
-                    Scope::Global => self.revalidate(from, session, timeout_ms, basis.now),
-                    Scope::Local => Verdict::Valid,
-                };
-                let after = match verdict {
-                    Verdict::Valid => self.last_change_of(session).unwrap_or(basis.applied),
-                    Verdict::Expired => Zxid(basis.next.0 - 1),
-                };
-                let answer = FromLeader::Revalidated {
-                    tag,
-                    verdict,
-                    after,
-                };
-                self.tell(from, answer);
+                let origin = Origin { server: from, tag };
+                self.revalidate(origin, (session, timeout_ms), scope, basis);
             }
         }
     }
 
-    fn term(&mut self) -> &mut Term {
+    pub(super) fn term(&mut self) -> &mut Term {
         self.term.as_mut().expect("only a leader is asked")
     }
 
-    fn tell(&mut self, to: ServerId, answer: FromLeader) {
+    pub(super) fn tell(&mut self, to: ServerId, answer: FromLeader) {
         self.effects.push_back(Effect::Tell(to, answer));
-    }
-
-    fn revalidate(
-        &mut self,
-        from: ServerId,
-        session: SessionId,
-        timeout_ms: i32,
-        now: Instant,
-    ) -> Verdict {
-        self.counts.sessions_judged += 1;
-        let term = self.term();
-        let is_live = term.expiry.liveness(session) == Liveness::Live;
-        if zk_types::mutant!("open-session-refused", !is_live, true) {
-            return Verdict::Expired;
-        }
-        term.expiry.track(session, timeout_ms, now);
-        let before = term.owners.owner(session);
-        zk_types::mutant!(
-            "move-does-not-change-the-owner",
-            term.owners.set(session, from),
-            ()
-        );
-        if let Some(before) = before.filter(|&before| before != from) {
-            self.tell(before, FromLeader::Moved { session });
-        }
-        Verdict::Valid
-    }
-
-    /// The last record that a session asked for, if it is not applied yet.
-    fn last_change_of(&mut self, session: SessionId) -> Option<Zxid> {
-        let mut proposed = self.term().proposed.iter().rev();
-        let last = proposed.find(|proposed| proposed.header.session == session);
-        last.map(|last| last.header.zxid)
     }
 
     fn submit_request(&mut self, from: ServerId, request: &ForwardedRequest, basis: &Basis<'_>) {
@@ -156,18 +137,11 @@ impl Leader {
         if request.opcode == RESTORE {
             return self.submit_restoration(origin, &request.body, basis);
         }
-        let bytes_max = self.config.frame_bytes_max;
-        let (opcode, ttl_nodes) = match request.opcode {
-            opcode @ TTL_NODES.. => (opcode - TTL_NODES, true),
-            opcode => (opcode, false),
-        };
-        let op = OpCode::from_code(opcode)
-            .ok_or(ErrorCode::Unimplemented)
-            .and_then(|opcode| {
-                decode_op(opcode, &request.body, bytes_max).map_err(|_| ErrorCode::MarshallingError)
-            });
-        let op = match op {
-            Ok(op) => op,
+        if request.opcode == REJOIN {
+            return self.rejoin(origin, &request.body, basis);
+        }
+        let (op, ttl_nodes) = match operation_of(request, self.config.frame_bytes_max) {
+            Ok(decoded) => decoded,
             Err(code) => return self.refuse(origin, basis, &Refusal::Error(code)),
         };
         let session_check = match op {
@@ -203,15 +177,7 @@ impl Leader {
             zxid: basis.next,
             time: basis.wall,
         };
-        let requester = Requester {
-            session: request.session,
-            identities: &request.identities,
-            session_check,
-            ephemerals: match request.scope {
-                Scope::Global => EphemeralRight::Granted,
-                Scope::Local => EphemeralRight::Denied,
-            },
-        };
+        let requester = requester_of(request, session_check);
         self.propose(origin, header, &requester, (&op, ttl_nodes), basis);
     }
 
@@ -353,14 +319,8 @@ impl Leader {
             term.pending.renew_effort();
             term.renew_effort_at = basis.now + EFFORT_RENEWED;
         }
-        let (zxid, time) = (header.zxid, header.time);
-        let (tree, pending) = (basis.tree, &mut term.pending);
-        let prepared = if ttl_nodes {
-            tree.prepare_with_ttl_nodes(pending, requester, zxid, time, op)
-        } else {
-            tree.prepare(pending, requester, zxid, time, op)
-        };
-        match prepared {
+        let (pending, moment) = (&mut term.pending, (header.zxid, header.time));
+        match prepare(basis.tree, pending, requester, moment, (op, ttl_nodes)) {
             Ok(txn) => self.propose_prepared(origin, header, txn, basis.now),
             Err(refusal) => {
                 self.count_quota_refusal(op, &refusal, basis.tree);
@@ -369,7 +329,13 @@ impl Leader {
         }
     }
 
-    fn propose_prepared(&mut self, origin: Origin, header: TxnHeader, txn: Txn, at: Instant) {
+    pub(super) fn propose_prepared(
+        &mut self,
+        origin: Origin,
+        header: TxnHeader,
+        txn: Txn,
+        at: Instant,
+    ) {
         let term = self.term.as_mut().expect("only a leader proposes");
         let payload = envelope::seal(origin, &header, &txn, &mut term.scratch);
         term.proposed_bytes += cost(&payload);
@@ -410,14 +376,53 @@ impl Leader {
     }
 
     /// Refuses a request: it takes no zxid, and is answered after everything before it.
-    fn refuse(&mut self, origin: Origin, basis: &Basis<'_>, refusal: &Refusal) {
+    pub(super) fn refuse(&mut self, origin: Origin, basis: &Basis<'_>, refusal: &Refusal) {
         if origin.tag != RequestTag::NONE {
             let refused = FromLeader::Refused {
                 tag: origin.tag,
                 refusal: WireRefusal::from(refusal),
-                after: Zxid(basis.next.0 - 1),
+                after: basis.last(),
             };
             self.tell(origin.server, refused);
         }
+    }
+}
+
+/// The operation of a request, and whether it may create TTL nodes.
+#[inline]
+fn operation_of(request: &ForwardedRequest, bytes_max: usize) -> Result<(Op<'_>, bool), ErrorCode> {
+    let (opcode, ttl_nodes) = match request.opcode {
+        opcode @ TTL_NODES.. => (opcode - TTL_NODES, true),
+        opcode => (opcode, false),
+    };
+    let opcode = OpCode::from_code(opcode).ok_or(ErrorCode::Unimplemented)?;
+    let op = decode_op(opcode, &request.body, bytes_max);
+    Ok((op.map_err(|_| ErrorCode::MarshallingError)?, ttl_nodes))
+}
+
+fn requester_of(request: &ForwardedRequest, session_check: Result<(), ErrorCode>) -> Requester<'_> {
+    Requester {
+        session: request.session,
+        identities: &request.identities,
+        session_check,
+        ephemerals: match request.scope {
+            Scope::Global => EphemeralRight::Granted,
+            Scope::Local => EphemeralRight::Denied,
+        },
+    }
+}
+
+#[inline]
+fn prepare(
+    tree: &Tree,
+    pending: &mut Pending,
+    requester: &Requester<'_>,
+    (zxid, time): (Zxid, WallTime),
+    (op, ttl_nodes): (&Op<'_>, bool),
+) -> Result<Txn, Refusal> {
+    if ttl_nodes {
+        tree.prepare_with_ttl_nodes(pending, requester, zxid, time, op)
+    } else {
+        tree.prepare(pending, requester, zxid, time, op)
     }
 }

@@ -30,6 +30,9 @@ impl Order {
         after: Zxid,
         view: &mut View<'_>,
     ) {
+        if self.leadership.awaits(tag) {
+            return self.on_rejoin_refused();
+        }
         let due = (after, Due::Refusal(tag, refusal));
         self.outcomes.due.push_back(due);
         self.answer_due(view);
@@ -112,7 +115,7 @@ impl Order {
         }
         let tag = RequestTag(tag.0);
         let Some(conn) = self.outcomes.settle(tag) else {
-            return;
+            return self.on_confirmed(tag, view);
         };
         let line = self.lines.get_mut(conn);
         let line = line.expect("what a connection awaits goes with it");
@@ -156,6 +159,7 @@ impl Order {
                 let is_unheard = || self.outcomes.conn_of(*tag).is_none();
                 mutant!("refusal-by-a-deposed-leader", is_confirmed, true) || is_unheard()
             }
+            Due::Rejoined(_) => is_confirmed,
             Due::Expired(_) => false,
         }
     }
@@ -164,6 +168,7 @@ impl Order {
         match statement {
             Due::Refusal(tag, refusal) => self.answer_refused(tag, &refusal, view),
             Due::Expired(conn) => self.effects.push_back(Effect::Expired(conn)),
+            Due::Rejoined(tag) => self.on_confirmed(tag, view),
             Due::Reads(conn) => {
                 if let Some(line) = self.lines.get_mut(conn) {
                     line.own_writes = OwnWrites::Applied;
@@ -251,7 +256,7 @@ impl Order {
             let is_due = line.queue.front().is_some_and(|entry| match entry.waiting {
                 Waiting::Turn { .. } => !waits && !line.holds_reads_back(),
                 Waiting::Synced { .. } | Waiting::Refused { .. } | Waiting::Answered { .. } => true,
-                Waiting::Write { .. } | Waiting::Sync { .. } => false,
+                Waiting::Write(_) | Waiting::Sync { .. } => false,
             });
             if !is_due {
                 if waits {
@@ -317,7 +322,7 @@ impl Order {
                 };
                 (after, applied)
             }
-            Waiting::Write { .. } | Waiting::Sync { .. } => unreachable!("neither is due"),
+            Waiting::Write(_) | Waiting::Sync { .. } => unreachable!("neither is due"),
         };
         self.count_answer(conn, (entry.xid, entry.op), entry.received, view.now, zxid);
         self.after_answer(conn, after);
@@ -416,7 +421,13 @@ impl Order {
     pub(super) fn after_answer(&mut self, conn: ConnId, after: AfterAnswer) {
         match after {
             AfterAnswer::KeepOpen => self.lines.mark_unflushed(conn),
-            AfterAnswer::Close => self.close(conn),
+            AfterAnswer::Close => {
+                let line = self.lines.get_mut(conn);
+                match line.and_then(|line| line.held.as_mut()) {
+                    Some(held) => held.is_finished = true,
+                    None => self.close(conn),
+                }
+            }
         }
     }
 }

@@ -42,6 +42,11 @@ impl Uncertain {
         needs
     }
 
+    /// The sync under way will not be answered.
+    pub(super) fn forget_sync(&mut self) {
+        self.asked = None;
+    }
+
     /// The sync is done. Says how many statements are certain by that: later statements are not.
     pub(super) fn on_sync_done(&mut self) -> usize {
         self.asked.take().unwrap_or(0)

@@ -3,14 +3,14 @@
 use super::cost::ReadCost;
 use super::reads::keeper::Extensions;
 use crate::api::ConnId;
-use crate::between::RequestTag;
+use crate::between::{ForwardedRequest, RequestTag};
 use crate::report::Answers;
 use crate::request::{AfterAnswer, Backlog};
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use zk_proto::{OpCode, RequestHeader, Xid};
-use zk_types::{ErrorCode, Identity, Instant, SessionId, Zxid};
+use zk_types::{Epoch, ErrorCode, Identity, Instant, ServerId, SessionId, Zxid, mutant};
 
 /// Bytes a client may leave unread before its requests wait.
 pub(super) const UNSENT_BYTES_MAX: usize = 4 << 20;
@@ -50,8 +50,23 @@ pub(super) struct Line {
     pub(super) own_writes: OwnWrites,
     pub(super) cost: ReadCost,
     pub(super) answers: Answers,
+    /// The time of the last answer that `crst` has removed from `answers`.
+    pub(super) answered_before_reset: Instant,
     /// Whether the answer to the client's first frame has left.
     pub(super) is_greeted: bool,
+    /// Set while the connection waits for the next leader.
+    pub(super) held: Option<Held>,
+}
+
+/// The state of a connection that waits for the next leader.
+#[derive(Clone, Copy)]
+pub(super) struct Held {
+    pub(super) until: Instant,
+    /// The epoch in which it was last served, and where its requests went.
+    pub(super) epoch: Epoch,
+    pub(super) upstream: Option<ServerId>,
+    /// Whether its last reply is in the buffer, so that it closes as soon as it is released.
+    pub(super) is_finished: bool,
 }
 
 /// Whether the writes that the session sent over earlier connections are applied here.
@@ -76,8 +91,8 @@ pub(super) struct Entry {
 /// What a request waits for.
 #[derive(Clone)]
 pub(super) enum Waiting {
-    /// The transaction, or the refusal of the leader.
-    Write { tag: RequestTag },
+    /// The transaction, or the refusal of the leader. The request is kept in case the leader is lost.
+    Write(ForwardedRequest),
     /// The leader's confirmation that earlier writes are applied here; then the path is echoed.
     Sync { tag: RequestTag, body: Vec<u8> },
     /// The answers before the sync; earlier writes are applied.
@@ -123,7 +138,9 @@ impl Line {
             own_writes: OwnWrites::Applied,
             cost: ReadCost::default(),
             answers: Answers::default(),
+            answered_before_reset: Instant::ZERO,
             is_greeted: false,
+            held: None,
         }
     }
 
@@ -133,7 +150,8 @@ impl Line {
         let queue_max = if is_overloaded { 1 } else { QUEUE_MAX };
         let (throttled, throttled_bytes) = backlog.throttled;
         let identity_bytes = self.queue.len() * backlog.identity_bytes;
-        self.may_be_followed()
+        !self.is_held()
+            && self.may_be_followed()
             && self.queue.len() + throttled < queue_max
             && self.queued_bytes + identity_bytes + throttled_bytes < QUEUE_BYTES_MAX
             && self.unread_bytes() < UNSENT_BYTES_MAX
@@ -141,7 +159,34 @@ impl Line {
 
     /// Whether a request that waited for others may be taken now.
     pub(super) fn has_room_for_throttled(&self) -> bool {
-        self.may_be_followed() && self.queue.len() < QUEUE_MAX
+        !self.is_held() && self.may_be_followed() && self.queue.len() < QUEUE_MAX
+    }
+
+    /// Whether the connection waits for the next leader, so that nothing is read from it or sent to it.
+    pub(super) fn is_held(&self) -> bool {
+        let is_held = self.held.is_some();
+        mutant!(
+            "ping-answered-while-holding",
+            is_held,
+            is_held && !self.queue.is_empty()
+        )
+    }
+
+    /// When the client was last answered.
+    pub(super) fn answered_at(&self) -> Instant {
+        self.answers.last_at.max(self.answered_before_reset)
+    }
+
+    /// The writes without an outcome, in order.
+    pub(super) fn writes(&self) -> impl Iterator<Item = &ForwardedRequest> {
+        self.queue.iter().filter_map(|entry| match &entry.waiting {
+            Waiting::Write(request) => Some(request),
+            Waiting::Sync { .. }
+            | Waiting::Synced { .. }
+            | Waiting::Turn { .. }
+            | Waiting::Refused { .. }
+            | Waiting::Answered { .. } => None,
+        })
     }
 
     /// Whether a read is held back: a write that is taken now could be applied before it.
@@ -166,7 +211,7 @@ impl Line {
     /// Whether no write is under way whose change a waiting read must not see.
     pub(super) fn may_read_later(&self) -> bool {
         let is_change =
-            |entry: &Entry| matches!(entry.waiting, Waiting::Write { .. } | Waiting::Sync { .. });
+            |entry: &Entry| matches!(entry.waiting, Waiting::Write(_) | Waiting::Sync { .. });
         !self.queue.iter().any(is_change)
     }
 
@@ -177,7 +222,7 @@ impl Line {
         self.queue.back().is_none_or(|last| match last.waiting {
             Waiting::Sync { .. } => false,
             Waiting::Answered { after, .. } => after == AfterAnswer::KeepOpen && !closes(last.op),
-            Waiting::Write { .. }
+            Waiting::Write(_)
             | Waiting::Synced { .. }
             | Waiting::Turn { .. }
             | Waiting::Refused { .. } => !closes(last.op),
@@ -227,7 +272,7 @@ impl Line {
     pub(super) fn take_next_write(&mut self, wanted: RequestTag) -> Option<Entry> {
         let is_next = self.unread_bytes() <= UNREAD_BYTES_MAX
             && self.queue.front().is_some_and(
-                |entry| matches!(entry.waiting, Waiting::Write { tag } if tag == wanted),
+                |entry| matches!(&entry.waiting, Waiting::Write(request) if request.tag == wanted),
             );
         let entry = if is_next {
             self.queue.pop_front()
@@ -241,7 +286,9 @@ impl Line {
     /// The waiting request with a tag, if this connection has it.
     pub(super) fn waiting_for(&mut self, wanted: RequestTag) -> Option<&mut Entry> {
         self.queue.iter_mut().find(|entry| match entry.waiting {
-            Waiting::Write { tag } | Waiting::Sync { tag, .. } => tag == wanted,
+            Waiting::Write(ForwardedRequest { tag, .. }) | Waiting::Sync { tag, .. } => {
+                tag == wanted
+            }
             Waiting::Synced { .. }
             | Waiting::Turn { .. }
             | Waiting::Refused { .. }

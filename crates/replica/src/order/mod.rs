@@ -2,12 +2,14 @@
 //! it, and answers leave in the order of the requests. Events take their place between the answers.
 //!
 //! `requests.rs` takes requests, `answers.rs` gives their answers, `sending.rs` hands both answers and
-//! events to the sockets.
+//! events to the sockets, and `hold.rs` keeps connections through a change of leader.
 
 mod answers;
 mod certainty;
 mod cost;
 mod descendants;
+mod hold;
+mod leadership;
 mod line;
 mod lines;
 mod outcomes;
@@ -28,6 +30,8 @@ use alloc::vec::Vec;
 use certainty::Uncertain;
 use cost::TurnCost;
 use descendants::Descendants;
+use hold::Hold;
+use leadership::Leadership;
 use line::Line;
 use lines::Lines;
 use outcomes::Outcomes;
@@ -50,6 +54,8 @@ pub(crate) struct Order {
     lines: Lines,
     outcomes: Outcomes,
     uncertain: Uncertain,
+    leadership: Leadership,
+    hold: Hold,
     cost: TurnCost,
     /// One at a time, because of its memory.
     descendants: Option<Descendants>,
@@ -64,6 +70,12 @@ pub(crate) enum Effect {
     World(Output),
     /// Of the leader.
     Ask(ToLeader),
+    /// Of the new leader: a write of a held connection that never took effect.
+    Resubmit(ConnId, ForwardedRequest),
+    /// A held connection has to ask for its session again.
+    Reopen(ConnId),
+    /// No connection is held any more.
+    HoldEnded,
     /// A request is refused for certain.
     Refused(RequestTag),
     /// Of the protocol: everything committed before now, see [`Order::on_sync_done`].
@@ -95,6 +107,8 @@ impl Order {
             lines: Lines::new(),
             outcomes: Outcomes::new(first),
             uncertain: Uncertain::default(),
+            leadership: Leadership::UNKNOWN,
+            hold: Hold::default(),
             cost: TurnCost::new(),
             descendants: None,
             counts: OrderCounts::default(),
@@ -156,6 +170,11 @@ impl Order {
     /// How many requests await their outcome.
     pub(crate) fn awaited(&self) -> usize {
         self.outcomes.len()
+    }
+
+    /// Whether this server still expects to learn the outcome of a request.
+    pub(crate) fn awaits(&self, tag: RequestTag) -> bool {
+        self.outcomes.contains(tag)
     }
 
     /// Whether the client of a connection reads what it is sent.
@@ -261,6 +280,7 @@ impl Order {
     /// Counts the answers to each connection from 0 again, for `crst`.
     pub(crate) fn reset_connections(&mut self) {
         for line in self.lines.iter_mut() {
+            line.answered_before_reset = line.answered_at();
             line.answers = Answers::default();
         }
     }
@@ -286,6 +306,7 @@ impl Order {
                 "bytes that clients have taken",
                 unread != self.lines.unread_bytes(),
             ),
+            ("held connections", self.is_holding()),
             ("connections to close", self.lines.has_overrun()),
         ]
         .into_iter()

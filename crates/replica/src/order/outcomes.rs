@@ -2,7 +2,7 @@
 
 use super::line::{Line, Waiting};
 use crate::api::ConnId;
-use crate::between::RequestTag;
+use crate::between::{ForwardedRequest, RequestTag};
 use alloc::collections::VecDeque;
 use hashbrown::HashTable;
 use zk_types::Zxid;
@@ -31,6 +31,8 @@ pub(super) enum Due {
     Reads(ConnId),
     /// The session that a connection asks for is over.
     Expired(ConnId),
+    /// The leader has accepted a rejoin.
+    Rejoined(RequestTag),
 }
 
 /// A request whose outcome is awaited.
@@ -95,6 +97,12 @@ impl Outcomes {
         found.and_then(|awaited| awaited.conn)
     }
 
+    /// Whether the outcome of a request is open, whether or not its connection is.
+    pub(super) fn contains(&self, tag: RequestTag) -> bool {
+        let found = self.awaited.find(hash(tag), |awaited| awaited.tag == tag);
+        found.is_some()
+    }
+
     /// Whether the outcome of no request is open.
     pub(super) fn is_empty(&self) -> bool {
         self.awaited.is_empty()
@@ -106,7 +114,7 @@ impl Outcomes {
     }
 
     /// Drops what a connection awaited. Writes go on, so their bytes are counted until the outcome
-    /// is known.
+    /// is known. Nobody will tell the outcome of a held connection's writes.
     pub(super) fn abandon(&mut self, line: &Line) {
         if let Some(tag) = line.opening {
             self.settle(tag);
@@ -116,7 +124,10 @@ impl Outcomes {
                 Waiting::Sync { tag, .. } => {
                     self.settle(tag);
                 }
-                Waiting::Write { tag } => {
+                Waiting::Write(ForwardedRequest { tag, .. }) if line.held.is_some() => {
+                    self.settle(tag);
+                }
+                Waiting::Write(ForwardedRequest { tag, .. }) => {
                     let found = self.awaited.find_mut(hash(tag), |one| one.tag == tag);
                     if let Some(awaited) = found {
                         awaited.conn = None;
@@ -129,6 +140,13 @@ impl Outcomes {
                 | Waiting::Answered { .. } => {}
             }
         }
+    }
+
+    /// Drops the writes of closed connections: the term that would have answered is over.
+    pub(super) fn forget_abandoned(&mut self) {
+        self.awaited.retain(|awaited| awaited.conn.is_some());
+        self.abandoned = 0;
+        self.bytes = self.awaited.iter().map(|awaited| awaited.bytes).sum();
     }
 
     /// Drops everything: the term that would have answered is over.

@@ -200,8 +200,7 @@ impl Order {
         }
         let bytes = request.body.len() + request.identity_bytes;
         let tag = self.outcomes.expect(request.conn, bytes);
-        self.enqueue(request, Waiting::Write { tag }, view);
-        self.ask(ToLeader::Request(ForwardedRequest {
+        let forwarded = ForwardedRequest {
             tag,
             session: request.session,
             scope,
@@ -209,7 +208,9 @@ impl Order {
             opcode,
             identities: Arc::clone(request.identities),
             body: Bytes::from(request.body),
-        }));
+        };
+        self.enqueue(request, Waiting::Write(forwarded.clone()), view);
+        self.ask(ToLeader::Request(forwarded));
     }
 
     fn take_sync(&mut self, request: &ClientRequest<'_>, view: &View<'_>) {

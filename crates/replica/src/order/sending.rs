@@ -1,6 +1,6 @@
 //! Answers and events on their way to the sockets, and the end of connections.
 
-use super::line::{UNREAD_BYTES_MAX, UNSENT_BYTES_MAX};
+use super::line::{Flush, OwnWrites, UNREAD_BYTES_MAX, UNSENT_BYTES_MAX};
 use super::{Effect, Order};
 use crate::api::ConnId;
 use crate::io::Output;
@@ -72,6 +72,10 @@ impl Order {
             let Some(line) = self.lines.get_mut(conn) else {
                 continue;
             };
+            if line.is_held() {
+                line.flush = Flush::Done;
+                continue;
+            }
             let bytes = line.take_out();
             if bytes.is_empty() {
                 continue;
@@ -85,15 +89,32 @@ impl Order {
             self.lines.give(conn, bytes.len());
             self.world(Output::ClientSend { conn, bytes });
         }
-        self.lines.gathered = 0;
+        self.lines.gathered = self.held_bytes();
         self.close_those_owed_most();
     }
 
-    /// Sends what is owed and closes.
+    /// The session of a connection has ended. A held connection that asked for that still gets its reply.
+    pub(crate) fn on_session_closed(&mut self, conn: ConnId) {
+        let held = self.lines.get(conn).and_then(|line| line.held);
+        if !held.is_some_and(|held| held.is_finished) {
+            self.close(conn);
+        }
+    }
+
+    /// The log says that the session of a connection moved to another server. If the connection still waits for the
+    /// record that moved the session here, that one is newer.
+    pub(crate) fn on_session_moved(&mut self, conn: ConnId) {
+        let line = self.lines.get(conn);
+        if line.is_some_and(|line| line.own_writes == OwnWrites::Applied) {
+            self.close(conn);
+        }
+    }
+
+    /// Sends what is owed, unless the connection is held, and closes.
     pub(crate) fn close(&mut self, conn: ConnId) {
         if let Some(line) = self.lines.get_mut(conn) {
             let bytes = line.take_out();
-            if !bytes.is_empty() {
+            if !bytes.is_empty() && line.held.is_none() {
                 count_frames(
                     &bytes,
                     &mut line.answers,
@@ -114,6 +135,7 @@ impl Order {
             self.forget_descendants(conn);
             self.outcomes.abandon(&line);
             self.effects.push_back(Effect::Closed(conn));
+            self.forget_held(&line);
         }
     }
 

@@ -52,6 +52,11 @@ impl Hooks<'_> {
         Ok(())
     }
 
+    /// When a quorum last confirmed the server's leader, which limits how long it holds connections.
+    pub fn confirmed_at(self) -> Instant {
+        self.0.order.confirmed_at()
+    }
+
     /// Keeps every applied record for [`Hooks::take_applied`].
     pub fn record_applied(self) {
         self.0.state.record_applied();

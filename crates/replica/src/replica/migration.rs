@@ -295,7 +295,7 @@ impl Replica {
         self.report.on_role(self.now, role);
         self.leader.end_term();
         if let Role::Leading { .. } = role {
-            self.leader.begin_term(self.now, self.state.sessions());
+            self.begin_term();
         }
         self.state.on_role(role);
         self.notify(Notice::Role(role));
@@ -316,6 +316,7 @@ impl Replica {
         for tag in syncs {
             self.work.push_back(Work::Zab(ZabInput::Sync { tag }));
         }
+        self.rejoin();
     }
 }
 

@@ -95,7 +95,9 @@ impl Replica {
     /// Entries and counts that an idle server should not have: it would be kept for ever, and add
     /// up. For oracles.
     pub fn left_over(&self) -> Vec<&'static str> {
-        let syncs = self.zab.summary().syncs > 0;
+        // Each server that holds connections confirms its leader with one sync at a time.
+        let confirmations = usize::from(self.holds_connections) * self.members.len();
+        let syncs = self.zab.summary().syncs > confirmations;
         let syncs = syncs.then_some("syncs of clients");
         let audited = self.audit.is_waiting();
         let audited = audited.then_some("requests for the audit log");

@@ -6,11 +6,11 @@ use super::relaying::Relay;
 use crate::between::{FromLeader, ToLeader, decode};
 use crate::envelope;
 use crate::leader::{Basis, Submission};
-use crate::notice::Notice;
+use crate::notice::{HoldFailure, Notice};
 use crate::report::Mode;
 use zab_core::Role;
-use zab_core::io::Output as ZabOutput;
-use zk_types::{Bytes, Record, RecordBody, ServerId, Txn, mutant};
+use zab_core::io::{Note, Output as ZabOutput};
+use zk_types::{Bytes, ErrorCode, Record, RecordBody, ServerId, Txn, mutant};
 
 impl Replica {
     #[expect(
@@ -42,7 +42,12 @@ impl Replica {
             ZabOutput::App { from, bytes } => self.on_app(from, &bytes),
             ZabOutput::Note(note) => {
                 self.report.on_note(&note);
+                // It will not have a leader again soon, so its clients are better off elsewhere.
+                let dismisses = note == Note::DiskStalled && self.holds_connections;
                 self.notify(Notice::Note(note));
+                if dismisses {
+                    self.end_service();
+                }
             }
             _ => self.state.on_zab_output(self.now, output),
         }
@@ -72,9 +77,15 @@ impl Replica {
 
     /// A record is committed. This server's disk may not have it yet.
     fn deliver(&mut self, record: &Record) {
+        if let RecordBody::Marker = record.body {
+            self.order.on_marker(record.zxid.epoch());
+        }
         let (order, mut view) = self.order();
         order.on_commit(record.zxid, &mut view);
         self.carry();
+        if self.order.is_holding() {
+            self.answer_skipped(record);
+        }
         self.state.on_record(record);
         match &record.body {
             RecordBody::Txn(payload) => self.apply(record, payload),
@@ -117,7 +128,12 @@ impl Replica {
         if let Txn::CloseSession { .. } = txn
             && let Some(conn) = self.clients.of_session(header.session)
         {
-            self.order.close(conn);
+            self.order.on_session_closed(conn);
+        } else if let Txn::Error(ErrorCode::SessionMoved) = txn
+            && !is_own
+            && let Some(conn) = self.clients.of_session(header.session)
+        {
+            self.order.on_session_moved(conn);
         }
     }
 
@@ -134,22 +150,24 @@ impl Replica {
         self.dismiss_clients();
         self.role = role;
         self.report.on_role(self.now, role);
-        self.end_service();
+        self.suspend_service();
         self.leader.end_term();
         self.abandon_restore();
         if let Role::Leading { .. } = role {
-            self.leader.begin_term(self.now, self.state.sessions());
+            self.begin_term();
             self.outwait_previous_leader();
         }
         self.state.on_role(role);
         self.clients.on_role(self.now, role);
         self.end_joining();
         if !self.may_serve() {
+            self.order.close_held(HoldFailure::NotServing);
             self.clients.serve_nobody();
         }
         self.notify(Notice::Role(role));
         self.routes.clear();
         self.offer_to_relay();
+        self.rejoin();
     }
 
     /// A previous leader that was cut off may still serve its clients, and no session may expire before they know
@@ -165,9 +183,10 @@ impl Replica {
 
     /// Whoever was served has to go on elsewhere, or to wait.
     pub(super) fn end_service(&mut self) {
+        self.order.close_held(HoldFailure::NotServing);
         if self.clients.mode() != Mode::Closed {
             self.order.end_term();
-            self.audit.end_term();
+            self.audit_abandoned();
             self.carry();
         }
         if self.clients.mode() == Mode::Open {

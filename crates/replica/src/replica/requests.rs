@@ -97,6 +97,9 @@ impl Replica {
                     takes_writes: takes_writes && self.order.takes_writes(),
                 };
                 self.clients.on_greeting(now, conn, frame, &known);
+                if self.order.shorten_confirmations(now) {
+                    self.report_sessions();
+                }
             }
             None => {}
         }
@@ -178,6 +181,14 @@ impl Replica {
                     self.clients
                         .on_verdict(self.now, conn, (verdict, after), sessions);
                 }
+            }
+            FromLeader::Rejoined {
+                tag,
+                logged_since,
+                after,
+            } => {
+                let (order, mut view) = self.order();
+                order.on_rejoined(tag, (logged_since, after), &mut view);
             }
             FromLeader::Moved { session } => {
                 if let Some(conn) = self.clients.of_session(session) {

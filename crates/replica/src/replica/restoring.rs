@@ -1,11 +1,10 @@
 //! Transactions that restore the contents of a backup.
 
 use super::Replica;
-use crate::between::{ForwardedRequest, RESTORE, RequestTag, Scope, ToLeader, encode};
+use crate::between::{ForwardedRequest, RESTORE, RequestTag, ToLeader};
 use crate::io::{Output, RestoreError};
-use alloc::sync::Arc;
 use zab_core::Role;
-use zk_types::{SessionId, Zxid};
+use zk_types::Zxid;
 use znode_tree::RestoreStep;
 
 /// The state of the last batch of restore operations.
@@ -29,15 +28,8 @@ impl Replica {
         if !matches!(self.role, Role::Leading { .. } | Role::Following { .. }) {
             return self.abandon_restore();
         }
-        self.ask_leader(ToLeader::Request(ForwardedRequest {
-            tag,
-            session: SessionId::NONE,
-            scope: Scope::Global,
-            cxid: 0,
-            opcode: RESTORE,
-            identities: Arc::new([]),
-            body: encode(&steps),
-        }));
+        let request = ForwardedRequest::of_server(tag, RESTORE, &steps);
+        self.ask_leader(ToLeader::Request(request));
     }
 
     /// Reports the outcome if `tag` is the proposed batch, and returns whether it is.

@@ -51,7 +51,7 @@ fn a_session_that_is_reopened_elsewhere_loses_its_old_connection_without_a_word(
             "nobody reads stale data there"
         );
         assert!(ensemble.hear(from, &mut old).is_empty());
-        assert_eq!(ensemble.applied(), before, "a move takes no zxid");
+        assert_eq!(Some(ensemble.applied()), before.successor(), "it is logged");
         let heard = ensemble.ask(to, &mut new, &create(&format!("/{from}{to}"), b"", 0));
         assert_eq!(heard[0].err(), 0);
     }
@@ -74,22 +74,16 @@ pub(crate) fn a_leader_that_was_deposed_refuses_nothing_by_what_it_remembers() {
         .expect("it is resumed");
     let gone = ensemble.ask(other, &mut writer, &delete("/lock"));
     assert_eq!(gone[0].err(), 0);
-    let mut young = connect(&mut ensemble, other);
+    let young = connect(&mut ensemble, other);
 
     ensemble.resume(old, suspended);
     let bytes = asker.encode(&again);
     ensemble.send(old, asker.conn, &bytes);
     assert_eq!(ensemble.hear(old, &mut asker).len(), 0);
-    let moves = greeting(young.session, &young.password);
-    assert_eq!(ensemble.greet(old, &moves).1, []);
-    let still = ensemble.ask(other, &mut young, &exists("/", false));
-    assert_eq!(
-        still[0].err(),
-        0,
-        "nobody was told that this session is over"
-    );
-    assert!(!ensemble.is_open(old, asker.conn));
-    assert_eq!(ensemble.hear(old, &mut asker).len(), 0);
+    let moved = ensemble.connect(old, young.session, &young.password);
+    assert!(moved.is_some(), "nobody is told that this session is over");
+    let heard = ensemble.hear(old, &mut asker);
+    assert_eq!(heard[0].err(), 0, "the new leader decides");
 }
 
 #[test]
@@ -189,7 +183,7 @@ fn a_sync_is_answered_with_its_path_everywhere_and_takes_no_zxid() {
 }
 
 #[test]
-fn a_new_leader_closes_every_connection_and_keeps_every_session() {
+fn a_new_leader_keeps_every_session() {
     let mut ensemble = three();
     let leader = ensemble.leader();
     let clients: Vec<(usize, Client)> = (0..3)
@@ -199,7 +193,7 @@ fn a_new_leader_closes_every_connection_and_keeps_every_session() {
     ensemble.wait_until_all_serve();
     let to = ensemble.leader();
     for (index, client) in &clients {
-        assert!(!ensemble.is_open(*index, client.conn), "{index}");
+        assert_eq!(ensemble.is_open(*index, client.conn), *index != leader);
         ensemble
             .connect(to, client.session, &client.password)
             .expect("it is resumed");

@@ -11,6 +11,7 @@ mod four_letter;
 mod framing;
 mod growing;
 mod handshake;
+mod holding;
 mod keeper;
 mod kerberos;
 mod limits;

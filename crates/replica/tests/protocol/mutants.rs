@@ -2,10 +2,18 @@
 //!
 //! `RUSTFLAGS="--cfg mutants" cargo test -p replica --test protocol mutants`
 
-use crate::{ensemble, growing, stale_members};
+use crate::{ensemble, growing, holding, stale_members};
 use std::panic::catch_unwind;
 
-const KILLERS: [(&str, fn()); 11] = [
+const KILLERS: [(&str, fn()); 13] = [
+    (
+        "marker-confirms-a-refusal",
+        holding::a_deposed_leader_keeps_its_clients_and_takes_back_its_refusals,
+    ),
+    (
+        "move-not-logged",
+        holding::the_old_writes_of_a_session_that_moved_under_an_earlier_leader_are_dropped,
+    ),
     (
         "refusal-by-a-deposed-leader",
         ensemble::a_leader_that_was_deposed_refuses_nothing_by_what_it_remembers,

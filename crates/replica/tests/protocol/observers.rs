@@ -132,7 +132,7 @@ fn four_letter_words_tell_observers_from_followers() {
 }
 
 /// As [`observed`], and followers may feed the observer.
-fn fed() -> Ensemble {
+pub(crate) fn fed() -> Ensemble {
     let mut ensemble = observed();
     ensemble.use_observer_masters();
     for index in 0..4 {
@@ -146,7 +146,7 @@ fn fed() -> Ensemble {
 }
 
 /// Whom the observer follows, as an index.
-fn master(ensemble: &Ensemble) -> usize {
+pub(crate) fn master(ensemble: &Ensemble) -> usize {
     let observer = ensemble.replicas().nth(OBSERVER).expect("all run");
     let Role::Following { leader, .. } = observer.role() else {
         panic!("it follows somebody: {:?}", observer.role());

@@ -12,9 +12,11 @@ use zk_types::SessionId;
 const APACHE: &str = include_str!("transcripts/apache.txt");
 
 /// Lines of `mntr` that Apache ZooKeeper lacks.
-const OWN: [&str; 5] = [
+const OWN: [&str; 7] = [
     "zk_connection_token_deficit",
+    "zk_connections_held",
     "zk_followers",
+    "zk_held_connections_closed",
     "zk_last_processed_zxid",
     "zk_request_throttle_queue_size",
     "zk_tree_digest",

@@ -48,6 +48,7 @@ struct Server {
     /// Who it is by Kerberos.
     principal: String,
     has_masters: bool,
+    holds_connections: bool,
     migrate_from: Vec<(String, u16)>,
     /// The members, with roles if there are observers.
     members: Membership,
@@ -151,6 +152,7 @@ impl Ensemble {
             peer_auth: PeerAuthRules::default(),
             principal: format!("zkquorum/host{index}@R"),
             has_masters: false,
+            holds_connections: true,
             migrate_from: Vec::new(),
             members: with_observers.clone(),
             replica: None,
@@ -271,6 +273,7 @@ impl Ensemble {
         settings.peer_auth = server.peer_auth.clone();
         settings.members = server.members.clone();
         settings.observer_masters = server.has_masters;
+        settings.holds_connections = server.holds_connections;
         settings.migrate_from = server.migrate_from.clone();
         let started = Replica::start(settings, &mut server.disk, now, wall(now));
         server.replica = Some(started.expect("it starts from what it wrote"));
@@ -288,6 +291,11 @@ impl Ensemble {
         for server in &mut self.servers {
             server.has_masters = true;
         }
+    }
+
+    /// A server closes its connections when it loses its leader, as older versions do, from its next start on.
+    pub(crate) fn switch_off_holding(&mut self, index: usize) {
+        self.servers[index].holds_connections = false;
     }
 
     /// The settings of a server name an old ensemble, which is stopped, from the next start on.

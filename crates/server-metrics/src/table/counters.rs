@@ -34,6 +34,8 @@ pub(super) fn counters(report: &Report, server: &Server<'_>) -> Vec<Metric> {
         gauge("request_throttle_queue_size", "requests", "Requests waiting in the throttle.", server.clients.throttled),
         counter("stale_requests_dropped", "requests", "Requests that outlived their session timeout.", clients.throttled_dropped),
         counter("large_requests_rejected", "requests", "Requests rejected by the limit on large requests.", order.large_rejected),
+        counter("connections_held", "connections", "Connections held because the server lost its leader.", order.held),
+        counter("held_connections_closed", "connections", "Held connections that had to be closed.", order.held_closed),
         counter("ensemble_auth_success", "clients", "Clients that named this ensemble.", clients.ensemble.right),
         counter("ensemble_auth_fail", "clients", "Clients that named another ensemble.", clients.ensemble.wrong),
         counter("ensemble_auth_skip", "clients", "Clients that named an ensemble where none is configured.", clients.ensemble.unchecked),

@@ -56,6 +56,12 @@ pub(super) fn need_sentence(need: &Need, unreachable: &[ServerId]) -> String {
     }
 }
 
+/// A number with a regular noun: "1 write", "2 writes".
+pub(super) fn counted(count: usize, noun: &str) -> String {
+    let ending = if count == 1 { "" } else { "s" };
+    format!("{count} {noun}{ending}")
+}
+
 /// `server 2`, or `servers 2, 3`.
 pub(super) fn servers(ids: &[ServerId]) -> String {
     let list: Vec<String> = ids.iter().map(ToString::to_string).collect();

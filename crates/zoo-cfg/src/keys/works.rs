@@ -146,6 +146,13 @@ pub const TOPICS: &[Topic] = &[
                 "20 ticks",
                 "Upper limit for the negotiated session timeout, in milliseconds.",
             ),
+            property(
+                "vivarium.holdConnections",
+                Reads::Strictly,
+                "true",
+                "Keep client connections open [through an election](compatibility.md#elections), for up to a third \
+                 of their session timeout. It takes effect only under leaders that have it on too.",
+            ),
             file(
                 "localSessionsEnabled",
                 "false",

@@ -1,0 +1,110 @@
+//! Sessions that clients resume, and sessions that servers have held through a change of leader.
+
+use super::{Basis, Leader};
+use crate::between::{FromLeader, RequestTag, Scope, Verdict, decode};
+use crate::envelope::Origin;
+use alloc::vec::Vec;
+use session::Liveness;
+use zk_types::{ErrorCode, ServerId, SessionId, Txn, TxnHeader, Zxid, mutant};
+use znode_tree::Refusal;
+
+impl Leader {
+    /// Tells a server whether its client may resume a session.
+    pub(super) fn revalidate(
+        &mut self,
+        origin: Origin,
+        (session, timeout_ms): (SessionId, i32),
+        scope: Scope,
+        basis: &Basis<'_>,
+    ) {
+        let verdict = match scope {
+            Scope::Global => self.hand_over(origin.server, session, timeout_ms, basis),
+            Scope::Local => Verdict::Valid,
+        };
+        let after = match verdict {
+            Verdict::Valid => self.last_change_of(session).unwrap_or(basis.applied),
+            Verdict::Expired => basis.last(),
+        };
+        let answer = FromLeader::Revalidated {
+            tag: origin.tag,
+            verdict,
+            after,
+        };
+        self.tell(origin.server, answer);
+    }
+
+    /// Renews the sessions that a server holds. It does not become their owner yet: it may still have to close them.
+    pub(super) fn rejoin(&mut self, origin: Origin, body: &[u8], basis: &Basis<'_>) {
+        let term = self.term();
+        let sessions = decode::<Vec<(SessionId, i32)>>(body);
+        let (Some(logged_since), Ok(sessions)) = (term.logged_since, sessions) else {
+            return self.refuse(origin, basis, &Refusal::Error(ErrorCode::Unimplemented));
+        };
+        for (session, timeout_ms) in sessions {
+            term.expiry.extend(session, timeout_ms, basis.now);
+        }
+        let answer = FromLeader::Rejoined {
+            tag: origin.tag,
+            logged_since,
+            after: basis.last(),
+        };
+        self.tell(origin.server, answer);
+    }
+
+    /// Makes a server the owner of a session, if that is live.
+    fn hand_over(
+        &mut self,
+        to: ServerId,
+        session: SessionId,
+        timeout_ms: i32,
+        basis: &Basis<'_>,
+    ) -> Verdict {
+        self.counts.sessions_judged += 1;
+        let term = self.term();
+        let is_live = term.expiry.liveness(session) == Liveness::Live;
+        if mutant!("open-session-refused", !is_live, true) {
+            return Verdict::Expired;
+        }
+        term.expiry.track(session, timeout_ms, basis.now);
+        let before = term.owners.owner(session);
+        mutant!(
+            "move-does-not-change-the-owner",
+            term.owners.set(session, to),
+            ()
+        );
+        if before != Some(to) {
+            let logs_moves = term.logged_since.is_some() && !basis.members.is_empty();
+            if mutant!("move-not-logged", logs_moves, false) {
+                self.log_move(to, session, basis);
+            }
+            if let Some(before) = before {
+                self.tell(before, FromLeader::Moved { session });
+            }
+        }
+        Verdict::Valid
+    }
+
+    /// The previous owner may be holding the session's old connection, and hears nothing from this leader. It must find
+    /// the move in the log before it resubmits any write. All versions apply an error as a transaction without effect.
+    fn log_move(&mut self, to: ServerId, session: SessionId, basis: &Basis<'_>) {
+        let origin = Origin {
+            server: to,
+            tag: RequestTag::NONE,
+        };
+        let header = TxnHeader {
+            session,
+            cxid: 0,
+            zxid: basis.next,
+            time: basis.wall,
+        };
+        let txn = Txn::Error(ErrorCode::SessionMoved);
+        self.propose_prepared(origin, header, txn, basis.now);
+    }
+
+    /// The last record of a session, if it is not applied yet.
+    fn last_change_of(&mut self, session: SessionId) -> Option<Zxid> {
+        let mut proposed = self.term().proposed.iter().rev();
+        let last = proposed.find(|proposed| proposed.header.session == session);
+        last.map(|last| last.header.zxid)
+    }
+}

@@ -1,0 +1,154 @@
+//! What a server knows about its leaders, which decides whether it may hold connections: when one was last confirmed,
+//! and since which epoch they have all logged the moves of sessions.
+
+use super::outcomes::Due;
+use super::{Effect, Order};
+use crate::between::{ForwardedRequest, REJOIN, RequestTag, ToLeader};
+use crate::notice::HoldFailure;
+use crate::view::View;
+use core::time::Duration;
+use zab_core::SyncTag;
+use zk_types::{Epoch, Instant, SessionId, Zxid};
+
+/// How often the leader is confirmed within the shortest session timeout.
+const CONFIRMATIONS: u32 = 6;
+
+/// What a server knows about its leaders.
+#[derive(Clone)]
+pub(super) struct Leadership {
+    /// The leaders from this epoch up to, but not including, the applied one logged every move.
+    pub(super) logged_since: Epoch,
+    /// Whether the leader of the applied epoch has said that it logs moves.
+    logs_moves: bool,
+    /// The request that will confirm the leader: the rejoin at the start of a term, and syncs after that.
+    pending: Option<RequestTag>,
+    asked_at: Instant,
+    interval: Duration,
+    /// A leader with a quorum has heard of every session that was active here before this time.
+    pub(super) confirmed_at: Instant,
+}
+
+impl Leadership {
+    /// Nothing is known.
+    pub(super) const UNKNOWN: Leadership = Leadership {
+        logged_since: Epoch(u32::MAX),
+        logs_moves: false,
+        pending: None,
+        asked_at: Instant::ZERO,
+        interval: Duration::ZERO,
+        confirmed_at: Instant::ZERO,
+    };
+
+    /// Whether the leader logs moves, or has yet to say.
+    pub(super) fn may_log_moves(&self) -> bool {
+        self.logs_moves || self.pending.is_some()
+    }
+
+    /// Whether the answer to this request confirms the leader.
+    pub(super) fn awaits(&self, tag: RequestTag) -> bool {
+        self.pending == Some(tag)
+    }
+
+    fn is_due(&self, now: Instant) -> bool {
+        self.logs_moves && self.pending.is_none() && now.since(self.asked_at) >= self.interval
+    }
+}
+
+impl Order {
+    /// The first epoch from which all leaders are known to have logged moves.
+    pub(crate) fn moves_logged_since(&self) -> Epoch {
+        self.leadership.logged_since
+    }
+
+    /// When a leader was last confirmed.
+    pub(crate) fn confirmed_at(&self) -> Instant {
+        self.leadership.confirmed_at
+    }
+
+    /// The server's role changed: the syncs and the rejoin that it sent will not be answered.
+    pub(crate) fn on_role_changed(&mut self) {
+        self.leadership.pending = None;
+        self.uncertain.forget_sync();
+    }
+
+    /// The marker of an epoch is about to be applied.
+    pub(crate) fn on_marker(&mut self, epoch: Epoch) {
+        if !core::mem::take(&mut self.leadership.logs_moves) {
+            self.leadership.logged_since = epoch;
+        }
+        self.drop_unconfirmed();
+    }
+
+    /// A snapshot replaced the state. It shows neither the outcomes of requests, nor events, nor moves.
+    pub(crate) fn on_state_replaced(&mut self) {
+        self.leadership = Leadership::UNKNOWN;
+        self.close_held(HoldFailure::Snapshot);
+    }
+
+    /// A term begins: has the leader renew the held sessions, each with its timeout in milliseconds.
+    pub(crate) fn rejoin(&mut self, now: Instant, sessions: &[(SessionId, i32)]) {
+        let tag = self.ask_for_confirmation(now, self.config.session_timeout_min);
+        let request = ForwardedRequest::of_server(tag, REJOIN, &sessions);
+        self.ask(ToLeader::Request(request));
+    }
+
+    /// The leader has renewed the sessions. Whatever else this server sent it is in the log through `after`, or lost.
+    pub(crate) fn on_rejoined(
+        &mut self,
+        tag: RequestTag,
+        (logged_since, after): (Epoch, Zxid),
+        view: &mut View<'_>,
+    ) {
+        let leadership = &mut self.leadership;
+        if leadership.awaits(tag) {
+            leadership.logs_moves = true;
+            leadership.logged_since = leadership.logged_since.min(logged_since);
+            self.outcomes.due.push_back((after, Due::Rejoined(tag)));
+            self.answer_due(view);
+        }
+    }
+
+    /// The leader does not know what a rejoin is, so it does not log moves either.
+    pub(super) fn on_rejoin_refused(&mut self) {
+        self.leadership.pending = None;
+        self.close_held(HoldFailure::UnsupportedLeader);
+    }
+
+    /// A client asks for a session, which may have the shortest timeout so far. Returns whether a confirmation is due.
+    pub(crate) fn shorten_confirmations(&mut self, now: Instant) -> bool {
+        self.leadership.interval = self.config.session_timeout_min / CONFIRMATIONS;
+        self.has_peers && self.leadership.is_due(now)
+    }
+
+    /// The active sessions were just reported: confirms the leader if that is due, and if there are sessions.
+    pub(crate) fn confirm_leader(
+        &mut self,
+        now: Instant,
+        shortest_timeout: impl FnOnce() -> Option<Duration>,
+    ) {
+        if self.has_peers
+            && self.leadership.is_due(now)
+            && let Some(timeout) = shortest_timeout()
+        {
+            let tag = self.ask_for_confirmation(now, timeout);
+            self.effects.push_back(Effect::Sync(SyncTag(tag.0)));
+        }
+    }
+
+    /// A quorum has confirmed the leader since a request was sent.
+    pub(super) fn on_confirmed(&mut self, tag: RequestTag, view: &mut View<'_>) {
+        if self.leadership.awaits(tag) {
+            self.leadership.pending = None;
+            self.leadership.confirmed_at = self.leadership.asked_at;
+            self.release_held(view);
+        }
+    }
+
+    fn ask_for_confirmation(&mut self, now: Instant, shortest_timeout: Duration) -> RequestTag {
+        let tag = self.outcomes.name();
+        self.leadership.pending = Some(tag);
+        self.leadership.asked_at = now;
+        self.leadership.interval = shortest_timeout / CONFIRMATIONS;
+        tag
+    }
+}
