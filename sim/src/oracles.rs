@@ -14,6 +14,7 @@ pub(crate) mod durability;
 pub(crate) mod evidence;
 pub(crate) mod failover;
 pub(crate) mod history;
+pub(crate) mod holding;
 pub(crate) mod image;
 pub(crate) mod keeper;
 pub(crate) mod ledger;

@@ -173,6 +173,8 @@ pub(crate) struct World {
     healed_at: Micros,
     /// How often the time of faults was made longer.
     pub(crate) prolonged: u32,
+    /// Whether the clients have sent the burst of requests that precedes the next fault.
+    pub(crate) has_burst: bool,
     /// How long after healing the first leader served, and when all was well.
     pub(crate) recovery: Option<Micros>,
     pub(crate) stages: Recovery,
@@ -259,6 +261,7 @@ impl World {
             operator: Operator::new(seed),
             healed_at: 0,
             prolonged: 0,
+            has_burst: false,
             recovery: None,
             stages: Recovery::default(),
             to_catch_up: 0,
@@ -370,7 +373,7 @@ impl World {
             Event::Think(index) => self.think(index)?,
             Event::ScriptedOp => self.scripted_op()?,
             Event::ScriptedStrike => self.scripted_strike()?,
-            Event::Strike => self.strike()?,
+            Event::Strike => self.strike_after_burst()?,
             Event::Deploy => self.change_deployment()?,
             Event::Suggest => self.suggest()?,
             Event::Relent(number) => self.relent(number),

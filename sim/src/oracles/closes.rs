@@ -34,10 +34,8 @@ pub(crate) fn judge_closes(
         let Some(session) = tap.session else {
             continue;
         };
-        let is_excused = began(tap) < close.since
-            || asks_to_end(tap)
-            || went_elsewhere(taps, number, session, close.time)
-            || is_over(timeline, session, close.time, &proposed_at);
+        let is_excused =
+            began(tap) < close.since || has_left(timeline, taps, number, close.time, &proposed_at);
         if !is_excused {
             let server = server_name(tap.server);
             let seen = format!(
@@ -53,6 +51,22 @@ pub(crate) fn judge_closes(
         }
     }
     Ok(())
+}
+
+/// Whether the session of a connection had ended or moved by then, or its client had asked for that.
+pub(super) fn has_left(
+    timeline: &Timeline,
+    taps: &[Tap],
+    number: usize,
+    by: Micros,
+    proposed_at: &impl Fn(u64) -> Option<Micros>,
+) -> bool {
+    let tap = &taps[number];
+    tap.session.is_none_or(|session| {
+        asks_to_end(tap)
+            || went_elsewhere(taps, number, session, by)
+            || is_over(timeline, session, by, proposed_at)
+    })
 }
 
 /// When its client asked to be served.

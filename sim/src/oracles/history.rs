@@ -7,7 +7,10 @@ mod past;
 pub(crate) mod search;
 
 use self::answers::{Stamps, answer_matches, failure};
-use self::past::{Past, at_most_once, failed_writes_change_nothing, in_order, own_writes_are_seen};
+use self::past::{
+    Past, at_most_once, failed_writes_change_nothing, in_order, own_writes_are_seen,
+    writes_keep_their_order,
+};
 use crate::collections::{self, SortedMap};
 use crate::oracles::acl::Caller;
 use crate::oracles::broken::{Broken, zxid_name};
@@ -98,6 +101,7 @@ pub(crate) fn judge(
     let replies = judge_replies(&mut telling, taps)?;
     let timeline = telling.end()?;
     at_most_once(&timeline, writes)?;
+    writes_keep_their_order(&timeline, taps, writes)?;
     failed_writes_change_nothing(&timeline, taps, writes)?;
     own_writes_are_seen(&timeline, taps)?;
     replies.map(|()| timeline)

@@ -132,7 +132,7 @@ fn of_exchange(tap: &Tap, exchange: &Exchange<'_>) -> impl Iterator<Item = Rules
     occurred([
         (true, of_kind),
         (is_served, "G2 G3 H3 H5"),
-        (is_write && error == 0, "G1 G8 H1 H2 H12"),
+        (is_write && error == 0, "G1 G8 H1 H2 H12 H15"),
         (is_write && error != 0, "G10 H14"),
         (error == code::AUTH_REQUIRED, "A2"),
         (matches!(expected, Some(Expected::Rejected(_))), "A3"),

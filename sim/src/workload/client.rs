@@ -202,6 +202,17 @@ impl SimClient {
         } else {
             swarm.depth
         };
+        self.draw_below(depth, swarm)
+    }
+
+    /// Draws requests that are sent without waiting for replies.
+    pub(crate) fn draw_burst(&mut self, swarm: &Swarm) -> Vec<Ask> {
+        let draw = |_| self.draw_below(swarm.burst, swarm);
+        (0..swarm.burst).flat_map(draw).collect()
+    }
+
+    /// Draws requests, unless `depth` of them are under way.
+    fn draw_below(&mut self, depth: usize, swarm: &Swarm) -> Vec<Ask> {
         let is_busy = self.asked.len() >= depth;
         if !self.can_ask() || self.aim != Aim::Work || is_busy {
             return Vec::new();

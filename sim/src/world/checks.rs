@@ -4,6 +4,7 @@
 mod budget;
 mod end;
 mod failover;
+mod holding;
 mod migration;
 mod operator;
 
@@ -13,6 +14,7 @@ use crate::oracles::broken::{Broken, server_name, zxid_name};
 use crate::oracles::closes::Close;
 use crate::oracles::council::Rule;
 use crate::oracles::durability::{Commit, Durability};
+use crate::oracles::holding::Holds;
 use crate::oracles::ledger::{Ledger, State};
 use crate::oracles::peer_auth::Unauthenticated;
 use crate::oracles::peers::{Peers, Sending};
@@ -21,7 +23,7 @@ use crate::oracles::sessions::Reign;
 use crate::oracles::votes::Votes;
 use crate::report::notes::Notes;
 use crate::world::host::{Host, PeerProofs, listed};
-use crate::world::swarm::{Locality, Swarm, Throttles};
+use crate::world::swarm::{Holding, Locality, Swarm, Throttles};
 use replica::Replica;
 use sim_core::internal::{ConnNumber, Micros, Side, SimDisk};
 use wal::File;
@@ -62,6 +64,11 @@ pub(crate) struct Checks {
     /// Connections of clients that servers have closed, with those of the step under way.
     closes: Vec<Close>,
     closing: Vec<ConnNumber>,
+    /// Which servers hold connections, and whether followers may feed observers.
+    holding: (Holding, bool),
+    holds: Holds,
+    /// Whether the server has given a reason, in the step under way, to close all its connections.
+    is_dismissing: bool,
     /// The times of the servers' last steps, and of their last steps after standing still.
     steps: Vec<(Micros, Micros)>,
     /// Whether the servers migrate from an Apache ensemble, and what that ensemble has committed.
@@ -100,6 +107,9 @@ impl Checks {
             since: vec![0; servers],
             closes: Vec::new(),
             closing: Vec::new(),
+            holding: (swarm.holding, swarm.masters),
+            holds: Holds::default(),
+            is_dismissing: false,
             steps: vec![(0, 0); servers],
             migrates: swarm.migration.is_some(),
             old_history: Vec::new(),
@@ -128,6 +138,7 @@ impl Checks {
         self.starts[server].push(now);
         self.roles[server] = None;
         self.votes.started(server);
+        self.holds.started(server);
         let looks = host.disk.as_cached();
         self.durability.before_start(server, &host.disk, &looks)
     }
@@ -312,6 +323,7 @@ impl Checks {
             // A paused leader cannot step down.
             self.peers.support.follows(server);
         }
+        self.check_holds(server, now, &hosts[server])?;
         let closing = std::mem::take(&mut self.closing);
         let (Some(replica), disk) = hosts[server].replica_and_disk() else {
             return Ok(());

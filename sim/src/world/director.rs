@@ -2,8 +2,9 @@
 
 use crate::oracles::broken::Broken;
 use crate::scenario::script::{Op, Script};
+use crate::world::draws::Stream;
 use crate::world::{Event, Phase, World, around};
-use sim_core::internal::Micros;
+use sim_core::internal::{Micros, Rng};
 use std::sync::Arc;
 
 /// The source of clients' requests and of strikes.
@@ -102,6 +103,25 @@ impl World {
                 ask,
             })?;
         }
+        Ok(())
+    }
+
+    /// The next fault is due. Where clients send bursts, it waits until their requests are somewhere on their way.
+    pub(crate) fn strike_after_burst(&mut self) -> Result<(), Broken> {
+        let has_burst = std::mem::take(&mut self.has_burst);
+        if self.swarm.burst == 0 || has_burst || !self.is_breakable() {
+            return self.strike();
+        }
+        let at = self.queue.now();
+        for client in 0..self.clients.len() {
+            for ask in self.clients[client].draw_burst(&self.swarm) {
+                self.obey(Op { at, client, ask })?;
+            }
+        }
+        let commit = 4 * self.swarm.net.latency_max + self.swarm.disk.sync.1;
+        let pause = Rng::new(self.noise.seed(), Stream::Burst, at).below(commit);
+        self.has_burst = true;
+        self.queue.after(1 + pause, Event::Strike);
         Ok(())
     }
 

@@ -15,6 +15,8 @@ pub(crate) enum Stream {
     Action = 11,
     /// What survives one crash.
     Crash = 12,
+    /// How long after a burst of requests a fault strikes.
+    Burst = 13,
     /// The old ensemble and the operator of a migration.
     Migration = 20,
     /// What the operator does.

@@ -147,6 +147,15 @@ impl World {
         let running = self.hosts.iter().enumerate();
         let left_over =
             running.filter_map(|(index, host)| host.replica().map(|one| (index, one.left_over())));
+        // A server that holds connections confirms its leader up to three times per tick: a sync, perhaps relayed, and a
+        // round of pings.
+        let holders = (0..self.hosts.len()).filter(|server| self.swarm.holding.is_on_at(*server));
+        let confirmations: u64 = holders.map(|_| 7 * (4 + 2 * learners)).sum();
+        let messages = now.messages.saturating_sub(confirmations);
+        let now = Activity {
+            messages: messages.max(idle.messages),
+            ..now
+        };
         Ok(idle_servers_are_quiet(idle, now, (learners, heartbeats))
             .and_then(|()| idle_servers_have_forgotten(left_over)))
     }

@@ -274,6 +274,17 @@ impl Host {
         (self.inbox.len(), operations.sum())
     }
 
+    /// Whether the server has a timer that it has yet to handle, as after a pause.
+    pub(crate) fn is_behind(&self, now: Micros) -> bool {
+        let due = self.replica.as_ref().and_then(Replica::next_deadline);
+        due.is_some_and(|due| due <= self.clock.local(now))
+    }
+
+    /// The open connections of clients.
+    pub(crate) fn client_conns(&self) -> impl Iterator<Item = ConnNumber> {
+        self.conns.values().copied()
+    }
+
     /// How many microseconds its clock shows in a second.
     pub(crate) fn clock_rate(&self) -> u64 {
         self.clock.rate
@@ -306,6 +317,7 @@ impl Host {
             .migration
             .map(Setup::migrate_from)
             .unwrap_or_default();
+        settings.holds_connections = around.swarm.holding.is_on_at(self.index);
         settings.observer_masters = self.has_masters;
         // Worlds have few observers, which reach no higher limit.
         settings.observer_snapshots_max = core::num::NonZeroUsize::MIN;

@@ -9,7 +9,7 @@ mod security;
 mod words;
 
 use self::apart::{
-    Apart, groups, late_and_marked, locality, masters, member_lists, minority, net_knobs,
+    Apart, groups, holding, late_and_marked, locality, masters, member_lists, minority, net_knobs,
     observers, peer_proofs, roaming, root_age, volume, weights,
 };
 pub use self::disk_faults::DiskFault;
@@ -49,6 +49,29 @@ pub enum Minority {
     Silent,
     /// The servers serve clients that only read, and clients accept such servers.
     Readable,
+}
+
+/// Which servers hold their connections through a change of leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Holding {
+    /// None do.
+    #[default]
+    Nowhere,
+    /// All but every third server, which behaves like an older version.
+    Mixed,
+    /// All do.
+    Everywhere,
+}
+
+impl Holding {
+    pub(crate) fn is_on_at(self, server: usize) -> bool {
+        match self {
+            Holding::Nowhere => false,
+            Holding::Mixed => server % 3 != 2,
+            Holding::Everywhere => true,
+        }
+    }
 }
 
 /// The draws of a seed before its world begins.
@@ -98,6 +121,7 @@ pub struct Swarm {
     pub(crate) session_timeout: (Micros, Micros),
     pub(crate) locality: Locality,
     pub(crate) minority: Minority,
+    pub(crate) holding: Holding,
     pub(crate) net: NetKnobs,
     pub(crate) disk: DiskKnobs,
     /// Most by which a monotonic clock is off, in parts per million.
@@ -120,6 +144,8 @@ pub struct Swarm {
     pub(crate) think: Micros,
     /// Operations a client has under way at most.
     pub(crate) depth: usize,
+    /// Operations that each client sends just before a fault.
+    pub(crate) burst: usize,
     pub(crate) work: WorkWeights,
     /// Whether servers answer only clients with a proven identity.
     pub(crate) demands_proof: bool,
@@ -277,6 +303,7 @@ impl Swarm {
             session_timeout: (timeout_min, timeout_max),
             locality: locality(seed, servers),
             minority: minority(seed, servers),
+            holding: holding(seed),
             net: net_knobs(dice, seed, profile, tick),
             disk: DiskKnobs {
                 sync: spread(dice, 100, 8_000),
@@ -298,6 +325,7 @@ impl Swarm {
             ops_least: if lite { 0 } else { 1_000 },
             think: think.max(4_000),
             depth: usize::try_from(dice.range(1, 6)).expect("small"),
+            burst: 0,
             work: work(dice, seed),
             demands_proof: dice.percent(10),
             policy: Policy::default(),
@@ -354,6 +382,7 @@ impl Swarm {
         if is_general {
             swarm.groups = groups(seed, swarm.voters());
             swarm.add_throttles(seed);
+            swarm.add_bursts(seed);
             swarm.add_deployment(seed);
         }
         if is_general || [Profile::Quiet, Profile::Beyond].contains(&profile) {
@@ -364,6 +393,15 @@ impl Swarm {
             swarm.faults.retain(|(fault, _)| *fault != Fault::Rudeness);
         }
         swarm
+    }
+
+    /// In some runs faults meet many requests in flight, and sessions are long enough to be held through an election.
+    fn add_bursts(&mut self, seed: u64) {
+        let dice = &mut Apart::Bursts.dice(seed);
+        if self.holding != Holding::Nowhere && !self.faults.is_empty() && dice.percent(35) {
+            self.burst = 4 + dice.index(12);
+            self.session_timeout.0 = self.session_timeout.1;
+        }
     }
 
     /// Some clients that ask often and need sessions of the whole ensemble.

@@ -113,6 +113,7 @@ pub(crate) fn swarm(seed: u64) -> Swarm {
         window_bytes_max: lite.window_bytes_max,
         chunk_bytes: lite.chunk_bytes,
         session_timeout: (tick * if is_calm { 12 } else { 4 }, tick * 20),
+        holding: lite.holding,
         net: lite.net,
         disk: lite.disk,
         drift_ppm: lite.drift_ppm,

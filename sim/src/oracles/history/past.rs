@@ -61,6 +61,50 @@ pub(super) fn at_most_once(timeline: &Timeline, writes: &Writes<'_>) -> Result<(
     Ok(())
 }
 
+/// A session's writes take effect in the order in which they were sent, also across its connections.
+pub(super) fn writes_keep_their_order(
+    timeline: &Timeline,
+    taps: &[Tap],
+    writes: &Writes<'_>,
+) -> Result<(), Broken> {
+    let changes = timeline.moments.iter().filter(|it| !it.effects.is_empty());
+    let entries = changes.filter_map(|moment| moment.entry.as_ref());
+    let done: SortedMap<_, _> = entries
+        .map(|entry| ((entry.session, entry.cxid), entry.zxid))
+        .collect();
+    let mut ordered: Vec<&Tap> = taps.iter().collect();
+    collections::sort_by_key(&mut ordered, |tap| {
+        tap.frames.first().map(|frame| frame.order)
+    });
+    let mut latest: SortedMap<i64, u64> = SortedMap::new();
+    for tap in ordered {
+        let Some(session) = tap.session else { continue };
+        let latest = latest.entry(session).or_default();
+        if !tap.has_manners {
+            // It may use several connections at once.
+            *latest = 0;
+        }
+        for (_, (xid, request)) in tap.requests() {
+            let is_unique = || request.is_write() && writes.of(session, xid).len() == 1;
+            let Some(&zxid) = done.get(&(session, xid)).filter(|_| is_unique()) else {
+                continue;
+            };
+            if zxid < *latest {
+                let seen = format!(
+                    "request {xid} of session {session:#x} took effect at {}, and an earlier one at {}",
+                    zxid_name(zxid),
+                    zxid_name(*latest)
+                );
+                let rule = "H15 write order: the writes of a session take effect in order";
+                let broken = Broken::history(rule, seen).client(tap.client);
+                return Err(broken.at(zxid).at(*latest));
+            }
+            *latest = zxid;
+        }
+    }
+    Ok(())
+}
+
 /// A write that is answered with an error has no transaction, before or after the reply.
 pub(super) fn failed_writes_change_nothing(
     timeline: &Timeline,

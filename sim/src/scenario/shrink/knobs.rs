@@ -20,6 +20,7 @@ const RESETS: &[Reset] = &[
     |knobs, calm| knobs.input_cost = calm.input_cost,
     |knobs, calm| knobs.locality = calm.locality,
     |knobs, calm| knobs.minority = calm.minority,
+    |knobs, calm| knobs.holding = calm.holding,
     |knobs, calm| knobs.observers = calm.observers,
     |knobs, calm| knobs.failover_timeout = calm.failover_timeout,
     |knobs, calm| knobs.applies_ahead = calm.applies_ahead,
@@ -69,6 +70,7 @@ fn forget_draws(script: &mut Script) {
     script.knobs.fault_interval = calm.fault_interval;
     script.knobs.think = calm.think;
     script.knobs.depth = calm.depth;
+    script.knobs.burst = calm.burst;
     script.knobs.work = calm.work;
     script.knobs.together = calm.together;
     script.knobs.probes = calm.probes;

@@ -16,7 +16,7 @@ use crate::oracles::{reaping, resumes, syncs};
 use crate::report::exercised::occurred;
 use crate::workload::client::SimClient;
 use crate::world::host::Host;
-use crate::world::swarm::Locality;
+use crate::world::swarm::{Holding, Locality};
 use sim_core::internal::Micros;
 use zk_types::{ErrorCode, Identity, Zxid};
 
@@ -69,6 +69,12 @@ impl Checks {
             // A server that leaves the ensemble sends its clients elsewhere.
             if !self.durability.council.has_changed() && !self.throttles.close_connections() {
                 judge_closes(&timeline, taps, &self.closes, proposed_at)?;
+            }
+            if let (Holding::Everywhere, has_masters) = self.holding
+                && !self.throttles.close_connections()
+            {
+                self.holds
+                    .check_survival((&timeline, taps), has_masters, proposed_at)?;
             }
             if is_well {
                 let (terms, reigns) = (self.terms, &self.leaders);
@@ -147,6 +153,10 @@ impl Checks {
                 "S3 S4 S5 S7 S8 S9 S10 S14 S18 S19 S20 S31 S33 L6",
             ),
             (self.leaders.len() > 1, "S6 S28 S29 S32"),
+            (
+                self.holding.0 == Holding::Everywhere && self.holds.has_losses(),
+                "E13 E14 E15",
+            ),
             (has_restarts, "S23 D1 D6"),
             (self.durability.council.has_changed(), "S34 S35 S37"),
             (!self.peers.snapshots.is_empty(), "D8"),

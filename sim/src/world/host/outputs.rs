@@ -65,6 +65,7 @@ impl Host {
             Output::ClientSend { conn, bytes } => {
                 around.chain.push(now, 30, name, &bytes);
                 if let Some(conn) = self.conns.get(&conn) {
+                    around.checks.answered((self.index, *conn), now, &bytes)?;
                     self.record_sending(*conn, Side::Accepter, &bytes, around);
                     around.net.send(*conn, Side::Accepter, bytes);
                 }
@@ -147,6 +148,10 @@ impl Host {
                 if let Notice::Note(note) = &notice {
                     let known = (now, around.swarm);
                     around.checks.noted(self.index, note, known)?;
+                }
+                if let Some(replica) = &mut self.replica {
+                    let time = (now, self.clock.local(now));
+                    around.checks.reported((self.index, replica), time, &notice);
                 }
                 match traced_words(&notice) {
                     Some(words) => self.event(&notice, words, around),

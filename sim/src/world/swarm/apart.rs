@@ -1,6 +1,6 @@
 //! Settings with separate streams of draws, so that a new setting shifts no other draw.
 
-use super::{Locality, MemberLists, Minority, rate};
+use super::{Holding, Locality, MemberLists, Minority, rate};
 use crate::world::draws::Stream;
 use crate::world::host::PeerProofs;
 use crate::world::options::Profile;
@@ -34,6 +34,8 @@ pub(super) enum Apart {
     Security = 40,
     Throttles = 41,
     Groups = 42,
+    Holding = 48,
+    Bursts = 49,
 }
 
 impl Apart {
@@ -175,6 +177,15 @@ pub(super) fn late_and_marked(seed: u64, servers: usize) -> (usize, usize) {
     let late = dice.index((servers - 1) / 2 + 1);
     let marked = servers - dice.index(3);
     (late, marked)
+}
+
+/// Most runs have the default setting; some have it off, or are in a rolling upgrade.
+pub(super) fn holding(seed: u64) -> Holding {
+    match Apart::Holding.dice(seed).below(100) {
+        0..10 => Holding::Nowhere,
+        10..25 => Holding::Mixed,
+        _ => Holding::Everywhere,
+    }
 }
 
 pub(super) fn minority(seed: u64, servers: usize) -> Minority {

@@ -42,6 +42,7 @@ impl Default for Swarm {
             session_timeout: (tick * 5, tick * 20),
             locality: Locality::Global,
             minority: Minority::Silent,
+            holding: super::Holding::Nowhere,
             net: NetKnobs::default(),
             disk: DiskKnobs {
                 sync: (1_000, 1_000),
@@ -59,6 +60,7 @@ impl Default for Swarm {
             ops_least: 0,
             think: 100_000,
             depth: 4,
+            burst: 0,
             work: WorkWeights {
                 create: 1,
                 delete: 1,
