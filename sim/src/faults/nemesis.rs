@@ -112,6 +112,12 @@ impl Nemesis {
     }
 
     fn duration(&mut self, swarm: &Swarm) -> Micros {
+        // Faults must often outlast the failover timeout, or no silent leader would be replaced.
+        if let Some(timeout) = swarm.failover_timeout
+            && self.dice.percent(40)
+        {
+            return self.dice.range(timeout, timeout * 4).min(LONGEST);
+        }
         let longest = (swarm.tick * 24).min(swarm.safety / 8).min(LONGEST);
         let shortest = (swarm.tick / 4).clamp(1, longest);
         self.dice.log_uniform(shortest, longest)

@@ -24,6 +24,8 @@ pub(super) struct Heartbeats {
     missed: u32,
     /// When the leader is next told that it is heard.
     ack_due: Instant,
+    /// When the observers of this server next get a heartbeat.
+    relay_due: Instant,
     /// Voters that have said that they lack this leader, since it was last heard.
     leaderless: ServerSet,
 }
@@ -58,6 +60,7 @@ impl Follower {
                 timeout_ms,
                 missed: 0,
                 ack_due: self.heartbeats.map_or(now, |known| known.ack_due),
+                relay_due: self.heartbeats.map_or(now, |known| known.relay_due),
                 leaderless: ServerSet::EMPTY,
             });
         }
@@ -73,9 +76,15 @@ impl Follower {
         // The first timer spans two intervals, so that it never expires while heartbeats arrive.
         heartbeats.missed = 2;
         cx.set_timer(Timer::Heartbeat, now + heartbeats.intervals(2));
-        if now >= heartbeats.ack_due && cx.votes(cx.me) {
-            heartbeats.ack_due = now + heartbeats.intervals(1) / 2;
-            cx.send(self.link, Message::HeartbeatAck);
+        if now >= heartbeats.ack_due {
+            // Every second heartbeat is enough, and each acknowledgement wakes an idle leader.
+            heartbeats.ack_due = now + heartbeats.intervals(3) / 2;
+            if cx.votes(cx.me) {
+                cx.send(self.link, Message::HeartbeatAck);
+            }
+        }
+        if now >= heartbeats.relay_due {
+            heartbeats.relay_due = now + heartbeats.intervals(1) / 2;
             let timeout_ms = heartbeats.timeout_ms;
             self.master.learners.send_heartbeats(cx, timeout_ms);
         }
