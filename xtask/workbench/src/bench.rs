@@ -27,6 +27,8 @@ const STILL_WARMING: f64 = 0.03;
 const WARM_AFTER: u32 = 3;
 /// Loads after which it is taken for warm in any case.
 const WARM_UPS_MAX: u32 = 20;
+/// Failures per benchmark, without `--failures`.
+const FAILURES: u32 = 3;
 
 /// Compares with Apache ZooKeeper where Java and Maven are there, and with the floor: a server
 /// without state that moves the same bytes.
@@ -38,6 +40,9 @@ pub(crate) struct Options {
     /// Run only benchmarks that have a goal.
     #[arg(long)]
     goals: bool,
+    /// Run only the benchmarks of failing servers and disks, with N failures each instead of 3.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    failures: Option<u32>,
     /// Maximum number of rounds.
     #[arg(long, default_value_t = 3)]
     rounds: usize,
@@ -71,6 +76,7 @@ pub(crate) struct Options {
 struct Bench {
     programs: Programs,
     rounds: usize,
+    failures: u32,
     ms: u64,
     znodes: u64,
     minutes: u64,
@@ -80,10 +86,12 @@ struct Bench {
 /// fails when a goal is missed.
 pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     let minutes = options.minutes + 60 * options.hours;
+    let is_failure = |case: &Case| cases::failures::ROWS.iter().any(|row| row.0 == case.name);
     let chosen: Vec<Case> = workloads::all()
         .into_iter()
         .filter(|case| case.name.contains(&options.only))
         .filter(|case| !(options.goals && goals::of(&case.name).is_empty()))
+        .filter(|case| options.failures.is_none() || is_failure(case))
         .filter(|case| minutes > 0 || case.name != cases::drift::NAME)
         .collect();
     ensure!(!chosen.is_empty(), "no row is called {:?}", options.only);
@@ -94,12 +102,13 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     let bench = Bench {
         programs: Programs::find(!options.alone, options.beside.as_deref())?,
         rounds: options.rounds.max(1),
+        failures: options.failures.unwrap_or(FAILURES),
         ms: options.ms,
         znodes: options.znodes,
         minutes,
     };
     let about = machine::about(options);
-    let is_whole = options.only.is_empty();
+    let is_whole = options.only.is_empty() && options.failures.is_none();
     let (rows, failed) = bench.play(&chosen, |rows| report::write(&about, rows, is_whole))?;
     if options.json {
         println!("{}", report::json(&about, &rows)?);

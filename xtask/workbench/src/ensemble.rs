@@ -5,7 +5,7 @@ use crate::zk::four_letters;
 use anyhow::{Context, Result, bail, ensure};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fmt::Write as _;
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -137,6 +137,13 @@ impl Ensemble {
             fs::write(server.folder.join("zoo.cfg"), text)?;
         }
         Ok(())
+    }
+
+    /// Sets an environment variable for servers that start from now on.
+    pub(crate) fn set_variable(&mut self, name: &str, value: &OsStr) {
+        let mut assignment = OsString::from(format!("{name}="));
+        assignment.push(value);
+        self.command.splice(..0, ["env".into(), assignment]);
     }
 
     /// As [`Ensemble::prepare`], then starts the servers and waits until they serve.

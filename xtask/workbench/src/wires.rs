@@ -119,6 +119,10 @@ impl Shared {
     }
 
     fn connect(&self, dialler: &TcpStream) {
+        // A network that drops packets does not deliver the handshake either.
+        if self.wait_until_open(Way::There).is_err() {
+            return;
+        }
         let Ok(listener) = TcpStream::connect_timeout(&self.to, DIAL_PATIENCE) else {
             return;
         };

@@ -143,6 +143,15 @@ impl Zk {
         Ok((data, body.0.to_vec()))
     }
 
+    /// The version of a znode's data.
+    pub(crate) fn version(&mut self, path: &str) -> Result<i32, Failure> {
+        const ZXIDS_AND_TIMES_BYTES: usize = 32;
+        let (_, stat) = self.get(path)?;
+        let mut stat = Body(&stat);
+        stat.take(ZXIDS_AND_TIMES_BYTES)?;
+        Ok(stat.int()?)
+    }
+
     /// The names of a znode's children.
     pub(crate) fn children(&mut self, path: &str) -> Result<Vec<String>, Failure> {
         let reply = self.call(GET_CHILDREN, &path_and_no_watch(path))?;
@@ -160,12 +169,23 @@ impl Zk {
 
     /// Sends a set without waiting for its answer.
     pub(crate) fn send_set(&mut self, path: &str, data: &[u8]) -> Result<(), Failure> {
+        const ANY_VERSION: i32 = -1;
+        self.send_set_if(path, data, ANY_VERSION)
+    }
+
+    /// As [`Zk::send_set`], for a set that fails unless the znode has this version.
+    pub(crate) fn send_set_if(
+        &mut self,
+        path: &str,
+        data: &[u8],
+        version: i32,
+    ) -> Result<(), Failure> {
         self.xid += 1;
         let xid = self.xid;
         let mut body = Vec::new();
         put_buffer(&mut body, path.as_bytes());
         put_buffer(&mut body, data);
-        put_int(&mut body, -1);
+        put_int(&mut body, version);
         self.request(xid, SET_DATA, &body)
     }
 

@@ -1,8 +1,8 @@
 //! Measurements that need more than a load on running servers. A measurement starts its own servers.
 
 pub(super) mod drift;
+pub(super) mod failures;
 pub(super) mod io_threads;
-pub(super) mod losses;
 pub(super) mod many;
 pub(super) mod observers;
 pub(super) mod quiet;

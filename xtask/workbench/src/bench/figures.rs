@@ -20,8 +20,14 @@ pub(super) enum Figure {
     Max,
     /// From a change until the last watcher was told of it, in milliseconds.
     LastTold,
-    /// The longest time between two acknowledged writes, in milliseconds.
+    /// The longest that a client waited for its writes in any failure, in milliseconds.
     Gap,
+    /// The median of the failures' longest waits, in milliseconds.
+    MedianGap,
+    /// The most waits of over a second that one client had in one failure.
+    LongWaits,
+    /// Clients that saw an error or a disconnect, summed over the failures.
+    Disturbed,
     /// From the start of a process until it answers, in milliseconds.
     Start,
     /// Processor time of all threads during a start, in milliseconds.
@@ -63,6 +69,9 @@ impl Figure {
             Figure::Max => "max us",
             Figure::LastTold => "last told ms",
             Figure::Gap => "gap ms",
+            Figure::MedianGap => "median gap ms",
+            Figure::LongWaits => "long waits",
+            Figure::Disturbed => "clients disturbed",
             Figure::Start => "start ms",
             Figure::StartWork => "processor ms",
             Figure::CatchUp => "catch up ms",
@@ -87,7 +96,9 @@ impl Figure {
             Figure::P999 => "less at 99.9 %",
             Figure::Max => "less at most",
             Figure::LastTold => "sooner the last one told",
-            Figure::Gap => "shorter without an acknowledged write",
+            Figure::Gap | Figure::MedianGap => "shorter without an acknowledged write",
+            Figure::LongWaits => "fewer long waits",
+            Figure::Disturbed => "fewer clients disturbed",
             Figure::Start => "sooner there",
             Figure::CatchUp => "sooner caught up",
             Figure::BytesEach | Figure::LiveEach | Figure::Resident => "less memory",
@@ -113,7 +124,7 @@ impl Figure {
 
     /// As people read it.
     pub(super) fn shown(self, value: f64) -> String {
-        if value >= 100.0 {
+        if value >= 100.0 || matches!(self, Figure::LongWaits | Figure::Disturbed) {
             format!("{value:.0}")
         } else if value >= 10.0 {
             format!("{value:.1}")

@@ -1,10 +1,13 @@
 //! What the outcome has to be, by row.
 
 use super::figures::Figure::{
-    BytesEach, CatchUp, DecidingTime, Drift, Gap, Growth, LastTold, P50, P99, Processor, Resident,
-    ServerTime, Share, Start, Throughput,
+    BytesEach, CatchUp, DecidingTime, Disturbed, Drift, Gap, Growth, LastTold, LongWaits, P50, P99,
+    Processor, Resident, ServerTime, Share, Start, Throughput,
 };
 use super::figures::Goal::{self, Always, AtLeast, AtMost, Better, Floor};
+
+const SILENT_LEADER: &[Goal] = &[Always(Gap, 1_500.0), Always(Disturbed, 0.0)];
+const BAD_DISK: &[Goal] = &[Always(Gap, 2_500.0), Always(LongWaits, 1.0)];
 
 const GOALS: &[(&str, &[Goal])] = &[
     (
@@ -71,7 +74,16 @@ const GOALS: &[(&str, &[Goal])] = &[
         "many znodes: writes while snapshots are taken, beside none",
         &[AtMost(Growth, 2.0)],
     ),
-    ("leader killed at tick 2000", &[Always(Gap, 200.0)]),
+    (
+        "leader killed at tick 2000",
+        &[Always(Gap, 200.0), Always(Disturbed, 0.0)],
+    ),
+    ("leader frozen", SILENT_LEADER),
+    ("leader's packets dropped", SILENT_LEADER),
+    ("slow disk on the leader", BAD_DISK),
+    ("slow disk on a follower", BAD_DISK),
+    ("hanging disk on the leader", BAD_DISK),
+    ("hanging disk on a follower", BAD_DISK),
     ("ten times the znodes, reads", &[AtMost(Growth, 1.2)]),
     ("ten times the znodes, writes", &[AtMost(Growth, 1.2)]),
     ("ten times the connections, reads", &[AtMost(Growth, 1.2)]),

@@ -1,7 +1,7 @@
 //! What servers are put to.
 
 use super::Bench;
-use super::cases::{drift, io_threads, losses, many, observers, quiet, scale, tls, znodes};
+use super::cases::{drift, failures, io_threads, many, observers, quiet, scale, tls, znodes};
 use super::figures::Figures;
 use super::subject::Kind;
 use anyhow::Result;
@@ -44,7 +44,7 @@ pub(super) struct Measure {
     /// Turns of each at most: some take minutes.
     pub(super) rounds_max: usize,
     /// A turn.
-    pub(super) turn: fn(&Bench, Kind) -> Result<Figures>,
+    pub(super) turn: Turn,
 }
 
 impl Load {
@@ -96,9 +96,11 @@ const BOTH_AND_FLOOR: &[Kind] = &[Kind::Vivarium, Kind::Apache, Kind::Floor];
 const FLOOR: &[Kind] = &[Kind::Vivarium, Kind::Floor];
 const OURS: &[Kind] = &[Kind::Vivarium];
 
+/// One measurement of one kind of server.
+pub(super) type Turn = fn(&Bench, Kind) -> Result<Figures>;
+
 /// Rows with servers of their own: who has turns, how many at most, and a turn.
-type Turn = fn(&Bench, Kind) -> Result<Figures>;
-const MEASURES: [(&str, &[Kind], usize, Turn); 27] = [
+const MEASURES: [(&str, &[Kind], usize, Turn); 24] = [
     (
         "writes, five servers beside three, 30 x 16",
         BOTH,
@@ -142,19 +144,6 @@ const MEASURES: [(&str, &[Kind], usize, Turn); 27] = [
         BOTH,
         1,
         znodes::catch_up,
-    ),
-    ("leader killed at tick 2000", BOTH, 3, losses::leader_killed),
-    (
-        "leader stopped at tick 2000",
-        BOTH,
-        3,
-        losses::leader_stopped,
-    ),
-    (
-        "follower killed at tick 2000",
-        BOTH,
-        3,
-        losses::follower_killed,
     ),
     ("ten times the znodes, reads", OURS, 3, scale::znodes_read),
     (
@@ -225,7 +214,9 @@ const MEASURES: [(&str, &[Kind], usize, Turn); 27] = [
 
 /// Every row; loads on the same number of servers stand side by side.
 pub(super) fn all() -> Vec<Case> {
-    let measures = MEASURES.map(|(name, kinds, rounds_max, turn)| Case {
+    let failures = failures::ROWS.map(|(name, turn)| (name, BOTH, 1, turn));
+    let measures = failures.into_iter().chain(MEASURES);
+    let measures = measures.map(|(name, kinds, rounds_max, turn)| Case {
         name: name.to_owned(),
         what: What::Measure(Measure {
             kinds,

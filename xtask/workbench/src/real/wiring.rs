@@ -113,6 +113,17 @@ impl Wiring {
         }
     }
 
+    /// Blocks everything between a server and its peers, and opens all other ways.
+    pub(crate) fn isolate(&self, server: usize) {
+        let way = |from, to| Way {
+            from: Machine::Server(from),
+            to: Machine::Server(to),
+            port: None,
+        };
+        let ways = (0..self.servers).flat_map(|peer| [way(server, peer), way(peer, server)]);
+        self.block(&ways.collect::<Vec<_>>());
+    }
+
     fn between(&self, from: usize, to: usize, port: Connected) -> &Wire {
         &self.wires[&Line {
             dialler: Dialler::Server(from),
