@@ -101,6 +101,12 @@ enum Suite {
     Solr,
     /// HBase on local files.
     Hbase,
+    /// Two ClickHouse replicas, which must not notice elections.
+    ClickhouseServer,
+    /// Patroni with two PostgreSQL instances, which must not notice elections.
+    Patroni,
+    /// A Flink job, which must not notice elections.
+    Flink,
     /// A live migration from Apache.
     Migration,
     /// Random scripts run against Apache and Vivarium, with every reply compared.
@@ -140,6 +146,9 @@ impl Suite {
             Suite::Kafka => suites::systems::run(&suites::systems::KAFKA, report),
             Suite::Solr => suites::systems::run(&suites::systems::SOLR, report),
             Suite::Hbase => suites::systems::run(&suites::systems::HBASE, report),
+            Suite::ClickhouseServer => suites::systems::run(&suites::systems::CLICKHOUSE, report),
+            Suite::Patroni => suites::systems::run(&suites::systems::PATRONI, report),
+            Suite::Flink => suites::systems::run(&suites::systems::FLINK, report),
             Suite::Migration => suites::migration::run(options.migration_faults.clone(), report),
             Suite::Differential => differential(options, report),
         }

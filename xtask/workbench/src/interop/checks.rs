@@ -73,19 +73,20 @@ pub(super) fn run_with(
     let group = format!("-{}", child.id());
     let _ = output(Command::new("kill").args(["-KILL", "--", &group]));
     let status = child.wait()?;
-    outcome.with_context(|| shown(command))?;
+    let last_words = outcome.with_context(|| shown(command))?;
     if !status.success() && report.failed.is_empty() && report.known.is_empty() {
-        bail!("{} ended with {status}", shown(command));
+        bail!("{} ended with {status}: {last_words}", shown(command));
     }
     Ok(())
 }
 
+/// Returns what the program printed after its last check.
 fn converse(
     child: &mut Child,
     grant: &mut Grants<'_>,
     report: &mut Report,
     translate: fn(&str) -> Option<String>,
-) -> Result<()> {
+) -> Result<String> {
     let mut stdin = child.stdin.take().expect("the input is piped");
     let lines = listen(child);
     let mut noise = Vec::new();
@@ -104,7 +105,7 @@ fn converse(
                     noise.push(line);
                 }
             }
-            Err(RecvTimeoutError::Disconnected) if checks > 0 => break,
+            Err(RecvTimeoutError::Disconnected) if checks > 0 => return Ok(tail(&noise)),
             Err(RecvTimeoutError::Disconnected) => {
                 bail!("it checked nothing and said: {}", tail(&noise))
             }
@@ -116,7 +117,6 @@ fn converse(
             }
         }
     }
-    Ok(())
 }
 
 /// Both of its streams, line by line, until both end.

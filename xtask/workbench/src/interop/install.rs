@@ -2,6 +2,7 @@
 
 use crate::process::{cargo, exists, output, program, root, target};
 use anyhow::{Context, Result, bail, ensure};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -76,6 +77,11 @@ pub(super) fn clickhouse() -> Result<PathBuf> {
     python("clickhouse", &["chdb-core==26.11.1"])
 }
 
+/// A Python that has Patroni and kazoo.
+pub(super) fn patroni() -> Result<PathBuf> {
+    python("patroni", &["patroni==4.1.5", KAZOO])
+}
+
 /// The interpreter of a Python with kazoo and the libraries for SASL.
 pub(super) fn sasl() -> Result<PathBuf> {
     python("sasl-python", &[KAZOO, "pure-sasl"])
@@ -145,27 +151,39 @@ pub(super) fn c() -> Result<PathBuf> {
     Ok(tools)
 }
 
-/// The folder in which Debian's packages of Kerberos are unpacked. The packages are not installed, because installation
-/// would start their services.
+/// The folder in which Debian's packages of Kerberos are unpacked.
 pub(super) fn kerberos() -> Result<PathBuf> {
-    let folder = folder()?.join("krb5-tools");
+    debian("krb5-tools", &KERBEROS)
+}
+
+/// The folder in which Debian packages are unpacked, with the dependencies that this machine lacks. They are not
+/// installed, because that would start their services.
+pub(super) fn debian(name: &str, packages: &[&str]) -> Result<PathBuf> {
+    let folder = folder()?.join(name);
     let complete = folder.join("complete");
     if !complete.is_file() {
         ensure!(
             exists("apt-get") && exists("dpkg"),
-            "the packages of Kerberos are Debian's, and this is another system"
+            "{name} comes from Debian's packages, and this is another system"
         );
-        println!("fetching krb5-kdc");
+        println!("fetching {}", packages.join(", "));
         fs::create_dir_all(&folder)?;
         // A list of packages may be old and still good.
         let _ = output(program("apt-get").args(["update", "-qq"]));
+        let simulate = ["install", "--simulate", "--no-install-recommends"];
+        let plan = output(program("apt-get").args(simulate).args(packages))?;
+        let missing = plan
+            .lines()
+            .filter_map(|line| line.strip_prefix("Inst ")?.split(' ').next());
+        let all: BTreeSet<&str> = missing.chain(packages.iter().copied()).collect();
         let mut download = program("apt-get");
-        output(download.current_dir(&folder).arg("download").args(KERBEROS))
+        output(download.current_dir(&folder).arg("download").args(all))
             .context("apt-get does not fetch it")?;
         for file in fs::read_dir(&folder)? {
             let file = file?.path();
             if file.extension().is_some_and(|extension| extension == "deb") {
                 output(program("dpkg").arg("-x").arg(&file).arg(&folder))?;
+                fs::remove_file(file)?;
             }
         }
         fs::write(complete, "")?;
