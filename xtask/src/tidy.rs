@@ -6,6 +6,7 @@ mod files;
 mod links;
 mod modules;
 mod no_std;
+mod scripts;
 mod sources;
 mod tools;
 
@@ -93,11 +94,12 @@ pub(crate) fn run(words: Parser) -> Result<ExitCode> {
 
 /// Checks the rules, also after one was broken; whether none was.
 pub(crate) fn check(depth: Depth) -> Result<bool> {
-    let quick: [(&str, Check); 8] = [
+    let quick: [(&str, Check); 9] = [
         ("formatting", tools::check_formatting),
         ("dependencies and layers", dependencies::check),
         ("files", files::check),
         ("sources", sources::check),
+        ("scripts", scripts::check),
         ("modules", modules::check),
         ("links between documents", links::check),
         ("tests named in documents", claims::check),
