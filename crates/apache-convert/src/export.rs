@@ -85,7 +85,7 @@ fn warn_of_settings(tree: &Tree, log: Log) {
     }
 }
 
-/// Apache takes the limits of a quota here for those of a path without a name, and ends its start.
+/// Apache reads limits at this path as the quota of an empty path, and refuses to start.
 const QUOTA_OF_ROOT: &str = "/zookeeper/quota/zookeeper_limits";
 
 fn is_quota_of_root(path: &str) -> bool {
@@ -97,7 +97,7 @@ const DATA_BYTES_MAX: usize = 0xf_ffff;
 
 fn write_snapshot(state: &StoredState, last: Zxid, path: &Path) -> io::Result<()> {
     let tree = &state.tree;
-    let lists = access_lists(tree);
+    let lists = acl_numbers(tree);
     let mut listed: Vec<(i64, &[Acl])> = lists.iter().map(|(list, at)| (*at, &**list)).collect();
     listed.retain(|(number, _)| *number != OPEN_ACCESS);
     let sessions: Vec<_> = state.sessions.iter().collect();
@@ -121,8 +121,8 @@ fn write_snapshot(state: &StoredState, last: Zxid, path: &Path) -> io::Result<()
     file.sync_all()
 }
 
-/// The access lists of the tree, with their numbers in the snapshot.
-fn access_lists(tree: &Tree) -> BTreeMap<AccessList, i64> {
+/// The ACLs of the tree, with their numbers in the snapshot.
+fn acl_numbers(tree: &Tree) -> BTreeMap<AccessList, i64> {
     let mut lists = BTreeMap::new();
     tree.each_stored(&mut |node| {
         if !lists.contains_key(node.acl) {

@@ -69,7 +69,7 @@ impl Log {
             Format::Text => text_line(&date, level, &text),
             Format::Json => json_line(&date, level, &text.to_string()),
         };
-        // A server must not wait for whoever reads its lines, and there is nobody to tell when standard
+        // A server must not wait for its log reader, and there is nobody to tell when standard
         // error is gone.
         if is_read() {
             let _ = io::stderr().write_all(line.as_bytes());

@@ -1,4 +1,4 @@
-//! The HTTP port for operators.
+//! The admin port.
 //!
 //! Source: `operations.md` §2.5 and §7.
 
@@ -10,7 +10,7 @@ use std::time::Duration;
 use tls::{ClientAuth, TlsOptions};
 use zk_types::is_wildcard_host;
 
-/// The HTTP port for operators (`admin.*`).
+/// The admin port (`admin.*`).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct AdminPort {

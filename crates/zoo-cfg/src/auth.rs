@@ -286,7 +286,7 @@ fn enforced_schemes(settings: &Settings, rules: &AuthRules) -> Result<Vec<String
             _ => false,
         };
         if !can_be_proven {
-            // Any name with any password proves `digest`, so that it is no way out for whoever asked for more.
+            // `digest` accepts any name with any password, so it cannot satisfy a requirement for authentication.
             let remedy = match scheme.as_str() {
                 "sasl" => "list users in sasl.usersFile or java.security.auth.login.config",
                 "x509" => "set secureClientPort, and ssl.trustStore.location to the clients' CA",

@@ -1,4 +1,4 @@
-//! The user that a client proves by SASL, from a JAAS file as Java's clients read it.
+//! A client's SASL user, from a JAAS file as Java's clients read it.
 
 use super::jaas::parse_jaas;
 

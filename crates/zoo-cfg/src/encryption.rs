@@ -19,7 +19,7 @@ pub struct EncryptionSettings {
     pub clients: Option<ClientTls>,
     /// Between servers; `None` without TLS.
     pub peers: Option<PeerTls>,
-    /// What the certificates of clients prove.
+    /// How client certificates authenticate.
     pub certificates: CertificateRules,
 }
 
@@ -43,7 +43,7 @@ pub struct PeerTls {
     pub options: TlsOptions,
     /// Dial other servers by TLS (`sslQuorum`).
     pub dials: bool,
-    /// What the ports for servers take (`portUnification`).
+    /// What the quorum and election ports accept (`portUnification`).
     pub accepts: Accepts,
 }
 

@@ -32,7 +32,7 @@ pub struct Key {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Reads {
-    /// A value that cannot be read ends the start.
+    /// The server refuses to start with an invalid value.
     Strictly,
     /// Any text is a value.
     Text,

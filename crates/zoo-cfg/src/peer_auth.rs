@@ -22,12 +22,12 @@ pub(crate) fn peer_auth_rules(
 ) -> Result<(PeerAuthRules, PeerKerberosSettings), ConfigError> {
     let is_on = |key| Ok::<_, ConfigError>(strict_boolean(settings, key)? == Some(true));
     let enabled = is_on("quorum.auth.enableSasl")?;
-    let proves = is_on("quorum.auth.learnerRequireSasl")?;
+    let logs_in = is_on("quorum.auth.learnerRequireSasl")?;
     let demands = is_on("quorum.auth.serverRequireSasl")?;
     let mut rules = PeerAuthRules::default();
     let mut kerberos = PeerKerberosSettings::default();
     if !enabled {
-        return match proves || demands {
+        return match logs_in || demands {
             true => Err(rule(
                 "quorum.auth.learnerRequireSasl and quorum.auth.serverRequireSasl require \
                  quorum.auth.enableSasl=true",
@@ -35,7 +35,7 @@ pub(crate) fn peer_auth_rules(
             false => Ok((rules, kerberos)),
         };
     }
-    if demands && !proves {
+    if demands && !logs_in {
         return Err(rule(
             "quorum.auth.serverRequireSasl=true requires quorum.auth.learnerRequireSasl=true; otherwise no \
              server would authenticate",
@@ -74,7 +74,7 @@ pub(crate) fn peer_auth_rules(
         rules.realm = Some(realm.to_owned());
         kerberos.server = Some(own);
     }
-    if proves {
+    if logs_in {
         let tickets = section(learner).map(|section| TicketSource::of_section(section, &file));
         if let Some(tickets) = tickets.transpose()?.flatten() {
             rules.service = Some(tickets.service(settings)?);
@@ -118,7 +118,7 @@ mod tests {
 
     const FILE: (&str, &str) = ("java.security.auth.login.config", "/jaas");
     const ENABLED: (&str, &str) = ("quorum.auth.enableSasl", "true");
-    const PROVES: (&str, &str) = ("quorum.auth.learnerRequireSasl", "true");
+    const LOGS_IN: (&str, &str) = ("quorum.auth.learnerRequireSasl", "true");
     const DEMANDS: (&str, &str) = ("quorum.auth.serverRequireSasl", "true");
     const SERVICE: &str = "quorum.auth.kerberos.servicePrincipal";
 
@@ -136,12 +136,12 @@ mod tests {
         let enabled = build(&[FILE, ENABLED]).unwrap();
         assert_eq!(enabled.users["zk"], Password("s1".to_owned()));
         assert!(enabled.login.is_none() && !enabled.required);
-        let proves = build(&[FILE, ENABLED, PROVES]).unwrap();
+        let logs_in = build(&[FILE, ENABLED, LOGS_IN]).unwrap();
         assert_eq!(
-            proves.login,
+            logs_in.login,
             Some(("zk".to_owned(), Password("s1".to_owned())))
         );
-        let all = build(&[FILE, ENABLED, PROVES, DEMANDS, learner("Other")]).unwrap();
+        let all = build(&[FILE, ENABLED, LOGS_IN, DEMANDS, learner("Other")]).unwrap();
         assert!(all.required && all.login.unwrap().1 == Password("s2".to_owned()));
     }
 
@@ -150,7 +150,7 @@ mod tests {
         let lines = [
             FILE,
             ENABLED,
-            PROVES,
+            LOGS_IN,
             DEMANDS,
             server("Keys"),
             learner("Keys"),
@@ -170,7 +170,13 @@ mod tests {
 
     #[test]
     fn a_ticket_cache_takes_the_place_of_a_key() {
-        let lines = [FILE, ENABLED, PROVES, learner("Cache"), (SERVICE, "zk/h@R")];
+        let lines = [
+            FILE,
+            ENABLED,
+            LOGS_IN,
+            learner("Cache"),
+            (SERVICE, "zk/h@R"),
+        ];
         let (_, kerberos) = build_all(&lines).unwrap();
         let (file, principal) = (Some("/tickets".into()), None);
         assert_eq!(
@@ -182,7 +188,7 @@ mod tests {
     #[test]
     fn rules_that_no_server_could_keep_are_refused() {
         for (lines, why) in [
-            (&[FILE, PROVES][..], "quorum.auth.enableSasl=true"),
+            (&[FILE, LOGS_IN][..], "quorum.auth.enableSasl=true"),
             (
                 &[FILE, ENABLED, DEMANDS],
                 "quorum.auth.learnerRequireSasl=true",
@@ -192,10 +198,10 @@ mod tests {
             (&[FILE, ENABLED, server("Homeless")], "has no realm"),
             (&[FILE, ENABLED, server("Open")], "`old` in the section"),
             (
-                &[FILE, ENABLED, PROVES, learner("Homeless")],
+                &[FILE, ENABLED, LOGS_IN, learner("Homeless")],
                 "zkquorum/localhost@REALM",
             ),
-            (&[FILE, ENABLED, PROVES, learner("None")], "is missing"),
+            (&[FILE, ENABLED, LOGS_IN, learner("None")], "is missing"),
         ] {
             let error = build(lines).unwrap_err();
             assert!(error.contains(why), "{error}");

@@ -8,7 +8,7 @@ use super::settings::{ConfigError, Settings};
 use super::values::rule;
 use std::path::PathBuf;
 
-/// How a server proves tickets to other servers, and accepts theirs.
+/// How a server presents tickets to other servers, and accepts theirs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PeerKerberosSettings {

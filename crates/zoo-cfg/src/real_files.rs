@@ -66,7 +66,7 @@ fn a_server_only_for_encrypted_clients_has_one_port() {
     );
 }
 
-/// Apache's container image names the port for clients in the only `server.N` line.
+/// Apache's container image names the client port in the only `server.N` line.
 #[test]
 fn a_lone_server_has_the_port_of_its_line_beside_the_one_for_tls() {
     let file = "dataDir=/data\nsecureClientPort=2281\nssl.keyStore.location=/k.jks\n\
@@ -78,7 +78,7 @@ fn a_lone_server_has_the_port_of_its_line_beside_the_one_for_tls() {
     assert_eq!(clients.secure_port, Some((None, 2281)));
 }
 
-/// `reconfig` wants a port for clients in the line of a new member, and the member keeps that line in its files.
+/// `reconfig` wants a client port in the line of a new member, and the member keeps that line in its files.
 #[test]
 fn a_line_with_the_port_for_tls_opens_none_for_plain_text() {
     for address in ["", "secureClientPortAddress=10.0.0.5\n"] {

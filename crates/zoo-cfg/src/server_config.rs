@@ -31,7 +31,7 @@ pub struct ServerConfig {
     pub data_log_dir: PathBuf,
     /// Name or address for client connections; `None` for any address.
     pub client_host: Option<String>,
-    /// The port for clients, 0 for any free one.
+    /// The client port, 0 for any free one.
     pub client_port: u16,
     /// Addresses for connections of other servers.
     pub peer_listen: PeerListenOn,

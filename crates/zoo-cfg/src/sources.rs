@@ -51,7 +51,7 @@ pub struct Configured {
     pub failover_timeout: Option<Duration>,
     /// Whether client connections stay open through an election (`vivarium.holdConnections`).
     pub holds_connections: bool,
-    /// The key to which clients prove who they are by Kerberos.
+    /// The server's Kerberos key, for authenticating clients.
     pub kerberos: Option<KerberosSettings>,
     /// Where the audit log goes; `None` without one.
     pub audit: Option<AuditSettings>,
@@ -59,7 +59,7 @@ pub struct Configured {
     pub io_threads: Option<u32>,
     /// The ports for Prometheus.
     pub metrics: Vec<MetricsPort>,
-    /// The HTTP port for operators.
+    /// The admin port.
     pub admin: Option<AdminPort>,
     /// The keys and values of the configuration file, in its order and without secrets.
     pub file: Vec<(String, String)>,
@@ -281,7 +281,7 @@ fn defines(given: &[String]) -> Result<(Vec<Define>, Vec<Warning>), LoadError> {
 }
 
 /// Warnings about flags in the scripts beside the configuration file that Apache's `zkServer.sh` runs first. Without
-/// these flags clients may not have to prove who they are.
+/// these flags clients may not have to authenticate.
 fn unread_scripts(configuration: &Path, defines: &[Define]) -> Vec<Warning> {
     let mut warnings = Vec::new();
     for name in ["zookeeper-env.sh", "java.env"] {

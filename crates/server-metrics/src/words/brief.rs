@@ -41,7 +41,7 @@ pub(super) fn server(server: &Server<'_>, clients: Clients) -> String {
         server.order.awaited,
         server.state.applied,
     );
-    // Whoever reads a mode knows that nothing before it is missing, if the connection broke.
+    // These come before the mode, so a reader that sees the mode knows that they were not cut off.
     if let Some(migration) = &server.migration {
         text.push_str(migration);
     }

@@ -41,7 +41,7 @@ pub(super) fn text(report: &Report, word: FourLetterWord, server: &Server<'_>) -
         FourLetterWord::Stmk { mask } => format!("{mask}"),
         FourLetterWord::Hash if serves => sessions::digests(server),
         FourLetterWord::Hash => String::from(NOT_SERVING.trim_end()),
-        // Whoever moves an ensemble asks servers that do not serve yet, too.
+        // `vivarium migrate` also queries servers that are not serving yet.
         FourLetterWord::Srvr if server.migration.is_some() => {
             brief::server(server, brief::Clients::Omitted)
         }

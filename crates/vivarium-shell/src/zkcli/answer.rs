@@ -103,7 +103,7 @@ pub fn data_json(path: &str, data: &[u8]) -> Value {
     }
 }
 
-/// An access list for programs.
+/// An ACL as JSON.
 pub fn acl_json(path: &str, acl: &[Acl]) -> Value {
     let entries = acl.iter().map(|entry| {
         let perms = crate::acl::letters(entry.perms);

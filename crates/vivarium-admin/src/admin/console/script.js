@@ -4,8 +4,8 @@
 const at = (id) => document.getElementById(id);
 /** The path above the commands of the port. */
 const { commands } = document.currentScript.dataset;
-/** The header that proves the super user; forgotten when the page is closed. */
-let proof = null;
+/** The header that authenticates the super user; forgotten when the page is closed. */
+let credentials = null;
 let view = 'ensemble';
 /** The node that is shown, with its data as bytes. */
 let node = null;
@@ -28,7 +28,7 @@ async function reach(path, options) {
 /** Asks the server; an answer with an error is one. */
 async function ask(path, parameters = {}, options = {}) {
   const query = new URLSearchParams(parameters).toString();
-  const headers = proof ? { Authorization: proof } : {};
+  const headers = credentials ? { Authorization: credentials } : {};
   const answer = await reach(path + (query && '?' + query), { headers, ...options });
   const said = await answer.json();
   if (said.error) throw new Error(said.error);
@@ -177,9 +177,9 @@ function showData() {
   at('data').value = shown;
   // Bytes that are no text would be lost.
   const isText = form === 'text' && node.is_text;
-  at('data').readOnly = !proof || !isText;
+  at('data').readOnly = !credentials || !isText;
   at('save').disabled = !isText;
-  at('acl').readOnly = !proof;
+  at('acl').readOnly = !credentials;
 }
 
 async function change(what, path, parameters, body) {
@@ -280,22 +280,22 @@ at('delete').onclick = () =>
   });
 at('sign-in').onclick = () =>
   attempt(async () => {
-    if (proof) {
-      proof = null;
+    if (credentials) {
+      credentials = null;
     } else {
       const fields = [['Name', 'text'], ['Password', 'password']];
       const values = await question('Sign in as the super user to make changes.', fields);
       if (!values) return;
-      proof = `digest ${values[0]}:${values[1]}`;
+      credentials = `digest ${values[0]}:${values[1]}`;
       try {
         await ask('/console/node', { path: '/' });
       } catch (error) {
-        proof = null;
+        credentials = null;
         throw error;
       }
     }
-    at('sign-in').textContent = proof ? 'Sign out' : 'Sign in';
-    at('actions').hidden = !proof;
+    at('sign-in').textContent = credentials ? 'Sign out' : 'Sign in';
+    at('actions').hidden = !credentials;
     close();
     at('children').replaceChildren();
     at('count').textContent = '';
