@@ -10,6 +10,7 @@ mod tests;
 pub use self::command::Command;
 use self::command::Request;
 use self::plan::{Change, Goal, Step};
+pub use self::status::ListedMember;
 use self::status::{Status, client_address};
 use alloc::borrow::ToOwned;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -60,6 +61,8 @@ pub enum Output {
     AskStatus(String),
     /// Tell the operator about progress. Not a request.
     Log(String),
+    /// The result of `list` as data, just before the same as text. Not a request.
+    Listed(Vec<ListedMember>),
     /// The command has ended, with the text for standard output or with an error message.
     Finished(Result<String, String>),
 }
@@ -314,7 +317,12 @@ impl Members {
             Some((id, address)) => {
                 self.ask(State::Listing(id, statuses), Output::AskStatus(address));
             }
-            None => self.finish(Ok(status::table(&self.members, &statuses))),
+            None => {
+                let rows = status::rows(&self.members, &statuses);
+                let text = status::table(&rows);
+                self.outputs.push_back(Output::Listed(rows));
+                self.finish(Ok(text));
+            }
         }
     }
 

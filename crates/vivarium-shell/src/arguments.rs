@@ -1,5 +1,6 @@
 //! The arguments of `shell` and `status`.
 
+use crate::duration;
 use clap::Args;
 
 /// Arguments of `shell`.
@@ -11,8 +12,8 @@ pub struct ShellArguments {
     /// Print each result as a line of JSON
     #[arg(long)]
     pub json: bool,
-    /// Connection, request and session timeout in milliseconds
-    #[arg(long, value_name = "MS", default_value_t = 30_000)]
+    /// Connection, request and session timeout; a bare number is milliseconds
+    #[arg(long, value_name = "DURATION", value_parser = duration::millis, default_value = "30s")]
     pub timeout: u32,
     /// Command to run; omit it for an interactive shell
     #[arg(
@@ -32,8 +33,8 @@ pub struct StatusArguments {
     /// Print a JSON array with one object per server
     #[arg(long)]
     pub json: bool,
-    /// Timeout per server in milliseconds
-    #[arg(long, value_name = "MS", default_value_t = 3_000)]
+    /// Timeout per server; a bare number is milliseconds
+    #[arg(long, value_name = "DURATION", value_parser = duration::millis, default_value = "3s")]
     pub timeout: u32,
 }
 

@@ -27,8 +27,15 @@ impl SessionOptions {
         let parser = Command::new("vivarium")
             .no_binary_name(true)
             .args_override_self(true);
+        let mut flags = flags::of(&subcommand);
+        // The released argument structs have the others.
+        flags.retain(|flag| match flag.get_id().as_str() {
+            _ if ["backup", "restore"].contains(&subcommand.as_str()) => false,
+            "auth" => subcommand == "shell",
+            id => id != "json",
+        });
         // `--config` refers to the argument `server`.
-        let parser = parser.args(flags::of(&subcommand)).arg(Arg::new("server"));
+        let parser = parser.args(flags).arg(Arg::new("server"));
         let mut taken = Vec::new();
         while let Some(word) = words.next() {
             let word = flags::double_dashed(&word);
@@ -73,7 +80,11 @@ mod tests {
         assert_eq!(rest, "v -q shell --server h get -r /a");
         assert!(options.read_only && options.wait);
         assert_eq!(options.user, Some(("u".to_owned(), "f".to_owned())));
-        for command in ["status", "members list", "--log-format json migrate finish"] {
+        for command in [
+            "status --json",
+            "members list",
+            "--log-format json migrate finish",
+        ] {
             let (options, rest) = take(&format!("v {command} --tls -s h --ca a")).unwrap();
             assert_eq!(rest, format!("v {command} -s h"));
             assert!(options.tls.on && options.tls.ca == Some("a".into()));

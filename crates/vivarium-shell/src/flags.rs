@@ -2,10 +2,13 @@
 //!
 //! They are added to clap's subcommands at run time, because the released argument structs cannot have new fields.
 
+use crate::duration;
 use crate::options::SessionOptions;
 use crate::tls_flags::TlsFlags;
 use clap::{Arg, ArgAction, ArgMatches, Command, ValueHint};
 use std::ffi::OsString;
+use std::path::PathBuf;
+use std::time::Duration;
 
 /// zkCli's long options have a single dash, which clap would read as a group of short flags.
 const SINGLE_DASH: [&str; 4] = [
@@ -15,12 +18,20 @@ const SINGLE_DASH: [&str; 4] = [
     "-client-configuration",
 ];
 
+/// The subcommands that talk to an ensemble. The last two use the admin port.
+const CLIENTS: [&str; 6] = ["shell", "status", "members", "migrate", "backup", "restore"];
+
+/// The ID is the one that clap derives for a field of that name.
 fn switch(name: &'static str, help: &'static str) -> Arg {
-    Arg::new(name)
-        .long(name)
-        .help(help)
-        .global(true)
-        .action(ArgAction::SetTrue)
+    Arg::new(if name == "password-file" {
+        "password_file"
+    } else {
+        name
+    })
+    .long(name)
+    .help(help)
+    .global(true)
+    .action(ArgAction::SetTrue)
 }
 
 fn option(name: &'static str, value: &'static str, help: &'static str) -> Arg {
@@ -45,27 +56,35 @@ fn tls() -> [Arg; 5] {
     .map(|flag| flag.help_heading("TLS"))
 }
 
-fn sasl() -> [Arg; 3] {
+fn credentials() -> [Arg; 5] {
     [
-        option("user", "NAME", "Authenticate with SASL as NAME"),
+        option(
+            "auth",
+            "SCHEME:AUTH",
+            "Credentials, such as digest:super:PASSWORD; may be repeated [env: VIVARIUM_AUTH]",
+        )
+        .action(ArgAction::Append),
+        file(
+            "auth-file",
+            "Read credentials from FILE, one SCHEME:AUTH per line",
+        ),
+        option("user", "NAME", "Authenticate as NAME, with --password-file"),
         file("password-file", "Read the password for --user from FILE"),
         file(
             "jaas",
-            "Read SASL credentials from a JAAS file's Client section",
+            "Read the user and the password from a JAAS file's Client section",
         ),
     ]
-    .map(|flag| flag.help_heading("SASL"))
+    .map(|flag| flag.help_heading("Credentials"))
 }
 
 /// The flags of a subcommand of `vivarium`.
 pub(crate) fn of(subcommand: &str) -> Vec<Arg> {
-    let own = match subcommand {
-        "dev" => {
-            return vec![switch(
-                "tls",
-                "Require TLS from clients; creates certificates in the data directory",
-            )];
-        }
+    let mut flags = match subcommand {
+        "dev" => vec![switch(
+            "tls",
+            "Require TLS from clients; creates certificates in the data directory",
+        )],
         "status" => vec![
             file(
                 "config",
@@ -84,29 +103,38 @@ pub(crate) fn of(subcommand: &str) -> Vec<Arg> {
                 "Keep retrying until --timeout if no server is serving",
             )
             .alias("waitforconnection"),
-            option(
-                "auth",
-                "SCHEME:AUTH",
-                "Credentials, such as digest:super:PASSWORD; may be repeated",
-            )
-            .action(ArgAction::Append),
         ],
-        "members" | "migrate" => Vec::new(),
-        _ => return Vec::new(),
+        "backup" | "restore" => vec![
+            option(
+                "timeout",
+                "DURATION",
+                "How long to wait for the server [default: 10m]",
+            )
+            .id("admin-timeout")
+            .value_parser(duration::seconds),
+        ],
+        _ => Vec::new(),
     };
-    let sasl = sasl().into_iter().filter(|_| subcommand != "status");
-    own.into_iter().chain(sasl).chain(tls()).collect()
+    if CLIENTS.contains(&subcommand) {
+        flags.push(switch("json", "Print results as JSON"));
+        flags.extend(credentials().into_iter().chain(tls()));
+    }
+    flags
 }
 
-/// Adds the flags to the subcommands of `vivarium`.
-pub fn add_to(root: Command) -> Command {
-    root.mut_subcommands(|subcommand| {
-        let flags = of(subcommand.get_name());
-        if flags.is_empty() {
-            return subcommand;
-        }
-        subcommand.args(flags).args_override_self(true)
-    })
+/// Adds its flags to a subcommand of `vivarium`. A flag that it has already gets the shared help text.
+pub fn add_to(mut subcommand: Command) -> Command {
+    for flag in of(subcommand.get_name()) {
+        let id = flag.get_id();
+        subcommand = if subcommand.get_arguments().any(|own| own.get_id() == id) {
+            let help = flag.get_help().cloned().unwrap_or_default();
+            subcommand.mut_arg(id.as_str(), |own| own.help(help))
+        } else {
+            subcommand.arg(flag)
+        };
+        subcommand = subcommand.args_override_self(true);
+    }
+    subcommand
 }
 
 /// Reads the flags of a subcommand.
@@ -115,18 +143,21 @@ pub fn add_to(root: Command) -> Command {
 /// If only one of `--user` and `--password-file` is given. clap cannot check that, because they may be on either side of
 /// a nested subcommand.
 pub fn read(subcommand: &str, matches: &ArgMatches) -> Result<SessionOptions, String> {
-    let flags = of(subcommand);
-    let has = |name| flags.iter().any(|flag| flag.get_id() == name);
-    let is_on = |name| has(name) && matches.get_flag(name);
-    let values = |name| {
-        let values = has(name).then(|| matches.get_many::<String>(name));
-        values.flatten().into_iter().flatten().cloned()
-    };
-    let value = |name| values(name).next();
+    // Not every subcommand has every flag.
+    let is_on = |id| matches!(matches.try_get_one(id), Ok(Some(true)));
+    let raw = |id| matches.try_get_raw(id).ok().flatten().into_iter().flatten();
+    let path = |id| raw(id).next().map(PathBuf::from);
+    let values = |id| raw(id).map(|value| value.to_string_lossy().into_owned());
+    let value = |id| values(id).next();
+    let timeout = matches.try_get_one("admin-timeout").ok().flatten();
     Ok(SessionOptions {
         read_only: is_on("read-only"),
         wait: is_on("wait"),
-        user: match (value("user"), value("password-file")) {
+        json: is_on("json"),
+        admin_timeout: timeout.copied().map(Duration::from_secs),
+        user: match (value("user"), value("password_file")) {
+            // These have a default user, who may authenticate with a certificate.
+            _ if ["backup", "restore"].contains(&subcommand) => None,
             (Some(_), None) => return Err("--user needs --password-file".to_owned()),
             (None, Some(_)) => return Err("--password-file needs --user".to_owned()),
             (user, file) => user.zip(file),
@@ -135,11 +166,12 @@ pub fn read(subcommand: &str, matches: &ArgMatches) -> Result<SessionOptions, St
         client_configuration: value("client-configuration"),
         tls: TlsFlags {
             on: is_on("tls"),
-            cert: value("cert").map(Into::into),
-            key: value("key").map(Into::into),
-            ca: value("ca").map(Into::into),
+            cert: path("cert"),
+            key: path("key"),
+            ca: path("ca"),
         },
         auth: values("auth").collect(),
+        auth_file: value("auth-file"),
         server_config: value("config"),
         live: is_on("live"),
     })

@@ -5,6 +5,7 @@ pub mod acl;
 mod arguments;
 mod compat;
 mod connection;
+pub mod duration;
 pub mod flags;
 pub mod four_letter;
 mod options;

@@ -4,6 +4,7 @@ use crate::tls_flags::TlsFlags;
 use std::env;
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 use vivarium_client::tls::TlsOptions;
 use vivarium_client::{Auth, ConnectSettings, ReadOnlyServers, Tls};
 use zoo_cfg::{Property, decode, parse_properties, read_password};
@@ -25,8 +26,14 @@ pub struct SessionOptions {
     pub client_configuration: Option<String>,
     /// TLS to the servers.
     pub tls: TlsFlags,
-    /// The shell's credentials as `SCHEME:AUTH` (`--auth`).
+    /// Print results as JSON (`--json`).
+    pub json: bool,
+    /// How long to wait for the admin port (`--timeout` of `backup` and `restore`).
+    pub admin_timeout: Option<Duration>,
+    /// Credentials as `SCHEME:AUTH` (`--auth`).
     pub(crate) auth: Vec<String>,
+    /// A file with more credentials (`--auth-file`).
+    pub(crate) auth_file: Option<String>,
     /// The config file of the server that `status` queries (`--config`).
     pub(crate) server_config: Option<String>,
     /// Whether `status` succeeds for every server that answers (`--live`).
@@ -43,7 +50,7 @@ impl SessionOptions {
             settings.read_only_servers = ReadOnlyServers::Accepted;
         }
         settings.auths.extend(self.login()?);
-        for auth in &self.auth {
+        for auth in &self.credentials(&[])? {
             settings.auths.push(parse_auth(auth)?);
         }
         let tls = self.tls_options()?.map(Tls::new).transpose();
@@ -55,9 +62,44 @@ impl SessionOptions {
     ///
     /// # Errors
     /// A sentence about a setting that cannot be kept.
-    pub(crate) fn tls_options(&self) -> Result<Option<TlsOptions>, String> {
+    pub fn tls_options(&self) -> Result<Option<TlsOptions>, String> {
         let properties = self.properties()?;
         self.tls.options(|wanted| last(&properties, wanted))
+    }
+
+    /// All credentials as `SCHEME:AUTH`: those in `given`, `--auth` and `--auth-file`, or else `VIVARIUM_AUTH`.
+    ///
+    /// # Errors
+    /// If the file cannot be read, or has no credentials.
+    pub fn credentials(&self, given: &[String]) -> Result<Vec<String>, String> {
+        let mut all = given.to_vec();
+        all.extend(
+            self.auth
+                .iter()
+                .filter(|auth| !given.contains(auth))
+                .cloned(),
+        );
+        if let Some(file) = &self.auth_file {
+            let text = read(file)?;
+            let lines: Vec<&str> = text
+                .lines()
+                .filter(|line| !line.trim().is_empty())
+                .collect();
+            if lines.is_empty() || lines.iter().any(|line| !line.contains(':')) {
+                return Err(format!(
+                    "{file} must have one SCHEME:AUTH per line, such as digest:super:PASSWORD"
+                ));
+            }
+            all.extend(lines.into_iter().map(str::to_owned));
+        }
+        if all.is_empty() {
+            all.extend(
+                env::var("VIVARIUM_AUTH")
+                    .ok()
+                    .filter(|auth| !auth.is_empty()),
+            );
+        }
+        Ok(all)
     }
 
     /// The SASL login of `--user` or `--jaas`, if one of them is given.
@@ -70,9 +112,18 @@ impl SessionOptions {
 
     /// The SASL login: from the options, or from a system property as in the Java client.
     fn login(&self) -> Result<Option<Auth>, String> {
+        let login = self.user_and_password()?;
+        Ok(login.map(|(user, password)| Auth::sasl(&user, &password)))
+    }
+
+    /// The user and the password of the SASL login.
+    ///
+    /// # Errors
+    /// If the password file or the JAAS file cannot be used.
+    pub fn user_and_password(&self) -> Result<Option<(String, String)>, String> {
         if let Some((user, file)) = &self.user {
             let password = read_password(Path::new(file))?;
-            return Ok(Some(Auth::sasl(user, &password)));
+            return Ok(Some((user.clone(), password)));
         }
         let properties = self.properties()?;
         let property = |wanted: &str| last(&properties, wanted);
@@ -93,8 +144,7 @@ impl SessionOptions {
             return Ok(None);
         }
         let login = client_login(&text, section);
-        let (user, password) = login.map_err(|why| format!("{file}: {why}"))?;
-        Ok(Some(Auth::sasl(&user, &password)))
+        login.map(Some).map_err(|why| format!("{file}: {why}"))
     }
 
     /// The system properties that zkCli would have, and those of the client's configuration file.
@@ -122,7 +172,7 @@ impl SessionOptions {
 pub(crate) fn parse_auth(text: &str) -> Result<Auth, String> {
     let (scheme, auth) = text
         .split_once(':')
-        .ok_or("--auth must be SCHEME:AUTH, such as digest:super:PASSWORD")?;
+        .ok_or("--auth and VIVARIUM_AUTH must be SCHEME:AUTH, such as digest:super:PASSWORD")?;
     Ok(Auth {
         scheme: scheme.into(),
         auth: auth.into(),

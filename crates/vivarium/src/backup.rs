@@ -1,18 +1,25 @@
 //! `vivarium backup` and `vivarium restore`: a running ensemble, and a file.
 
 use crate::cli::{AdminArguments, BackupArguments, RestoreArguments};
-use serde_json::Value;
+use serde_json::{Value, json};
 use shell_std::tls::Connector;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use vivarium_admin::client::{self, Reply};
 use vivarium_log::Log;
-use vivarium_shell::TlsFlags;
+use vivarium_shell::{SessionOptions, TlsFlags};
 use wal::{SnapshotReader, Unread};
 use zk_types::SnapshotId;
 use zoo_cfg::read_password;
+
+#[expect(deprecated, reason = "released names stay")]
+pub use crate::compat::{backup, restore};
+
+/// A server writes or restores a whole snapshot before it responds.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Why there is no backup, or why it was not restored.
 #[derive(Debug, thiserror::Error)]
@@ -52,7 +59,7 @@ pub enum BackupError {
     },
     /// The server has the request, and says nothing.
     #[error(
-        "{server} has not finished within ten minutes, and may still be working; check its log for a full disk"
+        "{server} has not finished within the timeout, and may still be working; check its log for a full disk"
     )]
     Late {
         /// The address.
@@ -96,10 +103,14 @@ pub enum BackupError {
 ///
 /// # Errors
 /// When the server refuses, or the snapshot does not arrive whole.
-pub fn backup(arguments: &BackupArguments, log: Log) -> Result<(), BackupError> {
+pub fn run_backup(
+    arguments: &BackupArguments,
+    options: &SessionOptions,
+    log: Log,
+) -> Result<(), BackupError> {
     let (server, url) = place(&arguments.admin.server);
     let target = format!("{url}/snapshot");
-    let answer = request(&arguments.admin, &target, None)?;
+    let answer = request(&arguments.admin, options, &target, None)?;
     let mut answer = accepted(&server, answer)?;
     let path = &arguments.file;
     let id = if path == Path::new("-") {
@@ -125,14 +136,24 @@ pub fn backup(arguments: &BackupArguments, log: Log) -> Result<(), BackupError> 
         id.zxid,
         path.display()
     ));
-    Ok(())
+    if path == Path::new("-") {
+        return Ok(());
+    }
+    print_json(
+        options,
+        &json!({ "bytes": id.bytes, "zxid": id.zxid.to_string() }),
+    )
 }
 
 /// Makes a running ensemble what a backup says.
 ///
 /// # Errors
 /// When the server refuses the backup; nothing was changed then, unless the error says so.
-pub fn restore(arguments: &RestoreArguments, log: Log) -> Result<(), BackupError> {
+pub fn run_restore(
+    arguments: &RestoreArguments,
+    options: &SessionOptions,
+    log: Log,
+) -> Result<(), BackupError> {
     let (server, url) = place(&arguments.admin.server);
     let path = &arguments.file;
     let target = match &arguments.path {
@@ -153,7 +174,7 @@ pub fn restore(arguments: &RestoreArguments, log: Log) -> Result<(), BackupError
         file,
         is_complete: false,
     };
-    let answer = match request(&arguments.admin, &target, Some(&mut upload)) {
+    let answer = match request(&arguments.admin, options, &target, Some(&mut upload)) {
         Err(BackupError::NoAnswer { server, source }) if upload.is_complete => {
             return Err(BackupError::Interrupted { server, source });
         }
@@ -168,6 +189,16 @@ pub fn restore(arguments: &RestoreArguments, log: Log) -> Result<(), BackupError
         "{} changes in {} transactions",
         done["changes"], done["transactions"]
     ));
+    print_json(
+        options,
+        &json!({ "changes": done["changes"], "transactions": done["transactions"] }),
+    )
+}
+
+fn print_json(options: &SessionOptions, result: &Value) -> Result<(), BackupError> {
+    if options.json {
+        writeln!(io::stdout(), "{result}").map_err(file_error("write", Path::new("-")))?;
+    }
     Ok(())
 }
 
@@ -195,30 +226,56 @@ fn create_private(path: &Path) -> io::Result<File> {
 
 fn request(
     admin: &AdminArguments,
+    options: &SessionOptions,
     target: &str,
     body: Option<&mut dyn Read>,
 ) -> Result<Reply, BackupError> {
-    let password = admin
-        .password_file
-        .as_deref()
-        .map(read_password)
-        .transpose();
-    let password = password.map_err(BackupError::Password)?.unwrap_or_default();
-    let authorization = format!("digest {}:{password}", admin.user);
+    let authorization = format!(
+        "digest {}",
+        login(admin, options).map_err(BackupError::Password)?
+    );
     let (server, _) = place(&admin.server);
-    let tls = connector(admin).map_err(BackupError::Tls)?;
-    let answer = client::request(&server, tls.as_ref(), target, &authorization, body);
+    let tls = connector(admin, options).map_err(BackupError::Tls)?;
+    let timeout = options.admin_timeout.unwrap_or(DEFAULT_TIMEOUT);
+    let answer = client::request(&server, tls.as_ref(), timeout, target, &authorization, body);
     answer.map_err(|source| no_answer(&server, source))
 }
 
+/// The super user's `NAME:PASSWORD`. The password is empty if the user authenticates with a certificate.
+fn login(admin: &AdminArguments, options: &SessionOptions) -> Result<String, String> {
+    if let Some(file) = &admin.password_file {
+        return Ok(format!("{}:{}", admin.user, read_password(file)?));
+    }
+    if options.jaas.is_some()
+        && let Some((user, password)) = options.user_and_password()?
+    {
+        return Ok(format!("{user}:{password}"));
+    }
+    match &options.credentials(&[])?[..] {
+        [] => Ok(format!("{}:", admin.user)),
+        [auth] if auth.starts_with("digest:") => Ok(auth["digest:".len()..].to_owned()),
+        _ => Err(
+            "the admin port accepts only one credential, of the form digest:USER:PASSWORD"
+                .to_owned(),
+        ),
+    }
+}
+
 /// The certificates for HTTPS; `None` for plain text.
-fn connector(admin: &AdminArguments) -> Result<Option<Connector>, String> {
+fn connector(
+    admin: &AdminArguments,
+    options: &SessionOptions,
+) -> Result<Option<Connector>, String> {
     let mut flags = TlsFlags::default();
     flags.on = admin.tls;
     flags.cert.clone_from(&admin.cert);
     flags.key.clone_from(&admin.key);
     flags.ca.clone_from(&admin.ca);
-    let options = flags.options(|_| None)?;
+    // `CLIENT_JVMFLAGS` alone describes the client port, which may have TLS although the admin port has none.
+    let options = match options.client_configuration {
+        Some(_) => options.tls_options()?,
+        None => flags.options(|_| None)?,
+    };
     let connector = options.map(|options| Connector::new(&options)).transpose();
     connector.map_err(|error| error.to_string())
 }
@@ -340,7 +397,7 @@ mod tests {
     #[test]
     fn a_server_that_is_still_at_work_is_not_told_to_open_its_port() {
         let said = |kind: io::ErrorKind| no_answer("zoo1:8080", kind.into()).to_string();
-        assert!(said(io::ErrorKind::WouldBlock).contains("within ten minutes"));
+        assert!(said(io::ErrorKind::WouldBlock).contains("within the timeout"));
         assert!(said(io::ErrorKind::TimedOut).contains("admin.enableServer=true"));
     }
 }

@@ -1,6 +1,7 @@
 //! The command line.
 
 mod arguments;
+mod generate;
 mod help;
 
 pub use apache_convert::{ExportArguments, ImportArguments, InspectArguments};
@@ -10,6 +11,7 @@ pub use arguments::{
     MembersCommand, MigrateArguments, MigrateCommand, RefoundArguments, RestoreArguments,
     ServeArguments, TestbedArguments,
 };
+pub use generate::{CompletionsArguments, ManArguments};
 pub use vivarium_shell::{ShellArguments, StatusArguments};
 
 use clap::error::ErrorKind;
@@ -20,7 +22,7 @@ use vivarium_shell::{SessionOptions, flags};
 
 /// The whole command line: [`CommandLine`], and the connection options.
 pub fn command() -> clap::Command {
-    flags::add_to(CommandLine::command())
+    CommandLine::command().mut_subcommands(flags::add_to)
 }
 
 /// Parses the words of a command line, starting with the program's name.
@@ -137,6 +139,10 @@ pub enum AnyCommand {
     /// Migrate from a running Apache ZooKeeper ensemble without losing sessions
     #[command(after_help = help::MIGRATE_HELP)]
     Migrate(MigrateArguments),
+    /// Print a tab completion script for bash, zsh, fish or another shell
+    Completions(CompletionsArguments),
+    /// Generate the man pages
+    Man(ManArguments),
 }
 
 #[cfg(test)]
@@ -230,6 +236,67 @@ mod tests {
         let (_, options) = parsed("members --user u remove 1 --password-file f").unwrap();
         assert_eq!(options.user, Some(("u".to_owned(), "f".to_owned())));
         assert!(parsed("dev --tls").unwrap().1.tls.on);
+    }
+
+    #[test]
+    fn every_command_that_talks_to_an_ensemble_has_the_same_options() {
+        const SHARED: [&str; 11] = [
+            "json",
+            "auth",
+            "auth-file",
+            "user",
+            "password-file",
+            "jaas",
+            "tls",
+            "ca",
+            "cert",
+            "key",
+            "client-configuration",
+        ];
+        fn flag<'c>(command: &'c clap::Command, long: &str) -> Option<&'c clap::Arg> {
+            command
+                .get_arguments()
+                .find(|flag| flag.get_long() == Some(long))
+        }
+        let describe = |command, long| {
+            let flag = flag(command, long)?;
+            let help = flag.get_help().map(ToString::to_string);
+            let value = flag
+                .get_value_names()
+                .filter(|_| flag.get_action().takes_values());
+            Some(format!(
+                "{help:?} {value:?} {:?} {:?}",
+                flag.get_help_heading(),
+                flag.get_action()
+            ))
+        };
+        let mut root = command();
+        root.build();
+        let shell = root.find_subcommand("shell").unwrap();
+        let (mut open, mut checked) = (vec![&root], 0);
+        while let Some(command) = open.pop() {
+            open.extend(
+                command
+                    .get_subcommands()
+                    .filter(|below| below.get_name() != "help"),
+            );
+            let Some(server) = flag(command, "server") else {
+                continue;
+            };
+            let name = command.get_name();
+            assert_eq!(server.get_short(), Some('s'), "{name}");
+            let timeout = flag(command, "timeout").and_then(clap::Arg::get_value_names);
+            assert_eq!(timeout.unwrap(), ["DURATION"], "{name}");
+            for long in SHARED {
+                assert_eq!(
+                    describe(command, long).unwrap(),
+                    describe(shell, long).unwrap(),
+                    "{name} --{long}"
+                );
+            }
+            checked += 1;
+        }
+        assert!(checked >= 13, "{checked}");
     }
 
     #[test]

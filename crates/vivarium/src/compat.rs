@@ -2,6 +2,8 @@
 #![expect(deprecated, reason = "this module defines the deprecated API")]
 
 use crate::audit::audit_log;
+use crate::backup::{BackupError, run_backup, run_restore};
+use crate::cli::{BackupArguments, RestoreArguments};
 use crate::member_files::remove;
 use crate::new_disk::Mark;
 use crate::notices::log_events;
@@ -190,4 +192,22 @@ pub fn status(arguments: &StatusArguments) -> ExitCode {
 #[deprecated(note = "run `vivarium status`")]
 pub fn status_with(arguments: &StatusArguments, options: &SessionOptions) -> ExitCode {
     vivarium_shell::status::run(arguments, options)
+}
+
+/// Writes a snapshot of a running server to a file.
+///
+/// # Errors
+/// If the server refuses, or the snapshot does not arrive whole.
+#[deprecated(note = "use `backup::run_backup`")]
+pub fn backup(arguments: &BackupArguments, log: Log) -> Result<(), BackupError> {
+    run_backup(arguments, &SessionOptions::default(), log)
+}
+
+/// Restores a backup into a running ensemble.
+///
+/// # Errors
+/// If the server refuses the backup.
+#[deprecated(note = "use `backup::run_restore`")]
+pub fn restore(arguments: &RestoreArguments, log: Log) -> Result<(), BackupError> {
+    run_restore(arguments, &SessionOptions::default(), log)
 }

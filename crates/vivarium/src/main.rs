@@ -38,12 +38,18 @@ fn main() -> ExitCode {
         }
         AnyCommand::Inspect(arguments) => end_with(log, inspect(&arguments), |_| 10),
         AnyCommand::Certs(arguments) => end_with(log, certs(&arguments), |_| 1),
-        AnyCommand::Backup(arguments) => end_with(log, backup::backup(&arguments, log), |_| 1),
-        AnyCommand::Restore(arguments) => end_with(log, backup::restore(&arguments, log), |_| 1),
+        AnyCommand::Backup(arguments) => {
+            end_with(log, backup::run_backup(&arguments, &session, log), |_| 1)
+        }
+        AnyCommand::Restore(arguments) => {
+            end_with(log, backup::run_restore(&arguments, &session, log), |_| 1)
+        }
         AnyCommand::Testbed(arguments) => end(log, testbed::testbed(&arguments, log)),
         AnyCommand::Members(arguments) => members::members(&arguments, &session, log),
         AnyCommand::Migrate(arguments) => migrate::migrate(&arguments, &session, log),
         AnyCommand::Init(arguments) => end(log, new_disk::init(&arguments, log)),
+        AnyCommand::Completions(arguments) => end_with(log, arguments.run(), |_| 1),
+        AnyCommand::Man(arguments) => end_with(log, arguments.run(), |_| 1),
         _ => unreachable!("every subcommand has an arm above"),
     }
 }

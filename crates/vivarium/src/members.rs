@@ -6,7 +6,8 @@
 )]
 
 use crate::cli::{MembersArguments, MembersCommand};
-use ops_core::members::{CONFIG_PATH, Command, Input, Members, Output};
+use ops_core::members::{CONFIG_PATH, Command, Input, ListedMember, Members, Output};
+use serde_json::{Value, json};
 use shell_std::Clock;
 use std::io::{self, Write as _};
 use std::process::ExitCode;
@@ -38,13 +39,15 @@ fn run(arguments: &MembersArguments, options: &SessionOptions, log: Log) -> Resu
     let command = command(arguments.command.clone());
     let mut machine = Members::new(clock.now(), &command, &arguments.server, timeout)?;
     let transport = Transport::of(options)?;
+    let auth = options.credentials(&arguments.auth)?;
+    let mut json = json!({ "ok": true });
     let mut session: Option<BlockingClient> = None;
     loop {
         let input = match machine.poll_output() {
             Some(Output::Connect(servers)) => {
                 session = None;
                 transport
-                    .connect(&servers, &arguments.auth)
+                    .connect(&servers, &auth)
                     .map_or_else(Input::Failed, |client| {
                         session = Some(client);
                         Input::Answered(String::new())
@@ -74,6 +77,11 @@ fn run(arguments: &MembersArguments, options: &SessionOptions, log: Log) -> Resu
                 log.info(text);
                 continue;
             }
+            Some(Output::Listed(rows)) => {
+                json = rows.iter().map(row_json).collect();
+                continue;
+            }
+            Some(Output::Finished(Ok(_))) if options.json => return Ok(format!("{json}\n")),
             Some(Output::Finished(result)) => return result,
             Some(_) => unreachable!("the binary is built with its version of ops-core"),
             None => {
@@ -84,6 +92,17 @@ fn run(arguments: &MembersArguments, options: &SessionOptions, log: Log) -> Resu
         };
         machine.handle(clock.now(), input);
     }
+}
+
+fn row_json(row: &ListedMember) -> Value {
+    json!({
+        "id": row.id.0,
+        "role": row.role.to_string(),
+        "mode": row.mode,
+        "zxid": row.zxid.map(|zxid| format!("{zxid:#x}")),
+        "behind": row.behind,
+        "address": row.address,
+    })
 }
 
 fn command(command: MembersCommand) -> Command {

@@ -17,6 +17,7 @@ mod packaging;
 mod recording;
 mod released_paths;
 mod servers;
+mod shared_options;
 mod shell;
 mod super_user;
 mod support;

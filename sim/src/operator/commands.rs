@@ -164,6 +164,7 @@ impl World {
                     run.probed = Some(address);
                 }
                 Output::Log(text) => self.note_operator(format!("is told: {text}")),
+                Output::Listed(_) => {}
                 Output::Finished(result) => return self.finish_command(run, result),
                 _ => unreachable!("the simulator is built with its version of ops-core"),
             }

@@ -21,6 +21,14 @@ install -D -m 644 -t "$root/usr/share/vivarium/monitoring" "$here"/monitoring/*
 install -D -m 644 -t "$root/usr/share/doc/vivarium" "$here"/../../docs/*.md \
     "$here/../../CHANGELOG.md"
 install -D -m 644 "$here/../../LICENSE" "$root/usr/share/doc/vivarium/copyright"
+for pair in bash:bash-completion/completions/vivarium zsh:zsh/vendor-completions/_vivarium \
+    fish:fish/vendor_completions.d/vivarium.fish; do
+    "$program" completions "${pair%%:*}" >"$root/script"
+    install -D -m 644 "$root/script" "$root/usr/share/${pair#*:}"
+    rm "$root/script"
+done
+(umask 022 && "$program" man "$root/usr/share/man/man1")
+gzip -9n "$root"/usr/share/man/man1/*.1
 install -D -m 755 -t "$root/DEBIAN" "$here/deb/preinst" "$here/deb/postinst" "$here/deb/prerm" "$here/deb/postrm"
 echo /etc/vivarium/zoo.cfg >"$root/DEBIAN/conffiles"
 cat >"$root/DEBIAN/control" <<END

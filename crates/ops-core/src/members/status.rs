@@ -4,7 +4,8 @@ use alloc::borrow::ToOwned;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
-use zk_types::{Member, Membership, ServerId, is_wildcard_host};
+use alloc::vec::Vec;
+use zk_types::{Member, Membership, PeerRole, ServerId, is_wildcard_host};
 
 /// The state of a member that serves clients.
 #[derive(Clone, Debug)]
@@ -50,26 +51,65 @@ pub(super) fn client_address(member: &Member) -> Option<String> {
     Some(format!("{open}{host}{close}:{}", client.port))
 }
 
-/// The output of `members list`. `statuses` has an entry for each member that was asked.
-pub(super) fn table(members: &Membership, statuses: &BTreeMap<ServerId, Option<Status>>) -> String {
-    let row = |[id, role, mode, behind, address]: [&str; 5]| {
-        format!("{id:<8}{role:<13}{mode:<12}{behind:<9}{address}\n")
-    };
+/// One row of `members list`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ListedMember {
+    /// The server's ID.
+    pub id: ServerId,
+    /// Whether it votes.
+    pub role: PeerRole,
+    /// Its mode in `srvr`, `down`, or `not known` if it has no client address.
+    pub mode: String,
+    /// Its last zxid, if it answered.
+    pub zxid: Option<u64>,
+    /// How many transactions it lacks, if it is in the newest epoch.
+    pub behind: Option<u64>,
+    /// Its client address, or else its quorum address.
+    pub address: String,
+}
+
+/// `statuses` has an entry for each member that was asked.
+pub(super) fn rows(
+    members: &Membership,
+    statuses: &BTreeMap<ServerId, Option<Status>>,
+) -> Vec<ListedMember> {
     let zxids = statuses.values().flatten().map(|status| status.zxid);
     let newest = zxids.max().unwrap_or_default();
-    let mut text = row(["SERVER", "ROLE", "MODE", "BEHIND", "ADDRESS"]);
-    for (id, member) in members.iter() {
-        let (mode, behind) = match statuses.get(&id) {
-            Some(Some(Status { mode, zxid })) if zxid >> 32 == newest >> 32 => {
-                (mode.as_str(), (newest - zxid).to_string())
-            }
-            Some(Some(Status { mode, .. })) => (mode.as_str(), "an epoch".to_owned()),
-            Some(None) => ("down", String::new()),
-            None => ("not known", String::new()),
+    let row = |(id, member): (ServerId, &Member)| {
+        let (mode, zxid) = match statuses.get(&id) {
+            Some(Some(Status { mode, zxid })) => (mode.as_str(), Some(*zxid)),
+            Some(None) => ("down", None),
+            None => ("not known", None),
         };
-        let address = client_address(member).unwrap_or_else(|| member.addresses[0].to_string());
-        let (id, role) = (id.to_string(), member.role.to_string());
-        text += &row([&id, &role, mode, &behind, &address]);
+        ListedMember {
+            id,
+            role: member.role,
+            mode: mode.to_owned(),
+            zxid,
+            behind: zxid
+                .filter(|zxid| zxid >> 32 == newest >> 32)
+                .map(|zxid| newest - zxid),
+            address: client_address(member).unwrap_or_else(|| member.addresses[0].to_string()),
+        }
+    };
+    members.iter().map(row).collect()
+}
+
+/// The text of `members list`.
+pub(super) fn table(rows: &[ListedMember]) -> String {
+    let line = |[id, role, mode, behind, address]: [&str; 5]| {
+        format!("{id:<8}{role:<13}{mode:<12}{behind:<9}{address}\n")
+    };
+    let mut text = line(["SERVER", "ROLE", "MODE", "BEHIND", "ADDRESS"]);
+    for row in rows {
+        let behind = match (row.behind, row.zxid) {
+            (Some(behind), _) => behind.to_string(),
+            (None, Some(_)) => "an epoch".to_owned(),
+            (None, None) => String::new(),
+        };
+        let (id, role) = (row.id.to_string(), row.role.to_string());
+        text += &line([&id, &role, &row.mode, &behind, &row.address]);
     }
     text
 }

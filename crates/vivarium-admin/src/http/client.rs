@@ -18,8 +18,6 @@ use tokio::sync::{Notify, mpsc};
 use vivarium_shell::Connection;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// A server writes or restores a whole snapshot before it responds.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(600);
 const UPLOAD_PART_BYTES: usize = 256 * 1024;
 
 type Upload = mpsc::Sender<io::Result<Vec<u8>>>;
@@ -31,6 +29,7 @@ pub struct Reply {
     body: Body,
     unread: Bytes,
     runtime: Runtime,
+    timeout: Duration,
     /// An upload that the server rejected. Dropping it would send its end.
     _upload: Option<Upload>,
 }
@@ -38,11 +37,12 @@ pub struct Reply {
 /// Sends a `GET` to `host:port`, or a `POST` if there is a body. The body is sent only after `100 Continue`.
 ///
 /// # Errors
-/// If the server cannot be reached, closes the connection, or does not reply with HTTP. If it stops responding, the
+/// If the server cannot be reached, closes the connection, or does not reply with HTTP. If it pauses for `timeout`, the
 /// kind is `WouldBlock`, as for a socket.
 pub fn request(
     server: &str,
     tls: Option<&Connector>,
+    timeout: Duration,
     target: &str,
     authorization: &str,
     body: Option<&mut dyn Read>,
@@ -68,7 +68,11 @@ pub fn request(
             proceed.notify_one();
         }
     });
-    let mut connection = Connection::dial(server, CONNECT_TIMEOUT, RESPONSE_TIMEOUT)?;
+    let mut connection = Connection::dial(
+        server,
+        CONNECT_TIMEOUT,
+        timeout.max(Duration::from_millis(1)),
+    )?;
     if let Some(tls) = tls {
         connection.encrypt(tls, server)?;
     }
@@ -85,25 +89,31 @@ pub fn request(
         if let Some(body) = body {
             tokio::select! {
                 early = &mut response => return io::Result::Ok((early.map_err(explain)?, Some(upload))),
-                sent = send(body, &on_proceed, &upload) => sent?,
+                sent = send(body, &on_proceed, &upload, timeout) => sent?,
             }
         }
         drop(upload);
-        Ok((in_time(response).await?.map_err(explain)?, None))
+        Ok((in_time(timeout, response).await?.map_err(explain)?, None))
     })?;
     Ok(Reply {
         status: response.status().as_u16(),
         body: Body(response.into_body()),
         unread: Bytes::new(),
         runtime,
+        timeout,
         _upload: upload,
     })
 }
 
-async fn send(body: &mut dyn Read, proceed: &Notify, upload: &Upload) -> io::Result<()> {
-    in_time(proceed.notified()).await?;
+async fn send(
+    body: &mut dyn Read,
+    proceed: &Notify,
+    upload: &Upload,
+    timeout: Duration,
+) -> io::Result<()> {
+    in_time(timeout, proceed.notified()).await?;
     // If the connection fails, the response has the error.
-    while let Ok(slot) = in_time(upload.reserve()).await? {
+    while let Ok(slot) = in_time(timeout, upload.reserve()).await? {
         let mut part = vec![0; UPLOAD_PART_BYTES];
         match body.read(&mut part)? {
             0 => break,
@@ -117,7 +127,9 @@ async fn send(body: &mut dyn Read, proceed: &Notify, upload: &Upload) -> io::Res
 impl Read for Reply {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.unread.is_empty() {
-            let next = self.runtime.block_on(in_time(self.body.next_data()))?;
+            let next = self
+                .runtime
+                .block_on(in_time(self.timeout, self.body.next_data()))?;
             self.unread = next.map_err(explain)?.unwrap_or_default();
         }
         let part = self.unread.split_to(buffer.len().min(self.unread.len()));
@@ -126,8 +138,8 @@ impl Read for Reply {
     }
 }
 
-async fn in_time<T>(work: impl Future<Output = T>) -> io::Result<T> {
-    let done = tokio::time::timeout(RESPONSE_TIMEOUT, work).await;
+async fn in_time<T>(timeout: Duration, work: impl Future<Output = T>) -> io::Result<T> {
+    let done = tokio::time::timeout(timeout, work).await;
     done.map_err(|_| ErrorKind::WouldBlock.into())
 }
 

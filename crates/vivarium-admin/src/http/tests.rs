@@ -201,7 +201,7 @@ fn fetch(reply: &'static str, body: Option<&mut dyn Read>) -> io::Result<(u16, S
         );
         stream.write_all(reply.as_bytes()).unwrap();
     });
-    let reply = client::request(&address, None, "/", "digest a:\u{e9}", body);
+    let reply = client::request(&address, None, LONG, "/", "digest a:\u{e9}", body);
     server.join().unwrap();
     let mut reply = reply?;
     Ok((reply.status, io::read_to_string(&mut reply)?))

@@ -29,8 +29,8 @@ impl Completer for Completion {
         _: &Context<'_>,
     ) -> rustyline::Result<(usize, Vec<Pair>)> {
         let entered = &line[..position];
-        let start = entered.rfind(char::is_whitespace).map_or(0, |at| at + 1);
-        let word = &entered[start..];
+        let (start, word) = &last_word(entered);
+        let start = *start;
         let candidates = if entered[..start].trim().is_empty() {
             let names = COMMANDS.iter().map(|spec| spec.name.to_owned());
             names.filter(|name| name.starts_with(word)).collect()
@@ -39,9 +39,11 @@ impl Completer for Completion {
         } else {
             Vec::new()
         };
+        // All candidates get the same quote, so that they keep their common prefix.
+        let quote = quote_for(&candidates, &entered[start..]);
         let pair = |text: String| Pair {
-            display: text.clone(),
-            replacement: text,
+            replacement: format!("{quote}{text}{quote}"),
+            display: text,
         };
         Ok((start, candidates.into_iter().map(pair).collect()))
     }
@@ -57,5 +59,54 @@ impl Completion {
         let mut paths: Vec<String> = paths.filter(|path| path.starts_with(word)).collect();
         paths.sort();
         paths
+    }
+}
+
+/// The start and the unquoted text of the last word. Text after a closing quote continues the word, so that a completed
+/// path can be extended.
+fn last_word(entered: &str) -> (usize, String) {
+    let (mut start, mut word, mut quote) = (0, String::new(), None);
+    for (at, character) in entered.char_indices() {
+        match quote {
+            Some(open) if character == open => quote = None,
+            None if at == start && ['\'', '"'].contains(&character) => quote = Some(character),
+            None if character.is_whitespace() => {
+                start = at + character.len_utf8();
+                word.clear();
+            }
+            Some(_) | None => word.push(character),
+        }
+    }
+    (start, word)
+}
+
+fn quote_for(candidates: &[String], typed: &str) -> &'static str {
+    let has_space = candidates
+        .iter()
+        .any(|text| text.contains(char::is_whitespace));
+    if !has_space && !typed.starts_with(['\'', '"']) {
+        ""
+    } else if candidates.iter().any(|text| text.contains('\'')) {
+        "\""
+    } else {
+        "'"
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::zkcli::words::split;
+
+    #[test]
+    fn a_completed_path_is_one_word_and_can_be_extended() {
+        for path in ["/plain", "/a b", "/it's here", "/it's"] {
+            let quote = quote_for(&[path.to_owned()], "/");
+            let line = format!("get {quote}{path}{quote}");
+            assert_eq!(split(&line), ["get", path]);
+            assert_eq!(last_word(&format!("{line}/c")), (4, format!("{path}/c")));
+        }
+        assert_eq!(quote_for(&["/plain".to_owned()], "/p"), "");
+        assert_eq!(last_word("ls\u{3000}'/a b"), (5, "/a b".to_owned()));
     }
 }

@@ -3,7 +3,7 @@
 use clap::{Args, Subcommand};
 use std::env;
 use std::path::PathBuf;
-use vivarium_shell::SERVERS_HELP;
+use vivarium_shell::{SERVERS_HELP, duration};
 
 /// Arguments of `migrate`.
 #[derive(Clone, Debug, Args)]
@@ -28,15 +28,21 @@ pub struct MigrateArguments {
     #[arg(long, global = true, value_name = "IDS", value_delimiter = ',')]
     pub down: Vec<u64>,
     /// Credentials, as SCHEME:AUTH; may be repeated
-    #[arg(long, global = true, value_name = "SCHEME:AUTH")]
+    #[arg(
+        long,
+        global = true,
+        value_name = "SCHEME:AUTH",
+        help_heading = "Credentials"
+    )]
     pub auth: Vec<String>,
     /// How long to wait for the new ensemble to accept writes
     #[arg(
         long = "timeout",
         alias = "patience",
         global = true,
-        value_name = "SECONDS",
-        default_value_t = 60
+        value_name = "DURATION",
+        value_parser = duration::seconds,
+        default_value = "60s"
     )]
     pub patience: u64,
 }
@@ -85,15 +91,21 @@ pub struct MembersArguments {
     )]
     pub server: String,
     /// Credentials, as SCHEME:AUTH; may be repeated
-    #[arg(long, global = true, value_name = "SCHEME:AUTH")]
+    #[arg(
+        long,
+        global = true,
+        value_name = "SCHEME:AUTH",
+        help_heading = "Credentials"
+    )]
     pub auth: Vec<String>,
     /// How long to wait for a server to catch up
     #[arg(
         long = "timeout",
         alias = "patience",
         global = true,
-        value_name = "SECONDS",
-        default_value_t = 600
+        value_name = "DURATION",
+        value_parser = duration::seconds,
+        default_value = "10m"
     )]
     pub patience: u64,
 }
@@ -195,22 +207,27 @@ pub struct AdminArguments {
     )]
     pub server: String,
     /// File containing the super user's password
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Credentials")]
     pub password_file: Option<PathBuf>,
     /// Name of the super user
-    #[arg(long, value_name = "NAME", default_value = "super")]
+    #[arg(
+        long,
+        value_name = "NAME",
+        default_value = "super",
+        help_heading = "Credentials"
+    )]
     pub user: String,
     /// Use HTTPS and trust the system CAs
-    #[arg(long)]
+    #[arg(long, help_heading = "TLS")]
     pub tls: bool,
     /// Use HTTPS and trust the CAs in FILE
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "TLS")]
     pub ca: Option<PathBuf>,
     /// Client certificate, for servers with admin.needClientAuth=true
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "TLS")]
     pub cert: Option<PathBuf>,
     /// Private key for --cert, if it is in a separate file
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "TLS")]
     pub key: Option<PathBuf>,
 }
 

@@ -13,19 +13,34 @@ use vivarium_shell::Transport;
 
 /// Prints the state of the migration, or finishes it. The options say whether to connect with TLS.
 pub fn migrate(arguments: &MigrateArguments, options: &SessionOptions, log: Log) -> ExitCode {
-    let outcome = Transport::of(options).and_then(|transport| match arguments.command {
-        MigrateCommand::Status => {
+    match run(arguments.clone(), options, log) {
+        Ok(text) => {
             // A closed pipe has no reader for the error either.
-            let _ = write!(io::stdout(), "{}", status::table(arguments, &transport));
-            Ok(())
+            let _ = write!(io::stdout(), "{text}");
+            ExitCode::SUCCESS
         }
-        MigrateCommand::Finish => finish::run(arguments, &transport, log),
-    });
-    match outcome {
-        Ok(()) => ExitCode::SUCCESS,
         Err(why) => {
             log.error(why);
             ExitCode::FAILURE
+        }
+    }
+}
+
+fn run(
+    mut arguments: MigrateArguments,
+    options: &SessionOptions,
+    log: Log,
+) -> Result<String, String> {
+    let transport = Transport::of(options)?;
+    arguments.auth = options.credentials(&arguments.auth)?;
+    match arguments.command {
+        MigrateCommand::Status if options.json => {
+            Ok(format!("{}\n", status::json(&arguments, &transport)))
+        }
+        MigrateCommand::Status => Ok(status::table(&arguments, &transport)),
+        MigrateCommand::Finish => {
+            finish::run(&arguments, &transport, log)?;
+            Ok(if options.json { "{\"ok\":true}\n" } else { "" }.to_owned())
         }
     }
 }
