@@ -62,7 +62,7 @@ pub struct Settings {
     /// The last [`crate::FileUpdate::AddressHistory`] that was stored with this server's data, or nothing.
     #[serde(default)]
     pub address_history: Vec<u8>,
-    /// Memory for recent changes, which persistent watches are sent after a reconnect (`vivarium.watchHistorySize`).
+    /// Memory for recent changes, which persistent watches are sent after a reconnect (`vivarium.watchHistorySizeInKb`).
     /// 4 MiB by default.
     #[serde(default = "watch_history_default")]
     pub watch_history_bytes: usize,

@@ -55,6 +55,7 @@ struct History {
     unserved: Kinds,
     /// By path.
     long_answers: Kinds,
+    watch_gaps: u64,
     /// By error.
     handshakes: Kinds,
     /// The server was removed from the ensemble: it may follow a leader, and serves no client.
@@ -104,6 +105,13 @@ impl History {
                 );
                 // Other clients take it.
                 (self.long_answers.level(path).min(Level::Info), text)
+            }
+            Notice::WatchGap { session, since } => {
+                let text = format!(
+                    "the persistent watches of session {session} may have missed events: its client last saw zxid \
+                     {since}, which is older than the watch history (vivarium.watchHistorySizeInKb)"
+                );
+                (seldom(&mut self.watch_gaps), text)
             }
             Notice::SessionsExpired { first, count } => {
                 (Level::Info, expired_sentence(first, *count))

@@ -46,6 +46,7 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
         kerberos,
         audit,
         io_threads,
+        watch_history_kib,
         path,
         ..
     } = configured;
@@ -76,6 +77,9 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
     if let Some(most) = observer_snapshots_max.and_then(|most| usize::try_from(most).ok()) {
         let most = NonZeroUsize::new(most).unwrap_or(NonZeroUsize::MAX);
         settings.replica.observer_snapshots_max = most;
+    }
+    if let Some(kib) = watch_history_kib.and_then(|kib| usize::try_from(kib).ok()) {
+        settings.replica.watch_history_bytes = kib.saturating_mul(1024);
     }
     settings.observer_port = observer_port;
     settings.election_port_tries = election_port_tries;

@@ -57,6 +57,8 @@ pub struct Configured {
     pub audit: Option<AuditSettings>,
     /// Threads for the connections of clients; `None` for what suits the machine (`vivarium.ioThreads`).
     pub io_threads: Option<u32>,
+    /// Memory for replaying events to persistent watches; `None` for the default (`vivarium.watchHistorySizeInKb`).
+    pub watch_history_kib: Option<u32>,
     /// The ports for Prometheus.
     pub metrics: Vec<MetricsPort>,
     /// The admin port.
@@ -137,6 +139,7 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
         observer_snapshots_max: settings.count("leader.maxConcurrentSnapSyncs"),
         failover_timeout: failover_timeout(&settings).map_err(wrong)?,
         holds_connections: holds_connections != Some(false),
+        watch_history_kib: settings.count("vivarium.watchHistorySizeInKb"),
         kerberos,
         audit,
         path: match arguments {

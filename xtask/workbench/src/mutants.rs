@@ -286,14 +286,10 @@ fn hunt_by_tests(name: String, package: String, tested: &str) -> Result<Hunted> 
 
 /// The output of a crate's tests of mutants. A surviving mutant fails the tests; the caller reports the survivor.
 fn run_tests(package: &str) -> Result<String> {
-    let tests = if package == "replica" {
-        "protocol"
-    } else {
-        "mutants"
-    };
     let mut command = cargo();
-    command.args(["test", "--quiet", "--package", package, "--test", tests]);
-    with_mutants(&mut command).args(["--", "mutant", "--nocapture"]);
+    command.args(["test", "--quiet", "--package", package, "--tests"]);
+    // The active mutant is global.
+    with_mutants(&mut command).args(["--", "mutant", "--nocapture", "--test-threads=1"]);
     let output = command.output().context("cannot start cargo")?;
     let printed = String::from_utf8_lossy(&output.stdout).into_owned();
     ensure!(

@@ -288,3 +288,14 @@ fn a_server_that_never_migrated_is_told_by_its_epoch() {
     assert_eq!(plan::check_migrated(&new(0x1_0000_0000), &old), refusal);
     assert_eq!(plan::check_migrated(&new(0x1_0000_0000), &old[1..]), Ok(()));
 }
+
+#[cfg(mutants)]
+#[test]
+fn a_mutant_that_simulated_runs_seldom_reach_is_killed() {
+    let name = "cutover-aborted-without-all";
+    zk_types::activate_mutant(name);
+    let outcome = std::panic::catch_unwind(a_cutover_is_aborted_only_if_every_new_server_missed_it);
+    zk_types::activate_mutant("");
+    assert!(outcome.is_err(), "{name} survives");
+    std::println!("{name}: killed");
+}

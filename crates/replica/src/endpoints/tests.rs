@@ -362,3 +362,14 @@ fn a_reconfiguration_back_to_the_former_address_ends_a_move() {
     server.commit(&list(&["a", "b", "c"], 9));
     assert_eq!(server.claims(), []);
 }
+
+#[cfg(mutants)]
+#[test]
+fn a_mutant_that_simulated_runs_seldom_reach_is_killed() {
+    let name = "stale-address-taken-for-an-edit";
+    zk_types::activate_mutant(name);
+    let outcome = std::panic::catch_unwind(a_stale_file_does_not_undo_a_reconfiguration);
+    zk_types::activate_mutant("");
+    assert!(outcome.is_err(), "{name} survives");
+    std::println!("{name}: killed");
+}

@@ -12,7 +12,7 @@ use zk_types::SessionId;
 const APACHE: &str = include_str!("transcripts/apache.txt");
 
 /// Lines of `mntr` that Apache ZooKeeper lacks.
-const OWN: [&str; 7] = [
+const OWN: [&str; 8] = [
     "zk_connection_token_deficit",
     "zk_connections_held",
     "zk_followers",
@@ -20,6 +20,7 @@ const OWN: [&str; 7] = [
     "zk_last_processed_zxid",
     "zk_request_throttle_queue_size",
     "zk_tree_digest",
+    "zk_watch_history_gaps",
 ];
 
 /// Gauges and counters of Apache's threads, caches and queues, which have no meaning in Vivarium.

@@ -36,6 +36,7 @@ pub(super) fn counters(report: &Report, server: &Server<'_>) -> Vec<Metric> {
         counter("large_requests_rejected", "requests", "Requests rejected by the limit on large requests.", order.large_rejected),
         counter("connections_held", "connections", "Connections held because the server lost its leader.", order.held),
         counter("held_connections_closed", "connections", "Held connections that had to be closed.", order.held_closed),
+        counter("watch_history_gaps", "reconnects", "Reconnects after which persistent watches may have missed events.", order.watch_gaps),
         counter("ensemble_auth_success", "clients", "Clients that named this ensemble.", clients.ensemble.right),
         counter("ensemble_auth_fail", "clients", "Clients that named another ensemble.", clients.ensemble.wrong),
         counter("ensemble_auth_skip", "clients", "Clients that named an ensemble where none is configured.", clients.ensemble.unchecked),

@@ -418,6 +418,13 @@ pub const TOPICS: &[Topic] = &[
                 "File of SASL users, one `name:password` per line.",
             ),
             property(
+                "vivarium.watchHistorySizeInKb",
+                Reads::Integer,
+                "4096",
+                "KiB of recent changes that a server keeps in order to replay them to persistent watches after a \
+                 reconnect; `0` for none.",
+            ),
+            property(
                 "vivarium.ioThreads",
                 Reads::Integer,
                 "CPUs minus one, at most 8; 0 on one or two CPUs",
