@@ -103,12 +103,59 @@ fn build_command(profile: &str, package: &str, binary: &str) -> Command {
     command
 }
 
-/// Builds the simulator with our mutants in it and says where it is.
+/// Makes cargo build as `cargo xtask test` does, so that the two share what they have built.
+pub fn like_tests(cargo: &mut Command) -> &mut Command {
+    // `RUSTC_WRAPPER` would do the same, but C code is compiled again after each change of that variable.
+    if cfg!(unix) && std::env::var_os("RUSTC_WORKSPACE_WRAPPER").is_none() {
+        cargo.env(
+            "RUSTC_WORKSPACE_WRAPPER",
+            root().join("xtask/rustc-for-tests"),
+        );
+    }
+    // Incremental compilation slows the first build down.
+    if std::env::var_os("CARGO_INCREMENTAL").is_none() {
+        cargo.env("CARGO_INCREMENTAL", "0");
+    }
+    // Cargo chooses the features of dependencies by the selected packages.
+    cargo.args(["--profile", "test", "--workspace"])
+}
+
+/// How much to optimise the simulator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Search {
+    /// A few seeds: the build of the tests is fast enough.
+    Short,
+    /// Enough seeds to make up for a release build.
+    Long,
+}
+
+/// Builds the simulator, with or without mutants, and returns its path.
+pub fn build_simulator(search: Search, has_mutants: bool) -> Result<PathBuf> {
+    let mut command = cargo();
+    command.args(["build", "--quiet", "--bin", "simulate"]);
+    let profile = match search {
+        Search::Short => {
+            like_tests(&mut command);
+            "debug"
+        }
+        Search::Long => {
+            eprintln!("building simulate for release");
+            command.args(["--release", "--package", "sim"]);
+            "release"
+        }
+    };
+    let mut directory = target();
+    if has_mutants {
+        with_mutants(&mut command);
+        directory.push("mutants");
+    }
+    run(&mut command)?;
+    Ok(directory.join(profile).join("simulate"))
+}
+
+/// Builds the simulator with mutants for a long search, and returns its path.
 pub fn build_mutants() -> Result<PathBuf> {
-    eprintln!("building simulate with mutants");
-    let mut command = build_command("release", "sim", "simulate");
-    run(with_mutants(&mut command))?;
-    Ok(target().join("mutants").join("release").join("simulate"))
+    build_simulator(Search::Long, true)
 }
 
 /// Makes a command of cargo build our mutants in, in a folder of their own.

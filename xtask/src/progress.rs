@@ -14,7 +14,7 @@ pub(crate) fn telling<T>(state: impl Fn() -> String + Sync, work: impl FnOnce() 
         let state = &state;
         scope.spawn(move || {
             while is_done.recv_timeout(EVERY) == Err(RecvTimeoutError::Timeout) {
-                println!("{} ({} s)", state(), started.elapsed().as_secs());
+                eprintln!("{} ({} s)", state(), started.elapsed().as_secs());
             }
         });
         let result = work();

@@ -9,7 +9,7 @@ use std::process::{Command, ExitCode, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::thread;
 use std::time::Instant;
-use xtask::{cargo, program, root, shown, target};
+use xtask::{cargo, like_tests, program, shown, target};
 
 const HELP: &str = "\
 Run all tests, including doctests, then a range of simulation seeds.
@@ -82,7 +82,7 @@ pub(crate) fn run_all(
 /// Counts the tests, and all worlds as one test. Calls `on_built` before the first test runs.
 fn tests_and_worlds(seeds: &str, on_built: impl FnOnce()) -> Result<Counts> {
     println!("test: running all tests and doctests");
-    let (mut counts, all_ran) = cargo_test(&["test", "--workspace", "--no-fail-fast"], on_built)?;
+    let (mut counts, all_ran) = cargo_test(on_built)?;
     if !all_ran && counts.failed == 0 {
         println!("test: cargo failed before it ran every test");
         counts.failed = 1;
@@ -109,16 +109,11 @@ fn worlds(seeds: &str) -> Result<bool> {
 
 /// Runs cargo, prints what it prints, and adds up the results; whether it ended well comes along,
 /// because a crate that does not build has no result to add. Cargo lets others build from the call of `on_built` on.
-fn cargo_test(arguments: &[&str], on_built: impl FnOnce()) -> Result<(Counts, bool)> {
+fn cargo_test(on_built: impl FnOnce()) -> Result<(Counts, bool)> {
     let mut command: Command = cargo();
-    command.args(arguments).stdout(Stdio::piped());
+    like_tests(command.args(["test", "--no-fail-fast"])).stdout(Stdio::piped());
     // `cargo test` builds all binaries before it runs the first test.
     command.env("VIVARIUM_BINARY", target().join("debug").join("vivarium"));
-    // `RUSTC_WRAPPER` would do the same, and C code would be compiled anew after each change of that variable.
-    if cfg!(unix) && std::env::var_os("RUSTC_WORKSPACE_WRAPPER").is_none() {
-        let wrapper = root().join("xtask/rustc-for-tests");
-        command.env("RUSTC_WORKSPACE_WRAPPER", wrapper);
-    }
     let mut child = command
         .spawn()
         .with_context(|| format!("cannot start {}", shown(&command)))?;

@@ -120,7 +120,7 @@ fn build(directory: &Path) -> Result<PathBuf> {
     let mut command = cargo();
     command.args(["build", "--quiet", "--package", "sim", "--bin", "simulate"]);
     command.arg("--target-dir").arg(directory);
-    command.env("CARGO_PROFILE_DEV_DEBUG", "none");
+    command.args(["--profile", "test"]);
     command.env("CARGO_INCREMENTAL", "0");
     command.env("RUSTC_WORKSPACE_WRAPPER", env::current_exe()?);
     run_program(command.env(WRAPPER, "1"))?;
