@@ -6,12 +6,12 @@ use lexopt::Parser;
 use std::process::ExitCode;
 
 const HELP: &str = "\
-Run what CI runs: the quick repository checks, then all tests and lints.
+Run what CI runs: `tidy --quick`, then all tests and lints.
 
 Usage: cargo xtask ci [--long]
 
-  --long   Also run all repository checks, the differential tests against
-           Apache, and the quickest mutants.";
+  --long   Also run all of `tidy`, compare behaviour with Apache ZooKeeper, and
+           check that the simulator finds twenty deliberate bugs.";
 
 /// The long searches, as commands of `cargo xtask`.
 const LONG: [&[&str]; 2] = [

@@ -27,7 +27,7 @@ Development tasks for Vivarium.
 Usage: cargo xtask <command> [--help]
 
 Checks:
-  ci         Run what CI runs: repository checks, lints and all tests
+  ci         Run what CI runs: formatting, lints and all tests
   tidy       Check formatting, dependencies, links, lints and documentation
   test       Run all tests, then 200 simulation seeds
 

@@ -17,7 +17,8 @@ use lexopt::Parser;
 use std::process::ExitCode;
 
 const HELP: &str = "\
-Check formatting, dependencies, layering, links, no_std builds, packaging, lints and docs.
+Check formatting, dependencies between crates, links, packaging, lints and docs,
+and that the protocol crates build without the standard library.
 
 Usage: cargo xtask tidy [--quick]
 

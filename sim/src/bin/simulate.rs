@@ -39,7 +39,7 @@ use std::process::ExitCode;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Simulates a whole ensemble from a seed: servers, clients, networks, disks and clocks. Oracles check every run, and
+/// Simulates a whole ensemble from a seed: servers, clients, networks, disks and clocks. Every run is checked for correctness, and
 /// the same seed gives the same run in every build.
 #[derive(Parser)]
 #[command(
@@ -67,19 +67,26 @@ Examples:
   Use all cores for ten minutes, and write an HTML report:
     cargo xtask simulate fleet --minutes 10
 
-A failure ends with the command that repeats it. See docs/testing.md.
+When a run fails, the output ends with a command that reproduces it.
+See docs/testing.md.
 
 Exit codes:
-  0  passed       10  safety     12  liveness     14  nondeterminism
-  2  bad options  11  history    13  resources    15  simulator error";
+  0   passed
+  2   invalid options
+  10  a server violated an invariant or panicked
+  11  a client saw an inconsistent result
+  12  the ensemble did not recover after the faults ended
+  13  a resource limit was exceeded
+  14  two runs of one seed differed
+  15  the simulator itself failed";
 
 #[derive(Subcommand)]
 enum Task {
-    /// Run each seed twice, and compare the trace hashes.
+    /// Run each seed twice, and check that both runs produce the same events.
     Twice(run::Options),
     /// Count how often each kind of fault in sim/faults.md occurs.
     Faults(faults::Options),
-    /// Crash every server at every step of a fixed run.
+    /// Repeat one predefined run, crashing each server in turn at each step.
     Sweep(sweep::Options),
     /// Run seeds on all cores for a while, and write an HTML report.
     Fleet(fleet::Options),
@@ -89,16 +96,16 @@ enum Task {
     Replay(walk::Options),
     /// Replay what `vivarium serve --record` recorded.
     ReplayRecording {
-        /// The directory given to `--record`, or a run in that directory.
+        /// The directory given to `--record`, or one of its subdirectories (one per server start).
         directory: PathBuf,
     },
-    /// Compare trace hashes with those in sim/golden.json.
+    /// Check that runs still produce the events whose hashes are saved in sim/golden.json.
     Golden(golden::Options),
     /// Turn on each deliberate bug in turn, and search for a seed that detects it.
     Mutants,
-    /// Measure which lines of the pure crates simulated runs reach.
+    /// Measure the simulator's line coverage of the protocol crates.
     Coverage,
-    /// Run a scenario on real servers, and check it with the same oracles.
+    /// Run a scenario on real servers, and apply the same checks.
     Real,
     /// List the profiles, one on each line.
     #[command(hide = true)]

@@ -40,9 +40,9 @@ enum Command {
     Dist,
     /// Enable each deliberate bug in turn, and search for a seed that detects it.
     Mutants(mutants::Options),
-    /// Measure which lines of the pure crates the simulator reaches.
+    /// Measure the simulator's line coverage of the protocol crates.
     Coverage(coverage::Options),
-    /// Run a scenario on real Vivarium or Apache servers, and check it with the simulator's oracles.
+    /// Run a scenario on real Vivarium or Apache servers, and apply the simulator's checks.
     Real(real::Options),
     /// What the tests of others find in the place of `java` and `zkServer.sh`.
     #[command(hide = true)]

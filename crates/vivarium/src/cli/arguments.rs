@@ -114,7 +114,7 @@ pub struct MembersArguments {
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 #[non_exhaustive]
 pub enum MembersCommand {
-    /// Show each member's role, state and lag in transactions
+    /// Show each member's role and state, and how many transactions it is behind
     List,
     /// Add a server as an observer, then promote it once it has caught up
     Add {

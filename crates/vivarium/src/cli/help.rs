@@ -59,7 +59,7 @@ Start the new servers with migrate.from in zoo.cfg first; see docs/moving-from-a
 while clients are connected to the old servers. If it is interrupted, run it again.
 
 --old must name every member of the old ensemble, including observers. If one is down, make sure that it cannot start \
-again, leave it out of --old, and pass the N of its server.N line with --down.";
+again, leave it out of --old, and pass its server ID with --down.";
 
 pub(super) const INIT_HELP: &str = "\
 Example:

@@ -14,10 +14,10 @@ use std::process::ExitCode;
 /// Which runs are counted.
 #[derive(Args)]
 pub(crate) struct Options {
-    /// The seeds to run of the profiles swarm and lite, from A up to but not including B.
+    /// Seeds to run with both the swarm and lite profiles, from A up to but not including B.
     #[arg(long, value_name = "A..B", value_parser = range, default_value = "0..2000")]
     seeds: Range<u64>,
-    /// One seed to run of both profiles.
+    /// Run one seed with both profiles.
     #[arg(long, value_name = "N", value_parser = seed, conflicts_with = "seeds")]
     seed: Option<u64>,
     /// Print JSON instead of text.

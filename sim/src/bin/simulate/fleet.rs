@@ -47,8 +47,8 @@ pub(crate) struct Options {
     /// For how many minutes to start new runs.
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     minutes: u64,
-    /// Start at this round, and discard earlier results. By default the last fleet is continued. A round is one seed of
-    /// swarm, four of lite, and sometimes one of another profile.
+    /// Discard earlier results and start at this round, instead of resuming where this command last stopped. Each round
+    /// runs one seed with the swarm profile, four with lite, and sometimes one with another profile.
     #[arg(long, value_name = "ROUND")]
     from: Option<u64>,
     /// How many runs to execute in parallel. The default is the number of cores.

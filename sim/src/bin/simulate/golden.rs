@@ -13,7 +13,7 @@ use std::process::ExitCode;
 /// What to do with the recorded trace hashes.
 #[derive(Args)]
 pub(crate) struct Options {
-    /// Record the current trace hashes in sim/golden.json.
+    /// Save the hashes of the current runs in sim/golden.json.
     #[arg(long)]
     bless: bool,
 }

@@ -17,7 +17,7 @@ const LADDER_LINES: usize = 400;
 /// The views to write of the first failing world, or else of the first world.
 #[derive(Args, Clone, Default)]
 pub(crate) struct Wanted {
-    /// Write every event with its causes, as text if the name ends with `.txt`.
+    /// Write every event and its causes to FILE: as text if FILE ends in `.txt`, otherwise in the format that `replay` reads.
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
     /// Write a self-contained HTML page of the run.
@@ -26,10 +26,10 @@ pub(crate) struct Wanted {
     /// Write an SVG diagram of the important events.
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
-    /// Print the transitions, one column per server.
+    /// Print a timeline of state changes, with one column per server.
     #[arg(long)]
     ladder: bool,
-    /// Print the state of every server and client at an event.
+    /// Print the state of every server and client after the event with this number.
     #[arg(long, value_name = "EVENT", value_parser = event)]
     until: Option<EventId>,
 }

@@ -26,7 +26,7 @@ pub(crate) struct Options {
     /// Crash at every Kth step only.
     #[arg(long, value_name = "K", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     every: u64,
-    /// How many runs to execute in parallel. The default is the number of cores.
+    /// How many runs to execute in parallel.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=64))]
     jobs: u64,
     /// Turn on a deliberate bug from sim/mutants.md.

@@ -1,7 +1,7 @@
 //! The runs named on the command line, and the time that computing took.
 
 use clap::Args;
-use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use sim::{Options, Profile, Trace};
 use std::ops::Range;
 use std::path::PathBuf;
@@ -10,7 +10,7 @@ use std::{env, fs};
 /// Independent runs, each decided by its seed.
 #[derive(Args, Clone)]
 pub(crate) struct Worlds {
-    /// One seed: a decimal number, or a commit hash, of which the first 16 digits are used.
+    /// The seed: a decimal number or a commit hash (only the hash's first 16 digits are used).
     #[arg(long, value_name = "N", value_parser = seed, conflicts_with = "seeds")]
     seed: Option<u64>,
     /// A range of seeds, from A up to but not including B.
@@ -48,7 +48,21 @@ pub(crate) fn world(seed: u64, profile: Profile) -> Options {
 
 /// Reads the name of a profile.
 pub(crate) fn profile() -> impl TypedValueParser<Value = Profile> {
-    let names = PossibleValuesParser::new(Profile::ALL.map(Profile::name));
+    let value = |profile: Profile| {
+        PossibleValue::new(profile.name()).help(match profile {
+            Profile::Swarm => "a random mix of faults",
+            Profile::Quiet => "no faults",
+            Profile::Lite => "like swarm, but short and with few clients",
+            Profile::Hostile => "like swarm, with garbage sent to every port",
+            Profile::Beyond => "more disk faults than the protocol is designed to survive",
+            Profile::Recipes => "clients that share locks, queues and groups",
+            Profile::Migration => "a live migration from Apache",
+            Profile::Operator => {
+                "an operator who reconfigures, backs up, restores and makes mistakes"
+            }
+        })
+    };
+    let names = PossibleValuesParser::new(Profile::ALL.map(value));
     names.map(|name| name.parse().expect("only names of profiles are possible"))
 }
 
