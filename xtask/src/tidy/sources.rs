@@ -124,12 +124,15 @@ fn unfinished(text: &str) -> impl Iterator<Item = String> {
 /// Sleeps in tests: in a file of tests, or below the line that opens a module of them.
 fn sleeping_tests<'a>(name: &str, text: &'a str) -> impl Iterator<Item = String> + 'a {
     let all_tests = name.contains("/tests/") || name.ends_with("/tests.rs");
+    // Simulated time costs nothing, and is exact.
+    let is_simulated = name.starts_with("crates/vivarium-sim/");
     let tests_from = numbered(text)
         .find(|(_, line)| all_tests || line.trim() == "#[cfg(test)]")
         .map_or(usize::MAX, |(number, _)| number);
     numbered(text)
         .filter(move |(number, _)| *number >= tests_from)
         .filter(|(_, line)| SLEEPS.iter().any(|what| line.contains(what)))
+        .filter(move |(_, line)| !(is_simulated && line.contains("runtime::sleep")))
         .map(|(number, _)| {
             format!("{number}: a test that sleeps is slow or flaky: wait for the event itself")
         })
