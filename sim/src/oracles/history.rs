@@ -383,8 +383,8 @@ impl<'t> Replies<'t> {
         let floor = waiting.floor;
         let between = timeline.between(floor, stamp);
         let states = between.iter().rev().map(|moment| moment.zxid);
-        // A server that has not applied what was finished before cannot know better.
-        let first = Some(floor).filter(|floor| *floor <= stamp);
+        // Only a request that cannot be decoded may be refused by a server that has yet to apply earlier writes.
+        let first = Some(floor).filter(|floor| *floor <= stamp || error == code::MARSHALLING);
         let failure = failure(waiting.request, error, body);
         // The session is closing, or has moved.
         if matches!(failure, -112 | -118) {
