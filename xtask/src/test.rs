@@ -16,7 +16,7 @@ Run all tests, including doctests, then a range of simulation seeds.
 
 Usage: cargo xtask test [--seeds A..B]
 
-  --seeds A..B   Seeds of the `lite` profile; 0..0 for none [default: 0..200]";
+  --seeds A..B   Seeds for short simulation runs; 0..0 skips them [default: 0..200]";
 
 /// Default seeds of the simulated worlds.
 pub(crate) const SEEDS: &str = "0..200";

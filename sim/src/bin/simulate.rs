@@ -40,7 +40,7 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Simulates a whole ensemble from a seed: servers, clients, networks, disks and clocks. Every run is checked for correctness, and
-/// the same seed gives the same run in every build.
+/// the same seed gives the same run on every machine.
 #[derive(Parser)]
 #[command(
     name = "cargo xtask simulate",
@@ -84,7 +84,7 @@ Exit codes:
 enum Task {
     /// Run each seed twice, and check that both runs produce the same events.
     Twice(run::Options),
-    /// Count how often each kind of fault in sim/faults.md occurs.
+    /// Run a range of seeds, and count the injected faults by kind (see sim/faults.md).
     Faults(faults::Options),
     /// Repeat one predefined run, crashing each server in turn at each step.
     Sweep(sweep::Options),
@@ -99,13 +99,13 @@ enum Task {
         /// The directory given to `--record`, or one of its subdirectories (one per server start).
         directory: PathBuf,
     },
-    /// Check that runs still produce the events whose hashes are saved in sim/golden.json.
+    /// Detect changes in behaviour: repeat the reference runs, and compare their hashes with sim/golden.json.
     Golden(golden::Options),
     /// Turn on each deliberate bug in turn, and search for a seed that detects it.
     Mutants,
     /// Measure the simulator's line coverage of the protocol crates.
     Coverage,
-    /// Run a scenario on real servers, and apply the same checks.
+    /// Inject the faults of a seed or scenario into real servers, and apply the simulator's correctness checks.
     Real,
     /// List the profiles, one on each line.
     #[command(hide = true)]

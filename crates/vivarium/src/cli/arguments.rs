@@ -35,7 +35,7 @@ pub struct MigrateArguments {
         help_heading = "Credentials"
     )]
     pub auth: Vec<String>,
-    /// How long to wait for the new ensemble to accept writes
+    /// How long `finish` waits for the cutover to complete
     #[arg(
         long = "timeout",
         alias = "patience",
@@ -53,7 +53,7 @@ pub struct MigrateArguments {
 pub enum MigrateCommand {
     /// Show each new server's progress and the clients still on the old servers
     Status,
-    /// Cut over: stop replicating from Apache and accept writes on the new ensemble
+    /// Cut over: stop replicating from Apache and elect a leader in the new ensemble
     Finish,
 }
 
@@ -98,7 +98,7 @@ pub struct MembersArguments {
         help_heading = "Credentials"
     )]
     pub auth: Vec<String>,
-    /// How long to wait for a server to catch up
+    /// How long to wait for the command, including the time that a new server needs to catch up
     #[arg(
         long = "timeout",
         alias = "patience",

@@ -44,7 +44,7 @@ const SAVED_EVERY: Duration = Duration::from_secs(60);
 /// How long the fleet is out, and where it begins.
 #[derive(Args)]
 pub(crate) struct Options {
-    /// For how many minutes to start new runs.
+    /// Stop starting new runs after this many minutes.
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     minutes: u64,
     /// Discard earlier results and start at this round, instead of resuming where this command last stopped. Each round
