@@ -15,8 +15,11 @@ fn is_there(scenario: &str) -> bool {
         return scenarios.join(scenario).is_file();
     };
     let text = match file {
-        "disk" => sources(&["src/world/disk/tests.rs"]),
-        "net" => sources(&["src/world/net/tests.rs", "src/world/net/tests/faults.rs"]),
+        "disk" => sources(&["../crates/sim-core/src/disk/tests.rs"]),
+        "net" => sources(&[
+            "../crates/sim-core/src/network/tests.rs",
+            "../crates/sim-core/src/network/tests/faults.rs",
+        ]),
         file => sources(&[format!("tests/{file}.rs").as_str()]),
     };
     text.contains(&format!("#[test]\nfn {test}() {{"))

@@ -10,6 +10,10 @@ const SYNC_LIMIT: u64 = 3_000 * MS;
 const SLACK: u64 = 300 * MS;
 
 fn stage(servers: usize, observers: usize, masters: bool) -> Stage {
+    seeded_stage(17, servers, observers, masters)
+}
+
+fn seeded_stage(seed: u64, servers: usize, observers: usize, masters: bool) -> Stage {
     let sizes = Sizes {
         servers,
         observers,
@@ -20,7 +24,7 @@ fn stage(servers: usize, observers: usize, masters: bool) -> Stage {
         failover_ms: Some(TIMEOUT / MS),
         ..Sizes::default()
     };
-    let mut stage = Stage::new(17, sizes);
+    let mut stage = Stage::new(seed, sizes);
     stage.settle();
     stage.pass_ms(500);
     stage
@@ -141,13 +145,14 @@ fn the_clients_of_a_server_whose_disk_hangs_wait_at_most_once() {
 
 #[test]
 fn an_ensemble_whose_disks_are_all_slow_keeps_its_leader() {
-    let mut stage = stage(3, 0, false);
+    // This seed has a small backlog, so the slowest server soon waits for its disk.
+    let mut stage = seeded_stage(19, 3, 0, false);
     for round in 0..4 {
         for server in 0..3 {
             let length = 1_500 * MS + 100 * MS * u64::try_from((server + round) % 3).unwrap();
             assert!(stage.inflict(Action::StallDisk { server, length }));
         }
-        stage.work_ms(1_800);
+        stage.work_ms(2_200);
     }
     assert_eq!((epochs(&stage), stage.noted("DiskStalled")), (1, 0));
 }

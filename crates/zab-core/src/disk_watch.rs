@@ -4,7 +4,7 @@ use crate::store::Store;
 use core::time::Duration;
 use zk_types::{Instant, Zxid};
 
-/// A disk lags if a write takes longer than this while the others commit without it.
+/// A disk lags if it still lacks a record this long after the others have committed it.
 const LAG_MIN: Duration = Duration::from_secs(1);
 
 /// Times the disk by samples, so that a write costs nothing for it.
@@ -13,6 +13,8 @@ pub(crate) struct DiskWatch {
     /// The last record at the time of the last sample that found the previous one durable.
     pub(crate) awaited: Zxid,
     since: Instant,
+    /// The same for the commit point.
+    committed: (Zxid, Instant),
 }
 
 impl DiskWatch {
@@ -24,9 +26,13 @@ impl DiskWatch {
         now.since(self.since)
     }
 
-    /// Takes a sample. Returns whether the disk is slow and lacks records that are committed.
+    /// Takes a sample. Returns whether the disk is much slower than those of a quorum. The time counts from the commit,
+    /// because where all disks are slow, a write has long been waiting when it is committed.
     pub(crate) fn lags(&mut self, store: &Store, now: Instant) -> bool {
-        self.sample(store, now) > LAG_MIN && store.is_behind_commit()
+        if store.durable() >= self.committed.0 {
+            self.committed = (store.committed(), now);
+        }
+        now.since(self.committed.1) > LAG_MIN && store.is_behind_commit()
     }
 
     /// Takes a sample. Returns whether the disk lags so far that delivery waits for it.
@@ -37,5 +43,6 @@ impl DiskWatch {
     /// Forgets the samples of an earlier role, whose records may be truncated.
     pub(crate) fn restart(&mut self, now: Instant) {
         (self.awaited, self.since) = (Zxid::ZERO, now);
+        self.committed = (Zxid::ZERO, now);
     }
 }

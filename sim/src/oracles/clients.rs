@@ -267,8 +267,9 @@ impl Watches {
             ),
             (Some(fired), Some(first)) => {
                 let stated = fired.zxid.map(|zxid| zxid.0);
+                // After a gap, the first replayed event can be of a later change; W11 checks those.
                 let right = stated.is_none_or(|zxid| {
-                    zxid == first || (forgiving && changes.any(|change| change == zxid))
+                    zxid == first || (watch.moved && changes.any(|change| change == zxid))
                 });
                 if !right {
                     let seen = format!(
