@@ -33,16 +33,23 @@ impl Client {
 
 /// Some of the fields of [`ConnectSettings`].
 #[deprecated(note = "use `ConnectSettings`")]
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct ConnectOptions {
+    /// See [`ConnectSettings::session_timeout`].
     pub session_timeout: Duration,
+    /// See [`ConnectSettings::connect_within`].
     pub connect_within: Duration,
+    /// See [`ConnectSettings::read_only_servers`].
     pub read_only_servers: ReadOnlyServers,
+    /// See [`ConnectSettings::unreachable`].
     pub unreachable: Unreachable,
+    /// See [`ConnectSettings::auths`].
     pub auths: Vec<Auth>,
+    /// See [`ConnectSettings::session`].
     pub session: Option<SavedSession>,
+    /// See [`ConnectSettings::requests_max`].
     pub requests_max: usize,
+    /// See [`ConnectSettings::frame_bytes_max`].
     pub frame_bytes_max: usize,
 }
 
@@ -78,9 +85,8 @@ impl From<ConnectOptions> for ConnectSettings {
     }
 }
 
-/// Why [`Client::connect`] failed.
+/// Why `Client::connect` failed.
 #[deprecated(note = "use `OpenError`")]
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConnectError {
     /// The connection string is malformed.
