@@ -200,7 +200,7 @@ impl Worker {
             .pending
             .values()
             .filter(|connection| !connection.has_begun());
-        let has_begun = waiting.count() < WAITING_MIN;
+        let has_begun = waiting.take(WAITING_MIN).count() < WAITING_MIN;
         let mut pending = self.pending.iter();
         let gone = pending.find(|(_, connection)| connection.has_begun() == has_begun);
         if let Some(token) = gone.map(|(token, _)| *token) {
