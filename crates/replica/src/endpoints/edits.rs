@@ -35,6 +35,9 @@ pub(super) struct Edits {
     edits: Vec<Edit>,
     /// The addresses of all servers before each move of this one, oldest first.
     moves: Vec<BTreeMap<ServerId, String>>,
+    /// The version of the last list that took over an edit. A log that loses records can return to older lists.
+    #[serde(skip)]
+    logged_at: u64,
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -92,6 +95,7 @@ impl Edits {
                 .as_ref()
                 .map(|before| before.moves.clone())
                 .unwrap_or_default(),
+            logged_at: before.as_ref().map_or(0, |before| before.logged_at),
         };
         let logged = lists.pending.unwrap_or(lists.in_force);
         let has_logged = !lists.is_bootstrapping && logged.version() != 0 && logged != file;
@@ -126,9 +130,12 @@ impl Edits {
 
     fn edits_of(&self, me: ServerId, before: Option<&Edits>, lists: Lists<'_>) -> Vec<Edit> {
         let logged = lists.pending.unwrap_or(lists.in_force);
+        // Until the log commits a list, the list in force is the file itself, edits included.
+        let committed = Some(lists.in_force).filter(|list| list.version() != 0);
         let difference = |server, part: Part| {
             let (listed, replaced) = (part.of(&self.file, server)?, part.of(logged, server)?);
-            let is_known = listed == replaced || part.of(lists.in_force, server) == Some(listed);
+            let is_known = listed == replaced
+                || committed.and_then(|list| part.of(list, server)) == Some(listed);
             let version = logged.version();
             Some((!is_known).then_some(Edit {
                 server,
@@ -142,7 +149,7 @@ impl Edits {
         let is_all_different = !peers.is_empty() && peers.iter().all(Option::is_some);
         let is_edit = |edit: &Edit| match before {
             // The server wrote this file from the list that is in force.
-            _ if self.file.version() == lists.in_force.version() => true,
+            _ if committed.is_some_and(|list| list.version() == self.file.version()) => true,
             Some(before) if before.file.version() == self.file.version() => {
                 let has_changed = edit.part.of(&before.file, edit.server)
                     != edit.part.of(&self.file, edit.server);
@@ -249,18 +256,22 @@ impl Edits {
     /// A list from the log, with the edits that are newer.
     pub(super) fn apply(&self, list: &Membership) -> Membership {
         let mut edited = list.clone();
-        for edit in self.edits.iter().filter(|edit| edit.overrides(list)) {
-            let (Some(listed), Some(member)) =
-                (self.file.get(edit.server), edited.get(edit.server))
-            else {
+        let newer = self.edits.iter().filter(|edit| edit.overrides(list));
+        let is_outdated = list.version() < self.logged_at;
+        let outdated = self.file.iter().filter(|_| is_outdated);
+        let parts = newer
+            .map(|edit| (edit.server, edit.part))
+            .chain(outdated.map(|(server, _)| (server, Part::Peer)));
+        for (server, part) in parts {
+            let (Some(listed), Some(member)) = (self.file.get(server), edited.get(server)) else {
                 continue;
             };
             let mut member = member.clone();
-            match edit.part {
+            match part {
                 Part::Peer => member.addresses.clone_from(&listed.addresses),
                 Part::Client => member.client.clone_from(&listed.client),
             }
-            edited = edited.with_member(edit.server, member);
+            edited = edited.with_member(server, member);
         }
         edited
     }
@@ -272,6 +283,9 @@ impl Edits {
             .drain(..)
             .partition(|edit| edit.overrides(settled));
         self.edits = kept;
+        if retired.iter().any(|edit| edit.part == Part::Peer) {
+            self.logged_at = self.logged_at.max(settled.version());
+        }
         let is_overruled = |edit: &&Edit| {
             let [logged, listed] =
                 [settled, &self.file].map(|list| edit.part.of(list, edit.server));
@@ -297,12 +311,17 @@ impl Edits {
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {
-        postcard::to_extend(self, HEADER.to_vec()).expect("a vector takes any history")
+        let history = (self, self.logged_at);
+        postcard::to_extend(&history, HEADER.to_vec()).expect("a vector takes any history")
     }
 
     /// A history that cannot be read counts as missing.
     fn decode(bytes: &[u8]) -> Option<Edits> {
-        postcard::from_bytes(bytes.strip_prefix(HEADER)?).ok()
+        let (history, rest) = postcard::take_from_bytes(bytes.strip_prefix(HEADER)?).ok()?;
+        Some(Edits {
+            logged_at: postcard::from_bytes(rest).unwrap_or(0),
+            ..history
+        })
     }
 }
 

@@ -363,6 +363,36 @@ fn a_reconfiguration_back_to_the_former_address_ends_a_move() {
     assert_eq!(server.claims(), []);
 }
 
+#[test]
+fn an_edit_overrides_a_first_list_that_is_not_committed_yet() {
+    let (old, edited) = (list(&["a", "b", "c"], 0), list(&["a", "x", "c"], 0));
+    let pending = list(&["a", "b", "c"], 7);
+    let mut settings = Server::start(&old, &old).settings;
+    for _start in 0..2 {
+        let lists = Lists {
+            pending: Some(&pending),
+            ..settled(&edited)
+        };
+        let mut endpoints = Endpoints::new(&settings, &edited, lists);
+        endpoints.on_lists(lists);
+        assert_eq!(endpoints.addresses(ServerId(2))[0].host, "x");
+        settings.address_history = endpoints.edits.encode();
+    }
+}
+
+#[test]
+fn a_copy_whose_log_loses_the_new_addresses_does_not_dial_the_original() {
+    let (old, log) = (list(&["a", "b", "c"], 0), list(&["a", "b", "c"], 7));
+    let copy = list(&["x", "y", "z"], 0);
+    let mut server = Server::start(&old, &log).restart(&copy, &log);
+    server.commit(&list(&["x", "y", "z"], 8));
+    let mut server = server.restart(&copy, &log);
+    assert_eq!(server.host_of(2), "y");
+    assert_eq!(server.endpoints.correction(), None);
+    server.commit(&list(&["x", "w", "z"], 9));
+    assert_eq!(server.host_of(2), "w");
+}
+
 #[cfg(mutants)]
 #[test]
 fn a_mutant_that_simulated_runs_seldom_reach_is_killed() {
