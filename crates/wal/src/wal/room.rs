@@ -50,7 +50,7 @@ struct Measured {
 pub(super) struct Space {
     /// What the log may take, if the next snapshot is to fit as well.
     log_share: u64,
-    /// Records behind the newest snapshot.
+    /// Records behind the newest snapshot, or the segment that is being prepared if that is longer.
     log_behind: u64,
     /// Free bytes for snapshots.
     data: u64,
@@ -318,7 +318,13 @@ impl Wal {
         } else {
             self.next_snapshot_bytes()
         };
-        self.room.space(snapshot, self.log_bytes_since_snapshot())
+        // A segment was sized for the space that was free when its preparation began.
+        let preparing = match self.segments.next {
+            Next::Preparing(next) => next.bytes,
+            Next::None | Next::Naming(_) | Next::Ready(_) => 0,
+        };
+        self.room
+            .space(snapshot, self.log_bytes_since_snapshot().max(preparing))
     }
 }
 
