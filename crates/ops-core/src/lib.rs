@@ -8,4 +8,5 @@ extern crate std;
 
 pub mod finish;
 pub mod members;
+pub mod refound;
 pub mod restore;

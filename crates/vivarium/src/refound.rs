@@ -2,7 +2,7 @@
 
 use crate::cli::RefoundArguments;
 use crate::outcome::ServeError;
-use crate::serve::configure;
+use crate::serve::configure_all;
 use shell_std::{DataDirectories, FileDisk, WhenMissing};
 use vivarium_log::Log;
 use wal::Wal;
@@ -10,10 +10,11 @@ use wal::Wal;
 /// Prepares the data of a stopped server.
 ///
 /// # Errors
-/// When the server has no data, or damaged data, or still runs.
+/// When the server has no data, or damaged data, still runs, or cannot be elected.
 pub fn refound(arguments: &RefoundArguments, log: Log) -> Result<(), ServeError> {
-    let (config, warnings) = configure(std::slice::from_ref(&arguments.file), &arguments.defines)?;
-    for warning in warnings {
+    let configured = configure_all(std::slice::from_ref(&arguments.file), &arguments.defines)?;
+    let config = configured.server;
+    for warning in configured.warnings {
         log.line(warning.level(), warning.text);
     }
     let me = config.replica.me;
@@ -25,6 +26,8 @@ pub fn refound(arguments: &RefoundArguments, log: Log) -> Result<(), ServeError>
             arguments.file
         )));
     }
+    ops_core::refound::check(&configured.members, me)
+        .map_err(|error| ServeError::Arguments(error.to_string()))?;
     let directories =
         DataDirectories::open(&config.data_dir, &config.data_log_dir, WhenMissing::Refuse)?;
     let mut disk = FileDisk::new(directories);

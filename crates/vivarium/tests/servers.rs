@@ -252,6 +252,13 @@ fn a_server_that_ran_alone_begins_an_ensemble_with_what_it_has() {
              initLimit=20\nsyncLimit=10\n{lines}"
         ))
     });
+    let voter = fs::read_to_string(&files[0]).unwrap();
+    let observer = voter.replace("\nserver.2=", ":observer\nserver.2=");
+    fs::write(&files[0], observer).unwrap();
+    let (code, _, error) = run(&["refound", &files[0]]);
+    assert_eq!(code, Some(2), "{error}");
+    assert!(error.contains("make it a voter"), "{error}");
+    fs::write(&files[0], voter).unwrap();
     let (code, _, said) = run(&["refound", &files[0]]);
     assert_eq!(code, Some(0), "{said}");
     assert!(said.contains("of the servers 2, 3"), "{said}");

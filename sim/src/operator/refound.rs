@@ -49,6 +49,8 @@ impl World {
             return Ok(());
         };
         self.nemesis.count("operator: refound");
+        // A forged notification of a member would stop the bootstrap, as a real one would.
+        self.hostile.stop(&mut self.net);
         let name = server_name(survivor);
         self.note_operator(format!(
             "loses all disks but that of {name}, and runs refound"
@@ -86,6 +88,7 @@ impl World {
         Ok(!is_away
             && self.hosts.len() > 1
             && !self.operator.awaits_reconfig()
+            && self.hosts[server].may_be_refounded()
             && self.checks.may_survive_alone(server, &self.hosts)?)
     }
 

@@ -251,7 +251,7 @@ impl World {
                 self.hostile.intrude(key, &mut self.net);
             }
             Action::Hostile { key } => {
-                let is_founded = !self.checks.ledger.entries().is_empty();
+                let is_founded = self.checks.is_founded_for_good();
                 self.hostile.strike(key, is_founded, &mut self.net);
             }
         }

@@ -40,6 +40,11 @@ impl Checks {
         Ok(votes && has_everything && self.is_sound(server, &hosts[server])?)
     }
 
+    /// Whether the ensemble has bootstrapped, and has not been told to do so again.
+    pub(crate) fn is_founded_for_good(&self) -> bool {
+        !self.ledger.entries().is_empty() && !self.durability.council.is_refounded
+    }
+
     /// This server's data starts a new ensemble. Returns what its config file lists, if the members ever changed.
     pub(crate) fn refounded(&mut self, server: usize) -> Option<&Membership> {
         self.durability.council.is_refounded = true;

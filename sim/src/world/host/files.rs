@@ -89,6 +89,11 @@ impl Host {
         }
     }
 
+    /// Whether `vivarium refound` accepts the server's config file.
+    pub(crate) fn may_be_refounded(&self) -> bool {
+        ops_core::refound::check(&self.members, self.config.me).is_ok()
+    }
+
     /// Whether the server can tell at its next start that it has moved.
     pub(crate) fn has_address_history(&self) -> bool {
         !self.files.address_history.is_empty()
