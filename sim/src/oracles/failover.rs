@@ -122,6 +122,13 @@ impl Failover {
         }
     }
 
+    /// A server rejects a peer, so the notifications that it has read may not count.
+    pub(crate) fn rejects(&mut self, server: usize) {
+        if let Some(watch) = self.watches.get_mut(&server) {
+            watch.silence.agreed = 0;
+        }
+    }
+
     /// A follower reports that it asks the others about its leader.
     pub(crate) fn asks(&mut self, server: usize) {
         if let Some(watch) = self.watches.get_mut(&server) {

@@ -448,11 +448,13 @@ impl Checks {
         committed: u64,
     ) -> Result<(), Broken> {
         if let (Role::Leading { epoch }, _) | (_, Some(Role::Leading { epoch })) = (role, was) {
-            return self.durability.committed(Commit {
+            let commit = Commit {
                 zxid: committed,
                 epoch: epoch.0,
                 server,
-            });
+            };
+            self.durability.leaders_abdicate(commit)?;
+            return self.durability.committed(commit);
         }
         if committed <= self.durability.last_committed() {
             return Ok(());

@@ -15,6 +15,8 @@ pub(super) struct Commits {
     last: Mark,
     /// By epoch: the last record committed by the leader.
     by_epoch: SortedMap<u32, Mark>,
+    /// By epoch: how far the leader had committed after its last step.
+    by_last_step: SortedMap<u32, u64>,
     /// By leader: the marker of its epoch, and the record that must be before the marker; kept until the leader's disk
     /// shows the marker.
     owed: SortedMap<usize, (u64, Mark)>,
@@ -88,9 +90,6 @@ impl Durability {
         if known.is_some_and(|known| known.0 >= zxid) {
             return Ok(());
         }
-        if let Some((before, _)) = known {
-            self.leaders_abdicate(server, before, zxid)?;
-        }
         let Some(chain) = self.chains.get(zxid) else {
             let seen = format!(
                 "{} shows {} committed, which nobody proposed",
@@ -116,8 +115,14 @@ impl Durability {
         self.survives()
     }
 
-    /// A leader that is no voter any more commits nothing after the record that says so.
-    fn leaders_abdicate(&self, server: usize, before: u64, zxid: u64) -> Result<(), Broken> {
+    /// A leader that is no voter any more commits nothing after the step that says so. Within that step, the old and
+    /// the new quorum may commit later records together with the reconfiguration.
+    pub(crate) fn leaders_abdicate(&mut self, commit: Commit) -> Result<(), Broken> {
+        let Commit { zxid, server, .. } = commit;
+        let before = self.commits.by_last_step.insert(commit.epoch, zxid);
+        let Some(before) = before.filter(|before| *before < zxid) else {
+            return Ok(());
+        };
         let (version, rule) = self.council.at(before);
         if version == 0 || rule.votes(server) {
             return Ok(());

@@ -47,6 +47,7 @@ impl Checks {
                 };
                 self.holds.lost_leader(server, loss);
             }
+            Notice::PeerRejected { .. } => self.peers.failover.rejects(server),
             Notice::Removed
             | Notice::Diverged { .. }
             | Notice::Note(Note::DiskStalled)
