@@ -14,12 +14,33 @@ const SESSION_BYTES: u64 = 128;
 const BUFFERED_LIMIT_MIN: u64 = 64 << 20;
 
 /// The shares of [`crate::Settings::memory_limit`], in bytes. Without a limit, each is `usize::MAX` or `None`.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 pub(crate) struct MemoryBudget {
-    pub(crate) limit: Option<u64>,
+    limit: Option<u64>,
+    /// The shares that every request is checked against.
+    requests: usize,
+    output: usize,
+}
+
+impl Default for MemoryBudget {
+    fn default() -> Self {
+        MemoryBudget::new(None)
+    }
 }
 
 impl MemoryBudget {
+    pub(crate) fn new(limit: Option<u64>) -> Self {
+        MemoryBudget {
+            limit,
+            requests: share(limit, 64),
+            output: share(limit, 16),
+        }
+    }
+
+    pub(crate) fn limit(self) -> Option<u64> {
+        self.limit
+    }
+
     /// Znodes, ACLs and sessions. There can be two copies: a leader's snapshot is loaded beside the old tree, and a
     /// server's own snapshot keeps the old version of each znode that changes meanwhile.
     pub(crate) fn data(self) -> Option<u64> {
@@ -28,40 +49,40 @@ impl MemoryBudget {
 
     /// Watches. The second half is a reserve; see `order/reads/watch_limit.rs`.
     pub(crate) fn watches(self) -> usize {
-        self.share(8)
+        share(self.limit, 8)
     }
 
     /// Recent changes for persistent watches.
     pub(crate) fn watch_history(self) -> usize {
-        self.share(48)
+        share(self.limit, 48)
     }
 
     /// Requests in progress, above which large requests wait. A leader holds several copies of those of all servers.
     pub(crate) fn requests(self) -> usize {
-        self.share(64)
+        self.requests
     }
 
     /// Bytes that clients have sent and that are not decoded yet, above which connections are closed. The same share
     /// applies to requests in progress.
     pub(crate) fn input(self) -> usize {
-        self.share(16)
+        share(self.limit, 16)
     }
 
     /// Replies and events that clients have not read, above which connections are closed. They take up to twice as
     /// much, because a buffer keeps the part that has been sent.
     pub(crate) fn output(self) -> usize {
-        self.share(16)
+        self.output
     }
 
     /// The same for a client that is the only one with much to read. The children of a znode must be listed before
     /// they can be deleted.
     pub(crate) fn lone_output(self) -> usize {
-        self.share(3)
+        share(self.limit, 3)
     }
 
     /// The log that a learner needs after the snapshot that it is receiving.
     pub(crate) fn pinned_log(self) -> usize {
-        self.share(5)
+        share(self.limit, 5)
     }
 
     /// See [`zab_node::store::SnapshotPolicy::log_lead_bytes`].
@@ -71,8 +92,8 @@ impl MemoryBudget {
 
     /// Lowers the configured sizes of the log to their shares.
     pub(crate) fn fit(self, config: &mut Config) {
-        config.window_bytes_max = config.window_bytes_max.min(self.share(24));
-        config.backlog_bytes_max = config.backlog_bytes_max.min(self.share(24));
+        config.window_bytes_max = config.window_bytes_max.min(share(self.limit, 24));
+        config.backlog_bytes_max = config.backlog_bytes_max.min(share(self.limit, 24));
         // A start reads the whole log since the last snapshot into memory.
         if let Some(share) = self.limit.map(|limit| limit / 8)
             && !(1..share).contains(&config.snapshot_log_bytes)
@@ -80,11 +101,11 @@ impl MemoryBudget {
             config.snapshot_log_bytes = share;
         }
     }
+}
 
-    fn share(self, parts: u64) -> usize {
-        let share = |limit: u64| usize::try_from(limit.max(BUFFERED_LIMIT_MIN) / parts).ok();
-        self.limit.and_then(share).unwrap_or(usize::MAX)
-    }
+fn share(limit: Option<u64>, parts: u64) -> usize {
+    let share = |limit: u64| usize::try_from(limit.max(BUFFERED_LIMIT_MIN) / parts).ok();
+    limit.and_then(share).unwrap_or(usize::MAX)
 }
 
 /// What counts against [`MemoryBudget::data`].

@@ -430,6 +430,7 @@ impl Order {
     }
 
     /// Flushes or closes a connection after an answer.
+    #[inline]
     pub(super) fn after_answer(&mut self, conn: ConnId, after: AfterAnswer) {
         match after {
             AfterAnswer::KeepOpen => self.lines.mark_unflushed(conn),

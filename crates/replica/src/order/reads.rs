@@ -180,9 +180,9 @@ impl<'t> Reads<'_, 't> {
         if watch && matches!(found, Ok(_) | Err(ErrorCode::NoNode)) {
             self.watch(Table::Data, path)?;
         }
-        let stat = match (found, self.announced(path)) {
-            (Err(ErrorCode::NoNode), Some(announcement)) => announcement.stat(),
-            (found, _) => found?,
+        let stat = match found {
+            Err(ErrorCode::NoNode) => self.announced(path).ok_or(ErrorCode::NoNode)?.stat(),
+            found => found?,
         };
         reply::stat(out, xid, self.applied, &stat);
         Ok(())
@@ -190,13 +190,14 @@ impl<'t> Reads<'_, 't> {
 
     fn get_data(&mut self, xid: Xid, path: &RawPath<'_>, watch: bool, out: &mut Vec<u8>) -> Answer {
         let path = required(path)?;
-        let announced = self.announced(path);
-        let (data, stat) = match (self.tree.get_data(path, self.identities), &announced) {
-            (Err(ErrorCode::NoNode), Some(announcement)) => {
+        let announcement;
+        let (data, stat) = match self.tree.get_data(path, self.identities) {
+            Err(ErrorCode::NoNode) => {
+                announcement = self.announced(path).ok_or(ErrorCode::NoNode)?;
                 self.extensions.note(path);
                 (Some(&*announcement.0), announcement.stat())
             }
-            (found, _) => {
+            found => {
                 let (data, stat) = found?;
                 (data.map(AsRef::as_ref), stat)
             }
@@ -217,18 +218,16 @@ impl<'t> Reads<'_, 't> {
         out: &mut Vec<u8>,
     ) -> Answer {
         let path = required(path)?;
-        match (
-            self.tree.children(path, self.identities),
-            self.announced(path),
-        ) {
-            (Err(ErrorCode::NoNode), Some(announcement)) => {
+        match self.tree.children(path, self.identities) {
+            Err(ErrorCode::NoNode) => {
+                let announcement = self.announced(path).ok_or(ErrorCode::NoNode)?;
                 let (names, stat): (&[&str], _) = (&[], announcement.stat());
                 match with_stat {
                     None => reply::names(out, xid, self.applied, names),
                     Some(()) => reply::names_stat(out, xid, self.applied, names, &stat),
                 }
             }
-            (found, _) => {
+            found => {
                 let (names, stat) = found?;
                 self.looked_at += names.len();
                 let bytes_of_all = usize::try_from(self.tree.approximate_data_size());

@@ -74,7 +74,7 @@ impl Replica {
 
     pub(super) fn show_memory(&self) -> MemoryShown {
         MemoryShown {
-            limit: self.memory.budget.limit,
+            limit: self.memory.budget.limit(),
             data: self.data_bytes(),
             data_limit: self.data_limit().map(|(limit, _)| limit),
             watches: self.state.watches().memory_bytes(),

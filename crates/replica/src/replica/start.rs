@@ -120,9 +120,7 @@ impl Replica {
         if linearizable_reads {
             config.sessions.read_only = ReadOnlyMode::Off;
         }
-        let budget = MemoryBudget {
-            limit: memory_limit,
-        };
+        let budget = MemoryBudget::new(memory_limit);
         budget.fit(&mut config);
         let config = Arc::new(config);
         let mut rng = ChaCha8Rng::from_seed(config.seed);
