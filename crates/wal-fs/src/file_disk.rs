@@ -1,5 +1,6 @@
 //! A disk made of files in two directories.
 
+use crate::allocation::{self, SyncSizes};
 use crate::data_directory::{DataDirectories, FILE_MODE};
 use crate::retry::pause;
 use rustix::fs::statvfs;
@@ -29,6 +30,7 @@ struct Shared {
     directories: DataDirectories,
     open: Mutex<BTreeMap<File, Arc<fs::File>>>,
     stopping: AtomicBool,
+    log_syncs: SyncSizes,
 }
 
 /// A failed file operation: the action, the file, and the system's error.
@@ -60,6 +62,7 @@ impl FileDisk {
             directories,
             open: Mutex::default(),
             stopping: AtomicBool::new(false),
+            log_syncs: SyncSizes::default(),
         };
         FileDisk {
             shared: Arc::new(shared),
@@ -157,8 +160,7 @@ impl FileDisk {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Writes zeros, so that later syncs find every block allocated. Zeros that would not fit are
-    /// refused before they take the remaining space.
+    /// Creates a file of zeros. One that would not fit is refused before it takes the remaining space.
     fn allocate(&self, file: &File, bytes: u64) -> io::Result<()> {
         self.forget(file);
         let free = self.free_bytes(file.directory);
@@ -169,7 +171,12 @@ impl FileDisk {
         options.mode(FILE_MODE);
         options.read(true).write(true).create(true).truncate(true);
         let handle = self.open(|| options.open(self.path(file)))?;
-        let filled = self.fill(&handle, bytes);
+        let is_reserved = self.shared.log_syncs.were_large() && allocation::reserve(&handle, bytes);
+        let filled = if is_reserved {
+            handle.sync_all()
+        } else {
+            allocation::fill(&handle, bytes, || self.is_stopping())
+        };
         if filled.is_err() {
             // A retry starts from an empty file.
             let _ = handle.set_len(0);
@@ -183,32 +190,13 @@ impl FileDisk {
         self.open(|| fs::File::open(path))?.sync_all()
     }
 
-    fn fill(&self, handle: &fs::File, bytes: u64) -> io::Result<()> {
-        let zeros = vec![0; ZEROS_BYTES];
-        let mut written = 0;
-        while written < bytes {
-            if self.is_stopping() {
-                return Err(io::Error::new(
-                    io::ErrorKind::Interrupted,
-                    "the server is stopping",
-                ));
-            }
-            let rest = usize::try_from(bytes - written).unwrap_or(ZEROS_BYTES);
-            let chunk = &zeros[..rest.min(ZEROS_BYTES)];
-            handle.write_all_at(chunk, written)?;
-            written += chunk.len() as u64;
-            // Writes in small steps: a sync of the log at the same time waits for one step at most.
-            if written.is_multiple_of(SYNCED_BYTES) {
-                handle.sync_data()?;
-            }
-        }
-        handle.sync_all()
-    }
-
     fn write(&self, file: &File, offset: u64, bytes: &[u8]) -> io::Result<()> {
         let handle = self
             .handle(file, Create::Yes)?
             .expect("the file was created");
+        if file.directory == Directory::Log {
+            self.shared.log_syncs.on_write(bytes.len());
+        }
         handle.write_all_at(bytes, offset)
     }
 
@@ -216,6 +204,9 @@ impl FileDisk {
         let handle = self
             .handle(file, Create::No)?
             .ok_or(io::ErrorKind::NotFound)?;
+        if file.directory == Directory::Log {
+            self.shared.log_syncs.on_sync();
+        }
         handle.sync_data()
     }
 
@@ -494,10 +485,6 @@ const DESCRIPTOR_ATTEMPTS: u32 = 3_000;
 const DESCRIPTOR_RETRY_INTERVAL: Duration = Duration::from_millis(10);
 /// The size of the open file cache; more than a server ever uses at once.
 const OPEN_FILES_MAX: usize = 64;
-/// The size of one write of zeros. The system caches them as one piece, and a later sync examines every block
-/// of a changed piece.
-const ZEROS_BYTES: usize = 16 << 10;
-const SYNCED_BYTES: u64 = 1 << 20;
 /// How much of a file is freed at once.
 const FREED_BYTES: u64 = 8 << 20;
 

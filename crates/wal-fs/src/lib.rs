@@ -1,6 +1,7 @@
 #![forbid(unsafe_code)]
 #![doc = include_str!("../README.md")]
 
+mod allocation;
 mod data_directory;
 mod file_disk;
 mod retry;

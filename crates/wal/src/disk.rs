@@ -46,7 +46,7 @@ impl fmt::Debug for File {
 /// One operation on a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DiskOp {
-    /// Create the file or replace it, write `bytes` zeros, sync it and its directory. A disk may answer
+    /// Create or replace the file with `bytes` zeros, and sync it and its directory. A disk may answer
     /// with what is free then, see [`crate::FreeSpace`].
     Allocate {
         /// The file.

@@ -37,18 +37,21 @@ fn read(disk: &mut FileDisk, file: &File, offset: u64, bytes_max: u32) -> Vec<u8
 
 #[test]
 fn an_allocated_file_is_all_zeros_whatever_it_held_before() {
-    let (_home, mut disk) = disk();
-    let file = log_file("segment");
-    write(&mut disk, &file, 0, &[7; 9_000]);
-    let bytes = SYNCED_BYTES + 5;
-    disk.run(&DiskOp::Allocate {
-        file: file.clone(),
-        bytes,
-    })
-    .unwrap();
-    assert_eq!(disk.list().unwrap(), [(file.clone(), bytes)]);
-    assert_eq!(read(&mut disk, &file, 8_000, 2_000), [0; 2_000]);
-    assert_eq!(read(&mut disk, &file, bytes - 3, 100), [0; 3]);
+    // The large write makes the disk reserve the blocks instead of filling them.
+    for held in [9_000, allocation::LARGE_SYNC_BYTES] {
+        let (_home, mut disk) = disk();
+        let file = log_file("segment");
+        write(&mut disk, &file, 0, &vec![7; held.try_into().unwrap()]);
+        let bytes = allocation::SYNCED_BYTES + 5;
+        disk.run(&DiskOp::Allocate {
+            file: file.clone(),
+            bytes,
+        })
+        .unwrap();
+        assert_eq!(disk.list().unwrap(), [(file.clone(), bytes)]);
+        assert_eq!(read(&mut disk, &file, 8_000, 2_000), [0; 2_000]);
+        assert_eq!(read(&mut disk, &file, bytes - 3, 100), [0; 3]);
+    }
 }
 
 #[test]
