@@ -114,7 +114,7 @@ impl Named for Event {
                 let event = match event {
                     ClientEvent::Timer => 0,
                     ClientEvent::Prove => 1,
-                    ClientEvent::Anew => 2,
+                    ClientEvent::NewSession => 2,
                     ClientEvent::Resume => 3,
                 };
                 2 << 60 | number(index) << 8 | event

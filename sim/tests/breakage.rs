@@ -48,7 +48,7 @@ fn following(stage: &mut Stage) -> ConnName {
 }
 
 #[test]
-fn links_that_are_reset_are_dialled_anew() {
+fn links_that_are_reset_are_dialled_again() {
     survives(1, |stage| {
         let server = stage.leader();
         let conn = following(stage);

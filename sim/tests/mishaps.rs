@@ -76,7 +76,7 @@ fn a_link_that_is_gone_unseen_is_given_up_and_replaced() {
 }
 
 #[test]
-fn a_closed_link_is_dialled_anew() {
+fn a_closed_link_is_dialled_again() {
     let finish = |stage: &mut Stage| Mishap::Finish {
         conn: following(stage),
     };
@@ -271,7 +271,7 @@ fn all_servers_stand_still_together_and_go_on() {
 }
 
 #[test]
-fn servers_start_anew_one_by_one_with_other_limits() {
+fn servers_start_again_one_by_one_with_other_limits() {
     let mut stage = Stage::new(17, Sizes::default());
     for (server, snapshot_txns) in [(0, 3), (1, 50), (2, 7)] {
         let limits = Limits {

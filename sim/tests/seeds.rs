@@ -77,6 +77,28 @@ fn a_restore_brings_back_a_counter_that_has_overflowed() {
 }
 
 #[test]
+fn a_server_whose_log_has_outdated_addresses_dials_the_edited_ones() {
+    for seed in [1356, 1512] {
+        let report = sim::run(&options(seed, Profile::Lite));
+        assert!(report.exercised.contains("N2"), "{:?}", report.exercised);
+        assert!(report.passed(), "{:#?}", report.story);
+    }
+}
+
+#[test]
+fn old_snapshots_make_room_for_a_segment_that_waits_for_space() {
+    let report = sim::run(&options(1742, Profile::Lite));
+    assert!(report.passed(), "{:#?}", report.story);
+}
+
+#[test]
+fn a_removed_leader_may_commit_later_records_with_its_removal() {
+    let report = sim::run(&options(412, Profile::Operator));
+    assert!(report.exercised.contains("S36"), "{:?}", report.exercised);
+    assert!(report.passed(), "{:#?}", report.story);
+}
+
+#[test]
 fn recipes_hold_in_small_worlds() {
     for seed in 0..30 {
         let report = sim::run(&options(seed, Profile::Recipes));

@@ -121,7 +121,7 @@ fn a_watch_is_known_until_it_is_removed() {
     };
     let remove = ClientRequest::RemoveWatches { path, kind };
     stage.ask(0, add).expect("it is set");
-    // Watches are set anew on another connection, on whichever server that leads to.
+    // Watches are set again on another connection, on whichever server that leads to.
     stage.disconnect(0);
     stage.pass_ms(2_000);
     stage.ask(0, check.clone()).expect("it is known");

@@ -241,7 +241,7 @@ impl Consumer {
         );
     }
 
-    fn start_anew(&mut self) {
+    fn start_again(&mut self) {
         self.free.clear();
         self.take_next();
     }
@@ -367,7 +367,7 @@ impl Consumer {
                 // Another consumer was quicker.
                 Some(NODE_EXISTS) => self.take_next(),
                 // The item was acknowledged long ago, so the other listed items may be gone too.
-                Some(NO_NODE) => self.start_anew(),
+                Some(NO_NODE) => self.start_again(),
                 Some(error) => self.fail(error),
             },
             (Step::Taking(name) | Step::Syncing(name), Err(error)) if is_transient(error) => {

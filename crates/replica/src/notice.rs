@@ -314,7 +314,7 @@ pub enum Migration {
         /// Why, as a sentence about it.
         why: String,
     },
-    /// A transaction did not fit the tree: the whole data is taken anew.
+    /// A transaction did not fit the tree: the whole data is taken again.
     Unfit {
         /// What did not fit.
         why: String,

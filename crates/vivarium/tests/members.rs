@@ -98,7 +98,7 @@ fn a_server_takes_clients_at_another_port_when_its_line_says_so() {
         server.wait_for_error_again("took a snapshot");
     }
     server.stop();
-    // Containers write the file anew at each start, and some systems let no server write there.
+    // Containers write the file again at each start, and some systems let no server write there.
     let mut server = Running::serve(&member(&home, 1, &more));
     assert_eq!(server.address(), after);
     assert_eq!(shell(&after, &["--wait", "get", "/a"]).1, "3\n");

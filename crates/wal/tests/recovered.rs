@@ -511,7 +511,7 @@ fn what_is_left_of_a_log_where_none_should_be_is_refused() {
 }
 
 #[test]
-fn a_log_that_is_not_there_or_of_another_start_is_not_begun_anew() {
+fn a_log_that_is_not_there_or_of_another_start_is_not_begun_again() {
     let world = quiet();
     let mut unmounted = world.disk.clone();
     for file in world.disk.files() {

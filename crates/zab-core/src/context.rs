@@ -43,8 +43,8 @@ pub(crate) struct Context {
     disk_is_stalled: bool,
     /// The last leader that could not be followed to the end, and how often in a row.
     pub(crate) failures: (Option<ServerId>, u32),
-    /// Failed reigns in a row, of any leader.
-    reigns_failed: u32,
+    /// Failed terms in a row, of any leader.
+    terms_failed: u32,
     /// Elected leaders that could not be reached, and until when this server does not vote for
     /// them. A server that cannot reach the leader looks again meanwhile, and finds a leader within reach of all
     /// servers.
@@ -125,7 +125,7 @@ impl Context {
             disk_watch: DiskWatch::default(),
             disk_is_stalled: false,
             failures: (None, 0),
-            reigns_failed: 0,
+            terms_failed: 0,
             out_of_reach: (ServerSet::EMPTY, Instant::ZERO),
             passed_over: None,
             is_remote: false,
@@ -179,7 +179,7 @@ impl Context {
     /// The epoch of this server is established.
     pub(crate) fn on_established(&mut self) {
         self.failures = (None, 0);
-        self.reigns_failed = 0;
+        self.terms_failed = 0;
         self.out_of_reach.0 = ServerSet::EMPTY;
         self.passed_over = None;
         self.is_remote = false;
@@ -210,14 +210,14 @@ impl Context {
     }
 
     /// How long a leader waits for a quorum, and its followers half as long again for its epoch:
-    /// the leader may have stopped, or lost its quorum. The wait grows with each failed reign,
+    /// the leader may have stopped, or lost its quorum. The wait grows with each failed term,
     /// because all disks may be slow; the founding of an ensemble waits for all servers.
     pub(crate) fn forbearance(&self) -> Duration {
         let longest = self.ticks(self.settings.init_limit);
         if self.standing() == Standing::Fresh {
             return longest;
         }
-        (self.patience() * (2 << self.reigns_failed.min(6))).min(longest)
+        (self.patience() * (2 << self.terms_failed.min(6))).min(longest)
     }
 
     /// What began with the election of this leader came to nothing.
@@ -225,12 +225,12 @@ impl Context {
         let (failed, count) = self.failures;
         let before = if failed == Some(leader) { count } else { 0 };
         self.failures = (Some(leader), before.saturating_add(1));
-        self.reigns_failed = self.reigns_failed.saturating_add(1);
+        self.terms_failed = self.terms_failed.saturating_add(1);
     }
 
-    /// Failed reigns in a row, of any leader.
-    pub(crate) fn reigns_failed(&self) -> u32 {
-        self.reigns_failed
+    /// Failed terms in a row, of any leader.
+    pub(crate) fn terms_failed(&self) -> u32 {
+        self.terms_failed
     }
 
     pub(crate) fn next_link(&mut self) -> LinkId {

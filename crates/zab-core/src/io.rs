@@ -229,7 +229,7 @@ pub enum Output {
         bytes_max: u32,
     },
     /// Part of a snapshot came from the leader: keep the chunk at its offset; answered by `Staged`.
-    /// Offset 0 starts anew.
+    /// Offset 0 starts again.
     StageSnapshot {
         /// The file.
         id: SnapshotId,

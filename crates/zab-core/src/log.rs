@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_cut_can_be_written_anew_on_the_same_chain() {
+    fn what_was_cut_can_be_written_again_on_the_same_chain() {
         let whole = log_of(&[z(1, 0), z(1, 1), z(2, 0)]);
         let mut log = log_of(&[z(1, 0), z(1, 1), z(1, 2), z(1, 3)]);
         log.truncate(z(1, 1));

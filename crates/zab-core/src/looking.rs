@@ -69,7 +69,7 @@ impl Looking {
         // while the members have a leader.
         let others_may_lead =
             cx.may_be_left_out() && (is_new(cx) || cx.store.configs().is_stated());
-        if others_may_lead && cx.reigns_failed() > FAILURES_MAX {
+        if others_may_lead && cx.terms_failed() > FAILURES_MAX {
             self.seeking.ask(cx, now);
         }
         self.judge(cx, now)

@@ -92,7 +92,7 @@ pub enum Message {
         /// Where the chunk starts.
         offset: u64,
     },
-    /// Leader: a chunk. Empty: the file is gone, ask anew with `SnapDone`.
+    /// Leader: a chunk. Empty: the file is gone, ask again with `SnapDone`.
     SnapChunk {
         /// The file.
         id: SnapshotId,

@@ -66,7 +66,7 @@ impl Seeking {
         cx.begin_role();
         cx.show_role(Role::Looking);
         let mut seeking = Seeking::new();
-        let failures = cx.reigns_failed();
+        let failures = cx.terms_failed();
         match put_off(cx, failures) {
             Some(pause) => cx.set_timer(Timer::Dial, now + pause),
             None => seeking.ask_often(cx, now),
@@ -81,7 +81,7 @@ impl Seeking {
     }
 
     /// Gives up the link on which this server has lately introduced itself to `leader`, without closing it. The leader
-    /// counts on that link, and would end its reign if the link were closed for a new one.
+    /// counts on that link, and would end its term if the link were closed for a new one.
     pub(crate) fn take_link_to(
         &mut self,
         cx: &Context,

@@ -101,7 +101,7 @@ impl Tree {
         Ok(count)
     }
 
-    /// The node's metadata without any permission check, for watches that are set anew.
+    /// The node's metadata without any permission check, for watches that are set again.
     pub fn stat(&self, path: &str) -> Option<Stat> {
         self.find(path).map(|index| self.nodes[index].stat())
     }

@@ -271,7 +271,7 @@ fn a_new_container_is_not_reaped_for_one_that_had_its_name() {
     server.write(&create("/c", 4)).unwrap();
     server.make("/c/x");
     server.write(&delete("/c/x", -1)).unwrap();
-    // Found due twice before the first deletion is applied, and made anew in between.
+    // Found due twice before the first deletion is applied, and made again in between.
     server.prepare(&me, &delete_container("/c")).unwrap();
     server.prepare(&me, &create("/c", 4)).unwrap();
     assert_eq!(

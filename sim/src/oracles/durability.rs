@@ -6,16 +6,17 @@ mod leaning;
 use crate::collections::SortedSet;
 use crate::oracles::broken::{Broken, server_name, zxid_name};
 use crate::oracles::chains::Chains;
-use crate::oracles::council::{Council, Rule, Servers, bit};
 use crate::oracles::evidence::DurableDisk;
 use crate::oracles::image::{DurablePromise, DurableStanding, Image, Mark, is_snapshot};
 use crate::oracles::peers::Holding;
+use crate::oracles::quorum_model::{QuorumModel, Rule, Servers, bit};
 use wal::{File, Finding};
 use zab_core::Summary;
 use zk_types::{Standing, Zxid};
 
 mod commits;
 mod logs;
+mod promises;
 mod set_aside;
 mod standing;
 
@@ -28,7 +29,7 @@ use self::logs::LogRules;
 pub(crate) struct Durability {
     images: Vec<Image>,
     /// Who decides.
-    pub(crate) council: Council,
+    pub(crate) quorums: QuorumModel,
     /// Servers whose disks their operator marked as new.
     marked: Servers,
     /// By server: the id of the storage, and the highest promised epoch.
@@ -36,10 +37,10 @@ pub(crate) struct Durability {
     /// Servers that lost their disk and do not count again yet: a leader may still count their earlier
     /// acknowledgements.
     lost: Vec<bool>,
-    /// By server: the rotten files that still exist.
-    rotten: Vec<SortedSet<File>>,
+    /// By server: the corrupt files that still exist.
+    corrupt: Vec<SortedSet<File>>,
     /// By server: a record whose loss recovery must notice, because a later record states that it was durable. `None`
-    /// if nothing rotted, or too much.
+    /// if nothing corrupted, or too much.
     provable: Vec<Option<u64>>,
     /// By server: whether its disk was harmed or lied where no file shows it.
     harm: Vec<Harm>,
@@ -93,11 +94,11 @@ impl Durability {
     pub(crate) fn new(servers: usize, listed: Rule) -> Self {
         Durability {
             images: vec![Image::default(); servers],
-            council: Council::new(servers, listed),
+            quorums: QuorumModel::new(servers, listed),
             marked: 0,
             promised: vec![(None, 0); servers],
             lost: vec![false; servers],
-            rotten: vec![SortedSet::new(); servers],
+            corrupt: vec![SortedSet::new(); servers],
             provable: vec![None; servers],
             harm: vec![Harm::None; servers],
             forgot: vec![false; servers],
@@ -148,9 +149,9 @@ impl Durability {
     }
 
     /// A bit of a file of a server flipped: the durable contents of the disk are uncertain while the file exists.
-    pub(crate) fn rotted(&mut self, server: usize, file: &File) {
+    pub(crate) fn corrupted(&mut self, server: usize, file: &File) {
         self.demand(server, file.name.starts_with("log."));
-        self.rotten[server].insert(file.clone());
+        self.corrupt[server].insert(file.clone());
         self.logs[server] = LogRules::unknown();
     }
 
@@ -170,7 +171,7 @@ impl Durability {
         self.images.swap(one, other);
         self.promised.swap(one, other);
         self.lost.swap(one, other);
-        self.rotten.swap(one, other);
+        self.corrupt.swap(one, other);
         self.provable.swap(one, other);
         self.harm.swap(one, other);
         self.forgot.swap(one, other);
@@ -179,7 +180,7 @@ impl Durability {
     }
 
     fn demand(&mut self, server: usize, is_provable: bool) {
-        let is_first = !self.is_rotten(server);
+        let is_first = !self.is_corrupt(server);
         let proven = self.images[server].proven();
         self.provable[server] = (is_first && is_provable).then_some(proven);
     }
@@ -206,7 +207,7 @@ impl Durability {
         self.look_at(server, disk)?;
         let mut image = Image::default();
         let _change = image.refresh(looks);
-        let is_sound = !self.lost[server] && !self.is_rotten(server);
+        let is_sound = !self.lost[server] && !self.is_corrupt(server);
         self.shown[server] = image.promise.filter(|_| is_sound).map(|promise| Shown {
             last: image.last_mark(),
             promise,
@@ -242,8 +243,8 @@ impl Durability {
         if self.harm[server] == Harm::Hidden {
             self.harm[server] = Harm::Started;
         }
-        if self.is_rotten(server) {
-            return self.rot_was_told(server, now);
+        if self.is_corrupt(server) {
+            return self.corruption_was_reported(server, now);
         }
         if let Some(zxid) = self.images[server].remains(disk) {
             let seen = format!(
@@ -298,7 +299,7 @@ impl Durability {
     }
 
     /// Rot in a record that a later one proves durable is no torn write.
-    fn rot_was_told(&mut self, server: usize, now: &Summary) -> Result<(), Broken> {
+    fn corruption_was_reported(&mut self, server: usize, now: &Summary) -> Result<(), Broken> {
         let Some(provable) = self.provable[server].filter(|provable| now.last.0 < *provable) else {
             return Ok(());
         };
@@ -331,7 +332,7 @@ impl Durability {
     ) -> Result<(), Broken> {
         self.look_at(server, disk)?;
         self.stated[server] = self.stated[server].max(self.images[server].committed());
-        if self.is_rotten(server) || self.emptying & bit(server) != 0 {
+        if self.is_corrupt(server) || self.emptying & bit(server) != 0 {
             return Ok(());
         }
         self.applied_is_durable(server, now, applied)?;
@@ -386,20 +387,20 @@ impl Durability {
     /// Whether a disk was lost, rots or belongs to another server, so that the disk may show less than its server had
     /// acknowledged.
     pub(crate) fn is_excused(&self, server: usize) -> bool {
-        self.lost[server] || self.is_rotten(server) || self.exchanged[server]
+        self.lost[server] || self.is_corrupt(server) || self.exchanged[server]
     }
 
     /// What a server's disk held when it was last looked at.
     pub(crate) fn holding(&self, server: usize) -> Holding<'_> {
         Holding {
             image: &self.images[server],
-            is_rotten: self.is_rotten(server),
+            is_corrupt: self.is_corrupt(server),
         }
     }
 
     /// Whether a disk held rot when it was last looked at.
-    pub(crate) fn is_rotten(&self, server: usize) -> bool {
-        !self.rotten[server].is_empty() || self.harm[server] != Harm::None
+    pub(crate) fn is_corrupt(&self, server: usize) -> bool {
+        !self.corrupt[server].is_empty() || self.harm[server] != Harm::None
     }
 
     /// Whether the disk states that its server was part of an ensemble.
@@ -424,7 +425,7 @@ impl Durability {
     }
 
     /// A place in the log where rot is told from a torn write; see [`Image::place_of_proven_record`].
-    pub(crate) fn rottable_record(
+    pub(crate) fn corruptible_record(
         &self,
         server: usize,
         choose: impl FnMut(usize) -> usize,
@@ -433,7 +434,7 @@ impl Durability {
     }
 
     /// Whether rot at a place is told from a torn write.
-    pub(crate) fn is_rottable(
+    pub(crate) fn is_corruptible(
         &mut self,
         server: usize,
         disk: &impl DurableDisk,
@@ -453,8 +454,8 @@ impl Durability {
         if self.images[server].is_of(disk) {
             return Ok(());
         }
-        let is_unknown = self.is_rotten(server) || self.images[server].is_of_another_past(disk);
-        self.rotten[server].retain(|file| disk.durable_file(file).is_some());
+        let is_unknown = self.is_corrupt(server) || self.images[server].is_of_another_past(disk);
+        self.corrupt[server].retain(|file| disk.durable_file(file).is_some());
         let before = self.images[server].promise;
         let Some(change) = self.images[server].refresh(disk) else {
             return Ok(());
@@ -504,8 +505,8 @@ impl Durability {
         self.look_at(server, disk)?;
         let image = &self.images[server];
         let records = image.first_records(disk);
-        let base = image.newest_sound_snapshot(disk, &self.rotten[server]);
-        let members = self.council.newest_named(base, &records);
+        let base = image.newest_sound_snapshot(disk, &self.corrupt[server]);
+        let members = self.quorums.newest_named(base, &records);
         Ok(members.voters & !bit(server) != 0)
     }
 
@@ -549,69 +550,8 @@ impl Durability {
         }
         Ok(())
     }
-
-    fn promise_changed(
-        &mut self,
-        server: usize,
-        before: Option<DurablePromise>,
-    ) -> Result<(), Broken> {
-        let image = &self.images[server];
-        let Some(promise) = image.promise else {
-            return Ok(());
-        };
-        let was = before.map(|before| before.standing);
-        if (was, promise.standing) == (Some(DurableStanding::Amnesiac), DurableStanding::Member) {
-            self.readmitted = Some((server, promise.accepted));
-        }
-        if promise.standing == DurableStanding::Member {
-            self.lost[server] = false;
-        }
-        self.promise_is_kept(server, promise)?;
-        self.epochs_are_promised(server, promise)
-    }
-
-    /// A storage remembers its promise, unless it knows of the loss.
-    fn promise_is_kept(&mut self, server: usize, promise: DurablePromise) -> Result<(), Broken> {
-        let storage_id = self.images[server].storage_id;
-        let (storage, accepted) = self.promised[server];
-        let remembers = promise.standing != DurableStanding::Amnesiac;
-        if storage == storage_id && promise.accepted < accepted && remembers {
-            let seen = format!(
-                "{} had promised epoch {accepted} and remembers {}",
-                server_name(server),
-                promise.accepted
-            );
-            let rule = "S1 promise: a promise is never forgotten";
-            return Err(Broken::safety(rule, seen).server(server));
-        }
-        let highest = if storage == storage_id {
-            accepted.max(promise.accepted)
-        } else {
-            promise.accepted
-        };
-        self.promised[server] = (storage_id, highest);
-        Ok(())
-    }
-
-    /// No record is of an epoch above the promise. Epochs rise along a log, so the last record is enough.
-    fn epochs_are_promised(&self, server: usize, promise: DurablePromise) -> Result<(), Broken> {
-        let last = self.images[server].last();
-        let remembers = promise.standing != DurableStanding::Amnesiac;
-        if remembers && last >> 32 > u64::from(promise.accepted) && !self.is_rotten(server) {
-            let seen = format!(
-                "{} holds {} and promised {}",
-                server_name(server),
-                zxid_name(last),
-                promise.accepted
-            );
-            let rule = "S2 epochs: nobody takes records of an epoch it has not promised";
-            return Err(Broken::safety(rule, seen).server(server).at(last));
-        }
-        Ok(())
-    }
 }
 
-/// What a server relies on to be promised.
 fn promise_of(now: &Summary) -> DurablePromise {
     let standing = match now.standing {
         Standing::Fresh => DurableStanding::Fresh,

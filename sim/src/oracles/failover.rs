@@ -2,10 +2,10 @@
 
 use crate::collections::SortedMap;
 use crate::oracles::broken::{Broken, server_name};
-use crate::oracles::council::{Rule, Servers, all_agree, bit};
 use crate::oracles::evidence::{ConnNumber, Micros};
 use crate::oracles::image::DurableStanding;
 use crate::oracles::peer_frames::{Notification, PeerState};
+use crate::oracles::quorum_model::{Rule, Servers, all_agree, bit};
 
 /// The heartbeats of all servers.
 #[derive(Clone, Debug, Default)]

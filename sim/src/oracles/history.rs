@@ -68,7 +68,7 @@ impl<'t> Writes<'t> {
         Writes { sessions }
     }
 
-    /// The writes of one name; more than one only when a client began to count anew.
+    /// The writes of one name; more than one only when a client began to count again.
     pub(crate) fn of(&self, session: i64, cxid: i32) -> &[Sent<'t>] {
         let Some(OfSession { requests, next }) = self.sessions.get(&session) else {
             return &[];

@@ -135,7 +135,7 @@ impl Image {
         })
     }
 
-    /// Reads the disk; gives the records that were known if it had to begin anew.
+    /// Reads the disk; gives the records that were known if it had to begin again.
     fn read(&mut self, disk: &impl DurableDisk) -> Option<Vec<Mark>> {
         let mut before = None;
         if self.is_of_another_past(disk) {
@@ -372,11 +372,11 @@ impl Image {
     }
 
     /// The zxid of the newest snapshot that a server can load, or 0. The base is known by its header alone, and may have
-    /// rotted behind the header.
+    /// corrupted behind the header.
     pub(crate) fn newest_sound_snapshot(
         &self,
         disk: &impl DurableDisk,
-        rotten: &SortedSet<File>,
+        corrupt: &SortedSet<File>,
     ) -> u64 {
         let named = self
             .manifest
@@ -384,7 +384,7 @@ impl Image {
             .flat_map(|manifest| &manifest.snapshots);
         let sound = named.filter(|(zxid, _, checksum)| {
             let file = snapshot(*zxid, *checksum);
-            *zxid <= self.base.0 && disk.durable_file(&file).is_some() && !rotten.contains(&file)
+            *zxid <= self.base.0 && disk.durable_file(&file).is_some() && !corrupt.contains(&file)
         });
         sound.map(|(zxid, ..)| *zxid).max().unwrap_or(0)
     }

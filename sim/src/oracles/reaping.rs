@@ -3,7 +3,7 @@
 use crate::collections::SortedMap;
 use crate::oracles::broken::{Broken, server_name};
 use crate::oracles::evidence::Micros;
-use crate::oracles::sessions::Reign;
+use crate::oracles::sessions::Term;
 use crate::oracles::timeline::Timeline;
 
 /// How long a leader may take, in ticks: it looks every other one.
@@ -13,27 +13,27 @@ const PATIENCE_TICKS: u64 = 12;
 /// has when each server last went on after standing still.
 pub(crate) fn judge_containers(
     timeline: &Timeline,
-    (reigns, resumed): (&SortedMap<u32, Reign>, &[Micros]),
+    (terms, resumed): (&SortedMap<u32, Term>, &[Micros]),
     (now, tick): (Micros, Micros),
     applied_at: impl Fn(u64) -> Option<Micros>,
 ) -> Result<(), Broken> {
-    let Some((_, reign)) = reigns.last_key_value() else {
+    let Some((_, term)) = terms.last_key_value() else {
         return Ok(());
     };
     for (path, node) in timeline.last.nodes() {
         let Some(emptied) = applied_at(node.pzxid).filter(|_| node.is_abandoned()) else {
             continue;
         };
-        let since = emptied.max(reign.since).max(resumed[reign.server]);
+        let since = emptied.max(term.since).max(resumed[term.server]);
         if now.saturating_sub(since) > tick * PATIENCE_TICKS {
             let seen = format!(
                 "the container {path} has been empty for {} ms",
                 (now - since) / 1_000
             );
             let rule = "G21 containers: what was used and is empty goes";
-            let name = server_name(reign.server);
+            let name = server_name(term.server);
             let broken = Broken::history(rule, format!("{seen} while {name} led"));
-            return Err(broken.server(reign.server).at(node.pzxid));
+            return Err(broken.server(term.server).at(node.pzxid));
         }
     }
     Ok(())

@@ -3,7 +3,7 @@
 use crate::collections::SortedMap;
 use crate::oracles::broken::{Broken, server_name};
 use crate::oracles::evidence::Micros;
-use crate::oracles::sessions::{Reign, is_over};
+use crate::oracles::sessions::{Term, is_over};
 use crate::oracles::timeline::Timeline;
 use crate::oracles::txn::Change;
 use crate::oracles::wire::{FrameKind, Tap};
@@ -14,14 +14,14 @@ const SETTLED_TICKS: u64 = 12;
 
 /// The session settings of a world.
 #[derive(Clone, Copy)]
-pub(crate) struct Terms {
+pub(crate) struct Timing {
     /// The shortest and the longest timeout, in milliseconds.
     pub(crate) timeout_ms: (i32, i32),
     pub(crate) tick: Micros,
 }
 
 /// The first words of a client and the answer of its server.
-struct Greeting<'t> {
+struct Handshake<'t> {
     tap: &'t Tap,
     asked_at: Micros,
     session: i64,
@@ -31,7 +31,7 @@ struct Greeting<'t> {
     granted: (i64, i32),
 }
 
-fn greetings(taps: &[Tap]) -> impl Iterator<Item = Greeting<'_>> {
+fn handshakes(taps: &[Tap]) -> impl Iterator<Item = Handshake<'_>> {
     taps.iter().filter_map(|tap| {
         let [asked, answered, ..] = tap.frames.as_slice() else {
             return None;
@@ -53,7 +53,7 @@ fn greetings(taps: &[Tap]) -> impl Iterator<Item = Greeting<'_>> {
         else {
             return None;
         };
-        Some(Greeting {
+        Some(Handshake {
             tap,
             asked_at: asked.time,
             session,
@@ -67,30 +67,30 @@ fn greetings(taps: &[Tap]) -> impl Iterator<Item = Greeting<'_>> {
 
 /// A session has the timeout that was asked for, as near as is allowed, and is given to nobody who does
 /// not know its password.
-pub(crate) fn judge_grants(taps: &[Tap], terms: Terms) -> Result<(), Broken> {
+pub(crate) fn judge_grants(taps: &[Tap], timing: Timing) -> Result<(), Broken> {
     let passwords = passwords(taps);
-    for greeting in greetings(taps) {
-        let (session, timeout_ms) = greeting.granted;
+    for handshake in handshakes(taps) {
+        let (session, timeout_ms) = handshake.granted;
         if session == 0 {
             continue;
         }
-        let name = server_name(greeting.tap.server);
-        let right_ms = greeting
+        let name = server_name(handshake.tap.server);
+        let right_ms = handshake
             .wanted_ms
-            .clamp(terms.timeout_ms.0, terms.timeout_ms.1);
+            .clamp(timing.timeout_ms.0, timing.timeout_ms.1);
         if timeout_ms != right_ms {
             let seen = format!(
                 "{name} granted {timeout_ms} ms to who asked for {}",
-                greeting.wanted_ms
+                handshake.wanted_ms
             );
             let rule =
                 "E9 timeout: a session has the timeout that was asked for, within its bounds";
-            return greeting.broken(rule, seen);
+            return handshake.broken(rule, seen);
         }
-        if greeting.session == session && passwords.get(&session) != Some(&greeting.password) {
+        if handshake.session == session && passwords.get(&session) != Some(&handshake.password) {
             let seen = format!("{name} gave session {session:#x} to who has not its password");
             let rule = "E10 password: a session is given to whoever knows its password";
-            return greeting.broken(rule, seen);
+            return handshake.broken(rule, seen);
         }
     }
     Ok(())
@@ -101,34 +101,34 @@ pub(crate) fn judge_grants(taps: &[Tap], terms: Terms) -> Result<(), Broken> {
 pub(crate) fn judge_refusals(
     timeline: &Timeline,
     taps: &[Tap],
-    reigns: &SortedMap<u32, Reign>,
-    terms: Terms,
+    terms: &SortedMap<u32, Term>,
+    timing: Timing,
     proposed_at: impl Fn(u64) -> Option<Micros>,
 ) -> Result<(), Broken> {
-    let Some((_, reign)) = reigns.last_key_value() else {
+    let Some((_, term)) = terms.last_key_value() else {
         return Ok(());
     };
     let passwords = passwords(taps);
-    let settled = reign.since + terms.tick * SETTLED_TICKS;
-    for greeting in greetings(taps) {
-        let session = greeting.session;
+    let settled = term.since + timing.tick * SETTLED_TICKS;
+    for handshake in handshakes(taps) {
+        let session = handshake.session;
         let is_refused = session != 0
-            && greeting.granted.0 == 0
-            && passwords.get(&session) == Some(&greeting.password);
-        if !is_refused || greeting.asked_at < settled || !was_opened(timeline, session) {
+            && handshake.granted.0 == 0
+            && passwords.get(&session) == Some(&handshake.password);
+        if !is_refused || handshake.asked_at < settled || !was_opened(timeline, session) {
             continue;
         }
-        if !is_over(timeline, session, greeting.answered_at, &proposed_at) {
-            let name = server_name(greeting.tap.server);
+        if !is_over(timeline, session, handshake.answered_at, &proposed_at) {
+            let name = server_name(handshake.tap.server);
             let seen = format!("{name} refused session {session:#x}, which is open");
             let rule = "E11 resumed: whoever comes back to an open session is given it";
-            return greeting.broken(rule, seen);
+            return handshake.broken(rule, seen);
         }
     }
     Ok(())
 }
 
-impl Greeting<'_> {
+impl Handshake<'_> {
     fn broken(&self, rule: &'static str, seen: String) -> Result<(), Broken> {
         Err(Broken::history(rule, seen)
             .client(self.tap.client)

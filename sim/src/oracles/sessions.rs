@@ -25,7 +25,7 @@ pub(crate) struct Move {
 
 /// Who led an epoch, since when, and how many microseconds its clock shows in a second.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Reign {
+pub(crate) struct Term {
     pub(crate) server: usize,
     pub(crate) since: Micros,
     pub(crate) clock_rate: u64,
@@ -72,7 +72,7 @@ pub(crate) fn judge_expiry(
     timeline: &Timeline,
     taps: &[Tap],
     (writes, evicted): (&Writes<'_>, &SortedSet<i64>),
-    (reigns, bounds_ms): (&SortedMap<u32, Reign>, (i32, i32)),
+    (terms, bounds_ms): (&SortedMap<u32, Term>, (i32, i32)),
     proposed_at: impl Fn(u64) -> Option<Micros>,
 ) -> Result<(), Broken> {
     let mut over = SortedMap::new();
@@ -93,25 +93,25 @@ pub(crate) fn judge_expiry(
         if !writes.of(entry.session, entry.cxid).is_empty() || evicted.contains(&entry.session) {
             continue;
         }
-        let (Some(reign), Some(ended)) = (reigns.get(&epoch), proposed_at(entry.zxid)) else {
+        let (Some(term), Some(ended)) = (terms.get(&epoch), proposed_at(entry.zxid)) else {
             continue;
         };
         // A new leader has heard nobody, and gives each session its whole time.
         let opened = opened_in.get(&entry.session);
         let taken_over = opened.filter(|(opened, _)| *opened < epoch);
-        let taken_over = taken_over.map(|(_, timeout_ms)| (reign.since, *timeout_ms));
-        let resumed_ms = shortest_resumed(entry.session, taps, (reign.since, ended), bounds_ms);
+        let taken_over = taken_over.map(|(_, timeout_ms)| (term.since, *timeout_ms));
+        let resumed_ms = shortest_resumed(entry.session, taps, (term.since, ended), bounds_ms);
         for tap in taps.iter().filter(|tap| tap.session == Some(entry.session)) {
-            let Some((heard, timeout_ms)) = last_heard(tap, reign, ended).or(taken_over) else {
+            let Some((heard, timeout_ms)) = last_heard(tap, term, ended).or(taken_over) else {
                 continue;
             };
             let timeout_ms = resumed_ms.map_or(timeout_ms, |resumed_ms| resumed_ms.min(timeout_ms));
-            let passed = ended.saturating_sub(heard) * reign.clock_rate / 1_000_000;
+            let passed = ended.saturating_sub(heard) * term.clock_rate / 1_000_000;
             let timeout = u64::try_from(timeout_ms).unwrap_or(0) * 1_000;
             if passed < timeout {
                 let seen = format!(
                     "{} ended session {:#x} of {timeout_ms} ms at {}, {} ms after it was heard",
-                    server_name(reign.server),
+                    server_name(term.server),
                     entry.session,
                     zxid_name(entry.zxid),
                     passed / 1_000
@@ -119,7 +119,7 @@ pub(crate) fn judge_expiry(
                 let rule = "E3 not early: no session ends before its time";
                 return Err(Broken::history(rule, seen)
                     .client(tap.client)
-                    .server(reign.server)
+                    .server(term.server)
                     .at(entry.zxid));
             }
         }
@@ -304,7 +304,7 @@ fn left_of(session: i64, now: Micros, taps: &[Tap], homes: &Homes<'_>) -> Option
         return None;
     }
     let last = own.iter().rev().find_map(|tap| {
-        let always = Reign {
+        let always = Term {
             server: tap.server,
             since: 0,
             clock_rate: homes.clock_rates[tap.server],
@@ -328,16 +328,16 @@ fn left_of(session: i64, now: Micros, taps: &[Tap], homes: &Homes<'_>) -> Option
 pub(crate) fn judge_silence(
     timeline: &Timeline,
     taps: &[Tap],
-    (reigns, resumed): (&SortedMap<u32, Reign>, &[Micros]),
+    (terms, resumed): (&SortedMap<u32, Term>, &[Micros]),
     (now, tick): (Micros, Micros),
 ) -> Result<(), Broken> {
-    let Some((_, reign)) = reigns.last_key_value() else {
+    let Some((_, term)) = terms.last_key_value() else {
         return Ok(());
     };
     for session in timeline.last.sessions.keys() {
         let own = taps.iter().filter(|tap| tap.session == Some(*session));
         // A leader that stood still gives everybody new time.
-        let mut last = reign.since.max(resumed[reign.server]);
+        let mut last = term.since.max(resumed[term.server]);
         let mut timeout_ms = None;
         for frame in own.flat_map(|tap| &tap.frames) {
             last = last.max(frame.time);
@@ -356,7 +356,7 @@ pub(crate) fn judge_silence(
                 (now - last) / 1_000
             );
             let rule = "E4 silence: a silent session ends";
-            return Err(Broken::history(rule, seen).server(reign.server));
+            return Err(Broken::history(rule, seen).server(term.server));
         }
     }
     Ok(())
@@ -377,9 +377,9 @@ pub(super) fn is_over(
     })
 }
 
-/// When the last request was sent that the leader itself answered during its reign.
-fn last_heard(tap: &Tap, reign: &Reign, end: Micros) -> Option<(Micros, i32)> {
-    if tap.server != reign.server {
+/// When the last request was sent that the leader itself answered during its term.
+fn last_heard(tap: &Tap, term: &Term, end: Micros) -> Option<(Micros, i32)> {
+    if tap.server != term.server {
         return None;
     }
     let mut timeout = None;
@@ -395,7 +395,7 @@ fn last_heard(tap: &Tap, reign: &Reign, end: Micros) -> Option<(Micros, i32)> {
             FrameKind::Reply { error, .. } => {
                 let sent = waiting.pop_front().flatten();
                 let counts = *error != SESSION_EXPIRED && frame.time <= end;
-                heard = sent.filter(|sent| counts && *sent >= reign.since).or(heard);
+                heard = sent.filter(|sent| counts && *sent >= term.since).or(heard);
             }
             FrameKind::Connect { .. } | FrameKind::Event { .. } => {}
         }

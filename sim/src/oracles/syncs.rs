@@ -2,8 +2,8 @@
 
 use crate::collections::SortedMap;
 use crate::oracles::broken::Broken;
-use crate::oracles::council::{Council, Servers, all_agree, bit};
 use crate::oracles::peers::Round;
+use crate::oracles::quorum_model::{QuorumModel, Servers, all_agree, bit};
 use crate::oracles::wire::{FrameKind, Request, Tap};
 use std::collections::VecDeque;
 
@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 pub(crate) fn judge(
     rounds: &[Round],
     taps: &[Tap],
-    council: &Council,
+    quorums: &QuorumModel,
     cutover: u64,
 ) -> Result<(), Broken> {
     for tap in taps {
@@ -25,7 +25,7 @@ pub(crate) fn judge(
                         continue;
                     };
                     let stated = (*error, *zxid > cutover.cast_signed()) == (0, true);
-                    if stated && !is_confirmed(rounds, sent, frame.order, council) {
+                    if stated && !is_confirmed(rounds, sent, frame.order, quorums) {
                         let seen = format!(
                             "a sync was answered at {}, and no quorum was asked for it",
                             super::broken::zxid_name(zxid.cast_unsigned())
@@ -47,7 +47,7 @@ pub(crate) fn judge(
     Ok(())
 }
 
-fn is_confirmed(rounds: &[Round], sent: u64, answered: u64, council: &Council) -> bool {
+fn is_confirmed(rounds: &[Round], sent: u64, answered: u64, quorums: &QuorumModel) -> bool {
     let end = rounds.partition_point(|round| round.answered < answered);
     let mut confirmed: SortedMap<usize, Servers> = SortedMap::new();
     for round in rounds[..end].iter().rev() {
@@ -57,10 +57,10 @@ fn is_confirmed(rounds: &[Round], sent: u64, answered: u64, council: &Council) -
         if round.asked > sent {
             let servers = confirmed.entry(round.leader).or_insert(bit(round.leader));
             *servers |= bit(round.learner);
-            if all_agree(&council.rules_known(round.known), *servers) {
+            if all_agree(&quorums.rules_known(round.known), *servers) {
                 return true;
             }
         }
     }
-    council.is_ever_single()
+    quorums.is_ever_single()
 }

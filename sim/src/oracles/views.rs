@@ -2,7 +2,7 @@
 
 use crate::collections::SortedMap;
 use crate::oracles::broken::{Broken, server_name};
-use crate::oracles::sessions::Reign;
+use crate::oracles::sessions::Term;
 use replica::Replica;
 use server_metrics::status::{EnsembleView, MemberRole, MemberView};
 use zab_core::Role;
@@ -13,7 +13,7 @@ fn index_of(id: ServerId) -> usize {
 }
 
 /// A view names only the true leader of its server's epoch, and without a leader it vouches for nobody.
-pub(crate) fn check_view(replica: &Replica, terms: &SortedMap<u32, Reign>) -> Result<(), Broken> {
+pub(crate) fn check_view(replica: &Replica, terms: &SortedMap<u32, Term>) -> Result<(), Broken> {
     let view = replica.ensemble();
     let is_honest = match replica.role() {
         Role::Leading { epoch } | Role::Following { epoch, .. } => {

@@ -3,9 +3,9 @@
 
 use crate::collections::SortedMap;
 use crate::oracles::broken::{Broken, server_name};
-use crate::oracles::council::{Rule, Servers, bit};
 use crate::oracles::evidence::ConnNumber;
 use crate::oracles::peer_frames::{Notification, PeerState, Reader, Said};
+use crate::oracles::quorum_model::{Rule, Servers, bit};
 use zab_core::{Role, Summary};
 
 /// Epoch, zxid and server.

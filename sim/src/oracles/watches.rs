@@ -113,7 +113,7 @@ struct Connection<'t> {
     /// Changes through here have become events.
     position: u64,
     owed: VecDeque<Owed>,
-    /// Events made up for watches that were set anew.
+    /// Events made up for watches that were set again.
     caught_up: Vec<(i32, SmolStr)>,
     /// Past events that came before the reply to a `setWatches`.
     replayed: Vec<Owed>,
@@ -169,7 +169,7 @@ impl<'t> Connection<'t> {
         self.advance(zxid);
         self.nothing_is_owed(&request.words())?;
         if let Request::SetWatches(set) = request {
-            return self.set_anew(set, zxid);
+            return self.set_again(set, zxid);
         }
         if error != code::THROTTLED {
             self.register(request, zxid, error)?;
@@ -264,8 +264,8 @@ impl<'t> Connection<'t> {
         Err(self.broken(rule, seen, zxid))
     }
 
-    /// Watches set anew fire for what changed since, or wait again.
-    fn set_anew(&mut self, set: &SetWatches, zxid: u64) -> Result<(), Broken> {
+    /// Watches set again fire for what changed since, or wait again.
+    fn set_again(&mut self, set: &SetWatches, zxid: u64) -> Result<(), Broken> {
         let (replayed, is_complete) = self.check_replay(set, zxid)?;
         let has_fired = |path: &str, kinds: &[i32]| {
             let fires = |event: &Owed| event.path == path && kinds.contains(&event.kind);
@@ -339,8 +339,7 @@ impl<'t> Connection<'t> {
                 zxid_name(zxid),
                 self.caught_up
             );
-            let rule =
-                "W5 set anew: watches set anew fire for what changed meanwhile, and wait otherwise";
+            let rule = "W5 set again: watches set again fire for what changed meanwhile, and wait otherwise";
             return Err(self.broken(rule, seen, zxid));
         }
         self.caught_up.clear();

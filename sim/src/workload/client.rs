@@ -44,7 +44,7 @@ pub(crate) enum ClientEvent {
     /// The client's next step to prove that servers serve it.
     Prove,
     /// The client opens a new session, since the last session is over.
-    Anew,
+    NewSession,
     /// It goes on after a pause.
     Resume,
 }
@@ -309,12 +309,12 @@ impl SimClient {
                 }
                 Ok(())
             }
-            ClientEvent::Anew if self.paused => {
-                let event = Event::Client(self.index, ClientEvent::Anew);
+            ClientEvent::NewSession if self.paused => {
+                let event = Event::Client(self.index, ClientEvent::NewSession);
                 around.queue.after(around.swarm.think, event);
                 Ok(())
             }
-            ClientEvent::Anew => self.begin_anew(taps, around),
+            ClientEvent::NewSession => self.begin_new_session(taps, around),
             ClientEvent::Resume => {
                 self.paused = false;
                 for told in std::mem::take(&mut self.held) {
@@ -431,7 +431,11 @@ impl SimClient {
     }
 
     /// The session is over: a new one begins.
-    fn begin_anew(&mut self, taps: &mut [Tap], around: &mut Around<'_>) -> Result<(), Broken> {
+    fn begin_new_session(
+        &mut self,
+        taps: &mut [Tap],
+        around: &mut Around<'_>,
+    ) -> Result<(), Broken> {
         if let Some(conn) = self.conn {
             around.net.close(conn, Side::Dialler);
         }

@@ -16,14 +16,14 @@ use self::scrubbing::Scrub;
 use crate::collections::{SortedMap, SortedSet};
 use crate::oracles::broken::{Broken, server_name, zxid_name};
 use crate::oracles::closes::Close;
-use crate::oracles::council::Rule;
 use crate::oracles::durability::{Commit, Durability};
 use crate::oracles::holding::Holds;
 use crate::oracles::ledger::{Ledger, State};
 use crate::oracles::peer_auth::Unauthenticated;
 use crate::oracles::peers::{Peers, Sending};
-use crate::oracles::resumes::Terms;
-use crate::oracles::sessions::Reign;
+use crate::oracles::quorum_model::Rule;
+use crate::oracles::resumes::Timing;
+use crate::oracles::sessions::Term;
 use crate::oracles::votes::Votes;
 use crate::report::notes::Notes;
 use crate::world::host::{Host, PeerProofs, listed};
@@ -49,13 +49,13 @@ pub(crate) struct Checks {
     divergence: Divergence,
     scrubs: Vec<Scrub>,
     /// The leaders of epochs, past and present.
-    leaders: SortedMap<u32, Reign>,
+    leaders: SortedMap<u32, Term>,
     roles: Vec<Option<Role>>,
     /// Whether members may change.
     reconfigures: bool,
     /// Who knows a session.
     locality: Locality,
-    terms: Terms,
+    timing: Timing,
     throttles: Throttles,
     /// The longest `syncLimit` of any server, as a time.
     sync_timeout: Micros,
@@ -106,7 +106,7 @@ impl Checks {
             roles: vec![None; servers],
             reconfigures: swarm.reconfigures,
             locality: swarm.locality,
-            terms: Terms {
+            timing: Timing {
                 timeout_ms: (ms(swarm.session_timeout.0), ms(swarm.session_timeout.1)),
                 tick: swarm.tick,
             },
@@ -134,7 +134,7 @@ impl Checks {
     /// A server knows these members in force, and these that are proposed.
     pub(crate) fn members(&mut self, server: usize, known: (&Membership, Option<&Membership>)) {
         if !known.0.is_empty() {
-            self.durability.council.learn(server, known);
+            self.durability.quorums.learn(server, known);
         }
     }
 
@@ -260,12 +260,12 @@ impl Checks {
 
     /// What the configuration file of a server lists from now on, if the members ever changed.
     pub(crate) fn write_file(&mut self, server: usize) -> Option<&Membership> {
-        self.durability.council.write_file(server)
+        self.durability.quorums.write_file(server)
     }
 
     /// A server has written the members of this version to its config file.
     pub(crate) fn file_written(&mut self, server: usize, version: u64) {
-        self.durability.council.set_file(server, version);
+        self.durability.quorums.set_file(server, version);
     }
 
     /// Whether a disk tells its server of another voter.
@@ -333,7 +333,7 @@ impl Checks {
             resumed
         };
         self.steps[server] = (now, resumed);
-        self.durability.council.batch_ends(server);
+        self.durability.quorums.batch_ends(server);
         let clock_rate = hosts[server].clock_rate();
         let is_active = hosts[server].is_active();
         if !is_active {
@@ -385,14 +385,14 @@ impl Checks {
         let committed = observed.zab.committed.0;
         let was = self.roles[server].replace(role);
         // Where members may change, a server also asks voters who leads, and needs no election.
-        let listed = (!self.reconfigures).then(|| self.durability.council.listed());
+        let listed = (!self.reconfigures).then(|| self.durability.quorums.listed());
         self.votes.stepped(server, was, &observed.zab, listed)?;
         self.close(server, was, role, closing);
         if let Role::Leading { epoch } = role {
             self.peers.leads_with(epoch.0, observed.zab.last.0, now);
             self.ledger.leads_with(applied, observed.zab.last.0);
-            let rules = self.durability.council.rules_of(server);
-            let times = (now, self.terms.tick, self.sync_timeout);
+            let rules = self.durability.quorums.rules_of(server);
+            let times = (now, self.timing.tick, self.sync_timeout);
             self.peers.support.check_quorum(server, &rules, times)?;
         } else {
             self.peers.support.follows(server);
@@ -401,16 +401,16 @@ impl Checks {
         let led = led_meanwhile(was, role, committed);
         let now_is = (was != Some(role)).then_some(role);
         for role in led.into_iter().chain(now_is) {
-            let reign = Reign {
+            let term = Term {
                 server,
                 since: now,
                 clock_rate,
             };
-            self.role(reign, role)?;
+            self.role(term, role)?;
         }
         // A leader may commit, end its epoch and prepare the next in one step. A single voter may lead in between.
         let led_before = matches!(led.or(was), Some(Role::Leading { .. }));
-        let many = !self.durability.council.is_ever_single();
+        let many = !self.durability.quorums.is_ever_single();
         if let (true, false, Some(zxid), Role::LeadingPrepare { .. }) =
             (many, led_before, fresh, role)
         {
@@ -434,8 +434,8 @@ impl Checks {
         let (Role::Leading { epoch } | Role::Following { epoch, .. }) = role else {
             return;
         };
-        let reign = self.leaders.get(&epoch.0).map_or(time, |reign| reign.since);
-        let since = self.since[server].max(reign);
+        let term = self.leaders.get(&epoch.0).map_or(time, |term| term.since);
+        let since = self.since[server].max(term);
         let closes = closing.into_iter().map(|conn| Close { conn, time, since });
         self.closes.extend(closes);
     }
@@ -468,15 +468,15 @@ impl Checks {
         Err(Broken::safety(rule, seen).server(server).at(committed))
     }
 
-    fn role(&mut self, reign: Reign, role: Role) -> Result<(), Broken> {
-        let server = reign.server;
+    fn role(&mut self, term: Term, role: Role) -> Result<(), Broken> {
+        let server = term.server;
         let Role::Leading { epoch } = role else {
             if !matches!(role, Role::LeadingPrepare { .. }) {
                 self.durability.leads(server, false);
             }
             return Ok(());
         };
-        match self.leaders.insert(epoch.0, reign) {
+        match self.leaders.insert(epoch.0, term) {
             None => self.durability.established(server, epoch.0),
             Some(before) => {
                 let seen = format!(
@@ -485,7 +485,7 @@ impl Checks {
                     epoch.0,
                     server_name(before.server)
                 );
-                let rule = "S4 one reign: an epoch has one leader, once";
+                let rule = "S4 one term: an epoch has one leader, once";
                 Err(Broken::safety(rule, seen)
                     .server(server)
                     .server(before.server))

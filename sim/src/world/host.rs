@@ -4,6 +4,7 @@ mod admin;
 mod config;
 mod disk_lanes;
 mod files;
+mod hooks;
 mod inputs;
 mod outputs;
 mod peer_proofs;
@@ -14,7 +15,7 @@ mod tuning;
 mod words;
 
 pub(crate) use self::config::{address, listed, members_of, with_others};
-use self::config::{config, lines_of, members};
+use self::config::{config, members};
 use self::disk_lanes::LaneState;
 pub(crate) use self::disk_lanes::{CUT, LANES};
 use self::files::Files;
@@ -49,7 +50,7 @@ use std::collections::VecDeque;
 use std::path::PathBuf;
 use wal::{Directory, DiskOp, FreeSpace, RecoveryError, TaskId};
 use zab_core::LinkId;
-use zk_types::{Membership, ServerId};
+use zk_types::Membership;
 
 /// The parts of the world that a host uses.
 pub(crate) struct Around<'w> {
@@ -442,64 +443,6 @@ impl Host {
 
     pub(crate) fn edit_members(&mut self, seats: &[Seat]) {
         self.members = config::members_of(seats);
-    }
-
-    /// Tells a server that looks for a leader whom to follow.
-    pub(crate) fn suggest(
-        &mut self,
-        leader: usize,
-        around: &mut Around<'_>,
-    ) -> Result<Step, Broken> {
-        let local = self.clock.local(around.queue.now());
-        let Some(replica) = self.replica.as_mut().filter(|_| !self.paused) else {
-            return Ok(Step::Alive);
-        };
-        self.records.end();
-        around.checks.suggested(self.index);
-        let leader = ServerId(u64::try_from(leader + 1).expect("few servers"));
-        if let Err(panic) = panics::catch(|| replica.hooks().suggest_leader(local, leader)) {
-            let seen = format!("{} panicked: {panic}", server_name(self.index));
-            return Err(Broken::safety("a server never panics", seen).server(self.index));
-        }
-        let step = self.drain(around)?;
-        self.finish_step(step, around)
-    }
-
-    /// Asks a leader for other members, as an operator does.
-    pub(crate) fn change_members(
-        &mut self,
-        seats: &[Seat],
-        around: &mut Around<'_>,
-    ) -> Result<Step, Broken> {
-        self.propose_members(&lines_of(seats), around)
-    }
-
-    /// The same, for the lines of a member list.
-    pub(crate) fn propose_members(
-        &mut self,
-        lines: &str,
-        around: &mut Around<'_>,
-    ) -> Result<Step, Broken> {
-        let now = around.queue.now();
-        let (local, wall) = (self.clock.local(now), self.clock.wall(now));
-        let Some(replica) = self.replica.as_mut().filter(|_| !self.paused) else {
-            return Ok(Step::Alive);
-        };
-        self.records.end();
-        let asked = panics::catch(|| replica.hooks().suggest_members(local, wall, lines));
-        match asked {
-            Ok(Ok(())) => {}
-            Ok(Err(code)) => {
-                let words = format!("refuses other members: {code}");
-                around.notes.add(now, server_name(self.index), words);
-            }
-            Err(panic) => {
-                let seen = format!("{} panicked: {panic}", server_name(self.index));
-                return Err(Broken::safety("a server never panics", seen).server(self.index));
-            }
-        }
-        let step = self.drain(around)?;
-        self.finish_step(step, around)
     }
 
     /// Ends the process, and perhaps the machine.

@@ -30,7 +30,7 @@ const LISTENER: Token = Token(usize::MAX);
 const STAT: [u8; 68] = [0; 68];
 /// Until a connection asks for something: fresh memory for more would cost as much as the session.
 const OPENING_ROOM: usize = 256;
-/// At this length the log begins anew.
+/// At this length the log begins again.
 const LOG_BYTES: usize = 64 << 20;
 
 /// Serves until it is killed.

@@ -56,7 +56,7 @@ pub(super) struct Connection {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
     /// The client has said nothing; the connection is closed when that lasts.
-    Greeting { until: Instant },
+    Handshake { until: Instant },
     /// The client wants a session, and the answer is under way.
     Opening(Opening),
     /// The client has its session.
@@ -94,7 +94,7 @@ impl Connection {
             buffered: 0,
             awaits_intake: false,
             held: Vec::new(),
-            phase: Phase::Greeting { until },
+            phase: Phase::Handshake { until },
             identities: Arc::from([Authenticator::of_address(ip)]),
             identity_bytes: 0,
             kerberos: None,
@@ -111,7 +111,7 @@ impl Connection {
     pub(super) fn session(&self) -> Option<SessionId> {
         match self.phase {
             Phase::Open { session } => Some(session),
-            Phase::Greeting { .. } | Phase::Opening(_) => None,
+            Phase::Handshake { .. } | Phase::Opening(_) => None,
         }
     }
 

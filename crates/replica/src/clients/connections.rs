@@ -14,7 +14,7 @@ pub(super) struct Connections {
     all: ByConn<Connection>,
     by_session: BTreeMap<SessionId, ConnId>,
     per_ip: BTreeMap<IpAddr, u32>,
-    /// Connections without a greeting, by the time at which they are closed.
+    /// Connections without a handshake, by the time at which they are closed.
     silent: BTreeSet<(Instant, ConnId)>,
     /// Connections that are not read until their requests have room again.
     paused: BTreeSet<ConnId>,
@@ -50,7 +50,7 @@ impl Connections {
     /// Takes a new one.
     pub(super) fn insert(&mut self, connection: Connection) {
         *self.per_ip.entry(connection.ip).or_insert(0) += 1;
-        if let Phase::Greeting { until } = connection.phase {
+        if let Phase::Handshake { until } = connection.phase {
             self.silent.insert((until, connection.conn));
         }
         self.all.insert(connection.conn, connection);
@@ -141,7 +141,7 @@ impl Connections {
     /// Forgets what a connection is known by in a phase.
     fn forget(&mut self, conn: ConnId, phase: Phase) {
         match phase {
-            Phase::Greeting { until } => {
+            Phase::Handshake { until } => {
                 self.silent.remove(&(until, conn));
             }
             Phase::Open { session } if self.by_session.get(&session) == Some(&conn) => {

@@ -82,8 +82,8 @@ impl Connection {
 
 /// A frame that is to be answered elsewhere.
 pub(crate) enum Frame<'r> {
-    /// The first of its connection: see [`Clients::on_greeting`].
-    Greeting,
+    /// The first of its connection: see [`Clients::on_handshake`].
+    Handshake,
     /// A request.
     Request(ClientRequest<'r>),
 }
@@ -273,7 +273,7 @@ impl Clients {
         connection.received += 1;
         connection.traffic.requests += 1;
         let session = match connection.phase {
-            Phase::Greeting { .. } => return Some(Frame::Greeting),
+            Phase::Handshake { .. } => return Some(Frame::Handshake),
             Phase::Open { session } => session,
             Phase::Opening(_) => unreachable!("nothing is taken while a session opens"),
         };

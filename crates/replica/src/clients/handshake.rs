@@ -29,7 +29,7 @@ pub(crate) struct Known<'k> {
 
 impl Clients {
     /// Answers the first frame of a client, or begins to.
-    pub(crate) fn on_greeting(
+    pub(crate) fn on_handshake(
         &mut self,
         now: Instant,
         conn: ConnId,
@@ -315,7 +315,7 @@ impl Clients {
     fn opening_of(&self, conn: ConnId) -> Option<Opening> {
         match self.connections.get(conn)?.phase {
             Phase::Opening(opening) => Some(opening),
-            Phase::Greeting { .. } | Phase::Open { .. } => None,
+            Phase::Handshake { .. } | Phase::Open { .. } => None,
         }
     }
 }

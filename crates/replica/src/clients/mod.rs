@@ -73,8 +73,8 @@ pub(crate) struct Clients {
     /// Source of random values that clients see, such as nonces.
     nonces: ChaCha8Rng,
     service: Service,
-    /// Until when greetings wait for a leader.
-    greetings_wait: Option<Instant>,
+    /// Until when handshakes wait for a leader.
+    handshakes_wait: Option<Instant>,
     /// Local sessions: no other server knows them.
     locals: LocalTable,
     /// Global sessions that were heard from and not handed to the leader yet.
@@ -153,7 +153,7 @@ impl Clients {
             kerberos,
             nonces: chance.nonces,
             service: Service::Closed,
-            greetings_wait: None,
+            handshakes_wait: None,
             locals: LocalTable::new(config.tick, now),
             touches: Touches::new(),
             touch_at: now,
@@ -248,10 +248,10 @@ impl Clients {
         let is_open = self.mode() == Mode::Open;
         let sessions = is_open.then_some(self.touch_at);
         let locals = self.locals.next_deadline().filter(|_| is_open);
-        let greetings = self.greetings_wait.filter(|_| !is_open);
+        let handshakes = self.handshakes_wait.filter(|_| !is_open);
         let intake = self.intake.next_deadline();
         [
-            silent, admission, service, sessions, locals, greetings, intake,
+            silent, admission, service, sessions, locals, handshakes, intake,
         ]
         .into_iter()
         .flatten()
@@ -261,7 +261,7 @@ impl Clients {
     /// Closes connections that never said anything, refuses those that found no place, and lets sessions expire that the leader does not
     /// know.
     pub(crate) fn on_timeout(&mut self, now: Instant) {
-        self.greetings_wait = self.greetings_wait.filter(|until| *until > now);
+        self.handshakes_wait = self.handshakes_wait.filter(|until| *until > now);
         while let Some(conn) = self.connections.pop_silent(now) {
             self.counts.silent += 1;
             self.effects.push_back(Effect::Close(conn));

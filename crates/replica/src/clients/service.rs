@@ -17,9 +17,9 @@ use zk_types::{Instant, Standing};
 /// A server looks for a leader at least so long before it serves readers.
 const PATIENCE_MIN: Duration = Duration::from_secs(2);
 
-/// How long greetings wait after the server lost its leader. Most elections take a tenth of that. A client that is
+/// How long handshakes wait after the server lost its leader. Most elections take a tenth of that. A client that is
 /// closed at once tries every server, and then pauses for up to a second.
-const GREETINGS_WAIT: Duration = Duration::from_millis(500);
+const HANDSHAKES_WAIT: Duration = Duration::from_millis(500);
 
 /// The clients that a server serves.
 #[derive(Clone)]
@@ -60,7 +60,7 @@ impl Clients {
         self.read_rounds.abandon();
         if self.mode() == Mode::Open {
             self.touches.clear();
-            self.greetings_wait = Some(now + GREETINGS_WAIT);
+            self.handshakes_wait = Some(now + HANDSHAKES_WAIT);
         }
         match role {
             Role::Looking => self.wait_for_a_quorum(now),
@@ -78,14 +78,14 @@ impl Clients {
     /// This server is no member of the ensemble: it serves nobody.
     pub(crate) fn serve_nobody(&mut self) {
         self.service = Service::Closed;
-        self.greetings_wait = None;
+        self.handshakes_wait = None;
     }
 
-    /// Whether a client that has said nothing yet is to wait with its greeting, because there may soon be a leader.
+    /// Whether a client that has said nothing yet is to wait with its handshake, because there may soon be a leader.
     /// Four-letter words do not wait.
     pub(crate) fn is_early(&self, stream: &Stream<'_>) -> bool {
-        let is_new = |connection: &Connection| matches!(connection.phase, Phase::Greeting { .. });
-        self.greetings_wait.is_some()
+        let is_new = |connection: &Connection| matches!(connection.phase, Phase::Handshake { .. });
+        self.handshakes_wait.is_some()
             && self.mode() == Mode::Closed
             && stream.begins_with_length()
             && self.connections.get(stream.conn()).is_some_and(is_new)

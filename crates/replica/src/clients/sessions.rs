@@ -42,7 +42,7 @@ impl Clients {
     pub(crate) fn timeouts(&self, sessions: &Sessions) -> impl Iterator<Item = (ConnId, Duration)> {
         self.connections.iter_unordered().filter_map(|connection| {
             let (session, granted_ms) = match connection.phase {
-                Phase::Greeting { .. } => return None,
+                Phase::Handshake { .. } => return None,
                 Phase::Opening(opening) => (opening.session, opening.timeout_ms),
                 Phase::Open { session } => (session, connection.timeout_ms),
             };

@@ -58,7 +58,7 @@ pub(super) struct Line {
     /// The time of the last answer that `crst` has removed from `answers`.
     pub(super) answered_before_reset: Instant,
     /// Whether the answer to the client's first frame has left.
-    pub(super) is_greeted: bool,
+    pub(super) has_connect_reply: bool,
     /// Set while the connection waits for the next leader.
     pub(super) held: Option<Held>,
 }
@@ -145,7 +145,7 @@ impl Line {
             cost: ReadCost::default(),
             answers: Answers::default(),
             answered_before_reset: Instant::ZERO,
-            is_greeted: false,
+            has_connect_reply: false,
             held: None,
         }
     }

@@ -107,7 +107,7 @@ impl Order {
             count_frames(
                 &bytes,
                 &mut line.answers,
-                &mut line.is_greeted,
+                &mut line.has_connect_reply,
                 &mut self.counts,
             );
             self.lines.give(conn, bytes.len());
@@ -142,7 +142,7 @@ impl Order {
                 count_frames(
                     &bytes,
                     &mut line.answers,
-                    &mut line.is_greeted,
+                    &mut line.has_connect_reply,
                     &mut self.counts,
                 );
                 self.lines.hand_over(bytes.len());
@@ -208,17 +208,17 @@ impl Order {
 fn count_frames(
     mut bytes: &[u8],
     answers: &mut Answers,
-    is_greeted: &mut bool,
+    has_connect_reply: &mut bool,
     counts: &mut OrderCounts,
 ) {
     while let Some((length, rest)) = bytes.split_first_chunk::<4>() {
         let length = usize::try_from(u32::from_be_bytes(*length)).expect("a u32 fits");
         bytes = rest.get(length..).expect("whole frames are sent");
-        if *is_greeted {
+        if *has_connect_reply {
             counts.responses.record(length);
             counts.response_bytes += u64::try_from(length).expect("a length fits");
         }
-        *is_greeted = true;
+        *has_connect_reply = true;
         answers.sent += 1;
         counts.sent += 1;
     }

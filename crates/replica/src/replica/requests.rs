@@ -138,14 +138,14 @@ impl Replica {
                 let mut view = self.state.view(now, takes_writes);
                 self.order.on_request(&request, &mut view);
             }
-            Some(Frame::Greeting) if frame == &ENSEMBLE_QUERY[4..] => self.on_ensemble_query(conn),
-            Some(Frame::Greeting) => {
+            Some(Frame::Handshake) if frame == &ENSEMBLE_QUERY[4..] => self.on_ensemble_query(conn),
+            Some(Frame::Handshake) => {
                 let known = Known {
                     applied: self.state.applied(),
                     sessions: self.state.sessions(),
                     takes_writes: takes_writes && self.order.takes_writes(),
                 };
-                self.clients.on_greeting(now, conn, frame, &known);
+                self.clients.on_handshake(now, conn, frame, &known);
                 if self.order.shorten_confirmations(now) {
                     self.report_sessions();
                 }

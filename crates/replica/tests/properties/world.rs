@@ -188,7 +188,7 @@ impl World {
         self.ping(None);
     }
 
-    /// Connects a client anew, with the session it has.
+    /// Connects a client again, with the session it has.
     fn attach(&mut self, who: usize, at: usize) {
         let attached = &mut self.clients[who];
         self.ensemble.disconnect(attached.at, attached.client.conn);

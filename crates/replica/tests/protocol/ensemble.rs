@@ -201,7 +201,7 @@ fn a_new_leader_keeps_every_session() {
 }
 
 #[test]
-fn a_greeting_waits_for_the_next_leader_but_not_for_long() {
+fn a_handshake_waits_for_the_next_leader_but_not_for_long() {
     for has_quorum_soon in [true, false] {
         let mut ensemble = three();
         let (leader, follower) = (ensemble.leader(), follower(&ensemble));

@@ -82,7 +82,7 @@ fn a_new_session_needs_no_password() {
 }
 
 #[test]
-fn a_greeting_that_ends_before_the_length_of_its_password_closes_without_a_word() {
+fn a_handshake_that_ends_before_the_length_of_its_password_closes_without_a_word() {
     let mut server = Standalone::start();
     let whole = hello(0, 0, 9_000, 0, &null());
     assert_eq!(whole.len(), 4 + 28);
@@ -134,7 +134,7 @@ fn a_new_client_that_is_ahead_is_turned_away_too_and_a_negative_zxid_is_behind()
 }
 
 #[test]
-fn what_is_pipelined_behind_a_greeting_is_answered_behind_its_answer() {
+fn what_is_pipelined_behind_a_handshake_is_answered_behind_its_answer() {
     let mut server = Standalone::start();
     let conn = server.connect_raw();
     let mut bytes = greeting(SessionId::NONE, &PASSWORD);
@@ -160,7 +160,7 @@ fn a_new_session_takes_a_zxid_and_a_resumed_one_takes_none() {
 }
 
 #[test]
-fn the_timeout_of_a_resumed_session_is_negotiated_anew() {
+fn the_timeout_of_a_resumed_session_is_negotiated_again() {
     let mut server = Standalone::start();
     let client = server.connect();
     let conn = server.connect_raw();

@@ -61,7 +61,7 @@ impl Survivor {
     }
 }
 
-/// The greeting of a client that accepts a read-only server.
+/// The handshake of a client that accepts a read-only server.
 fn reading() -> ConnectRequest<'static> {
     ConnectRequest {
         last_zxid_seen: Zxid::ZERO,

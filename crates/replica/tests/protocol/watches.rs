@@ -265,7 +265,7 @@ fn removal_takes_exactly_its_kind_and_says_when_there_is_none() {
     assert_eq!(server.code(watcher, 18, &[text("/p"), int(5)]), 0);
 }
 
-/// A request to set watches anew; lists beyond the third make it opcode 105.
+/// A request to set watches again; lists beyond the third make it opcode 105.
 fn set_watches(since: i64, lists: &[&[&str]]) -> (i32, Vec<Vec<u8>>) {
     let mut record = vec![long(since)];
     for list in lists {
@@ -362,7 +362,7 @@ fn an_event_is_for_those_who_may_read_the_node_and_uses_the_watch_up_even_so() {
     assert_eq!(heard(&mut server, stranger), [], "the watch was used up");
     let (opcode, record) = set_watches(0, &[&["/caught"], &["/caught"], &["/caught"]]);
     let sent = server.send(stranger, &frame(1, opcode, &record));
-    assert_eq!(events(&sent), [], "nor by setting watches anew");
+    assert_eq!(events(&sent), [], "nor by setting watches again");
 }
 
 #[test]

@@ -179,7 +179,7 @@ fn a_proof_of_a_digest() {
 }
 
 #[test]
-fn watches_set_anew_after_a_change() {
+fn watches_set_again_after_a_change() {
     let mut told = Conversation::with_a();
     told.says(
         told.a,

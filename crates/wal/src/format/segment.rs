@@ -32,7 +32,7 @@ pub(crate) enum HeaderRead {
     Good(SegmentHeader),
     /// A header of this file, written by a newer program.
     UnknownVersion(u32),
-    /// Anything else: zeros, the header of a segment the file was before, a torn or rotten one.
+    /// Anything else: zeros, the header of a segment the file was before, a torn or corrupt one.
     None,
 }
 

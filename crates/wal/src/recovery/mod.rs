@@ -128,7 +128,7 @@ fn recover<D: Disk>(
             let file = names::promise();
             access.findings.push(Finding::Missing { file });
             let (from, standing) = ((0, last_epoch), Standing::Member);
-            Some(refound::promise_anew(
+            Some(refound::promise_again(
                 &mut access,
                 storage_id,
                 from,
@@ -172,7 +172,7 @@ fn recover<D: Disk>(
 }
 
 /// Loads the base, and follows the log behind it at the same time: the header of the newest snapshot
-/// says where that begins. Where another one is the base after all, the log is followed anew.
+/// says where that begins. Where another one is the base after all, the log is followed again.
 fn load_and_follow<D: Disk>(
     access: &mut Access<'_, D>,
     named: &NamedFiles,

@@ -59,13 +59,13 @@ pub(crate) fn refound<D: Disk>(disk: &mut D, me: ServerId) -> Result<(), Refound
     let (opened, found) = examine(disk, me)?;
     let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN)?;
     let from = (opened.promise_sequence, found.promise.accepted);
-    promise_anew(&mut access, opened.storage_id, from, Standing::Fresh)?;
+    promise_again(&mut access, opened.storage_id, from, Standing::Fresh)?;
     Ok(())
 }
 
 /// Writes a promise whose epoch is later than all that other servers may have been promised. A server that stands alone
 /// needs no other where its own is lost: nobody relies on that one.
-pub(super) fn promise_anew<D: Disk>(
+pub(super) fn promise_again<D: Disk>(
     access: &mut Access<'_, D>,
     storage_id: u64,
     (sequence, epoch): (u64, Epoch),

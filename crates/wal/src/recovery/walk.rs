@@ -184,7 +184,7 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
     }
 
     /// No header leads to the base. The base was durable, and with it the header of its segment. If the
-    /// base is found in a segment without a header, the header rotted. The same holds if the record
+    /// base is found in a segment without a header, the header corrupted. The same holds if the record
     /// after the base is found anywhere but at the start of a segment.
     fn search_lost_headers(
         &mut self,

@@ -144,7 +144,7 @@ impl Segments {
         alloc::vec![write, DiskOp::Sync { file }]
     }
 
-    /// Ends the log: it begins anew after `base`, in a segment that has not been written yet.
+    /// Ends the log: it begins again after `base`, in a segment that has not been written yet.
     pub(crate) fn restart(&mut self, base: (Zxid, Chain)) -> Vec<Named> {
         let dead = self.live.drain(..).map(|segment| segment.named).collect();
         self.incarnation = self

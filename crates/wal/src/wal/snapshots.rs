@@ -277,7 +277,7 @@ impl Wal {
         self.snapshots.backlog_bytes
     }
 
-    /// Keeps part of a snapshot that comes from a leader. Offset 0 starts anew; a hole or a flaw is
+    /// Keeps part of a snapshot that comes from a leader. Offset 0 starts again; a hole or a flaw is
     /// found at the install.
     pub fn stage(&mut self, id: SnapshotId, offset: u64, bytes: &[u8]) {
         if offset == 0 {

@@ -150,7 +150,7 @@ impl Follower {
         }
     }
 
-    /// The install is over, whichever way: the leader plans anew.
+    /// The install is over, whichever way: the leader plans again.
     pub(crate) fn on_install_ended(&mut self, cx: &mut Context) {
         assert!(
             matches!(self.stage, Stage::Installing),

@@ -41,7 +41,7 @@ impl Leader {
 
     /// Has the log say who belongs to the ensemble, where somebody has to know:
     ///
-    /// - A leader outside the members ends its reign, once its clients know the committed results.
+    /// - A leader outside the members ends its term, once its clients know the committed results.
     /// - Records behind a change state that the change is committed. Without such a record, a restarted server would
     ///   need the old members too, which may be gone.
     /// - A server that is no member and learns takes the members from the log.

@@ -34,7 +34,7 @@ use zk_types::{Epoch, Instant, ServerId, Standing, Zxid, mutant};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Leader {
-    /// The elected vote; its epoch becomes the epoch of the reign.
+    /// The elected vote; its epoch becomes the epoch of the term.
     vote: Vote,
     /// The round of the election.
     round: u64,
@@ -51,7 +51,7 @@ pub(crate) struct Leader {
     locked_out: BTreeSet<ServerId>,
     pub(crate) learners: Learners,
     syncs: VecDeque<PendingSync>,
-    /// When the epoch was established; before that, when the reign began.
+    /// When the epoch was established; before that, when the term began.
     established_at: Instant,
     /// Heartbeats in a row at which a quorum was silent.
     isolated_heartbeats: u32,
@@ -62,7 +62,7 @@ pub(crate) struct Leader {
     awaits_voters: Option<Instant>,
 }
 
-/// How far the reign has come.
+/// How far the term has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
     /// Waits for a quorum's promises to choose an epoch above them.
@@ -118,7 +118,7 @@ impl Leader {
         (leader, next)
     }
 
-    /// Ends the reign: nobody hears of it again.
+    /// Ends the term: nobody hears of it again.
     pub(crate) fn end(&mut self, cx: &mut Context, now: Instant) {
         let patience = cx.patience();
         let lasted = now.since(self.established_at);
@@ -326,7 +326,7 @@ impl Leader {
         true
     }
 
-    /// Whether a quorum is still here, or may still come. A reign that cannot succeed ends at once.
+    /// Whether a quorum is still here, or may still come. A term that cannot succeed ends at once.
     fn check_support(&mut self, cx: &mut Context) -> Next {
         let set = match self.stage {
             Stage::Choosing

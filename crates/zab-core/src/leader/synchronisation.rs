@@ -31,7 +31,7 @@ impl Leader {
         self.judge(cx, link, fate)
     }
 
-    /// The epoch of the reign, once it is chosen.
+    /// The epoch of the term, once it is chosen.
     pub(crate) fn epoch(&self) -> Option<Epoch> {
         match self.stage {
             Stage::Choosing => None,
@@ -62,7 +62,7 @@ impl Leader {
         }
         if cx.standing() == Standing::Fresh {
             // A member goes by its log. Members of an earlier ensemble may be gone for ever, so the log names the new ones
-            // first: this reign may end at any moment.
+            // first: this term may end at any moment.
             if cx.store.configs().are_of_earlier(marker) {
                 return self.refound(cx, now, marker);
             }

@@ -65,14 +65,14 @@ impl Learners {
         ahead.count() >= cx.settings.observer_snapshots_max.get()
     }
 
-    /// The observers that are queued for a transfer, to be planned for anew at each pulse.
+    /// The observers that are queued for a transfer, to be planned for again at each pulse.
     pub(crate) fn queued(&self) -> Vec<(LinkId, Position)> {
         let mut waiting = self.waiting();
         waiting.retain(|(link, _)| self.by_link[link].is_queued);
         waiting
     }
 
-    /// A snapshot is ready. Returns the learners that waited for it, to be planned for anew.
+    /// A snapshot is ready. Returns the learners that waited for it, to be planned for again.
     pub(crate) fn on_snapshot_taken(&mut self) -> Vec<(LinkId, Position)> {
         self.snapshot_asked = None;
         self.waiting()
@@ -148,7 +148,7 @@ impl Learners {
         }
     }
 
-    /// The learner has installed the snapshot, or could not: it has to be planned for anew.
+    /// The learner has installed the snapshot, or could not: it has to be planned for again.
     pub(crate) fn on_snap_done(
         &mut self,
         cx: &mut Context,

@@ -167,7 +167,7 @@ fn the_epoch_is_told_to_who_promised_it_before_and_who_promised_a_later_one_make
     assert!(told(1).0 && told(2).0);
     let (is_told, mut locked_out) = told(3);
     assert!(!is_told);
-    // Not at once: a reign lasts for as long as silence is borne.
+    // Not at once: a term lasts for as long as silence is borne.
     let mut again = locked_out.clone();
     again.wait(TICK);
     inform(&mut again, 3, promise(3, Standing::Member));
@@ -422,7 +422,7 @@ fn a_snapshot_that_a_learner_could_not_install_is_offered_no_more() {
 }
 
 #[test]
-fn what_a_learner_needs_behind_its_snapshot_stays_in_memory_for_as_long_as_the_reign() {
+fn what_a_learner_needs_behind_its_snapshot_stays_in_memory_for_as_long_as_the_term() {
     let mut machine = offering();
     for counter in 1..=3 {
         let payload = Bytes::from([1]);

@@ -109,7 +109,7 @@ fn a_learner_that_comes_to_nothing_is_let_go_of() {
 }
 
 #[test]
-fn a_write_that_takes_longer_than_a_follower_may_owe_it_ends_the_reign() {
+fn a_write_that_takes_longer_than_a_follower_may_owe_it_ends_the_term() {
     let mut machine = leading_two();
     // A pulse sees that nothing waits.
     pass(&mut machine, Instant::from_millis(1050), &[2, 3]);

@@ -169,7 +169,7 @@ fn a_leader_that_failed_often_is_put_off_for_longer_each_time_and_another_is_not
 }
 
 #[test]
-fn support_that_is_gone_ends_a_reign_that_has_not_begun() {
+fn support_that_is_gone_ends_a_term_that_has_not_begun() {
     for (said, ends) in [
         ((PeerState::Following, 0, 4), true),
         ((PeerState::Leading, 0, 4), true),

@@ -12,7 +12,7 @@ use std::time::Duration;
 use zk_types::Instant;
 
 /// How long a client whose session is over waits before it opens another.
-const ANEW_AFTER: Micros = 100_000;
+const NEW_SESSION_AFTER: Micros = 100_000;
 const BUFFER_BYTES: usize = 64 * 1024;
 
 /// The conversations of the clients, in a common order.
@@ -56,7 +56,7 @@ pub(crate) struct Player {
     pub(crate) answered: u64,
     /// Until when it stands still.
     paused_until: Micros,
-    anew_at: Option<Micros>,
+    new_session_at: Option<Micros>,
     generation: u8,
     is_lost: bool,
     pub(crate) told: Vec<Told>,
@@ -76,7 +76,7 @@ impl Player {
             under_way: 0,
             answered: 0,
             paused_until: 0,
-            anew_at: None,
+            new_session_at: None,
             generation: 0,
             is_lost: false,
             told: Vec::new(),
@@ -103,7 +103,7 @@ impl Player {
     }
 
     pub(crate) fn obey(&mut self, ask: &Ask, now: Micros, tape: &mut Tape) {
-        if self.anew_at.is_some() || self.paused_until > now {
+        if self.new_session_at.is_some() || self.paused_until > now {
             return;
         }
         match ask {
@@ -124,13 +124,13 @@ impl Player {
         if self.paused_until > now {
             return;
         }
-        if self.anew_at.is_some_and(|at| at <= now) {
-            self.begin_anew(now, tape);
+        if self.new_session_at.is_some_and(|at| at <= now) {
+            self.begin_new_session(now, tape);
         }
         self.receive(now, tape);
         self.flush();
         let deadline = self.machine.next_deadline();
-        if self.anew_at.is_none() && deadline.is_some_and(|at| at.as_micros() <= now) {
+        if self.new_session_at.is_none() && deadline.is_some_and(|at| at.as_micros() <= now) {
             self.handle(Input::Timeout, now, tape);
         }
     }
@@ -139,9 +139,9 @@ impl Player {
         self.handle(Input::Timeout, now, tape);
     }
 
-    fn begin_anew(&mut self, now: Micros, tape: &mut Tape) {
+    fn begin_new_session(&mut self, now: Micros, tape: &mut Tape) {
         self.disconnect();
-        self.anew_at = None;
+        self.new_session_at = None;
         self.generation = self.generation.wrapping_add(1);
         self.under_way = 0;
         let servers = self.servers.len();
@@ -208,7 +208,7 @@ impl Player {
                 Output::State(state) => {
                     self.is_lost &= state != ConnectionState::Connected;
                     if matches!(state, ConnectionState::Over(_)) {
-                        self.anew_at = Some(now + ANEW_AFTER);
+                        self.new_session_at = Some(now + NEW_SESSION_AFTER);
                     }
                     self.told.push(Told::State(state));
                 }

@@ -83,7 +83,7 @@ impl World {
             } => {
                 self.may_lose(*server)? && {
                     let host = &self.hosts[*server];
-                    self.checks.is_rottable(*server, host, file, *offset)?
+                    self.checks.is_corruptible(*server, host, file, *offset)?
                 }
             }
             Action::PromiseLoss { server, .. } => {
@@ -272,7 +272,7 @@ impl World {
         let Some(file) = self.hosts[server].disk.durable_named(name) else {
             return;
         };
-        self.checks.rotted(server, &file);
+        self.checks.corrupted(server, &file);
         self.hosts[server].disk.flip_bit(&file, place.0, place.1);
         self.nemesis.count(if name.starts_with("snapshot.") {
             "rot in a snapshot"

@@ -332,7 +332,7 @@ impl World {
         | Harm::Unreadable { file, .. } = harm
             && let Some(file) = self.hosts[server].disk.durable_named(file)
         {
-            self.checks.rotted(server, &file);
+            self.checks.corrupted(server, &file);
         }
         if *harm == Harm::LoseSegment {
             self.checks.harmed(server, true);
@@ -382,7 +382,7 @@ impl World {
             }
             Harm::CutSnapshot { permille } => {
                 if let Some(file) = disk.newest_snapshot() {
-                    self.checks.rotted(server, &file);
+                    self.checks.corrupted(server, &file);
                     disk.truncate(&file, *permille);
                 }
             }
@@ -443,7 +443,7 @@ impl World {
             // Holes below a snapshot stay in the log until their segment is removed.
             let files = self.hosts[server].disk.durable_files();
             for (file, _) in files.filter(|(file, _)| file.name.starts_with("log.")) {
-                self.checks.rotted(server, file);
+                self.checks.corrupted(server, file);
             }
         }
         let words = format!("{}: {}", kind.name(), server_name(server));

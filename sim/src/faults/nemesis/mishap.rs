@@ -51,7 +51,7 @@ pub enum MishapKind {
     FrozenWall,
     /// Servers restart one by one, with changed limits.
     OtherLimits,
-    /// All clients have to connect anew at once.
+    /// All clients have to connect again at once.
     Herd,
     /// Many sessions fall silent together.
     SessionStorm,

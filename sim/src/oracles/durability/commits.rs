@@ -3,8 +3,8 @@
 use super::Durability;
 use crate::collections::SortedMap;
 use crate::oracles::broken::{Broken, server_name, zxid_name};
-use crate::oracles::council::{Rule, Servers, all_agree, bit};
 use crate::oracles::image::{DurableStanding, Mark};
+use crate::oracles::quorum_model::{Rule, Servers, all_agree, bit};
 use zab_core::Summary;
 use zk_types::{Standing, Zxid};
 
@@ -108,7 +108,7 @@ impl Durability {
         let before = self.commits.last.0;
         self.commits.last = mark;
         self.members_decide(before, mark)?;
-        if !self.council.at(zxid).1.votes(server) {
+        if !self.quorums.at(zxid).1.votes(server) {
             self.exercised.insert("S36");
         }
         self.readmission()?;
@@ -123,7 +123,7 @@ impl Durability {
         let Some(before) = before.filter(|before| *before < zxid) else {
             return Ok(());
         };
-        let (version, rule) = self.council.at(before);
+        let (version, rule) = self.quorums.at(before);
         if version == 0 || rule.votes(server) {
             return Ok(());
         }
@@ -148,14 +148,14 @@ impl Durability {
             .iter()
             .zip(0..)
             .find(|(_, server)| self.holds(*server, mark));
-        let changes = holder.map(|(image, _)| self.council.changes(image, before, mark.0));
+        let changes = holder.map(|(image, _)| self.quorums.changes(image, before, mark.0));
         for version in changes.unwrap_or_default() {
             let chain = self.chains.get(version).unwrap_or_default();
-            let (_, old) = self.council.at(version);
-            self.commits_are_durable((version, chain), &[old, self.council.rule(version)])?;
-            self.council.enforce(&[version]);
+            let (_, old) = self.quorums.at(version);
+            self.commits_are_durable((version, chain), &[old, self.quorums.rule(version)])?;
+            self.quorums.enforce(&[version]);
         }
-        let (version, rule) = self.council.at(mark.0);
+        let (version, rule) = self.quorums.at(mark.0);
         if version == mark.0 {
             return Ok(());
         }
@@ -168,12 +168,12 @@ impl Durability {
         server: usize,
         now: &Summary,
     ) -> Result<(), Broken> {
-        if !self.council.has_changed() || !now.settled || now.standing == Standing::Fresh {
+        if !self.quorums.has_changed() || !now.settled || now.standing == Standing::Fresh {
             return Ok(());
         }
-        let (known, image) = (self.council.known(server), &self.images[server]);
+        let (known, image) = (self.quorums.known(server), &self.images[server]);
         let committed = now.committed.0.max(self.stated[server]);
-        let written = self.council.read_off(server, image, committed);
+        let written = self.quorums.read_off(server, image, committed);
         if known != written {
             let seen = format!(
                 "{} goes by the members of {known:x?}, and its log names {written:x?}",
@@ -182,7 +182,7 @@ impl Durability {
             let rule = "S35 members: the members are those that the log names";
             return Err(Broken::safety(rule, seen).server(server));
         }
-        let open = self.council.changes(image, image.committed(), image.last());
+        let open = self.quorums.changes(image, image.committed(), image.last());
         if open.len() > 1 {
             let seen = format!("the log of {} has {open:x?}", server_name(server));
             let rule = "S34 one change: new members are proposed when the last ones are committed";
@@ -242,15 +242,15 @@ impl Durability {
             return Ok(());
         };
         let accepted = |server: usize| self.images[server].promise.map_or(0, |p| p.accepted);
-        let listed = self.council.listed();
+        let listed = self.quorums.listed();
         // No promise of an observer ever counted. Where members change, others were to answer.
-        if self.council.has_changed() || !listed.votes(server) {
+        if self.quorums.has_changed() || !listed.votes(server) {
             return Ok(());
         }
         let others =
             (0..self.images.len()).filter(|other| *other != server && listed.votes(*other));
         for other in others {
-            if accepted(other) < epoch && !self.lost[other] && !self.is_rotten(other) {
+            if accepted(other) < epoch && !self.lost[other] && !self.is_corrupt(other) {
                 let seen = format!(
                     "{} counts again in epoch {epoch}, and {} promised only {}",
                     server_name(server),
@@ -293,7 +293,7 @@ impl Durability {
         let supports = |server: &usize| self.images[*server].last() <= last;
         let supporters = (0..self.images.len()).filter(supports);
         let supporters: Servers = supporters.fold(0, |set, server| set | bit(server));
-        let rules = self.council.rules_by(leader, &self.images[leader]);
+        let rules = self.quorums.rules_by(leader, &self.images[leader]);
         let members = supporters & self.standing(DurableStanding::Member);
         let fresh = supporters & self.standing(DurableStanding::Fresh);
         let is_elected = members & bit(leader) != 0
@@ -329,7 +329,7 @@ impl Durability {
             return Ok(());
         }
         self.commits.owed.remove(&server);
-        if self.holds(server, mark) || self.is_rotten(server) {
+        if self.holds(server, mark) || self.is_corrupt(server) {
             return Ok(());
         }
         let seen = format!(

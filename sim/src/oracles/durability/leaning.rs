@@ -2,9 +2,9 @@
 
 use super::Durability;
 use crate::oracles::broken::Broken;
-use crate::oracles::council::{Rule, Servers, all_agree, bit};
 use crate::oracles::evidence::DurableDisk;
 use crate::oracles::image::Image;
+use crate::oracles::quorum_model::{Rule, Servers, all_agree, bit};
 use wal::File;
 
 impl Durability {
@@ -30,13 +30,13 @@ impl Durability {
         disk: &impl DurableDisk,
     ) -> Result<bool, Broken> {
         self.look_at(server, disk)?;
-        let is_harmed = self.is_rotten(server) || self.lost[server] || self.forgot[server];
+        let is_harmed = self.is_corrupt(server) || self.lost[server] || self.forgot[server];
         Ok(self.is_member(server) && self.images[server].promise_is_whole && !is_harmed)
     }
 
     /// The rules by which servers decide now or after a start, as of the last look at their disks.
     pub(crate) fn rules_in_play(&self) -> Vec<&Rule> {
-        self.council.rules_in_play(&self.images)
+        self.quorums.rules_in_play(&self.images)
     }
 
     /// Whether the ensemble relies on data that a disk only pretends to hold: a promise, or records without a quorum on
@@ -55,14 +55,14 @@ impl Durability {
             *other != server
                 && self.holds(*other, mark)
                 && self.is_member(*other)
-                && !self.is_rotten(*other)
+                && !self.is_corrupt(*other)
                 && !self.lost[*other]
         });
         let others: Servers = others.fold(0, |set, other| set | bit(other));
         // After its start the server goes by the members that the true disk names. Under those it may be a quorum alone.
         let mut rules = self.rules_in_play();
-        rules.extend(self.council.rules_by(server, &image));
-        let is_whole = self.is_member(server) && !self.is_rotten(server);
+        rules.extend(self.quorums.rules_by(server, &image));
+        let is_whole = self.is_member(server) && !self.is_corrupt(server);
         !same_promise || !is_whole || !all_agree(&rules, others)
     }
 }

@@ -5,8 +5,8 @@ use super::Durability;
 use crate::collections::SortedSet;
 use crate::oracles::broken::{Broken, server_name, zxid_name};
 use crate::oracles::chains::follows;
-use crate::oracles::council::bit;
 use crate::oracles::image::{Change, Mark};
+use crate::oracles::quorum_model::bit;
 use zab_core::Summary;
 
 /// What the log of one server may and may not do next.
@@ -139,7 +139,7 @@ impl Durability {
         Err(Broken::safety(rule, seen).server(server).at(zxid))
     }
 
-    /// From its announcement to the end of its reign a leader's history only grows.
+    /// From its announcement to the end of its term a leader's history only grows.
     fn leaders_cut_nothing(&self, server: usize, removed: &[Mark]) -> Result<(), Broken> {
         let Some((zxid, _)) = removed.first().filter(|_| self.logs[server].leads) else {
             return Ok(());

@@ -2,7 +2,7 @@
 //! every committed record.
 
 use super::Durability;
-use crate::oracles::council::bit;
+use crate::oracles::quorum_model::bit;
 
 impl Durability {
     pub(crate) fn sets_aside(&mut self, server: usize) {

@@ -1,15 +1,15 @@
 //! How servers stand towards the ensemble, as their disks say.
 
 use super::Durability;
-use crate::oracles::council::{Servers, bit};
 use crate::oracles::image::DurableStanding;
+use crate::oracles::quorum_model::{Servers, bit};
 
 impl Durability {
     /// The servers whose disks state this standing. A server with the disk of another does not start.
     pub(super) fn standing(&self, standing: DurableStanding) -> Servers {
         let stands = |server: &usize| {
             let promise = self.images[*server].promise;
-            let is_sound = !self.is_rotten(*server) && !self.exchanged[*server];
+            let is_sound = !self.is_corrupt(*server) && !self.exchanged[*server];
             is_sound && promise.is_some_and(|promise| promise.standing == standing)
         };
         let servers = (0..self.images.len()).filter(stands);
@@ -19,7 +19,7 @@ impl Durability {
     /// Whether the servers of `set`, which are new, can found an ensemble that `leader` leads: they need all voters in the
     /// configuration file of the leader, or a quorum of these voters whose disks are marked as new.
     pub(crate) fn may_found(&self, leader: usize, set: Servers) -> bool {
-        let listed = self.council.rule_of_file(leader);
+        let listed = self.quorums.rule_of_file(leader);
         let is_enough = set & listed.voters == listed.voters || listed.is_quorum(set & self.marked);
         listed.votes(leader) && is_enough
     }

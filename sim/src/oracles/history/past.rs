@@ -39,7 +39,7 @@ pub(super) fn at_most_once(timeline: &Timeline, writes: &Writes<'_>) -> Result<(
         names.push((entry.cxid, entry.zxid));
     }
     for (session, names) in &mut sessions {
-        // Sorted already, unless somebody began to count anew.
+        // Sorted already, unless somebody began to count again.
         collections::sort(names);
         for same in names.chunk_by(|one, other| one.0 == other.0) {
             if same.len() == 1 {

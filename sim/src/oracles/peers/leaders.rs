@@ -3,9 +3,9 @@
 use super::{Sending, broken, name};
 use crate::collections::{SortedMap, SortedSet};
 use crate::oracles::broken::{Broken, server_name, zxid_name};
-use crate::oracles::council::{Servers, all_agree, bit};
 use crate::oracles::durability::Durability;
 use crate::oracles::image::DurableStanding;
+use crate::oracles::quorum_model::{Servers, all_agree, bit};
 
 /// What leaders were given, by leader and epoch.
 #[derive(Clone, Debug, Default)]
@@ -53,7 +53,7 @@ impl Leaders {
         let is_first = !self.announced.contains_key(&epoch);
         self.epochs_have_one_leader(epoch, sending)?;
         // Later, other members may decide than those that promised.
-        if is_first || !disks.council.has_changed() {
+        if is_first || !disks.quorums.has_changed() {
             self.leaders_are_promised(epoch, sending, disks)?;
         }
         Ok(())
@@ -102,7 +102,7 @@ impl Leaders {
             (disks.may_found(sending.from, set), rule)
         } else {
             let rule = "S5 promises: a leader announces an epoch that a quorum has promised to it";
-            let rules = disks.council.rules_of(sending.from);
+            let rules = disks.quorums.rules_of(sending.from);
             (all_agree(&rules, set), rule)
         };
         if is_enough {
@@ -125,7 +125,7 @@ impl Leaders {
         disks: &Durability,
     ) -> Result<(), Broken> {
         // After `refound`, the record that names the new members follows the marker at once. It is no transaction.
-        let names_new_members = disks.council.is_refounded && zxid == u64::from(epoch) << 32 | 1;
+        let names_new_members = disks.quorums.is_refounded && zxid == u64::from(epoch) << 32 | 1;
         if names_new_members || self.proposing.get(&sending.from) == Some(&epoch) {
             return Ok(());
         }
@@ -150,9 +150,9 @@ impl Leaders {
         let has_marker = holding.image.has(marker) || disks.is_excused(sending.from);
         let own = if has_marker { bit(sending.from) } else { 0 };
         // Members that this very epoch proposes had no say in its beginning.
-        let mut known = disks.council.known(sending.from);
+        let mut known = disks.quorums.known(sending.from);
         known.pending = known.pending.filter(|version| *version < marker);
-        if all_agree(&disks.council.rules_known(known), followers | own) {
+        if all_agree(&disks.quorums.rules_known(known), followers | own) {
             return Ok(());
         }
         let seen = format!(

@@ -2,8 +2,8 @@
 
 use crate::collections::SortedMap;
 use crate::oracles::broken::{Broken, server_name};
-use crate::oracles::council::{Rule, Servers, bit};
 use crate::oracles::evidence::Micros;
+use crate::oracles::quorum_model::{Rule, Servers, bit};
 
 /// When servers last read from their learners.
 #[derive(Clone, Debug, Default)]

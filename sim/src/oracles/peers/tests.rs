@@ -1,6 +1,7 @@
 use super::*;
-use crate::oracles::council::Rule;
 use crate::oracles::image::DurablePromise;
+use crate::oracles::peer_frames::{Notification, PeerState};
+use crate::oracles::quorum_model::Rule;
 use zk_types::Membership;
 
 const E1: u64 = 1 << 32;
@@ -258,9 +259,9 @@ fn a_server_is_sent_proposals_until_the_batch_ends_in_which_it_loses_its_vote() 
     };
     assert!(propose(&mut disks, E1 + 1).is_ok());
     let others = Membership::parse("server.1=a:1:2\nserver.3=c:1:2\nversion=100000000");
-    disks.council.learn(0, (&others.unwrap(), None));
+    disks.quorums.learn(0, (&others.unwrap(), None));
     assert!(propose(&mut disks, E1 + 2).is_ok());
-    disks.council.batch_ends(0);
+    disks.quorums.batch_ends(0);
     assert_eq!(short(propose(&mut disks, E1 + 3)), "S33 observer");
 }
 

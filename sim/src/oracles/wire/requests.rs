@@ -70,7 +70,7 @@ pub(crate) enum Request {
     Other(i32),
 }
 
-/// Watches set anew on a new connection.
+/// Watches set again on a new connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SetWatches {
     pub(crate) relative: u64,

@@ -7,7 +7,7 @@ use crate::oracles::broken::{Broken, client_name, server_name};
 use crate::oracles::history::search::both_agree;
 use crate::oracles::history::{self, Writes};
 use crate::oracles::ledger::Ledger;
-use crate::oracles::sessions::{self, Reign};
+use crate::oracles::sessions::{self, Term};
 use crate::oracles::watches::{self, AtEnd};
 use crate::oracles::wire::{FrameKind, Tap};
 use crate::report::Verdict;
@@ -63,13 +63,13 @@ fn hold(evidence: &Evidence, finding: &mut Finding) -> Result<(), Broken> {
     let writes = Writes::collect(&taps);
     let timeline = history::judge(&ledger, &taps, &writes, Locality::Global)?;
     both_agree(&timeline, &taps)?;
-    let reigns = reigns(evidence);
+    let terms = terms(evidence);
     let any_timeout = (0, i32::MAX);
     sessions::judge_expiry(
         &timeline,
         &taps,
         (&writes, &SortedSet::new()),
-        (&reigns, any_timeout),
+        (&terms, any_timeout),
         |zxid| {
             let index = timeline.find(zxid)?;
             let entry = timeline.moments[index].entry.as_ref()?;
@@ -80,7 +80,7 @@ fn hold(evidence: &Evidence, finding: &mut Finding) -> Result<(), Broken> {
     )?;
     let never = vec![0; evidence.logs.len()];
     let end = (evidence.ended, evidence.tick);
-    sessions::judge_silence(&timeline, &taps, (&reigns, &never), end)?;
+    sessions::judge_silence(&timeline, &taps, (&terms, &never), end)?;
     for (conversation, tap) in evidence.conversations.iter().zip(&taps) {
         let at_end = if conversation.is_open {
             AtEnd::Open
@@ -118,14 +118,14 @@ fn tap(conversation: &Conversation) -> Result<Tap, Broken> {
     Ok(tap)
 }
 
-fn reigns(evidence: &Evidence) -> SortedMap<u32, Reign> {
-    let reigns = evidence.reigns.iter().map(|reigned| {
-        let reign = Reign {
-            server: reigned.server,
-            since: reigned.since,
+fn terms(evidence: &Evidence) -> SortedMap<u32, Term> {
+    let terms = evidence.reigns.iter().map(|led| {
+        let term = Term {
+            server: led.server,
+            since: led.since,
             clock_rate: RIGHT_RATE,
         };
-        (reigned.epoch, reign)
+        (led.epoch, term)
     });
-    reigns.collect()
+    terms.collect()
 }

@@ -186,7 +186,7 @@ impl SimClient {
                     player.session_over();
                 }
                 let key = (self.entity(), self.generation);
-                self.think(Domain::Reconnect, key, ClientEvent::Anew, around);
+                self.think(Domain::Reconnect, key, ClientEvent::NewSession, around);
                 // A program may have left its client only a server that has yet to start, and an operator may evict it.
                 let may_end = around.swarm.roaming > 0 || around.swarm.is_watched;
                 if end == End::Expired && around.swarm.is_calm() && !may_end {

@@ -2,8 +2,8 @@
 
 use super::Checks;
 use crate::oracles::broken::Broken;
-use crate::oracles::council::{Rule, Servers, bit};
 use crate::oracles::evidence::DurableDisk;
+use crate::oracles::quorum_model::{Rule, Servers, bit};
 use crate::world::host::Host;
 use sim_core::internal::{Rng, SimDisk, is_snapshot};
 use wal::File;
@@ -59,9 +59,9 @@ impl Checks {
     }
 
     /// A bit of a file of a server flipped.
-    pub(crate) fn rotted(&mut self, server: usize, file: &File) {
+    pub(crate) fn corrupted(&mut self, server: usize, file: &File) {
         self.scrubs[server].has_cause = true;
-        self.durability.rotted(server, file);
+        self.durability.corrupted(server, file);
     }
 
     /// A disk was harmed where no file shows it for long; see [`Durability::harmed`].
@@ -109,7 +109,7 @@ impl Checks {
     pub(crate) fn does_a_quorum_remember(&mut self, hosts: &[Host]) -> Result<bool, Broken> {
         let down = (0..hosts.len()).filter(|server| hosts[*server].replica().is_none());
         let lost = down.fold(self.lost_servers(hosts)?, |set, server| set | bit(server));
-        let rule = self.durability.council.listed();
+        let rule = self.durability.quorums.listed();
         Ok(rule.is_quorum(rule.voters & !lost))
     }
 
@@ -140,7 +140,7 @@ impl Checks {
         if dice.percent(60) {
             let place = self
                 .durability
-                .rottable_record(server, |count| dice.index(count));
+                .corruptible_record(server, |count| dice.index(count));
             return Ok(place);
         }
         let files: Vec<(&File, &[u8])> = host
@@ -156,7 +156,7 @@ impl Checks {
     }
 
     /// Whether rot at a place is told from a torn write.
-    pub(crate) fn is_rottable(
+    pub(crate) fn is_corruptible(
         &mut self,
         server: usize,
         host: &Host,
@@ -164,7 +164,7 @@ impl Checks {
         offset: usize,
     ) -> Result<bool, Broken> {
         self.durability
-            .is_rottable(server, &host.disk, (name, offset))
+            .is_corruptible(server, &host.disk, (name, offset))
     }
 
     /// The last record that a disk holds for good, whatever its server says.

@@ -5,7 +5,7 @@
 use super::Checks;
 use crate::collections::SortedMap;
 use crate::oracles::broken::{Broken, server_name};
-use crate::oracles::council::{Rule, Servers, bit};
+use crate::oracles::quorum_model::{Rule, Servers, bit};
 use crate::world::host::Host;
 use crate::world::swarm::Swarm;
 use replica::{Notice, Replica};
@@ -172,7 +172,7 @@ impl Checks {
         let (leader, led) = replicas.clone().find(leads)?;
         let (other, _) = { replicas }.find(|(_, replica)| mark_of(replica) != mark_of(led))?;
         let right = divergence.comparing & !divergence.wrong;
-        let rules = self.durability.council.rules_of(leader);
+        let rules = self.durability.quorums.rules_of(leader);
         // A tree that was copied during the mismatch settles nothing.
         let is_decidable = rules.iter().all(|rule| is_majority(rule, right))
             && self.peers.snapshots.len() == divergence.installs_before;

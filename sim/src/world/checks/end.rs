@@ -56,7 +56,7 @@ impl Checks {
         syncs::judge(
             &self.peers.rounds,
             taps,
-            &self.durability.council,
+            &self.durability.quorums,
             self.ledger.cutover,
         )?;
         sessions::judge_moves(&timeline, moves)?;
@@ -66,17 +66,17 @@ impl Checks {
             let proposed = self.peers.proposed_at(zxid);
             Some(proposed.map_or(applied, |proposed| proposed.min(applied)))
         };
-        let reigns = (&self.leaders, self.terms.timeout_ms);
+        let terms = (&self.leaders, self.timing.timeout_ms);
         sessions::judge_expiry(
             &timeline,
             taps,
             (&writes, &self.evicted),
-            reigns,
+            terms,
             proposed_at,
         )?;
         if self.locality == Locality::Global {
             // A server that leaves the ensemble sends its clients elsewhere.
-            if !self.durability.council.has_changed() && !self.throttles.close_connections() {
+            if !self.durability.quorums.has_changed() && !self.throttles.close_connections() {
                 judge_closes(&timeline, taps, &self.closes, proposed_at)?;
             }
             if let (Holding::Everywhere, has_masters) = self.holding
@@ -86,11 +86,11 @@ impl Checks {
                     .check_survival((&timeline, taps), has_masters, proposed_at)?;
             }
             if is_well {
-                let (terms, reigns) = (self.terms, &self.leaders);
-                resumes::judge_refusals(&timeline, taps, reigns, terms, proposed_at)?;
+                let (timing, terms) = (self.timing, &self.leaders);
+                resumes::judge_refusals(&timeline, taps, terms, timing, proposed_at)?;
             }
         }
-        resumes::judge_grants(taps, self.terms)?;
+        resumes::judge_grants(taps, self.timing)?;
         let homes = Homes {
             starts: &self.starts,
             snapshots: &self.peers.snapshots,
@@ -106,9 +106,9 @@ impl Checks {
         };
         let resumed: Vec<Micros> = hosts.iter().zip(&self.steps).map(resumed).collect();
         if is_well {
-            let reigns = (&self.leaders, &resumed[..]);
-            sessions::judge_silence(&timeline, taps, reigns, end)?;
-            reaping::judge_containers(&timeline, reigns, end, |zxid| {
+            let terms = (&self.leaders, &resumed[..]);
+            sessions::judge_silence(&timeline, taps, terms, end)?;
+            reaping::judge_containers(&timeline, terms, end, |zxid| {
                 let index = self.ledger.find(Zxid(zxid))?;
                 Some(self.ledger.entries()[index].time)
             })?;
@@ -170,7 +170,7 @@ impl Checks {
             ),
             (has_commits && self.demands_linearizable_reads, "H16"),
             (has_restarts, "S23 D1 D6"),
-            (self.durability.council.has_changed(), "S34 S35 S37"),
+            (self.durability.quorums.has_changed(), "S34 S35 S37"),
             (!self.peers.snapshots.is_empty(), "D8"),
             (self.peers.support.has_stepped_down, "L14"),
         ]);

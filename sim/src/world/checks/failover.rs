@@ -22,7 +22,7 @@ impl Checks {
             self.peers.failover.asks(server);
         } else if serves && matches!(note, Note::LeaderAbandoned { .. }) {
             self.durability.exercised.insert("L15 L16 L17");
-            let rules = self.durability.council.rules_of(server);
+            let rules = self.durability.quorums.rules_of(server);
             return self.peers.failover.check_departure(server, &rules, now);
         }
         Ok(())
@@ -38,7 +38,7 @@ impl Checks {
         if self.failover_timeout.is_none() {
             return Ok(());
         }
-        let rules = self.durability.council.rules_of(server);
+        let rules = self.durability.quorums.rules_of(server);
         let (failover, support) = (&mut self.peers.failover, &self.peers.support);
         match zab.role {
             Role::Following { .. } => {
@@ -61,7 +61,7 @@ impl Checks {
             return Ok(());
         }
         self.durability.exercised.insert("L18");
-        if zab.delivered == zab.committed || self.durability.council.has_changed() {
+        if zab.delivered == zab.committed || self.durability.quorums.has_changed() {
             return Ok(());
         }
         let records = self.ledger.entries().iter().rev().map(|it| &it.record);

@@ -42,12 +42,12 @@ impl Checks {
 
     /// Whether the ensemble has bootstrapped, and has not been told to do so again.
     pub(crate) fn is_founded_for_good(&self) -> bool {
-        !self.ledger.entries().is_empty() && !self.durability.council.is_refounded
+        !self.ledger.entries().is_empty() && !self.durability.quorums.is_refounded
     }
 
     /// This server's data starts a new ensemble. Returns what its config file lists, if the members ever changed.
     pub(crate) fn refounded(&mut self, server: usize) -> Option<&Membership> {
-        self.durability.council.is_refounded = true;
+        self.durability.quorums.is_refounded = true;
         self.write_file(server)
     }
 }

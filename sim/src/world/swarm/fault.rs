@@ -51,7 +51,7 @@ pub enum Fault {
     SlowDisk,
     /// A disk answers nothing for a while.
     StalledDisk,
-    /// A disk answers nothing for a while, and meanwhile its server has to connect anew.
+    /// A disk answers nothing for a while, and meanwhile its server has to connect again.
     StallAndReset,
     /// A write to disk fails, and the process stops.
     DiskError,

@@ -30,7 +30,7 @@ pub(crate) struct Options {
     arguments: Vec<String>,
 }
 
-/// The folder of the stand-ins, written anew.
+/// The folder of the stand-ins, written again.
 pub(super) fn folder() -> Result<PathBuf> {
     let folder = target().join("interop").join("stand-in");
     fs::create_dir_all(&folder)?;

@@ -75,7 +75,7 @@ impl Puts {
         }
     }
 
-    /// `None` for a directory that was made anew.
+    /// `None` for a directory that was made again.
     fn since(self, before: Puts) -> Option<usize> {
         let new = usize::try_from(self.doubled.wrapping_sub(before.doubled) / 2).ok();
         new.filter(|_| self.directory == before.directory)

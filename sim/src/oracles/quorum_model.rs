@@ -70,7 +70,7 @@ pub(crate) struct Known {
 
 /// All members that records ever named.
 #[derive(Clone, Debug)]
-pub(crate) struct Council {
+pub(crate) struct QuorumModel {
     /// By the record that named them first; 0 for the configuration files.
     named: SortedMap<u64, Rule>,
     /// Those whose record is committed.
@@ -90,9 +90,9 @@ pub(crate) struct Council {
     refoundings: SortedSet<u64>,
 }
 
-impl Council {
-    pub(crate) fn new(servers: usize, listed: Rule) -> Council {
-        Council {
+impl QuorumModel {
+    pub(crate) fn new(servers: usize, listed: Rule) -> QuorumModel {
+        QuorumModel {
             named: SortedMap::from([(0, listed)]),
             in_force: SortedSet::from([0]),
             known: vec![Known::default(); servers],
@@ -314,14 +314,14 @@ mod tests {
 
     #[test]
     fn members_that_are_proposed_decide_beside_those_in_force() {
-        let mut council = Council::new(3, Rule::majority(3));
+        let mut quorums = QuorumModel::new(3, Rule::majority(3));
         let listed = members("server.1=a:1:2\nserver.2=a:3:4\nserver.3=a:5:6");
         let one = members("server.3=a:5:6\nversion=7");
-        council.learn(0, (&listed, Some(&one)));
-        let rules = council.rules_of(0);
+        quorums.learn(0, (&listed, Some(&one)));
+        let rules = quorums.rules_of(0);
         assert!(all_agree(&rules, 0b101) && !all_agree(&rules, 0b011) && !all_agree(&rules, 0b100));
-        council.enforce(&[7]);
-        assert_eq!(council.at(6).0, 0);
-        assert_eq!(council.at(9), (7, &Rule::of(&one)));
+        quorums.enforce(&[7]);
+        assert_eq!(quorums.at(6).0, 0);
+        assert_eq!(quorums.at(9), (7, &Rule::of(&one)));
     }
 }
