@@ -99,6 +99,12 @@ fn a_removed_leader_may_commit_later_records_with_its_removal() {
 }
 
 #[test]
+fn an_observer_master_relays_a_refusal_before_later_commits() {
+    let report = sim::run(&options(64, Profile::Hostile));
+    assert!(report.passed(), "{:#?}", report.story);
+}
+
+#[test]
 fn recipes_hold_in_small_worlds() {
     for seed in 0..30 {
         let report = sim::run(&options(seed, Profile::Recipes));

@@ -160,13 +160,9 @@ impl Replica {
             && let Some(origin) = envelope::server_of(payload)
             && !voters.contains(origin)
         {
-            self.hurry(origin);
+            let hurry = ZabInput::HurryObserver { observer: origin };
+            self.work.push_back(Work::Zab(hurry));
         }
-    }
-
-    fn hurry(&mut self, observer: ServerId) {
-        self.work
-            .push_back(Work::Zab(ZabInput::HurryObserver { observer }));
     }
 
     /// An observer of this server has a question for the leader.
@@ -195,10 +191,13 @@ impl Replica {
             }
             Relay::Taken if is_of_leader => self.work.push_back(Work::Zab(ZabInput::FeedObservers)),
             Relay::Answer { to, bytes } if is_of_leader => {
-                // An answer may name a record that the observer has to apply first.
-                self.hurry(to);
+                // Ahead of the leader's later messages: if the commit of a session's next write overtook a refusal, reads
+                // between the two would see that write.
                 self.work
-                    .push_back(Work::Zab(ZabInput::ToLearner { to, bytes }));
+                    .push_front(Work::Zab(ZabInput::ToLearner { to, bytes }));
+                // An answer may name a record that the observer has to apply first.
+                self.work
+                    .push_front(Work::Zab(ZabInput::HurryObserver { observer: to }));
             }
             Relay::Offered
             | Relay::Question { .. }
