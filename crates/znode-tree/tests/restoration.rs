@@ -144,6 +144,19 @@ fn an_empty_tree_becomes_the_backup_but_for_nodes_of_sessions() {
 }
 
 #[test]
+fn the_usage_of_a_quota_that_was_set_during_a_restore_is_not_overwritten() {
+    const STATS: &str = "/zookeeper/quota/a/zookeeper_stats";
+    let mut server = Server::new();
+    let mut restoration = Restoration::new(busy().tree, "/zookeeper/quota").unwrap();
+    let steps = steps_of(&mut restoration, &server);
+    server.make("/zookeeper/quota/a");
+    server.make(STATS);
+    apply(&mut server, &steps).unwrap();
+    let usage = server.tree.get_data(STATS, &[]).unwrap().0.unwrap();
+    assert_eq!(&usage[..], b"count=0,bytes=0");
+}
+
+#[test]
 fn what_was_changed_since_is_taken_back() {
     let backup = busy().tree;
     let mut server = busy();

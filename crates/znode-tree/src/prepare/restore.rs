@@ -5,6 +5,7 @@ use crate::node::is_later;
 use crate::path::split;
 use crate::pending::NodeState;
 use crate::restoration::{RestoreStep, RestoredNode};
+use crate::tree::quota::is_usage;
 use crate::usage::Usage;
 use crate::{Pending, Requester, Tree};
 use alloc::boxed::Box;
@@ -63,6 +64,13 @@ impl Preparation<'_> {
     fn put(&mut self, wanted: &RestoredNode, txns: &mut Vec<Txn>) -> Result<(), ErrorCode> {
         let path = valid(Some(&wanted.path))?;
         let mut present = self.look(path);
+        if is_usage(path) {
+            // Servers write its data, and the usage in the backup may be out of date.
+            if present.is_none() {
+                self.create_as(path, None, &wanted.acl, wanted.kind(), None, txns)?;
+            }
+            return Ok(());
+        }
         if let Some(node) = &present {
             if let NodeKind::Ephemeral(_) = node.kind() {
                 return Ok(());
