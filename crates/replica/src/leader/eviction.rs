@@ -12,6 +12,9 @@ use session::Liveness;
 use zk_types::{ErrorCode, Op, SessionId, TxnHeader};
 use znode_tree::{Refusal, Requester};
 
+/// How many evicted local sessions a leader remembers.
+const EVICTED_MAX: usize = 64;
+
 impl Leader {
     /// Handles a request if it is an eviction, and returns whether it is.
     #[inline]
@@ -60,7 +63,11 @@ impl Leader {
     }
 
     fn evict(&mut self, origin: Origin, session: SessionId, basis: &Basis<'_>) {
-        self.term().expiry.mark_closing(session);
+        let term = self.term();
+        if !term.expiry.mark_closing(session) {
+            term.evicted.truncate(EVICTED_MAX - 1);
+            term.evicted.push_front(session);
+        }
         let notice = Notice::SessionEvicted { session };
         self.effects.push_back(Effect::Notice(notice));
         let header = TxnHeader {

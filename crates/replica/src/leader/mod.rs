@@ -21,7 +21,9 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use reaper::Reaper;
 use session::{Expiry, Owners, Sessions};
-use zk_types::{Bytes, Epoch, Instant, Membership, ServerId, Txn, TxnHeader, WallTime, Zxid};
+use zk_types::{
+    Bytes, Epoch, Instant, Membership, ServerId, SessionId, Txn, TxnHeader, WallTime, Zxid,
+};
 use znode_tree::{Pending, Tree};
 
 /// Bytes of proposals that may wait for this server's disk, as a multiple of what may wait for a
@@ -50,6 +52,8 @@ struct Term {
     proposed_bytes: usize,
     expiry: Expiry,
     owners: Owners,
+    /// The local sessions that were evicted last. Their servers send requests until they have applied the eviction.
+    evicted: VecDeque<SessionId>,
     /// The epoch since which all leaders have logged the moves of sessions; `None` if this one does not.
     logged_since: Option<Epoch>,
     reaper: Reaper,
@@ -128,6 +132,7 @@ impl Leader {
             proposed_bytes: 0,
             expiry,
             owners: Owners::new(),
+            evicted: VecDeque::new(),
             logged_since,
             reaper: Reaper::new(self.config.reaper, now),
             expire_from: now,

@@ -160,6 +160,9 @@ impl Leader {
         if self.submit_eviction(origin, (request, &op), basis) {
             return;
         }
+        if self.term().evicted.contains(&request.session) {
+            return self.refuse(origin, basis, &Refusal::Error(ErrorCode::SessionExpired));
+        }
         let session_check = match op {
             Op::CreateSession { timeout_ms } => {
                 let term = self.term();

@@ -2,7 +2,7 @@
 
 use crate::support::*;
 use replica::io::{EvictError, Input};
-use replica::{AuditResult, Command, Notice, Settings};
+use replica::{AuditResult, Command, LocalSessions, Notice, Settings};
 use server_metrics::status::{
     ENSEMBLE_QUERY, EnsembleView, MemberRole, SESSIONS_PATH, TOP_PATH, Top, wire,
 };
@@ -316,13 +316,22 @@ fn a_session_on_any_server_is_evicted_for_good() {
 
 #[test]
 fn a_write_that_follows_the_eviction_of_its_session_has_no_effect() {
-    let mut server = Standalone::start();
-    let mut victim = server.connect();
-    let (session, user, ip) = (victim.session, "root", None);
-    server.input(Input::Evict { session, user, ip });
-    server.ask(&mut victim, &create("/late", b"", 0));
-    assert_eq!(server.evicted, [Ok(())]);
-    assert_eq!(server.replica.tree().stat("/late"), None);
+    for (local, flags) in [
+        (LocalSessions::Never, 0),
+        (LocalSessions::Always, 0),
+        (LocalSessions::UntilEphemeral, 1),
+    ] {
+        let mut config = config();
+        config.sessions.local = local;
+        let mut server = Standalone::start_on(MemoryDisk::default(), config);
+        let mut victim = server.connect();
+        let (session, user, ip) = (victim.session, "root", None);
+        server.input(Input::Evict { session, user, ip });
+        server.ask(&mut victim, &create("/late", b"", flags));
+        assert_eq!(server.evicted, [Ok(())]);
+        assert_eq!(server.replica.tree().stat("/late"), None, "{local:?}");
+        assert!(!server.replica.sessions().contains(session), "{local:?}");
+    }
 }
 
 #[test]
