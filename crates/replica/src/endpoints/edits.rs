@@ -5,7 +5,7 @@
 //! `docs/formats/addresses.md` has its format.
 //!
 //! The history also remembers where this server used to be. A server at a new address may be a copy, with the original
-//! still running, so it tells the peers that it had then, and they reject it until they know of the move.
+//! still running, so it tells its peers, and they reject it until they know of the move.
 
 use super::{Lists, dialable};
 use crate::addresses::PortRole;
@@ -296,7 +296,8 @@ impl Edits {
         servers_of(retired.iter().filter(is_overruled))
     }
 
-    /// Where this server was when it last knew `peer` at this address, if it has moved since.
+    /// Where this server was when it last knew `peer` at this address, if it has moved since. If the peer has moved as
+    /// well, the last move counts that left some other server in place: only a copy of the whole ensemble leaves none.
     pub(super) fn former_address(
         &self,
         me: ServerId,
@@ -306,7 +307,14 @@ impl Edits {
         let had_peer = |former: &&BTreeMap<ServerId, String>| {
             former.get(&peer).is_some_and(|known| known == address)
         };
-        let former = self.moves.iter().rev().find(had_peer)?;
+        let is_partial = |former: &&BTreeMap<ServerId, String>| {
+            let mut others = former.iter().filter(|(id, _)| **id != me);
+            others.any(|(id, known)| Part::Peer.of(&self.file, *id).as_ref() == Some(known))
+        };
+        let moves = || self.moves.iter().rev();
+        let former = moves()
+            .find(had_peer)
+            .or_else(|| moves().find(is_partial))?;
         former.get(&me).filter(|_| peer != me).cloned()
     }
 

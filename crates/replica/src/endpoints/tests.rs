@@ -173,6 +173,14 @@ fn a_copy_with_a_wildcard_line_names_its_former_address_to_a_member_that_its_fil
 }
 
 #[test]
+fn a_moved_server_names_its_former_address_to_a_peer_that_moved_while_it_was_down() {
+    let (old, edited) = (list(&["a", "b", "c"], 0), list(&["x", "b", "z"], 0));
+    let server = Server::start(&old, &old).restart(&edited, &edited);
+    let former = || "a:2888:3888".to_string();
+    assert_eq!(server.claims(), [(2, former()), (3, former())]);
+}
+
+#[test]
 fn a_new_name_for_the_same_socket_is_no_move() {
     let mut settings = Settings::new(ME);
     let bound = "10.0.0.1:2888".parse().unwrap();
