@@ -1,6 +1,6 @@
 //! A restored tree equals its backup, except where clients have written meanwhile.
 
-use crate::collections::{self, SortedSet};
+use crate::collections::{self, SortedMap, SortedSet};
 use crate::oracles::broken::{Broken, server_name};
 use crate::oracles::ledger::Ledger;
 use crate::oracles::model::{CONFIG, split};
@@ -75,6 +75,8 @@ impl Restoring {
                 .cloned(),
         );
         let is_disturbed = |path: &str| by_others.iter().any(|other| is_within(other, path));
+        let (before, after) = (sequence_counters(&self.backup), sequence_counters(live));
+        let reuses_names = |source: &str, path: &str| after[path].wrapping_sub(before[source]) < 0;
         for path in paths
             .iter()
             .filter(|path| !is_kept_by_servers(path) && !by_others.contains(*path))
@@ -88,9 +90,7 @@ impl Restoring {
                 (Some(_), Some(_)) if contents(live, path) != contents(&self.backup, &source) => {
                     return broken(path, "has other data, another ACL or another version");
                 }
-                (Some(wanted), Some(found))
-                    if !is_disturbed(path) && reuses_names(&wanted, &found) =>
-                {
+                (Some(_), Some(_)) if !is_disturbed(path) && reuses_names(&source, path) => {
                     return broken(path, "will hand out sequential names again");
                 }
                 (Some(_), Some(_)) => {}
@@ -100,10 +100,10 @@ impl Restoring {
         while let Some((parent, _)) = split(path).filter(|_| self.top == self.target) {
             path = parent;
             let (wanted, found) = (self.backup.stat(path), live.stat(path));
-            if let (Some(wanted), Some(found)) = (wanted, found)
+            if let (Some(_), Some(found)) = (wanted, found)
                 && own.contains(&found.czxid.0)
                 && !is_disturbed(path)
-                && reuses_names(&wanted, &found)
+                && reuses_names(path, path)
             {
                 return broken(
                     path,
@@ -310,8 +310,11 @@ fn contents<'t>(tree: &'t Tree, path: &str) -> impl PartialEq + use<'t> {
     (data, tree.acl_of(path).map(|acl| acl.to_vec()))
 }
 
-/// Whether fewer children were ever created below `found` than below `wanted`. The sum is twice that number.
-fn reuses_names(wanted: &Stat, found: &Stat) -> bool {
-    let creations = |stat: &Stat| stat.cversion.wrapping_add(stat.num_children);
-    creations(found).wrapping_sub(creations(wanted)) < 0
+/// How many children each znode has ever had. A `Stat` loses the highest bit of that number.
+fn sequence_counters(tree: &Tree) -> SortedMap<String, i32> {
+    let mut counters = SortedMap::new();
+    tree.each_stored(&mut |node| {
+        counters.insert(node.path.to_owned(), node.stat.cversion);
+    });
+    counters
 }

@@ -156,6 +156,12 @@ impl World {
         let messages = now
             .messages
             .saturating_sub(confirmations + self.status_messages_max(3 * tick));
+        // Servers keep comparing trees that no majority can decide between.
+        let messages = if self.checks.has_misapplied() {
+            0
+        } else {
+            messages
+        };
         let now = Activity {
             messages: messages.max(idle.messages),
             ..now

@@ -366,7 +366,9 @@ impl Host {
             Err(error)
                 if self.disk.failed().is_some()
                     || self.refusal.is_some()
-                    || (around.swarm.beyond && self.disk.external_changes() > 0) =>
+                    || (around.swarm.beyond
+                        && (self.disk.external_changes() > 0
+                            || around.checks.is_corrupt(self.index))) =>
             {
                 let words = format!("refuses to start: {error}");
                 around.notes.add(now, name, words);

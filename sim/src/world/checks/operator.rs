@@ -40,6 +40,11 @@ impl Checks {
         Ok(votes && has_everything && self.is_sound(server, &hosts[server])?)
     }
 
+    /// Whether a fault has damaged what a server reads from its disk.
+    pub(crate) fn is_corrupt(&self, server: usize) -> bool {
+        self.durability.is_corrupt(server)
+    }
+
     /// Whether the ensemble has bootstrapped, and has not been told to do so again.
     pub(crate) fn is_founded_for_good(&self) -> bool {
         !self.ledger.entries().is_empty() && !self.durability.quorums.is_refounded
