@@ -96,6 +96,7 @@ pub struct Latency {
 
 impl Latency {
     /// Records one answered request.
+    #[inline]
     pub fn record(&mut self, ms: u64) {
         self.min_ms = Some(self.min_ms.map_or(ms, |min| min.min(ms)));
         self.max_ms = self.max_ms.max(ms);
@@ -138,6 +139,7 @@ pub struct Sizes {
 
 impl Sizes {
     /// Records one size.
+    #[inline]
     pub fn record(&mut self, size: usize) {
         let size = u64::try_from(size).unwrap_or(u64::MAX);
         self.seen = Some(match self.seen {

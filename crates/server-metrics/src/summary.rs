@@ -57,6 +57,7 @@ pub struct Percentiles {
 
 impl Percentiles {
     /// Records one measurement.
+    #[inline]
     pub fn record(&mut self, value: u64) {
         self.record_times(value, 1);
     }

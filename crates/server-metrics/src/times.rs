@@ -24,6 +24,7 @@ pub struct Times {
 
 impl Times {
     /// Counts one duration.
+    #[inline]
     pub fn record(&mut self, micros: u64) {
         self.sum_micros = self.sum_micros.saturating_add(micros);
         let bucket = BOUNDS_MICROS.partition_point(|bound| *bound < micros);

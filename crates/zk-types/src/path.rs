@@ -65,9 +65,13 @@ impl ZnodePath {
             return Err(PathError::TrailingSlash);
         }
         // Nearly all paths are printable ASCII in which no component begins with a dot. One pass proves them valid.
-        let is_plain =
-            |pair: &[u8]| (0x20..0x7f).contains(&pair[1]) && !matches!(pair, [b'/', b'/' | b'.']);
-        if text.as_bytes().windows(2).all(is_plain) {
+        // It has no early exit, so that the compiler can check many bytes at once.
+        let is_plain = |plain: bool, (&before, &byte): (&u8, &u8)| {
+            let begins_oddly = (before == b'/') & ((byte == b'/') | (byte == b'.'));
+            plain & (0x20..0x7f).contains(&byte) & !begins_oddly
+        };
+        let bytes = text.as_bytes();
+        if bytes.iter().zip(&bytes[1..]).fold(true, is_plain) {
             return Ok(());
         }
         text[1..].split('/').try_for_each(check_component)

@@ -49,23 +49,22 @@ impl Memory {
 impl Replica {
     /// The smallest data limit of this server and the voters, and whose it is.
     pub(super) fn data_limit(&self) -> Option<(u64, ServerId)> {
-        let voters = self.zab.quorum().voters();
+        let own = self.memory.budget.data();
+        let own = own.map(|limit| (limit, self.config.me));
+        // Every write asks, and voters usually have equal limits.
+        let is_smaller = |server, limit| own.is_none_or(|own| (limit, server) < own);
         let others = self.memory.stated.iter();
         let others = others
+            .filter(|(server, limit)| is_smaller(**server, **limit))
             .filter(|(server, _)| {
                 mutant!(
                     "leader-ignores-smaller-voter",
-                    voters.contains(**server),
+                    self.zab.quorum().voters().contains(**server),
                     false
                 )
             })
             .map(|(server, limit)| (*limit, *server));
-        let own = self
-            .memory
-            .budget
-            .data()
-            .map(|limit| (limit, self.config.me));
-        others.chain(own).min()
+        others.min().or(own)
     }
 
     pub(super) fn data_bytes(&self) -> u64 {
