@@ -143,9 +143,9 @@ fn an_edit_lasts_until_a_reconfiguration_gives_that_server_another_address() {
 }
 
 #[test]
-fn a_moved_server_names_its_former_address_to_the_peers_that_stayed() {
+fn a_moved_server_names_its_former_address_also_to_a_peer_that_has_moved() {
     let (before, moved) = (list(&["a", "b", "c"], 0), list(&["x", "b", "z"], 0));
-    let former = [(2, "a:2888:3888".to_string())];
+    let former = [2, 3].map(|peer| (peer, "a:2888:3888".to_string()));
     for log in [None, Some(list(&["a", "b", "c"], 7))] {
         let start =
             |server: Server, file: &Membership| server.restart(file, log.as_ref().unwrap_or(file));
@@ -170,14 +170,6 @@ fn a_copy_with_a_wildcard_line_names_its_former_address_to_a_member_that_its_fil
     let server = Server::start(&list(&["0.0.0.0", "b", "c"], 0), &log);
     let copy = server.restart(&list(&["0.0.0.0", "y", "z"], 0), &log);
     assert_eq!(copy.claims(), [(4, "a:2888:3888".to_string())]);
-}
-
-#[test]
-fn a_moved_server_names_its_former_address_to_a_peer_that_moved_while_it_was_down() {
-    let (old, edited) = (list(&["a", "b", "c"], 0), list(&["x", "b", "z"], 0));
-    let server = Server::start(&old, &old).restart(&edited, &edited);
-    let former = || "a:2888:3888".to_string();
-    assert_eq!(server.claims(), [(2, former()), (3, former())]);
 }
 
 #[test]
