@@ -25,7 +25,7 @@ const CRATES: [&str; 8] = [
 ];
 
 /// Generic and inlined code is counted only if the crate that instantiates it is instrumented too.
-const CALLERS: [&str; 2] = ["sim", "recording"];
+const CALLERS: [&str; 3] = ["sim", "sim-core", "recording"];
 
 /// Set while cargo calls this program as its compiler wrapper.
 const WRAPPER: &str = "VIVARIUM_COVERAGE_WRAPPER";
