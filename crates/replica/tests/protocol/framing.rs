@@ -93,10 +93,10 @@ fn a_client_may_replace_all_its_connections_whichever_the_server_hears_of_first(
             // A batch that began before the clients closed.
             server.run();
         }
-        let handshakes = greeting(zk_types::SessionId::NONE, &[0; 16]);
+        let frame = greeting(zk_types::SessionId::NONE, &[0; 16]);
         server.input(Input::ClientBytes {
             conn: new[0],
-            bytes: &handshakes,
+            bytes: &frame,
         });
         for conn in open {
             server.input(Input::ClientClosed { conn });
