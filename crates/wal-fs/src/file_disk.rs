@@ -1,6 +1,6 @@
 //! A disk made of files in two directories.
 
-use crate::allocation::{self, SyncSizes};
+use crate::allocation::SyncSizes;
 use crate::data_directory::{DataDirectories, FILE_MODE};
 use crate::retry::pause;
 use rustix::fs::statvfs;
@@ -171,12 +171,8 @@ impl FileDisk {
         options.mode(FILE_MODE);
         options.read(true).write(true).create(true).truncate(true);
         let handle = self.open(|| options.open(self.path(file)))?;
-        let is_reserved = self.shared.log_syncs.were_large() && allocation::reserve(&handle, bytes);
-        let filled = if is_reserved {
-            handle.sync_all()
-        } else {
-            allocation::fill(&handle, bytes, || self.is_stopping())
-        };
+        let method = self.shared.log_syncs.choose();
+        let filled = method.apply(&handle, bytes, || self.is_stopping());
         if filled.is_err() {
             // A retry starts from an empty file.
             let _ = handle.set_len(0);

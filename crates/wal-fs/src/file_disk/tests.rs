@@ -1,6 +1,7 @@
 //! Results of file operations, and their error messages.
 
 use super::*;
+use crate::allocation;
 use crate::data_directory::WhenMissing;
 
 fn disk() -> (tempfile::TempDir, FileDisk) {
@@ -42,7 +43,7 @@ fn an_allocated_file_is_all_zeros_whatever_it_held_before() {
         let (_home, mut disk) = disk();
         let file = log_file("segment");
         write(&mut disk, &file, 0, &vec![7; held.try_into().unwrap()]);
-        let bytes = allocation::SYNCED_BYTES + 5;
+        let bytes = allocation::STEP_BYTES_MAX + 5;
         disk.run(&DiskOp::Allocate {
             file: file.clone(),
             bytes,
