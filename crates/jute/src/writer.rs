@@ -2,6 +2,10 @@
 
 use alloc::vec::Vec;
 
+/// A large buffer leaves room for the fields that follow it, so that they do not make the vector move.
+const LARGE_BYTES: usize = 16 << 10;
+const FOLLOWING_BYTES: usize = 512;
+
 /// Appends jute primitives to a byte vector.
 ///
 /// Source: Apache `BinaryOutputArchive.java`; `client-protocol.md` §1.2.
@@ -45,6 +49,9 @@ impl<'a> Writer<'a> {
             None => self.int(-1),
             Some(bytes) => {
                 self.count(bytes.len());
+                if bytes.len() >= LARGE_BYTES {
+                    self.out.reserve(bytes.len() + FOLLOWING_BYTES);
+                }
                 self.out.extend_from_slice(bytes);
             }
         }

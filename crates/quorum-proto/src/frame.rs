@@ -21,6 +21,9 @@ pub(crate) const LENGTH_BYTES: usize = 4;
 /// Bytes of the checksum after a payload.
 pub(crate) const CHECKSUM_BYTES: usize = 4;
 
+/// Enough for all of such a frame but its [`PeerFrame::payload_bytes`].
+const FIELDS_BYTES: usize = 64;
+
 /// The receiver of a member list dials every server in it.
 const MEMBERS_MAX: usize = 255;
 
@@ -57,6 +60,8 @@ impl PeerFrame {
     /// When the payload reaches 4 GiB. Senders bound their messages far below that.
     pub fn encode(&self, out: &mut Vec<u8>) {
         let start = out.len();
+        // Otherwise the fields after a large payload would make the vector move.
+        out.reserve(self.payload_bytes() + FIELDS_BYTES);
         out.extend_from_slice(&[0; LENGTH_BYTES]);
         out.push(self.kind());
         match self {
@@ -71,6 +76,21 @@ impl PeerFrame {
         out[start..start + LENGTH_BYTES].copy_from_slice(&length.to_be_bytes());
         let checksum = crc32fast::hash(&out[start..]);
         out.extend_from_slice(&checksum.to_be_bytes());
+    }
+
+    /// The length of a record or of a snapshot's chunk in this frame.
+    fn payload_bytes(&self) -> usize {
+        match self {
+            PeerFrame::Message(Message::Proposal { record }) => record.body_length(),
+            PeerFrame::Message(Message::SnapChunk { bytes, .. } | Message::App { bytes }) => {
+                bytes.len()
+            }
+            PeerFrame::Message(_)
+            | PeerFrame::Handshake(_)
+            | PeerFrame::Notification(_)
+            | PeerFrame::Members(_)
+            | PeerFrame::MembersWanted => 0,
+        }
     }
 
     fn kind(&self) -> u8 {

@@ -1,14 +1,20 @@
 //! Bytes that wait for room in a socket.
 
+use std::collections::VecDeque;
 use std::io;
 use std::mem;
 
 /// The unsent bytes of one socket.
 #[derive(Debug, Default)]
 pub struct Unsent {
+    /// The piece that is being written; empty only if nothing waits.
     bytes: Vec<u8>,
     /// How many of `bytes` the socket has accepted.
     taken: usize,
+    /// The pieces that follow. Small ones are joined to save system calls; large ones are not, to save copies.
+    later: VecDeque<Vec<u8>>,
+    /// The bytes that wait, in all pieces.
+    length: usize,
     /// Whether the socket was full at the last attempt.
     full: bool,
 }
@@ -16,17 +22,21 @@ pub struct Unsent {
 impl Unsent {
     /// Adds bytes; returns how many wait now.
     pub fn push(&mut self, mut bytes: Vec<u8>) -> usize {
-        if self.bytes.is_empty() {
-            self.bytes = bytes;
-        } else {
-            self.bytes.append(&mut bytes);
+        self.length += bytes.len();
+        let last = self.later.back_mut().unwrap_or(&mut self.bytes);
+        if last.is_empty() {
+            *last = bytes;
+        } else if last.len() + bytes.len() <= SMALL_BYTES {
+            last.append(&mut bytes);
+        } else if !bytes.is_empty() {
+            self.later.push_back(bytes);
         }
-        self.bytes.len() - self.taken
+        self.length
     }
 
     /// Whether nothing waits.
     pub fn is_empty(&self) -> bool {
-        self.taken == self.bytes.len()
+        self.length == 0
     }
 
     /// Whether the socket was full at the last attempt. Nothing is written before
@@ -42,8 +52,7 @@ impl Unsent {
 
     /// Drops the waiting bytes, and returns how many there were.
     pub fn discard(&mut self) -> usize {
-        let unsent = mem::take(self);
-        unsent.bytes.len() - unsent.taken
+        mem::take(self).length
     }
 
     /// The socket is full although it accepted all bytes, because TLS has a buffer of its own.
@@ -59,30 +68,34 @@ impl Unsent {
         &mut self,
         mut write: impl FnMut(&[u8]) -> io::Result<usize>,
     ) -> io::Result<usize> {
-        let before = self.taken;
+        let before = self.length;
         while !self.full && !self.is_empty() {
             match write(&self.bytes[self.taken..]) {
                 Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
-                Ok(bytes) => self.taken += bytes,
+                Ok(bytes) => self.advance(bytes),
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.full = true,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) => return Err(error),
             }
         }
-        let sent = self.taken - before;
-        if self.is_empty() {
-            self.bytes = Vec::new();
-            self.taken = 0;
-        } else if self.taken > COMPACT_BYTES.max(self.bytes.len() / 2) {
+        if self.taken > SMALL_BYTES.max(self.bytes.len() / 2) {
             // A new buffer, because the memory limit counts only the bytes that wait.
-            self.bytes = self.bytes.split_off(self.taken);
+            self.bytes = self.bytes.split_off(mem::take(&mut self.taken));
+        }
+        Ok(before - self.length)
+    }
+
+    fn advance(&mut self, bytes: usize) {
+        self.taken += bytes;
+        self.length -= bytes;
+        if self.taken == self.bytes.len() {
+            self.bytes = self.later.pop_front().unwrap_or_default();
             self.taken = 0;
         }
-        Ok(sent)
     }
 }
 
-const COMPACT_BYTES: usize = 64 * 1024;
+const SMALL_BYTES: usize = 64 * 1024;
 
 #[cfg(test)]
 mod tests {
@@ -94,11 +107,13 @@ mod tests {
         let all: Vec<u8> = (0..300_000_u32).flat_map(u32::to_be_bytes).collect();
         let (sent, room) = (RefCell::new(Vec::<u8>::new()), Cell::new(0));
         let mut unsent = Unsent::default();
-        let mut pieces = all.chunks(50_000);
+        let mut rest = &all[..];
+        let mut lengths = [50_000, 0, 7, 200_000, 0, 1, 30_000].into_iter().cycle();
         while sent.borrow().len() < all.len() {
-            if let Some(piece) = pieces.next() {
-                unsent.push(piece.to_vec());
-            }
+            let piece;
+            (piece, rest) = rest.split_at(rest.len().min(lengths.next().unwrap()));
+            let waiting = all.len() - rest.len() - sent.borrow().len();
+            assert_eq!(unsent.push(piece.to_vec()), waiting);
             room.set(30_000);
             unsent.writable();
             let taken = unsent.write(|bytes| {
@@ -110,7 +125,7 @@ mod tests {
                 sent.borrow_mut().extend(&bytes[..taken]);
                 Ok(taken)
             });
-            assert!(taken.unwrap() > 0);
+            assert_eq!(taken.unwrap(), waiting.min(30_000));
         }
         assert!(unsent.is_empty() && *sent.borrow() == all);
     }

@@ -43,6 +43,9 @@ const LEARNER_FRAME_BYTES_MAX: usize = 1 << 20;
 const HANDSHAKE_BYTES_MAX: usize = 1_024;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// So many bytes for a link go to the shell before the batch ends, so that a growing buffer does not copy them.
+const GATHERED_BYTES_MAX: usize = 256 << 10;
+
 /// The most links that may wait for their handshake.
 const UNADMITTED_MAX: usize = 64;
 
@@ -241,6 +244,10 @@ impl Links {
         if let Message::UpToDate { .. } = message {
             // The learner passes requests of clients on from now on.
             link.decoder.set_frame_bytes_max(PEER_FRAME_BYTES_MAX);
+        }
+        if link.out.len() >= GATHERED_BYTES_MAX && link.state != LinkState::Dialling {
+            let bytes = core::mem::take(&mut link.out);
+            self.effects.push_back(Effect::Send { link: id, bytes });
         }
         PeerFrame::Message(message).encode(&mut link.out);
         self.waiting.insert(id);
