@@ -1,4 +1,4 @@
-//! Paths of znodes. A path that exists as a type is valid; `parse` is the only door.
+//! Paths of znodes. A path that exists as a type is valid; `parse` is the only way to make one.
 
 use alloc::boxed::Box;
 use core::fmt;
@@ -78,6 +78,7 @@ impl ZnodePath {
     }
 
     /// Whether a text may be a component of a path.
+    #[inline]
     pub fn is_name(text: &str) -> bool {
         // Loading a snapshot checks every name, and nearly all are printable ASCII.
         let is_plain = |plain, byte| plain & (0x20..0x7f).contains(&byte) & (byte != b'/');

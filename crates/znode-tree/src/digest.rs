@@ -44,7 +44,7 @@ impl Digest {
         self.layouts.extend_from_slice(path.as_bytes());
         self.layouts.extend_from_slice(data);
         let start = self.layouts.len();
-        self.layouts.resize(start + FIXED_BYTES, 0);
+        self.layouts.extend_from_slice(&[0; FIXED_BYTES]);
         lay_out_fixed(node, &mut self.layouts[start..]);
         self.waiting.push((start + FIXED_BYTES, index));
         if self.waiting.len() == WAITING_MAX {
@@ -99,13 +99,20 @@ fn sums_of(
     layouts: &[u8],
     waiting: &[(usize, NodeIndex)],
 ) -> impl Iterator<Item = (NodeIndex, u32)> {
+    // Making a hasher asks which instructions the processor has.
+    let fresh = Hasher::new();
     let mut start = 0;
     waiting.iter().filter_map(move |&(end, index)| {
         let layout = &layouts[mem::replace(&mut start, end)..end];
-        (index != NO_NODE).then(|| (index, crc32fast::hash(layout)))
+        (index != NO_NODE).then(|| {
+            let mut hasher = fresh.clone();
+            hasher.update(layout);
+            (index, hasher.finalize())
+        })
     })
 }
 
+#[inline]
 fn lay_out_fixed(node: &Node, place: &mut [u8]) {
     let (words, rest) = place.split_at_mut(40);
     let (versions, owner) = rest.split_at_mut(12);

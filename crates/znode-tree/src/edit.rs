@@ -110,6 +110,7 @@ impl Tree {
     }
 
     /// Puts a node at the head of its parent's list.
+    #[inline]
     pub(crate) fn link(&mut self, parent: NodeIndex, child: NodeIndex) {
         let first = self.nodes[parent].first_child;
         if first != NO_NODE {

@@ -16,6 +16,7 @@ pub(crate) enum Name {
 }
 
 impl Name {
+    #[inline]
     pub(crate) fn new(text: &str) -> Self {
         let mut bytes = [0; INLINE_BYTES_MAX];
         match (bytes.get_mut(..text.len()), u8::try_from(text.len())) {

@@ -26,6 +26,33 @@ impl PathIndex {
         }
     }
 
+    /// The index of these nodes and their hashes, with room for a quarter more; `None` if two have the same path.
+    pub(crate) fn of(
+        nodes: impl ExactSizeIterator<Item = (u32, NodeIndex)>,
+        has_same_path: impl Fn(NodeIndex, NodeIndex) -> bool,
+    ) -> Option<PathIndex> {
+        // A part fits the cache of a core and the whole index does not, so the parts are filled one by one.
+        let share = nodes.len() / PARTS;
+        let list = |_| Vec::with_capacity(share + share / 8);
+        let mut lists: Vec<Vec<(u32, NodeIndex)>> = (0..PARTS).map(list).collect();
+        for (hash, index) in nodes {
+            lists[part(spread(hash))].push((hash, index));
+        }
+        let table = |nodes: Vec<(u32, NodeIndex)>| {
+            let mut table = HashTable::with_capacity(nodes.len() + nodes.len() / 4);
+            for (hash, index) in nodes {
+                let is_it = |&(other, whose): &_| other == hash && has_same_path(whose, index);
+                match table.entry(spread(hash), is_it, |&(hash, _)| spread(hash)) {
+                    Entry::Occupied(_) => return None,
+                    Entry::Vacant(entry) => entry.insert((hash, index)),
+                };
+            }
+            Some(table)
+        };
+        let parts = lists.into_iter().map(table).collect::<Option<_>>()?;
+        Some(PathIndex { parts })
+    }
+
     /// The node with this hash for which `is_it` returns true.
     pub(crate) fn find(
         &self,
@@ -60,48 +87,6 @@ impl PathIndex {
             .find_entry(hash, |&(_, other)| other == index)
             .expect("every node is in the index")
             .remove();
-    }
-}
-
-/// The nodes of an index that is made at once. A part fits the cache of a core, the whole index does not, so
-/// the parts are filled in sequence.
-#[derive(Clone, Debug)]
-pub(crate) struct Gathered {
-    parts: Vec<Vec<(u32, NodeIndex)>>,
-}
-
-impl Default for Gathered {
-    fn default() -> Self {
-        Gathered {
-            parts: alloc::vec![Vec::new(); PARTS],
-        }
-    }
-}
-
-impl Gathered {
-    /// Adds a node by the hash of its path.
-    pub(crate) fn push(&mut self, hash: u32, index: NodeIndex) {
-        self.parts[part(spread(hash))].push((hash, index));
-    }
-
-    /// The index, with room for a quarter more; `None` when two of them have the same path.
-    pub(crate) fn into_index(
-        self,
-        has_same_path: impl Fn(NodeIndex, NodeIndex) -> bool,
-    ) -> Option<PathIndex> {
-        let table = |nodes: Vec<(u32, NodeIndex)>| {
-            let mut table = HashTable::with_capacity(nodes.len() + nodes.len() / 4);
-            for (hash, index) in nodes {
-                let is_it = |&(other, whose): &_| other == hash && has_same_path(whose, index);
-                match table.entry(spread(hash), is_it, |&(hash, _)| spread(hash)) {
-                    Entry::Occupied(_) => return None,
-                    Entry::Vacant(entry) => entry.insert((hash, index)),
-                };
-            }
-            Some(table)
-        };
-        let parts = self.parts.into_iter().map(table).collect::<Option<_>>()?;
-        Some(PathIndex { parts })
     }
 }
 

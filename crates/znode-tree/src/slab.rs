@@ -25,6 +25,7 @@ impl Slab {
         self.slots
     }
 
+    #[inline]
     pub(crate) fn insert(&mut self, node: Node) -> NodeIndex {
         let index = self.free.pop().unwrap_or(self.slots);
         assert!(index < NO_NODE, "a tree holds fewer than 2^32 - 1 nodes");
@@ -35,11 +36,15 @@ impl Slab {
             self.occupied.push(0);
         }
         let chunk = &mut self.chunks[number];
-        if chunk.len() <= offset {
+        if let Some(slot) = chunk.get_mut(offset) {
+            *slot = Some(node);
+        } else {
             chunk.reserve_exact(CHUNK_NODES - chunk.len());
-            chunk.resize_with(offset + 1, || None);
+            if chunk.len() < offset {
+                chunk.resize_with(offset, || None);
+            }
+            chunk.push(Some(node));
         }
-        chunk[offset] = Some(node);
         self.occupied[number] += 1;
         index
     }

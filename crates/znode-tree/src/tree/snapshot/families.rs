@@ -6,7 +6,7 @@
 use super::damage::Damage;
 use super::node_record::NodeRecord;
 use crate::node::{NO_NODE, NodeIndex, ROOT, kind_of_owner};
-use crate::path_index::Gathered;
+use crate::path_index::PathIndex;
 use crate::tree::Tree;
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -28,7 +28,6 @@ pub(super) struct Families {
     /// Parents with children out of the order of creation.
     disordered: BTreeSet<NodeIndex>,
     paths: Paths,
-    named: Gathered,
     /// Containers, TTL nodes and ephemerals; they enter their indexes after all children are known.
     kinds: Vec<NodeIndex>,
 }
@@ -41,6 +40,7 @@ impl Families {
 
     /// Takes the node that came to `index`, where its parent is still named by its place in the
     /// snapshot.
+    #[inline]
     pub(super) fn push(
         &mut self,
         tree: &mut Tree,
@@ -57,7 +57,7 @@ impl Families {
             }
         }
         if index == ROOT {
-            self.enter(tree, "/", ROOT);
+            enter(tree, "/", ROOT);
         } else if !self.join(tree, index)? {
             self.orphans.push(index);
             self.unnamed.insert(index);
@@ -103,12 +103,14 @@ impl Families {
             let (one, other) = (&nodes[one], &nodes[other]);
             (one.parent, one.name.as_str()) == (other.parent, other.name.as_str())
         };
-        tree.index = self.named.into_index(is_same).ok_or(Damage::Duplicate)?;
+        let hashes = (0..nodes.slots()).map(|index| (nodes[index].path_hash, index));
+        tree.index = PathIndex::of(hashes, is_same).ok_or(Damage::Duplicate)?;
         Ok(())
     }
 
     /// Turns the parent's place in the snapshot into its place here, and lists the node among its
     /// children; false when the parent is not there.
+    #[inline]
     fn join(&mut self, tree: &mut Tree, index: NodeIndex) -> Result<bool, Damage> {
         let nodes = &mut tree.nodes;
         let place = nodes[index].parent;
@@ -139,17 +141,8 @@ impl Families {
 
     /// Sets the path of a node below a parent with a known path.
     fn name(&mut self, tree: &mut Tree, index: NodeIndex, name: &str) {
-        let mut paths = core::mem::take(&mut self.paths);
-        let parent = tree.nodes[index].parent;
-        self.enter(tree, paths.below(tree, parent, name), index);
-        self.paths = paths;
-    }
-
-    fn enter(&mut self, tree: &mut Tree, path: &str, index: NodeIndex) {
-        let hash = tree.hash(path);
-        tree.nodes[index].path_hash = hash;
-        tree.count(path, index);
-        self.named.push(hash, index);
+        let path = self.paths.below(tree, tree.nodes[index].parent, name);
+        enter(tree, path, index);
     }
 
     /// Sets the paths of an orphan and its descendants.
@@ -172,6 +165,12 @@ impl Families {
             at = tree.nodes[at].next_sibling;
         }
     }
+}
+
+#[inline]
+fn enter(tree: &mut Tree, path: &str, index: NodeIndex) {
+    tree.nodes[index].path_hash = tree.hash(path);
+    tree.count(path, index);
 }
 
 /// Paths of nodes, most of which have the parent of the one before.

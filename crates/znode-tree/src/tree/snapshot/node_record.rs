@@ -99,6 +99,7 @@ impl NodeRecord<'_> {
 
 impl<'a> NodeRecord<'a> {
     /// The node of a record, without its length. `None` when the bytes are none.
+    #[inline]
     pub(super) fn read(mut bytes: &'a [u8]) -> Option<Self> {
         let from = &mut bytes;
         let [TAG, parts] = take(from)? else {
