@@ -16,6 +16,7 @@ mod by_conn;
 mod clients;
 mod command;
 mod compat;
+mod deadline;
 mod digests;
 mod endpoints;
 mod envelope;

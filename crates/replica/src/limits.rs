@@ -78,7 +78,7 @@ pub struct LargeRequestLimits {
 }
 
 impl Default for Limits {
-    /// The limits of Apache ZooKeeper: ten seconds to greet, and no other limit.
+    /// The limits of Apache ZooKeeper: ten seconds for the handshake, and no other limit.
     fn default() -> Self {
         Limits {
             greeting: Duration::from_secs(10),

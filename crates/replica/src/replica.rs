@@ -31,6 +31,7 @@ use crate::api::{Config, ConnId};
 use crate::audit::Audit;
 use crate::between::{RequestTag, ToLeader, encode};
 use crate::clients::{self, Clients};
+use crate::deadline::earliest;
 use crate::digests::Digests;
 use crate::endpoints::Endpoints;
 use crate::io::{Input, Output};
@@ -210,7 +211,8 @@ impl Replica {
     /// When [`Input::Timeout`] is due.
     pub fn next_deadline(&self) -> Option<Instant> {
         let zab = self.zab.next_deadline().filter(|_| !self.zab_rests);
-        [
+        let has_work = self.order.awaits_turn() || self.state.has_watches_to_remove();
+        earliest(&[
             zab,
             self.migrator.as_ref().map(Migrator::next_deadline),
             self.links.next_deadline(),
@@ -218,14 +220,11 @@ impl Replica {
             self.state.next_deadline(),
             self.clients.next_deadline(),
             self.leader.next_deadline(),
-            self.order.awaits_turn().then_some(self.now),
+            has_work.then_some(self.now),
             self.order.hold_deadline(),
             self.dismisses_at,
             self.status_deadline(),
-        ]
-        .into_iter()
-        .flatten()
-        .min()
+        ])
     }
 
     fn on_disk_full(&mut self, free: FreeSpace) {
@@ -306,6 +305,7 @@ impl Replica {
         }
         self.links.resume_authentication(self.now);
         self.take_waiting_requests();
+        self.state.remove_closed_watches();
         self.report_memory();
         self.propose_edited_addresses();
         self.update_status();

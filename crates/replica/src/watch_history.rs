@@ -22,6 +22,8 @@ pub(crate) struct WatchHistory {
 struct Half {
     entries: Vec<Entry>,
     paths: String,
+    /// One for each run of entries with the same ACL.
+    acls: Vec<AccessList>,
     bytes: usize,
 }
 
@@ -29,8 +31,8 @@ struct Half {
 struct Entry {
     zxid: Zxid,
     kind: ChangeKind,
-    /// The znode's ACL at the time, which decides who is told.
-    acl: AccessList,
+    /// The znode's ACL at the time, which decides who is told, as an index of [`Half::acls`].
+    acl: u32,
     /// Where the path ends in [`Half::paths`].
     path_end: usize,
 }
@@ -79,8 +81,8 @@ impl WatchHistory {
 impl Half {
     fn push(&mut self, zxid: Zxid, change: &Change<'_>) {
         // The history can keep an ACL alive that no znode has any more.
-        let last_acl = self.entries.last().map(|entry| entry.acl.as_ptr());
-        if last_acl != Some(change.acl.as_ptr()) {
+        if self.acls.last().map(|acl| acl.as_ptr()) != Some(change.acl.as_ptr()) {
+            self.acls.push(change.acl.clone());
             let bytes = |acl: &Acl| ENTRY_BYTES + acl.scheme.len() + acl.id.len();
             self.bytes += change.acl.iter().map(bytes).sum::<usize>();
         }
@@ -89,7 +91,7 @@ impl Half {
         self.entries.push(Entry {
             zxid,
             kind: change.kind,
-            acl: change.acl.clone(),
+            acl: u32::try_from(self.acls.len() - 1).expect("a half has fewer than 2^32 entries"),
             path_end: self.paths.len(),
         });
     }
@@ -97,6 +99,7 @@ impl Half {
     fn clear(&mut self) {
         self.entries.clear();
         self.paths.clear();
+        self.acls.clear();
         self.bytes = 0;
     }
 
@@ -109,7 +112,7 @@ impl Half {
             let change = Change {
                 kind: entry.kind,
                 path: &self.paths[start..entry.path_end],
-                acl: &entry.acl,
+                acl: &self.acls[usize::try_from(entry.acl).expect("a u32 fits")],
             };
             (entry.zxid, change)
         })

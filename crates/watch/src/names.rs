@@ -1,6 +1,7 @@
 //! Storage of the watched paths. Paths of equal length share an array, so a path takes its length
 //! and eight bytes, without an allocation.
 
+use crate::chunks::Chunks;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
@@ -30,9 +31,9 @@ pub(crate) struct Names {
 }
 
 /// Paths of one length.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 struct Slots {
-    bytes: Vec<u8>,
+    paths: Chunks<u8>,
     free: Vec<u32>,
 }
 
@@ -50,9 +51,8 @@ impl Names {
         let slot = if bytes == 0 {
             0
         } else if bytes <= SHORT_BYTES_MAX {
-            if self.short.len() <= bytes {
-                self.short.resize_with(bytes + 1, Slots::default);
-            }
+            self.short
+                .extend((self.short.len()..=bytes).map(Slots::new));
             self.short[bytes].add(path.as_bytes())
         } else if let Some(slot) = self.long_free.pop() {
             self.long[index(slot)] = Box::from(path);
@@ -72,8 +72,7 @@ impl Names {
         if bytes == 0 {
             &[]
         } else if bytes <= SHORT_BYTES_MAX {
-            let start = index(name.slot) * bytes;
-            &self.short[bytes].bytes[start..start + bytes]
+            self.short[bytes].paths.row(name.slot)
         } else {
             self.long[index(name.slot)].as_bytes()
         }
@@ -103,21 +102,25 @@ impl Names {
 }
 
 impl Slots {
-    fn add(&mut self, path: &[u8]) -> u32 {
-        if let Some(slot) = self.free.pop() {
-            let start = index(slot) * path.len();
-            self.bytes[start..start + path.len()].copy_from_slice(path);
-            return slot;
+    fn new(path_bytes: usize) -> Self {
+        Slots {
+            paths: Chunks::new(path_bytes),
+            free: Vec::new(),
         }
-        let slot = number(self.bytes.len() / path.len());
-        self.bytes.extend_from_slice(path);
+    }
+
+    fn add(&mut self, path: &[u8]) -> u32 {
+        let Some(slot) = self.free.pop() else {
+            return self.paths.push(path.iter().copied());
+        };
+        self.paths.row_mut(slot).copy_from_slice(path);
         slot
     }
 
     fn remove(&mut self, slot: u32, path_bytes: usize) {
         self.free.push(slot);
-        if self.free.len() * path_bytes == self.bytes.len() {
-            *self = Slots::default();
+        if self.free.len() == index(self.paths.rows()) {
+            *self = Slots::new(path_bytes);
         }
     }
 }
@@ -155,7 +158,7 @@ mod tests {
         }
         assert!(names.long.is_empty(), "nothing is left of long paths");
         assert!(
-            names.short.iter().all(|slots| slots.bytes.is_empty()),
+            names.short.iter().all(|slots| slots.paths.rows() == 0),
             "nothing is left of short paths"
         );
     }

@@ -1,5 +1,6 @@
 //! Index of the watched paths with their watchers.
 
+use crate::chunks::Chunks;
 use crate::names::{Name, Names};
 use crate::watchers::Watchers;
 use alloc::vec::Vec;
@@ -15,9 +16,11 @@ pub(crate) struct PathId(u32);
 #[derive(Clone, Debug)]
 pub(crate) struct Paths<W> {
     key: [u64; 2],
-    index: HashTable<Indexed>,
+    /// [`PARTS`] tables, or none before the first path.
+    index: Vec<HashTable<Indexed>>,
+    len: usize,
     names: Names,
-    entries: Vec<Entry<W>>,
+    entries: Chunks<Entry<W>>,
     free: Vec<PathId>,
     /// The length of all paths.
     bytes: usize,
@@ -42,16 +45,17 @@ impl<W: Copy + Ord> Paths<W> {
     pub(crate) fn new(key: [u64; 2]) -> Self {
         Paths {
             key,
-            index: HashTable::new(),
+            index: Vec::new(),
+            len: 0,
             names: Names::new(),
-            entries: Vec::new(),
+            entries: Chunks::new(1),
             free: Vec::new(),
             bytes: 0,
         }
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.index.len()
+        self.len
     }
 
     pub(crate) fn bytes(&self) -> usize {
@@ -59,20 +63,20 @@ impl<W: Copy + Ord> Paths<W> {
     }
 
     pub(crate) fn path(&self, id: PathId) -> &str {
-        self.names.path(self.entries[at(id)].name)
+        self.names.path(self.entry(id).name)
     }
 
     pub(crate) fn watchers(&self, id: PathId) -> &Watchers<W> {
-        &self.entries[at(id)].watchers
+        &self.entry(id).watchers
     }
 
     pub(crate) fn watchers_mut(&mut self, id: PathId) -> &mut Watchers<W> {
-        &mut self.entries[at(id)].watchers
+        &mut self.entry_mut(id).watchers
     }
 
     /// The number of a watched path, if any.
     pub(crate) fn find(&self, path: &str) -> Option<PathId> {
-        if self.index.is_empty() {
+        if self.len == 0 {
             return None;
         }
         self.find_hashed(path, self.hash(path.as_bytes()))
@@ -91,25 +95,22 @@ impl<W: Copy + Ord> Paths<W> {
         };
         let id = match self.free.pop() {
             Some(id) => {
-                self.entries[at(id)] = entry;
+                *self.entry_mut(id) = entry;
                 id
             }
-            None => {
-                let id = u32::try_from(self.entries.len()).expect("fewer paths than 2^32");
-                self.entries.push(entry);
-                PathId(id)
-            }
+            None => PathId(self.entries.push([entry])),
         };
-        self.index
-            .insert_unique(spread(hash), Indexed { hash, id }, |other| {
-                spread(other.hash)
-            });
+        self.len += 1;
+        self.index.resize_with(PARTS, HashTable::new);
+        self.index[part(hash)].insert_unique(spread(hash), Indexed { hash, id }, |other| {
+            spread(other.hash)
+        });
         id
     }
 
-    /// Removes a path without watchers. The last removal frees all memory.
+    /// Removes a path without watchers. The last removal from a large table frees its memory.
     pub(crate) fn release_if_unwatched(&mut self, id: PathId) {
-        let entry = &mut self.entries[at(id)];
+        let entry = self.entry_mut(id);
         if !entry.watchers.is_empty() {
             return;
         }
@@ -117,15 +118,15 @@ impl<W: Copy + Ord> Paths<W> {
         let hash = self.hash(self.names.bytes(name));
         self.bytes -= self.names.bytes(name).len();
         self.names.remove(name);
-        self.index
+        self.index[part(hash)]
             .find_entry(spread(hash), |other| other.id == id)
             .expect("a watched path is in the index")
             .remove();
         self.free.push(id);
-        if self.index.is_empty() {
-            self.index = HashTable::new();
-            self.entries = Vec::new();
-            self.free = Vec::new();
+        self.len -= 1;
+        // A client that sets and fires one watch after the other should not make the parts anew each time.
+        if self.len == 0 && self.free.len() > PARTS {
+            *self = Paths::new(self.key);
         }
     }
 
@@ -147,18 +148,23 @@ impl<W: Copy + Ord> Paths<W> {
 
     /// All watched paths, in arbitrary order.
     pub(crate) fn ids(&self) -> impl Iterator<Item = PathId> + '_ {
-        (0u32..)
-            .map(PathId)
-            .zip(&self.entries)
-            .filter(|(_, e)| !e.watchers.is_empty())
-            .map(|p| p.0)
+        let ids = (0..self.entries.rows()).map(PathId);
+        ids.filter(|id| !self.watchers(*id).is_empty())
+    }
+
+    fn entry(&self, id: PathId) -> &Entry<W> {
+        &self.entries.row(id.0)[0]
+    }
+
+    fn entry_mut(&mut self, id: PathId) -> &mut Entry<W> {
+        &mut self.entries.row_mut(id.0)[0]
     }
 
     fn find_hashed(&self, path: &str, hash: u32) -> Option<PathId> {
         self.index
+            .get(part(hash))?
             .find(spread(hash), |other| {
-                other.hash == hash
-                    && self.names.bytes(self.entries[at(other.id)].name) == path.as_bytes()
+                other.hash == hash && self.names.bytes(self.entry(other.id).name) == path.as_bytes()
             })
             .map(|found| found.id)
     }
@@ -177,6 +183,9 @@ impl<W: Copy + Ord> Paths<W> {
 
 const ROOT: &str = "/";
 
+/// The index is split into tables that grow independently, so that growth never takes long.
+const PARTS: usize = 128;
+
 #[expect(
     clippy::cast_possible_truncation,
     reason = "half of a hash is what is kept"
@@ -190,6 +199,7 @@ fn spread(hash: u32) -> u64 {
     u64::from(hash).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
 
-fn at(id: PathId) -> usize {
-    usize::try_from(id.0).expect("the address space holds every path")
+/// Chosen by bits that the table itself does not use.
+fn part(hash: u32) -> usize {
+    usize::from(spread(hash).to_be_bytes()[1]) % PARTS
 }

@@ -16,6 +16,8 @@ use alloc::vec::Vec;
 pub struct WatchTable<W> {
     pub(crate) paths: Paths<W>,
     pub(crate) by_watcher: BTreeMap<W, BTreeSet<PathId>>,
+    /// Watchers that get no events any more, and whose watches are still to be removed.
+    pub(crate) closed: BTreeSet<W>,
     /// Pairs of path and watcher in the data table plus those in the child table.
     pub(crate) watches: usize,
     /// Number of recursive watches; without any, triggers skip the ancestors.
@@ -30,6 +32,7 @@ impl<W: Copy + Ord> WatchTable<W> {
         WatchTable {
             paths: Paths::new(hash_key),
             by_watcher: BTreeMap::new(),
+            closed: BTreeSet::new(),
             watches: 0,
             recursive: 0,
             told: Vec::new(),
@@ -71,19 +74,49 @@ impl<W: Copy + Ord> WatchTable<W> {
 
     /// Removes the watches of a closed connection, in time proportional to their number.
     pub fn drop_watcher(&mut self, watcher: W) {
-        let Some(ids) = self.by_watcher.remove(&watcher) else {
-            return;
-        };
-        for id in ids {
-            let watchers = self.paths.watchers_mut(id);
-            let lost = watchers.modes_of(watcher);
-            watchers.remove(watcher, lost);
-            self.uncount(lost, Modes::NONE);
-            self.paths.release_if_unwatched(id);
+        self.closed.remove(&watcher);
+        while self.drop_one(watcher) {}
+    }
+
+    /// Ends the events for a closed connection at once. Its watches still count, and appear in reports, until
+    /// [`WatchTable::remove_closed`] has reached them. The watcher must not register again.
+    pub fn close_watcher(&mut self, watcher: W) {
+        if self.by_watcher.contains_key(&watcher) {
+            self.closed.insert(watcher);
         }
     }
 
+    /// Whether [`WatchTable::remove_closed`] has work to do.
+    pub fn has_closed(&self) -> bool {
+        !self.closed.is_empty()
+    }
+
+    /// Removes the watches of closed connections from at most this many paths.
+    pub fn remove_closed(&mut self, mut paths_max: usize) {
+        while paths_max > 0
+            && let Some(&watcher) = self.closed.first()
+        {
+            if self.drop_one(watcher) {
+                paths_max -= 1;
+            } else {
+                self.closed.pop_first();
+            }
+        }
+    }
+
+    /// Removes a watcher from one of its paths; false if it has none.
+    fn drop_one(&mut self, watcher: W) -> bool {
+        let id = self
+            .by_watcher
+            .get(&watcher)
+            .and_then(BTreeSet::first)
+            .copied();
+        id.is_some_and(|id| self.take(id, watcher, Modes::meant_by(RemoveKind::Any)))
+    }
+
     fn add(&mut self, path: &str, watcher: W, modes: Modes) {
+        // So that closed connections cannot make the table grow, however fast they come and go.
+        self.remove_closed(1);
         let id = self.paths.intern(path);
         let watchers = self.paths.watchers_mut(id);
         let before = watchers.modes_of(watcher);

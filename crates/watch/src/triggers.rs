@@ -39,7 +39,7 @@ impl<W: Copy + Ord> WatchTable<W> {
         self.paths
             .watchers(id)
             .collect(Modes::CHILD_TABLE, &mut late);
-        sort(&mut late);
+        self.select(&mut late);
         late.retain(|watcher| self.told.binary_search(watcher).is_err());
         self.consume(
             id,
@@ -61,7 +61,7 @@ impl<W: Copy + Ord> WatchTable<W> {
         self.paths
             .watchers(id)
             .collect(Modes::CHILD_TABLE, &mut told);
-        sort(&mut told);
+        self.select(&mut told);
         self.consume(
             id,
             mutant!("watch-left-armed", Modes::STANDARD_CHILD, Modes::NONE),
@@ -92,16 +92,19 @@ impl<W: Copy + Ord> WatchTable<W> {
                 mutant!("watch-left-armed", Modes::STANDARD_DATA, Modes::NONE),
             );
         }
-        sort(&mut told);
+        self.select(&mut told);
         for &watcher in &told {
             out(watcher, kind, path);
         }
         self.told = told;
     }
-}
 
-/// A watcher receives one event, however many of its watches match.
-fn sort<W: Ord>(watchers: &mut Vec<W>) {
-    watchers.sort_unstable();
-    mutant!("event-per-mode", watchers.dedup(), ());
+    /// An open watcher receives one event, however many of its watches match.
+    fn select(&self, watchers: &mut Vec<W>) {
+        watchers.sort_unstable();
+        mutant!("event-per-mode", watchers.dedup(), ());
+        if self.has_closed() {
+            watchers.retain(|watcher| !self.closed.contains(watcher));
+        }
+    }
 }

@@ -195,6 +195,42 @@ fn a_closed_connection_leaves_nothing_behind_and_others_alone() {
 }
 
 #[test]
+fn a_closed_watcher_hears_nothing_while_its_watches_are_removed_in_steps() {
+    let mut watches = empty();
+    let paths: Vec<String> = (0..10_000).map(|number| format!("/{number:05}")).collect();
+    for path in &paths {
+        watches.add_standard(Table::Data, path, 1);
+    }
+    watches.add_standard(Table::Child, "/a", 1);
+    watches.add_recursive("/", 1);
+    watches.add_standard(Table::Data, "/09999", 2);
+    watches.close_watcher(3);
+    assert!(!watches.has_closed(), "it has no watches");
+
+    watches.close_watcher(1);
+    assert_eq!(create(&mut watches, "/a", "/a/b"), []);
+    assert_eq!(
+        set_data(&mut watches, "/09999"),
+        [event(2, DataChanged, "/09999")]
+    );
+    assert_eq!(watches.paths(), 10_000);
+    watches.remove_closed(1_000);
+    assert_eq!(watches.paths(), 9_000);
+    for path in &paths[..1_000] {
+        watches.add_standard(Table::Data, path, 2);
+        assert_eq!(
+            watches.paths(),
+            9_000,
+            "a new watch takes the place of a closed one"
+        );
+    }
+    watches.remove_closed(usize::MAX);
+    assert!(!watches.has_closed());
+    let left = paths[..1_000].iter().map(String::as_str).collect();
+    assert_eq!(watches.by_watcher().collect::<Vec<_>>(), [(2, left)]);
+}
+
+#[test]
 fn a_crowd_on_one_path_is_told_in_order_and_forgotten() {
     let mut watches = WatchTable::new([0, 1]);
     for watcher in (0..10_000u32).rev() {

@@ -174,7 +174,7 @@ impl Clients {
         }
         self.connections.set_phase(conn, Phase::Opening(opening));
         let connection = self.connections.get(conn);
-        let identities = Arc::clone(&connection.expect("it just greeted").identities);
+        let identities = Arc::clone(&connection.expect("it just sent its handshake").identities);
         let open = Effect::OpenSession(conn, identities, (session, timeout_ms));
         self.effects.push_back(open);
     }

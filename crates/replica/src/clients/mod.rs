@@ -25,6 +25,7 @@ pub(crate) use handshake::Known;
 use crate::api::{Config, ConnId};
 use crate::between::Scope;
 use crate::budget::MemoryBudget;
+use crate::deadline::earliest;
 use crate::io::Output;
 use crate::kerberos::KerberosToken;
 use crate::notice::Notice;
@@ -250,12 +251,9 @@ impl Clients {
         let locals = self.locals.next_deadline().filter(|_| is_open);
         let handshakes = self.handshakes_wait.filter(|_| !is_open);
         let intake = self.intake.next_deadline();
-        [
+        earliest(&[
             silent, admission, service, sessions, locals, handshakes, intake,
-        ]
-        .into_iter()
-        .flatten()
-        .min()
+        ])
     }
 
     /// Closes connections that never said anything, refuses those that found no place, and lets sessions expire that the leader does not

@@ -3,7 +3,7 @@
 use super::Replica;
 use crate::budget::{MemoryBudget, data_bytes};
 use crate::notice::{MemoryPressure, Notice};
-use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 use core::time::Duration;
 use server_metrics::MemoryShown;
 use zk_types::{Instant, ServerId, mutant};
@@ -21,7 +21,7 @@ pub(super) struct Memory {
     pub(super) budget: MemoryBudget,
     /// The data limits that other members stated last. They outlast links and elections: a voter that is down must be
     /// able to load the data when it returns.
-    stated: BTreeMap<ServerId, u64>,
+    stated: Vec<(ServerId, u64)>,
     is_high: bool,
     /// For writes, watches and connections: the counter's last value, and when it may be reported again.
     reported: [(u64, Instant); 3],
@@ -31,7 +31,7 @@ impl Memory {
     pub(super) fn new(budget: MemoryBudget) -> Memory {
         Memory {
             budget,
-            stated: BTreeMap::new(),
+            stated: Vec::new(),
             is_high: false,
             reported: [(0, Instant::ZERO); 3],
         }
@@ -39,10 +39,8 @@ impl Memory {
 
     /// Another member has stated its data limit.
     pub(super) fn on_stated(&mut self, server: ServerId, limit: Option<u64>) {
-        match limit {
-            Some(limit) => self.stated.insert(server, limit),
-            None => self.stated.remove(&server),
-        };
+        self.stated.retain(|(other, _)| *other != server);
+        self.stated.extend(limit.map(|limit| (server, limit)));
     }
 }
 
@@ -50,21 +48,19 @@ impl Replica {
     /// The smallest data limit of this server and the voters, and whose it is.
     pub(super) fn data_limit(&self) -> Option<(u64, ServerId)> {
         let own = self.memory.budget.data();
-        let own = own.map(|limit| (limit, self.config.me));
-        // Every write asks, and voters usually have equal limits.
-        let is_smaller = |server, limit| own.is_none_or(|own| (limit, server) < own);
-        let others = self.memory.stated.iter();
-        let others = others
-            .filter(|(server, limit)| is_smaller(**server, **limit))
-            .filter(|(server, _)| {
-                mutant!(
+        let mut smallest = own.map(|limit| (limit, self.config.me));
+        for &(server, limit) in &self.memory.stated {
+            if smallest.is_none_or(|smallest| (limit, server) < smallest)
+                && mutant!(
                     "leader-ignores-smaller-voter",
-                    self.zab.quorum().voters().contains(**server),
+                    self.zab.quorum().voters().contains(server),
                     false
                 )
-            })
-            .map(|(server, limit)| (*limit, *server));
-        others.min().or(own)
+            {
+                smallest = Some((limit, server));
+            }
+        }
+        smallest
     }
 
     pub(super) fn data_bytes(&self) -> u64 {

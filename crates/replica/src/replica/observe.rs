@@ -202,6 +202,7 @@ impl Replica {
             watches.by_path = table
                 .by_path()
                 .map(|(path, conns)| (path, sessions(conns)))
+                .filter(|(_, sessions): &(_, Vec<_>)| !sessions.is_empty())
                 .collect();
         }
         watches

@@ -36,6 +36,9 @@ use zab_node::store::Store;
 use zk_types::{Instant, Membership, Record, WallTime, Zxid};
 use znode_tree::{Tree, TreeConfig};
 
+/// So many take less than a millisecond to remove from a large table.
+const CLOSED_WATCHES_PER_BATCH: usize = 256;
+
 /// The state of one server.
 #[derive(Clone)]
 pub(crate) struct State {
@@ -43,6 +46,8 @@ pub(crate) struct State {
     role: Role,
     replicated: Replicated,
     watches: WatchTable<ConnId>,
+    /// Whether the last batch left watches of closed connections, so that the next one is due at once.
+    has_watches_to_remove: bool,
     /// See [`crate::Settings::watch_history_bytes`].
     watch_history_bytes: usize,
     /// See [`crate::Settings::root_age`].
@@ -130,10 +135,20 @@ impl State {
         &self.watches
     }
 
-    /// Drops the watches of a connection that is closed.
+    /// Called once for each batch.
+    pub(crate) fn remove_closed_watches(&mut self) {
+        self.watches.remove_closed(CLOSED_WATCHES_PER_BATCH);
+        self.has_watches_to_remove = self.watches.has_closed();
+    }
+
+    pub(crate) fn has_watches_to_remove(&self) -> bool {
+        self.has_watches_to_remove
+    }
+
+    /// Ends the watches of a connection that is closed. They are removed in steps, by [`State::remove_closed_watches`].
     pub(crate) fn drop_watches(&mut self, conn: ConnId) {
         if zk_types::mutant!("watches-outlive-their-connection", true, false) {
-            self.watches.drop_watcher(conn);
+            self.watches.close_watcher(conn);
         }
     }
 

@@ -63,6 +63,7 @@ impl State {
             role: Role::Looking,
             replicated,
             watches: WatchTable::new(chance.watches),
+            has_watches_to_remove: false,
             watch_history_bytes: parts.watch_history_bytes,
             root_age: parts.root_age,
             store,

@@ -137,6 +137,41 @@ fn a_client_that_leaks_watches_leaves_room_for_others_and_for_reconnects() {
 }
 
 #[test]
+fn the_watches_of_a_closed_connection_go_in_steps_and_make_room_for_its_successor() {
+    let mut server = start(MemoryDisk::default(), BUFFERED);
+    // Together they nearly fill the memory for watches.
+    let restore = |server: &mut Standalone, client: &mut Client, prefix: &str| {
+        for batch in 0..8 {
+            let path = |number| format!("/{prefix}{batch}{number:0>900}").into();
+            let watches = SetWatches {
+                relative_zxid: 0,
+                data: vec![],
+                exist: (0..1_000).map(path).collect(),
+                child: vec![],
+                persistent: vec![],
+                persistent_recursive: vec![],
+            };
+            assert_eq!(
+                server.ask(client, &Request::SetWatches(watches))[0].err(),
+                0
+            );
+        }
+    };
+    let (mut first, mut second) = (server.connect(), server.connect());
+    restore(&mut server, &mut first, "a");
+    server.input(Input::ClientClosed { conn: first.conn });
+    server.input(Input::BatchEnd);
+    assert_eq!(server.replica.observe().watches, (8_000 - 256, 1));
+
+    restore(&mut server, &mut second, "b");
+    assert_eq!(server.replica.observe().watches, (8_000, 1));
+    server.input(Input::ClientClosed { conn: second.conn });
+    server.input(Input::BatchEnd);
+    server.pass(Duration::ZERO);
+    assert_eq!(server.replica.observe().watches, (0, 0));
+}
+
+#[test]
 fn clients_that_do_not_read_are_slowed_down_and_then_closed() {
     let mut server = start(MemoryDisk::default(), 2 * BUFFERED);
     let mut idle = server.connect();

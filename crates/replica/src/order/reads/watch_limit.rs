@@ -33,7 +33,13 @@ impl Reads<'_, '_> {
         &mut self,
         paths: impl Iterator<Item = &'p str>,
     ) -> Answer {
-        self.allow_watches(self.watches.memory_bytes() + bytes_of(paths) <= self.budget.watches())
+        let (added, max) = (bytes_of(paths), self.budget.watches());
+        // The earlier connection's watches may still take the room.
+        while added <= max && self.watches.memory_bytes() + added > max && self.watches.has_closed()
+        {
+            self.watches.remove_closed(1);
+        }
+        self.allow_watches(self.watches.memory_bytes() + added <= max)
     }
 
     fn allow_watches(&mut self, has_room: bool) -> Answer {
