@@ -112,10 +112,6 @@ pub fn like_tests(cargo: &mut Command) -> &mut Command {
             root().join("xtask/rustc-for-tests"),
         );
     }
-    // Incremental compilation slows the first build down.
-    if std::env::var_os("CARGO_INCREMENTAL").is_none() {
-        cargo.env("CARGO_INCREMENTAL", "0");
-    }
     // Cargo chooses the features of dependencies by the selected packages.
     cargo.args(["--profile", "test", "--workspace"])
 }
@@ -125,7 +121,7 @@ pub fn like_tests(cargo: &mut Command) -> &mut Command {
 pub enum Search {
     /// A few seeds: the build of the tests is fast enough.
     Short,
-    /// Enough seeds to make up for a release build.
+    /// Enough seeds to make up for a fully optimised build.
     Long,
 }
 
@@ -139,9 +135,9 @@ pub fn build_simulator(search: Search, has_mutants: bool) -> Result<PathBuf> {
             "debug"
         }
         Search::Long => {
-            eprintln!("building simulate for release");
-            command.args(["--release", "--package", "sim"]);
-            "release"
+            eprintln!("building simulate with full optimisation");
+            command.args(["--profile", "dist", "--package", "sim"]);
+            "dist"
         }
     };
     let mut directory = target();

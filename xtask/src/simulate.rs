@@ -9,7 +9,7 @@ use xtask::{Search, build_simulator};
 
 /// Commands of the package `workbench`, not of the simulator.
 const OUTSIDE: [&str; 3] = ["mutants", "coverage", "real"];
-/// The most seeds for which a release build does not pay off.
+/// The most seeds for which a fully optimised build does not pay off.
 const SHORT_SEEDS_MAX: u64 = 1_000;
 /// The exit code after a signal ended the simulator.
 const HARNESS: u8 = 15;
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_long_search_gets_a_release_build() {
+    fn only_a_long_search_gets_a_fully_optimised_build() {
         for short in [
             "--seed 7",
             "--seeds 5000..6000",

@@ -1,9 +1,8 @@
 //! A cursor over values of ASN.1. The caller knows the type of the next value from its format.
 
+use der::asn1::{AnyRef, GeneralizedTime, ObjectIdentifier, UtcTime};
+use der::{Error, Reader, SliceReader};
 use std::borrow::Cow;
-use x509_cert::der::asn1::{AnyRef, ObjectIdentifier};
-use x509_cert::der::{Error, Reader, SliceReader};
-use x509_cert::time::Time;
 
 /// The values that are still to be read of some bytes.
 pub(crate) struct Values<'a>(SliceReader<'a>);
@@ -67,8 +66,16 @@ impl<'a> Values<'a> {
 
     /// The next value, a time, in seconds since 1970.
     pub(crate) fn time(&mut self) -> Result<u64, &'static str> {
-        let time: Time = self.0.decode().map_err(damaged)?;
-        Ok(time.to_unix_duration().as_secs())
+        let value = self.any()?;
+        let time = value
+            .decode_as()
+            .map(|time: UtcTime| time.to_unix_duration());
+        let time = time.or_else(|_| {
+            value
+                .decode_as()
+                .map(|time: GeneralizedTime| time.to_unix_duration())
+        });
+        Ok(time.map_err(damaged)?.as_secs())
     }
 
     /// The tags and contents of all remaining values.
@@ -93,7 +100,7 @@ impl<'a> Values<'a> {
         self.any()?.decode_as().map_err(damaged)
     }
 
-    fn any(&mut self) -> Result<AnyRef<'a>, &'static str> {
+    pub(crate) fn any(&mut self) -> Result<AnyRef<'a>, &'static str> {
         self.0.decode().map_err(damaged)
     }
 }
@@ -197,5 +204,6 @@ pub(crate) const BITS: u8 = 0x03;
 pub(crate) const OCTETS: u8 = 0x04;
 pub(crate) const OID: u8 = 0x06;
 pub(crate) const SEQUENCE: u8 = 0x30;
+pub(crate) const SET: u8 = 0x31;
 /// The mark behind a value of unknown length.
 const END: [u8; 2] = [0, 0];

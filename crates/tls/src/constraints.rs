@@ -7,7 +7,7 @@ use crate::certificate::{
     ADDRESS, ALTERNATIVE_NAMES, Certificate, DIRECTORY, DNS, EMAIL, NAME_CONSTRAINTS, URI,
 };
 use crate::subject::{canonical, values_of};
-use x509_cert::der::asn1::ObjectIdentifier;
+use der::asn1::ObjectIdentifier;
 
 /// The `NameConstraints` of a CA, reduced to host names and addresses; `None` if nothing remains.
 pub(crate) fn on_hosts(authority: &Certificate<'_>) -> Result<Option<Vec<u8>>, &'static str> {

@@ -8,13 +8,13 @@ use aes::{Aes128, Aes192, Aes256};
 use cbc::Decryptor;
 use cbc::cipher::block_padding::Pkcs7;
 use cbc::cipher::{BlockCipherDecrypt, BlockModeDecrypt, KeyInit, KeyIvInit};
+use der::asn1::ObjectIdentifier;
 use des::{Des, TdesEde3};
 use md5::{Digest, Md5};
 use rc2::Rc2;
 use rc4::{Rc4, StreamCipher};
 use ring::{digest, hmac, pbkdf2};
 use std::num::NonZeroU32;
-use x509_cert::der::asn1::ObjectIdentifier;
 
 /// Decrypts bytes by the algorithm that stands beside them.
 pub(crate) fn decrypt(

@@ -5,9 +5,9 @@
 use crate::asn1::{SEQUENCE, encode};
 use crate::certificate::{ADDRESS, ALTERNATIVE_NAMES, Certificate, DNS};
 use crate::subject::values_of;
+use der::asn1::ObjectIdentifier;
 use std::fmt;
 use std::net::IpAddr;
-use x509_cert::der::asn1::ObjectIdentifier;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Names {

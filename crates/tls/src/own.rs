@@ -9,6 +9,7 @@ use crate::names::Names;
 use crate::options::Store;
 use crate::signature::PublicKey;
 use crate::store::{Contents, KeyEntry, unusable};
+use der::DateTime;
 use rustls::SignatureScheme;
 use rustls::client::ResolvesClientCert;
 use rustls::pki_types::UnixTime;
@@ -18,7 +19,6 @@ use std::cmp::Reverse;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
-use x509_cert::der::DateTime;
 
 /// The usable entries of a key store; at least one.
 #[derive(Debug)]

@@ -4,7 +4,7 @@
 
 use crate::asn1::{Values, as_der};
 use crate::decrypt::{decrypt, is_signed};
-use x509_cert::der::asn1::ObjectIdentifier;
+use der::asn1::ObjectIdentifier;
 
 /// What a store holds.
 #[derive(Debug, Default)]

@@ -5,12 +5,12 @@
 
 use crate::asn1::{DAMAGED, INTEGER, OID, Values};
 use crate::certificate::Certificate;
+use der::asn1::ObjectIdentifier;
 use p521::ecdsa::signature::hazmat::PrehashVerifier;
 use ring::signature::{self as fast, UnparsedPublicKey, VerificationAlgorithm};
 use rsa::{BoxedUint, Pss};
 use rustls::SignatureScheme;
 use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
-use x509_cert::der::asn1::ObjectIdentifier;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KeyType {

@@ -4,19 +4,42 @@
 //! Source: RFC 2253, and `X500Principal.getName()` where the two differ: `=` and `#` are escaped
 //! wherever they stand.
 
-use crate::asn1::{OCTETS, OID, SEQUENCE, encode};
+use crate::asn1::{DAMAGED, OCTETS, OID, SEQUENCE, SET, Values, encode};
 use crate::certificate::Certificate;
-use x509_cert::attr::AttributeTypeAndValue;
-use x509_cert::der::asn1::ObjectIdentifier;
-use x509_cert::der::{Decode, Encode, Tag};
-use x509_cert::name::Name;
+use der::asn1::{AnyRef, ObjectIdentifier};
+use der::{Encode, Tag};
+
+struct Attribute<'a> {
+    oid: ObjectIdentifier,
+    value: AnyRef<'a>,
+}
+
+/// The relative distinguished names of a name, each with its attributes. Source: RFC 5280 §4.1.2.4.
+fn parse(name: &[u8]) -> Result<Vec<Vec<Attribute<'_>>>, &'static str> {
+    let mut outer = Values::of(name)?;
+    let mut sets = Values::of(outer.expect(SEQUENCE)?)?;
+    let mut parts = Vec::new();
+    while !sets.is_empty() {
+        let (mut set, mut part) = (Values::of(sets.expect(SET)?)?, Vec::new());
+        while !set.is_empty() {
+            let mut fields = Values::of(set.expect(SEQUENCE)?)?;
+            let (oid, value) = (fields.oid()?, fields.any()?);
+            if !fields.is_empty() {
+                return Err(DAMAGED);
+            }
+            part.push(Attribute { oid, value });
+        }
+        parts.push(part);
+    }
+    outer.is_empty().then_some(parts).ok_or(DAMAGED)
+}
 
 /// The subject of a certificate (DER) by RFC 2253, such as `CN=app,O=Example`; `None` where the bytes
 /// are no certificate.
 pub fn subject_of(certificate: &[u8]) -> Option<String> {
-    let subject = Name::from_der(Certificate::parse(certificate).ok()?.subject).ok()?;
+    let subject = parse(Certificate::parse(certificate).ok()?.subject).ok()?;
     let mut names: Vec<String> = Vec::new();
-    for name in subject.iter_rdn() {
+    for name in &subject {
         let parts: Vec<String> = name.iter().map(attribute).collect();
         names.push(parts.join("+"));
     }
@@ -26,18 +49,21 @@ pub fn subject_of(certificate: &[u8]) -> Option<String> {
 
 /// The values of one attribute type in a distinguished name, the most specific one last.
 pub(crate) fn values_of(name: &[u8], kind: ObjectIdentifier) -> Vec<String> {
-    let name = Name::from_der(name).unwrap_or_default();
-    let found = name.iter().filter(|attribute| attribute.oid == kind);
+    let name = parse(name).unwrap_or_default();
+    let found = name
+        .iter()
+        .flatten()
+        .filter(|attribute| attribute.oid == kind);
     found.filter_map(text).collect()
 }
 
 /// An encoding of a distinguished name that ignores case, spacing and string types (RFC 5280 §7.1). A name is in the
 /// subtree of another if its encoding starts with the other's.
 pub(crate) fn canonical(name: &[u8]) -> Vec<u8> {
-    let Ok(parsed) = Name::from_der(name) else {
+    let Ok(parsed) = parse(name) else {
         return name.to_vec();
     };
-    let attribute = |attribute: &AttributeTypeAndValue| {
+    let attribute = |attribute: &Attribute<'_>| {
         let value = match text(attribute) {
             Some(text) => {
                 let words: Vec<&str> = text.split_whitespace().collect();
@@ -48,7 +74,7 @@ pub(crate) fn canonical(name: &[u8]) -> Vec<u8> {
         [encode(OID, &[attribute.oid.as_bytes()]), value].concat()
     };
     let mut encoded = Vec::new();
-    for part in parsed.iter_rdn() {
+    for part in &parsed {
         let mut attributes: Vec<Vec<u8>> = part.iter().map(attribute).collect();
         attributes.sort();
         encoded.extend(encode(SEQUENCE, &[&attributes.concat()]));
@@ -56,7 +82,7 @@ pub(crate) fn canonical(name: &[u8]) -> Vec<u8> {
     encoded
 }
 
-fn attribute(attribute: &AttributeTypeAndValue) -> String {
+fn attribute(attribute: &Attribute<'_>) -> String {
     let oid = attribute.oid.to_string();
     let keyword = KEYWORDS.iter().find(|(known, _)| *known == oid);
     match (keyword, text(attribute)) {
@@ -75,7 +101,7 @@ fn attribute(attribute: &AttributeTypeAndValue) -> String {
     clippy::wildcard_enum_match_arm,
     reason = "all other types are no texts"
 )]
-fn text(attribute: &AttributeTypeAndValue) -> Option<String> {
+fn text(attribute: &Attribute<'_>) -> Option<String> {
     let value = attribute.value.value();
     match attribute.value.header().tag() {
         Tag::Utf8String | Tag::PrintableString | Tag::Ia5String => {
@@ -151,6 +177,28 @@ mod tests {
                 .map(|(key, text)| (key.into(), text.into()))
         };
         names.iter().rev().filter_map(pair).collect()
+    }
+
+    #[test]
+    fn a_name_has_sets_of_attributes_and_nothing_else() {
+        let [common, unit] = [3, 11].map(|last| encode(OID, &[&[0x55, 4, last]]));
+        let text = |text: &str| encode(0x0c, &[text.as_bytes()]);
+        let pair = |oid: &[u8], value| encode(SEQUENCE, &[oid, &text(value)]);
+        let both = encode(SET, &[&pair(&common, "a"), &pair(&unit, "b")]);
+        let name = encode(SEQUENCE, &[&both, &encode(SET, &[&pair(&common, "c")])]);
+        let shown = |part: &Vec<Attribute<'_>>| part.iter().map(attribute).collect::<Vec<_>>();
+        let parts: Vec<_> = parse(&name).unwrap().iter().map(shown).collect();
+        assert_eq!(parts, [vec!["CN=a", "OU=b"], vec!["CN=c"]]);
+
+        let three_fields = encode(SEQUENCE, &[&common, &text("a"), &text("b")]);
+        for wrong in [
+            [&name[..], &[0, 0]].concat(),
+            name[..name.len() - 1].to_vec(),
+            encode(SEQUENCE, &[&pair(&common, "a")]),
+            encode(SEQUENCE, &[&encode(SET, &[&three_fields])]),
+        ] {
+            assert!(parse(&wrong).is_err(), "{wrong:02x?}");
+        }
     }
 
     proptest! {

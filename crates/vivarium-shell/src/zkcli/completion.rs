@@ -3,15 +3,27 @@
 use crate::zkcli::commands::COMMANDS;
 use crate::zkcli::session::Sessions;
 use rustyline::completion::{Completer, Pair};
-use rustyline::{Context, Helper, Highlighter, Hinter, Validator};
+use rustyline::highlight::Highlighter;
+use rustyline::hint::Hinter;
+use rustyline::validate::Validator;
+use rustyline::{Context, Helper};
 use std::cell::RefCell;
 use std::rc::Rc;
 
 /// Completes the last word of what was entered.
-#[derive(Helper, Highlighter, Hinter, Validator)]
 pub(crate) struct Completion {
     sessions: Rc<RefCell<Sessions>>,
 }
+
+impl Helper for Completion {}
+
+impl Highlighter for Completion {}
+
+impl Hinter for Completion {
+    type Hint = String;
+}
+
+impl Validator for Completion {}
 
 impl Completion {
     pub(crate) fn new(sessions: Rc<RefCell<Sessions>>) -> Completion {
