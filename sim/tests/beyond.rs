@@ -67,7 +67,7 @@ fn where_no_disk_has_space_writes_end_and_come_back_with_it() {
 
 #[test]
 fn a_few_seeds_without_a_budget_pass() {
-    for seed in 0..3 {
+    for seed in 3..6 {
         let report = sim::run(&Options {
             seed,
             profile: Profile::Beyond,

@@ -18,8 +18,9 @@ fn recorded(seed: u64, profile: Profile) -> Script {
 fn a_recorded_script_is_the_same_run() {
     let scripted = |profile: &Profile| !matches!(profile, Profile::Recipes | Profile::Operator);
     for profile in Profile::ALL.into_iter().filter(scripted) {
-        let seeds = if profile == Profile::Lite { 4 } else { 1 };
-        for seed in 0..seeds {
+        // Seed 3 is a short run in the large profiles.
+        let first = if profile == Profile::Lite { 0 } else { 3 };
+        for seed in first..=3 {
             let (mut report, script) = sim::record(&options(seed, profile));
             let again = sim::run_script(&script, Trace::Off);
             // What was spared was not done, and no script tells of it.

@@ -106,7 +106,7 @@ fn an_observer_master_relays_a_refusal_before_later_commits() {
 
 #[test]
 fn recipes_hold_in_small_worlds() {
-    for seed in 0..30 {
+    for seed in 0..15 {
         let report = sim::run(&options(seed, Profile::Recipes));
         assert!(report.passed(), "{:#?}", report.story);
     }

@@ -27,8 +27,9 @@ pub const SECOND: u64 = 1_000_000;
 impl Clock {
     /// The monotonic clock at the true time `now`.
     pub fn local(self, now: Micros) -> Instant {
-        let passed = u128::from(now - self.boot) * u128::from(self.rate) / u128::from(SECOND);
-        Instant::from_micros(u64::try_from(passed).expect("runs are short") + SECOND)
+        // In two parts, because the whole product needs 128 bits, which are slow to divide.
+        let (seconds, micros) = ((now - self.boot) / SECOND, (now - self.boot) % SECOND);
+        Instant::from_micros(seconds * self.rate + micros * self.rate / SECOND + SECOND)
     }
 
     /// The earliest true time at which the monotonic clock shows `local` or later.

@@ -410,9 +410,8 @@ impl Checks {
         }
         // A leader may commit, end its epoch and prepare the next in one step. A single voter may lead in between.
         let led_before = matches!(led.or(was), Some(Role::Leading { .. }));
-        let many = !self.durability.quorums.is_ever_single();
-        if let (true, false, Some(zxid), Role::LeadingPrepare { .. }) =
-            (many, led_before, fresh, role)
+        if let (false, Some(zxid), Role::LeadingPrepare { .. }) = (led_before, fresh, role)
+            && !self.durability.quorums.is_ever_single()
         {
             let name = server_name(server);
             let seen = format!("{name} applies {zxid:?}, and its epoch is not established");
