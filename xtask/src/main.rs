@@ -2,10 +2,10 @@
 //!
 //! This program builds in seconds. What drives real servers, or hunts mutants, is the package
 //! `workbench`, built when it is asked for.
-#![expect(clippy::print_stdout, reason = "a chore's output is its product")]
+#![expect(clippy::print_stdout, reason = "these commands print their results")]
 #![allow(
     clippy::disallowed_methods,
-    reason = "chores drive other programs: they read the clock and wait for them"
+    reason = "these commands drive other programs: they read the clock and wait for them"
 )]
 
 mod ci;

@@ -1,7 +1,7 @@
 //! The observer's machine. `stages.rs` has what the leader may say when.
 //!
 //! ```text
-//! Waiting --time--> Dialling --link--> Greeting --LEADERINFO--> Planned --DIFF--> Synchronising --+
+//! Waiting --time--> Dialling --link-> Handshake --LEADERINFO--> Planned --DIFF--> Synchronising --+
 //!    ^                                                             |                    ^         |
 //!    +-- any error, silence, or the end of the link                +--SNAP--> Loading --+     NEWLEADER
 //!                                                                                                 |
@@ -166,7 +166,7 @@ enum Stage {
     Waiting,
     Dialling,
     /// `OBSERVERINFO` was sent.
-    Greeting,
+    Handshake,
     /// `ACKEPOCH` was sent.
     Planned,
     /// A snapshot comes.
@@ -208,7 +208,7 @@ impl Observer {
     /// Takes one input. The caller drains [`Observer::poll_output`] before the next.
     pub fn handle(&mut self, now: Instant, input: Input<'_>) {
         match input {
-            Input::Connected => self.greet(now),
+            Input::Connected => self.send_handshake(now),
             Input::Bytes(bytes) => {
                 if let Err(fault) = self.take(now, bytes) {
                     if fault == Fault::Behind {
@@ -222,7 +222,7 @@ impl Observer {
             Input::Timeout => match self.stage {
                 Stage::Waiting => self.dial(now),
                 Stage::Dialling => self.leave(now, None),
-                Stage::Greeting
+                Stage::Handshake
                 | Stage::Planned
                 | Stage::Loading(_)
                 | Stage::Synchronising(_)

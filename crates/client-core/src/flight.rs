@@ -1,7 +1,7 @@
 //! Requests without a reply, in two queues: unsent and sent.
 
 use crate::Ticket;
-use crate::watches::{Listener, Table, Wish};
+use crate::watches::{Listener, Registration, Table};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -44,7 +44,7 @@ pub(crate) enum Purpose {
 #[derive(Clone, Debug)]
 pub(crate) enum Effect {
     Nothing,
-    Watch(Wish),
+    Watch(Registration),
     Unwatch { kind: WatcherType, path: Box<str> },
 }
 
@@ -115,9 +115,13 @@ impl Flight {
     pub(crate) fn will_watch(&self, table: Table, path: &str) -> bool {
         self.purposes().any(|purpose| match purpose {
             Purpose::User {
-                effect: Effect::Watch(wish),
+                effect: Effect::Watch(registration),
                 ..
-            } => wish.table == table && *wish.path == *path && wish.listener != Listener::Gone,
+            } => {
+                registration.table == table
+                    && *registration.path == *path
+                    && registration.listener != Listener::Gone
+            }
             Purpose::User { .. }
             | Purpose::Rearm(_)
             | Purpose::Unwatch
@@ -135,12 +139,12 @@ impl Flight {
         let waiting = self.waiting.iter_mut().map(|request| &mut request.purpose);
         for purpose in in_flight.chain(waiting) {
             if let Purpose::User {
-                effect: Effect::Watch(wish),
+                effect: Effect::Watch(registration),
                 ..
             } = purpose
-                && wish.listener == Listener::Own(listener)
+                && registration.listener == Listener::Own(listener)
             {
-                wish.listener = Listener::Gone;
+                registration.listener = Listener::Gone;
             }
         }
     }

@@ -5,7 +5,7 @@ use crate::flight::{Effect, Purpose, Queued};
 use crate::request::{
     ClientRequest, Create, CreateMode, CreateReply, MultiOp, MultiReadOp, Watcher,
 };
-use crate::watches::{Listener, Table, Wish};
+use crate::watches::{Listener, Registration, Table};
 use crate::{ClientError, Ticket};
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -48,7 +48,7 @@ pub(crate) fn encode(request: &Request<'_>, purpose: Purpose) -> Queued {
 fn effect_of(chroot: &Chroot, ticket: Ticket, request: &ClientRequest) -> Effect {
     let watch = |table: Table, path: &str, watcher: Option<Watcher>| match watcher {
         None => Effect::Nothing,
-        Some(watcher) => Effect::Watch(Wish {
+        Some(watcher) => Effect::Watch(Registration {
             table,
             path: chroot.add(path).into(),
             listener: Listener::new(watcher, ticket),

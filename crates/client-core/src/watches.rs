@@ -24,7 +24,7 @@ pub(crate) enum Table {
 
 /// The watch that a successful reply will set.
 #[derive(Clone, Debug)]
-pub(crate) struct Wish {
+pub(crate) struct Registration {
     pub(crate) table: Table,
     pub(crate) path: Box<str>,
     pub(crate) listener: Listener,
@@ -76,12 +76,12 @@ pub(crate) struct Fired {
 
 impl Watches {
     /// Sets a watch. A listener that is gone sets nothing.
-    pub(crate) fn add(&mut self, wish: Wish) {
-        let Wish {
+    pub(crate) fn add(&mut self, registration: Registration) {
+        let Registration {
             table,
             path,
             listener,
-        } = wish;
+        } = registration;
         if listener == Listener::Gone {
             return;
         }

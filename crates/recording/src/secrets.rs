@@ -16,7 +16,7 @@ pub(crate) struct Secrets {
 #[derive(Debug, Default)]
 struct Stream {
     /// The first frame is over. It opens the session and names no operation.
-    greeted: bool,
+    has_handshake: bool,
     /// A frame as far as it has arrived, unless it is known to be no proof.
     frame: Vec<u8>,
     /// Missing bytes of a frame that is no proof.
@@ -75,16 +75,16 @@ impl Secrets {
 impl Stream {
     /// Whether the frame is known to be a proof.
     fn is_proof(&self) -> bool {
-        self.greeted && self.frame.len() >= HEADER
+        self.has_handshake && self.frame.len() >= HEADER
     }
 
     /// Lets the frame pass once it is known to be no proof. A four-letter word passes as a very long frame.
     fn judge(&mut self) {
-        let known = if self.greeted { HEADER } else { 4 };
+        let known = if self.has_handshake { HEADER } else { 4 };
         if self.frame.len() == known && number(&self.frame, OPERATION) != Some(PROOF) {
             self.passing = self.length().saturating_sub(known);
             self.frame.clear();
-            self.greeted = true;
+            self.has_handshake = true;
         }
     }
 
@@ -171,12 +171,12 @@ mod tests {
 
     #[test]
     fn passwords_become_asterisks_and_digests_however_they_arrive() {
-        let greeting = frame(&[&[0; 44]]);
+        let handshake = frame(&[&[0; 44]]);
         let ping = frame(&[&[(-2), 11].map(i32::to_be_bytes).concat()]);
         let sent = |password: &str, token: &str| {
             let digest = proof("digest", &format!("bob:{password}"));
             let others = [proof("ensemble", "a:b"), proof("token", token)].concat();
-            [&greeting[..], &ping, &digest, &ping, &others, &ping].concat()
+            [&handshake[..], &ping, &digest, &ping, &others, &ping].concat()
         };
         let bytes = sent("se:cret", "abc");
         for size in 1..=bytes.len() {
@@ -190,9 +190,9 @@ mod tests {
     fn words_and_frames_of_nonsense_pass() {
         let no_scheme = [12, -4, PROOF, 0].map(i32::to_be_bytes).concat();
         let null = [20, -4, PROOF, 0, -1, -1].map(i32::to_be_bytes).concat();
-        let greeting = frame(&[&[0; 44]]);
+        let handshake = frame(&[&[0; 44]]);
         for nonsense in [b"ruok".to_vec(), vec![0; 40], no_scheme, null] {
-            for sent in [nonsense.clone(), [&greeting[..], &nonsense].concat()] {
+            for sent in [nonsense.clone(), [&handshake[..], &nonsense].concat()] {
                 assert_eq!(recorded(&sent, 7), (Vec::new(), sent));
             }
         }

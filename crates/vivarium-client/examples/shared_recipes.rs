@@ -273,15 +273,15 @@ impl Fault {
 }
 
 /// The session goes on while the answer is awaited.
-async fn ask(wish: String) -> Outcome<String> {
-    println!("ask {wish}");
+async fn ask(request: String) -> Outcome<String> {
+    println!("ask {request}");
     let answer = spawn_blocking(|| {
         let mut answer = String::new();
         io::stdin().read_line(&mut answer).map(|_| answer)
     });
     let answer = answer.await??;
     if answer.is_empty() || answer.starts_with("cannot") {
-        return Err(format!("{wish}: {answer}").into());
+        return Err(format!("{request}: {answer}").into());
     }
     Ok(answer.trim().to_owned())
 }

@@ -43,7 +43,7 @@ struct Call {
     /// Session and password to ask for.
     wanted: Option<(i64, Vec<u8>)>,
     tap: Option<usize>,
-    greeting: Vec<u8>,
+    connect_response: Vec<u8>,
     done: bool,
     /// Decides the further steps of the connection.
     dice: Rng,
@@ -172,7 +172,7 @@ impl Rude {
             server,
             wanted,
             tap: None,
-            greeting: Vec::new(),
+            connect_response: Vec::new(),
             done: false,
             dice,
         };
@@ -218,8 +218,8 @@ impl Rude {
             let seen = "somebody without manners was sent bytes that are no frame".to_owned();
             return Err(Broken::history(rule, seen).server(call.server));
         }
-        if call.greeting.len() < 40 {
-            call.greeting.extend_from_slice(bytes);
+        if call.connect_response.len() < 40 {
+            call.connect_response.extend_from_slice(bytes);
         }
         let Some(session) = tap.session else {
             return Ok(());
@@ -229,7 +229,7 @@ impl Rude {
         }
         let (manner, server) = (call.manner, call.server);
         let mut dice = call.dice.clone();
-        let password = call.greeting[24..40].to_vec();
+        let password = call.connect_response[24..40].to_vec();
         match manner {
             Manner::Racer => {
                 let frames = [
@@ -268,7 +268,7 @@ impl Rude {
                 self.finish(conn);
             }
             Manner::Sleeper => {
-                let timeout = u64::from(timeout_of(&call.greeting)) * 1_000;
+                let timeout = u64::from(timeout_of(&call.connect_response)) * 1_000;
                 let silence = timeout + dice.below(self.tick * 5 / 2);
                 self.later.push((silence, conn));
                 self.finish(conn);
@@ -379,8 +379,8 @@ fn push_buffer(bytes: &mut Vec<u8>, buffer: &[u8]) {
     bytes.extend_from_slice(buffer);
 }
 
-/// The session timeout that a greeting grants, in milliseconds.
-fn timeout_of(greeting: &[u8]) -> u32 {
-    let field = greeting[8..12].first_chunk().expect("four bytes");
+/// The session timeout that a connect response grants, in milliseconds.
+fn timeout_of(connect_response: &[u8]) -> u32 {
+    let field = connect_response[8..12].first_chunk().expect("four bytes");
     u32::from_be_bytes(*field).max(1)
 }

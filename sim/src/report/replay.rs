@@ -272,13 +272,13 @@ impl Replay {
         let end = usize::try_from(self.at + 1 - until_here.first).expect("an index");
         until_here.events.truncate(end);
         until_here.broken = until_here.broken.filter(|broken| *broken <= self.at);
-        let wish = Ladder {
+        let options = Ladder {
             width: 140,
             lines: LADDER_LINES,
             only_causes: false,
             paint: Paint::Plain,
         };
-        let text = ladder(&until_here, &wish);
+        let text = ladder(&until_here, &options);
         let value = json!({"ladder": text.lines().collect::<Vec<_>>()});
         Ok(answer(text.trim_end().to_owned(), value))
     }

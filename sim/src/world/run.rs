@@ -1,4 +1,4 @@
-//! The doors of the crate.
+//! The functions that start a run.
 
 use crate::faults::nemesis::Nemesis;
 use crate::oracles::broken::Broken;

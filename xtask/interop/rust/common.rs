@@ -61,11 +61,11 @@ fn told(error: tokio::task::JoinError) -> String {
 }
 
 /// Asks the one who runs this program for something.
-pub fn ask(wish: &str) -> String {
-    println!("ask {wish}");
+pub fn ask(request: &str) -> String {
+    println!("ask {request}");
     let mut answer = String::new();
     stdin().lock().read_line(&mut answer).expect("an answer");
-    assert!(!answer.starts_with("cannot"), "{wish}: {answer}");
+    assert!(!answer.starts_with("cannot"), "{request}: {answer}");
     answer.trim().to_owned()
 }
 

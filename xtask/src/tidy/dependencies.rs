@@ -182,10 +182,10 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
             }
         }
     }
-    let chores = ["load", "workbench", "xtask"];
+    let tools = ["load", "workbench", "xtask"];
     for name in members
         .iter()
-        .filter(|name| !chores.contains(&name.as_str()))
+        .filter(|name| !tools.contains(&name.as_str()))
     {
         let forbidden = ["sim", "load", "workbench", "xtask"];
         for dependency in direct(name)?

@@ -1,8 +1,8 @@
-//! Chores that drive real servers or hunt mutants. `cargo xtask <command>` builds and runs this.
-#![expect(clippy::print_stdout, reason = "a chore's output is its product")]
+//! Development tasks that drive real servers or search for mutants. `cargo xtask <command>` builds and runs this.
+#![expect(clippy::print_stdout, reason = "these commands print their results")]
 #![allow(
     clippy::disallowed_methods,
-    reason = "chores drive real processes: they read the clock and wait for it"
+    reason = "these commands drive real processes: they read the clock and wait for it"
 )]
 
 mod apache;

@@ -21,7 +21,7 @@ const UNCOUNTED: i32 = -1;
 
 impl Observer {
     /// The server accepted: only a leader does.
-    pub(super) fn greet(&mut self, now: Instant) {
+    pub(super) fn send_handshake(&mut self, now: Instant) {
         if !matches!(self.stage, Stage::Dialling) {
             return;
         }
@@ -30,7 +30,7 @@ impl Observer {
         writer.long(self.settings.id);
         writer.int(VERSION);
         writer.long(0);
-        self.stage = Stage::Greeting;
+        self.stage = Stage::Handshake;
         self.until = now + self.settings.begin_within;
         self.send(&Packet::new(Kind::ObserverInfo, Zxid::ZERO, Some(&data)));
     }
@@ -74,7 +74,7 @@ impl Observer {
     fn on_packet(&mut self, packet: &Packet<'_>) -> Result<(), Fault> {
         let data = packet.data.unwrap_or_default();
         match (packet.kind, &self.stage) {
-            (Kind::LeaderInfo, Stage::Greeting) => self.on_leader_info(data),
+            (Kind::LeaderInfo, Stage::Handshake) => self.on_leader_info(data),
             (Kind::Diff, Stage::Planned) => {
                 self.begin_without_snapshot();
                 Ok(())

@@ -5,7 +5,7 @@ use super::proving::SASL_XID;
 use crate::api::{End, Loss, Output, Ticket, WatchedEvent};
 use crate::flight::{Effect, InFlight, Portion, Purpose};
 use crate::replay::Event;
-use crate::watches::{Fired, Table, Wish};
+use crate::watches::{Fired, Registration, Table};
 use crate::{ClientError, Response, replies};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -95,12 +95,12 @@ impl Client {
                 .map_or(ClientError::UnknownCode(err), ClientError::Server)),
         };
         let removed = match effect {
-            Effect::Watch(wish) if result.is_ok() => {
-                let mut wish = wish.clone();
+            Effect::Watch(registration) if result.is_ok() => {
+                let mut registration = registration.clone();
                 if missing {
-                    wish.table = Table::Exist;
+                    registration.table = Table::Exist;
                 }
-                self.set_watch(now, wish);
+                self.set_watch(now, registration);
                 Vec::new()
             }
             Effect::Unwatch { kind, path } if result.is_ok() => self.watches.remove(*kind, path),
@@ -124,9 +124,9 @@ impl Client {
     }
 
     /// Sets a watch whose request was answered, unless its listener went away in the meantime.
-    pub(super) fn set_watch(&mut self, now: Instant, wish: Wish) {
-        let (table, path) = (wish.table, wish.path.clone());
-        self.watches.add(wish);
+    pub(super) fn set_watch(&mut self, now: Instant, registration: Registration) {
+        let (table, path) = (registration.table, registration.path.clone());
+        self.watches.add(registration);
         self.unwatch_if_idle(now, table, &path);
     }
 

@@ -17,39 +17,39 @@ use znode_tree::{Pending, Requester, Tree, TreeConfig};
 const EPOCH: Epoch = Epoch(5);
 
 /// The server, and the leader that it follows.
-struct Guest {
+struct Migrating {
     server: Standalone,
     tree: Tree,
     last: Zxid,
 }
 
-impl Guest {
-    fn start() -> Guest {
-        Guest::start_at(Some(b""))
+impl Migrating {
+    fn start() -> Migrating {
+        Migrating::start_at(Some(b""))
     }
 
     /// With a leader that states these members; release 3.4 states none.
-    fn start_at(members: Option<&[u8]>) -> Guest {
+    fn start_at(members: Option<&[u8]>) -> Migrating {
         let mut settings = Settings::from(config());
         settings.migrate_from = vec![("old".into(), 2888)];
         let server = Standalone::start_on(MemoryDisk::default(), settings);
         let epoch = Zxid::marker(EPOCH);
-        let mut guest = Guest {
+        let mut migrating = Migrating {
             server,
             tree: Tree::new(TreeConfig::new([1, 2])),
             last: epoch,
         };
-        let link = guest.server.dialled.expect("it dials the leader");
-        guest.server.input(Input::PeerConnected { link });
+        let link = migrating.server.dialled.expect("it dials the leader");
+        migrating.server.input(Input::PeerConnected { link });
         let version = 0x1_0000_i32.to_be_bytes();
-        guest.tell(&[
+        migrating.tell(&[
             Packet::new(Kind::LeaderInfo, epoch, Some(&version)),
             Packet::new(Kind::Diff, Zxid::ZERO, None),
             Packet::new(Kind::NewLeader, epoch, members),
             Packet::new(Kind::UpToDate, epoch, None),
         ]);
-        guest.run();
-        guest
+        migrating.run();
+        migrating
     }
 
     fn tell(&mut self, packets: &[Packet<'_>]) {
@@ -126,10 +126,10 @@ impl Guest {
 
 #[test]
 fn the_event_of_a_write_comes_before_its_answer_and_the_next_watch() {
-    let mut guest = Guest::start();
-    let mut client = guest.connect();
-    guest.ask(&mut client, &[create("/a", b"", 0), get("/a", true)]);
-    let heard = guest.ask(&mut client, &[set("/a", b"x", -1), get("/a", true)]);
+    let mut migrating = Migrating::start();
+    let mut client = migrating.connect();
+    migrating.ask(&mut client, &[create("/a", b"", 0), get("/a", true)]);
+    let heard = migrating.ask(&mut client, &[set("/a", b"x", -1), get("/a", true)]);
     assert_eq!(heard.len(), 3);
     assert_eq!(event_of(&heard[0]), "NodeDataChanged /a");
     assert_eq!((heard[1].err(), heard[2].err()), (0, 0));
@@ -137,24 +137,24 @@ fn the_event_of_a_write_comes_before_its_answer_and_the_next_watch() {
 
 #[test]
 fn what_apache_refuses_is_not_announced() {
-    let mut guest = Guest::start();
-    let mut client = guest.connect();
+    let mut migrating = Migrating::start();
+    let mut client = migrating.connect();
     for path in [
         "/keeper/feature_flags",
         "/keeper/api_version",
         "/keeper/max_request_size",
     ] {
-        let heard = guest.ask(&mut client, &[get(path, false)]);
+        let heard = migrating.ask(&mut client, &[get(path, false)]);
         assert_eq!(heard[0].err(), -101, "{path}");
     }
-    let heard = guest.ask(&mut client, &[get("/vivarium/features", false)]);
+    let heard = migrating.ask(&mut client, &[get("/vivarium/features", false)]);
     assert_eq!(heard[0].err(), 0, "reads are answered here");
 }
 
 #[test]
 fn a_leader_of_release_3_4_is_asked_for_what_it_knows() {
-    let mut guest = Guest::start_at(None);
-    let mut client = guest.connect();
+    let mut migrating = Migrating::start_at(None);
+    let mut client = migrating.connect();
     let created = |call, path: &'static str, flags| {
         Request::Write(Op::Create(CreateOp {
             call,
@@ -170,28 +170,28 @@ fn a_leader_of_release_3_4_is_asked_for_what_it_knows() {
         created(CreateCall::Container, "/b", 4),
         get("/a", false),
     ];
-    let heard = guest.ask(&mut client, &requests);
+    let heard = migrating.ask(&mut client, &requests);
     let codes: Vec<i32> = heard.iter().map(Heard::err).collect();
     assert_eq!(codes, [0, ErrorCode::Unimplemented.code(), 0]);
 }
 
 #[test]
 fn what_no_leader_can_read_is_not_forwarded() {
-    let mut guest = Guest::start();
-    let conn = guest.connect().conn;
+    let mut migrating = Migrating::start();
+    let conn = migrating.connect().conn;
     // The access list is missing, but for its length.
     let record = [text("/a"), text(""), int(1)];
     let bytes = &frame(1, OpCode::Create.code(), &record)[..];
-    guest.server.input(Input::ClientBytes { conn, bytes });
-    guest.run();
-    let sent = guest.server.sent.remove(&conn).expect("an answer");
+    migrating.server.input(Input::ClientBytes { conn, bytes });
+    migrating.run();
+    let sent = migrating.server.sent.remove(&conn).expect("an answer");
     assert_eq!(replies(&sent)[0].err, ErrorCode::MarshallingError.code());
 }
 
 #[test]
 fn the_old_leader_hears_the_timeout_that_a_client_was_granted_last() {
-    let mut guest = Guest::start();
-    let client = guest.connect();
+    let mut migrating = Migrating::start();
+    let client = migrating.connect();
     let mut bytes = Vec::new();
     ConnectRequest {
         last_zxid_seen: Zxid::ZERO,
@@ -201,19 +201,19 @@ fn the_old_leader_hears_the_timeout_that_a_client_was_granted_last() {
         read_only: Some(false),
     }
     .encode(&mut bytes);
-    let conn = guest.server.connect_raw();
+    let conn = migrating.server.connect_raw();
     let bytes = &bytes[..];
-    guest.server.input(Input::ClientBytes { conn, bytes });
-    guest.run();
+    migrating.server.input(Input::ClientBytes { conn, bytes });
+    migrating.run();
     let session = client.session.0.to_be_bytes();
     let valid = [&session[..], &[1]].concat();
-    guest.tell(&[Packet::new(Kind::Revalidate, Zxid(u64::MAX), Some(&valid))]);
-    guest.run();
-    guest.server.pass(Duration::from_secs(2));
-    guest.server.to_peers.clear();
-    let ping = Packet::new(Kind::Ping, guest.last, None);
-    guest.tell(&[ping]);
-    let sent = std::mem::take(&mut guest.server.to_peers);
+    migrating.tell(&[Packet::new(Kind::Revalidate, Zxid(u64::MAX), Some(&valid))]);
+    migrating.run();
+    migrating.server.pass(Duration::from_secs(2));
+    migrating.server.to_peers.clear();
+    let ping = Packet::new(Kind::Ping, migrating.last, None);
+    migrating.tell(&[ping]);
+    let sent = std::mem::take(&mut migrating.server.to_peers);
     let answer = Packet::read(&mut &sent[..]).expect("a learner sends packets");
     let expected = [&session[..], &20_000_i32.to_be_bytes()].concat();
     assert_eq!(answer.expect("it is whole").data, Some(&expected[..]));
@@ -242,47 +242,47 @@ fn created(zxid: u64, time: i64, path: &str) -> Vec<u8> {
 
 #[test]
 fn later_writes_at_the_old_ensemble_count_before_the_new_one_serves() {
-    let mut guest = Guest::start();
-    let first = guest.last.0 + 1;
+    let mut migrating = Migrating::start();
+    let first = migrating.last.0 + 1;
     let (mark, late) = (
         created(first, 0, CUTOVER_ZNODE),
         created(first + 1, 60_000, "/late"),
     );
     // Both come before the disk has the data.
-    guest.tell(&[
+    migrating.tell(&[
         Packet::new(Kind::Inform, Zxid(first), Some(&mark)),
         Packet::new(Kind::Inform, Zxid(first + 1), Some(&late)),
     ]);
-    guest.server.run();
-    let shown = guest.server.replica.migration();
+    migrating.server.run();
+    let shown = migrating.server.replica.migration();
     assert_eq!(shown.as_deref(), Some("over, 1 writes left behind"));
 }
 
 #[test]
 fn a_mark_that_the_old_ensemble_may_still_lose_ends_nothing() {
-    let mut guest = Guest::start();
-    let link = guest.server.dialled.expect("it dialled the leader");
-    guest.server.input(Input::PeerClosed { link });
-    guest.server.pass(Duration::from_millis(100));
-    let link = guest.server.dialled.expect("it dials the next leader");
-    guest.server.input(Input::PeerConnected { link });
-    let (epoch, zxid) = (guest.last, Zxid(guest.last.0 + 1));
+    let mut migrating = Migrating::start();
+    let link = migrating.server.dialled.expect("it dialled the leader");
+    migrating.server.input(Input::PeerClosed { link });
+    migrating.server.pass(Duration::from_millis(100));
+    let link = migrating.server.dialled.expect("it dials the next leader");
+    migrating.server.input(Input::PeerConnected { link });
+    let (epoch, zxid) = (migrating.last, Zxid(migrating.last.0 + 1));
     let mark = created(zxid.0, 0, CUTOVER_ZNODE);
     let version = 0x1_0000_i32.to_be_bytes();
-    guest.tell(&[
+    migrating.tell(&[
         Packet::new(Kind::LeaderInfo, epoch, Some(&version)),
         Packet::new(Kind::Diff, zxid, None),
         Packet::new(Kind::Proposal, zxid, Some(&mark)),
         Packet::new(Kind::Commit, zxid, None),
         Packet::new(Kind::NewLeader, epoch, Some(b"")),
     ]);
-    guest.server.run();
-    let shown = guest.server.replica.migration();
+    migrating.server.run();
+    let shown = migrating.server.replica.migration();
     assert_eq!(shown.as_deref(), Some("apart"));
     // A quorum has the mark.
-    guest.tell(&[Packet::new(Kind::UpToDate, epoch, None)]);
-    guest.server.run();
-    let shown = guest.server.replica.migration();
+    migrating.tell(&[Packet::new(Kind::UpToDate, epoch, None)]);
+    migrating.server.run();
+    let shown = migrating.server.replica.migration();
     assert_eq!(shown.as_deref(), Some("over, 0 writes left behind"));
 }
 

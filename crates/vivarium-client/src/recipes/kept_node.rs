@@ -18,12 +18,12 @@ use zk_types::{Acl, ErrorCode};
 /// that session has expired.
 pub struct KeptNode {
     path: String,
-    wish: watch::Sender<Wish>,
+    desired: watch::Sender<Desired>,
     seat: watch::Receiver<Seat>,
 }
 
 #[derive(Clone)]
-struct Wish {
+struct Desired {
     data: Vec<u8>,
     is_kept: bool,
 }
@@ -40,7 +40,7 @@ impl KeptNode {
         data: &[u8],
         acl: &[Acl],
     ) -> Result<KeptNode, Error> {
-        let (wish, wishes) = watch::channel(Wish {
+        let (desired, updates) = watch::channel(Desired {
             data: data.to_vec(),
             is_kept: true,
         });
@@ -49,14 +49,14 @@ impl KeptNode {
             client: client.clone(),
             path: path.to_owned(),
             acl: acl.to_vec(),
-            wishes,
+            updates,
             seats,
             accepted: None,
         };
         client.runtime().spawn(keeper.run());
         let mut node = KeptNode {
             path: path.to_owned(),
-            wish,
+            desired,
             seat,
         };
         match node.wait_for(Seat::Present).await {
@@ -67,7 +67,8 @@ impl KeptNode {
 
     /// Replaces the data of the node. Data that the servers refuse, such as more than a request may have, change nothing.
     pub fn set_data(&self, data: &[u8]) {
-        self.wish.send_modify(|wish| wish.data = data.to_vec());
+        self.desired
+            .send_modify(|desired| desired.data = data.to_vec());
     }
 
     /// Whether the node is there, as far as this program knows.
@@ -77,7 +78,7 @@ impl KeptNode {
 
     /// Deletes the node, and waits until other clients can see the deletion.
     pub async fn delete(mut self) {
-        self.wish.send_modify(|wish| wish.is_kept = false);
+        self.desired.send_modify(|desired| desired.is_kept = false);
         // Without a session the node is gone as well.
         let _ = self.wait_for(Seat::Left).await;
     }
@@ -107,7 +108,7 @@ struct Keeper {
     client: Client,
     path: String,
     acl: Vec<Acl>,
-    wishes: watch::Receiver<Wish>,
+    updates: watch::Receiver<Desired>,
     seats: watch::Sender<Seat>,
     /// The data that the node had in the session before.
     accepted: Option<Vec<u8>>,
@@ -125,14 +126,14 @@ impl Keeper {
         // Before this the session has no node to delete, so whoever does not want the node any more waits for no server.
         let reached = tokio::select! {
             biased;
-            () = unwanted(&mut self.wishes) => return self.tell(Seat::Left),
+            () = unwanted(&mut self.updates) => return self.tell(Seat::Left),
             reached = reach_ensemble(&self.client) => reached,
         };
         if let Err(error) = reached {
             return self.tell(Seat::Failed(error));
         }
         let session = self.client.session().id;
-        let Wish { data, is_kept } = self.wishes.borrow_and_update().clone();
+        let Desired { data, is_kept } = self.updates.borrow_and_update().clone();
         if !is_kept {
             return self.tell(Seat::Left);
         }
@@ -157,15 +158,15 @@ impl Keeper {
                         return known;
                     }
                 }
-                changed = self.wishes.changed() => {
-                    let wish = self.wishes.borrow_and_update().clone();
-                    if changed.is_err() || !wish.is_kept {
+                changed = self.updates.changed() => {
+                    let desired = self.updates.borrow_and_update().clone();
+                    if changed.is_err() || !desired.is_kept {
                         play.touch(Presence::leave);
                         let over = |presence: &Presence| presence.is_over().then(|| presence.seat());
                         let seat = play.until(over).await;
                         return self.tell(seat.unwrap_or(Seat::Left));
                     }
-                    play.touch(|presence| presence.set_data(wish.data));
+                    play.touch(|presence| presence.set_data(desired.data));
                 }
             }
         }
@@ -202,9 +203,9 @@ fn ended_with_session(seat: Seat) -> bool {
 }
 
 /// Comes back once the node is deleted or dropped.
-async fn unwanted(wishes: &mut watch::Receiver<Wish>) {
-    // A dropped node changes its wish no more.
-    let _ = wishes.wait_for(|wish| !wish.is_kept).await;
+async fn unwanted(updates: &mut watch::Receiver<Desired>) {
+    // The desired state of a dropped node no longer changes.
+    let _ = updates.wait_for(|desired| !desired.is_kept).await;
 }
 
 /// How soon a server without a quorum is asked again.
@@ -242,7 +243,7 @@ mod tests {
         let ensemble = Ensemble::start_blocking(1).unwrap();
         let zk = BlockingClient::open(&ensemble.connect_string(), ConnectSettings::default());
         let zk = zk.unwrap();
-        let (_wish, wishes) = watch::channel(Wish {
+        let (_desired, updates) = watch::channel(Desired {
             data: Vec::new(),
             is_kept: true,
         });
@@ -255,7 +256,7 @@ mod tests {
             client: zk.clone(),
             path: "/here".to_owned(),
             acl: Acl::open().to_vec(),
-            wishes,
+            updates,
             seats,
             accepted: None,
         };

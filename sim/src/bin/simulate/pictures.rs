@@ -115,7 +115,7 @@ pub(crate) fn keep_in(chronicle: &Chronicle, folder: &Path) -> io::Result<Vec<Pa
 }
 
 fn climb(chronicle: &Chronicle, width: usize, is_terminal: bool) -> String {
-    let wish = Ladder {
+    let layout = Ladder {
         width,
         lines: LADDER_LINES,
         only_causes: false,
@@ -125,7 +125,7 @@ fn climb(chronicle: &Chronicle, width: usize, is_terminal: bool) -> String {
             Paint::Plain
         },
     };
-    ladder(chronicle, &wish)
+    ladder(chronicle, &layout)
 }
 
 fn print_until(chronicle: &Chronicle, event: EventId) {

@@ -1,4 +1,4 @@
-//! An impostor that greets as a server of the ensemble, and then breaks the protocol.
+//! An impostor that poses as a server of the ensemble, and then breaks the protocol.
 //!
 //! The impostor makes only claims that a server can refute, or can believe without harm. An impostor that acknowledged
 //! records without storing them would be a Byzantine member, and the protocol does not tolerate Byzantine members. Nor
@@ -9,7 +9,7 @@ use sim_core::internal::{Port, Rng};
 /// Above any epoch.
 const EPOCH_NONE: u64 = 0x7fff_ffff;
 const FOLLOWER_INFO: u64 = 0;
-/// Messages by number, with their fields. None of the messages may follow a greeting or FOLLOWERINFO.
+/// Messages by number, with their fields. None of the messages may follow a handshake or FOLLOWERINFO.
 const MISPLACED: [&[u64]; 15] = [
     &[1, 1],
     // A base above the sender's last record.
@@ -29,7 +29,7 @@ const MISPLACED: [&[u64]; 15] = [
     &[17, 1],
 ];
 
-/// Says a greeting in the name of another server than `to`, and something that is out of place.
+/// Sends a handshake in the name of another server than `to`, and something that is out of place.
 pub(super) fn speech(
     dice: &mut Rng,
     port: Port,
@@ -60,11 +60,11 @@ pub(super) fn speech(
 pub(super) fn handshake(dice: &mut Rng, port: Port, (to, servers): (usize, usize)) -> Vec<u8> {
     let who = (to + 1 + dice.index(servers.max(2) - 1)) % servers.max(2) + 1;
     let mut bytes = Vec::new();
-    push_frame(&mut bytes, &greeting(port, who, to + 1));
+    push_frame(&mut bytes, &forged_handshake(port, who, to + 1));
     bytes
 }
 
-fn greeting(port: Port, who: usize, to: usize) -> Vec<u8> {
+fn forged_handshake(port: Port, who: usize, to: usize) -> Vec<u8> {
     let id = |server: usize| u64::try_from(server).expect("few servers").to_be_bytes();
     let mut payload = vec![1];
     payload.extend_from_slice(b"VIVP");

@@ -35,17 +35,17 @@ const CELL_MIN: usize = 4;
 const CELL_MAX: usize = 8;
 
 /// Draws a ladder.
-pub fn ladder(chronicle: &Chronicle, wish: &Ladder) -> String {
+pub fn ladder(chronicle: &Chronicle, options: &Ladder) -> String {
     let cone = chronicle.violation_cone();
-    let rungs = rungs(chronicle, &cone, wish);
+    let rungs = rungs(chronicle, &cone, options);
     let servers: Vec<LaneId> = (0u16..)
         .zip(&chronicle.lanes)
         .filter(|(_, lane)| lane.kind == LaneKind::Server)
         .map(|(number, _)| number)
         .collect();
-    let cell = cell_width(wish.width, servers.len());
+    let cell = cell_width(options.width, servers.len());
     let mut text = String::new();
-    write_head(&mut text, chronicle, &servers, cell, wish);
+    write_head(&mut text, chronicle, &servers, cell, options);
     let mut glyphs = vec![Glyph::Down; servers.len()];
     let mut from = chronicle.first;
     for id in rungs {
@@ -64,18 +64,18 @@ pub fn ladder(chronicle: &Chronicle, wish: &Ladder) -> String {
             write!(line, " {}", fitted(mark, cell)).expect("a string takes all");
         }
         let told = told(chronicle, id, event);
-        let room = wish.width.saturating_sub(line.chars().count() + 2);
+        let room = options.width.saturating_sub(line.chars().count() + 2);
         write!(line, "  {}", shortened(&told, room.max(24))).expect("a string takes all");
-        text.push_str(&painted(line.trim_end(), event, is_cause, wish.paint));
+        text.push_str(&painted(line.trim_end(), event, is_cause, options.paint));
         text.push('\n');
     }
     text
 }
 
-fn rungs(chronicle: &Chronicle, cone: &BTreeSet<EventId>, wish: &Ladder) -> Vec<EventId> {
+fn rungs(chronicle: &Chronicle, cone: &BTreeSet<EventId>, options: &Ladder) -> Vec<EventId> {
     let is_rung = |(id, event): &(EventId, &Happening)| {
         let is_cause = cone.contains(id);
-        if wish.only_causes {
+        if options.only_causes {
             return is_cause && !event.is_heartbeat() && event.kind != Kind::Disk;
         }
         let of_server = chronicle.lanes[usize::from(event.lane)].kind != LaneKind::Client;
@@ -86,7 +86,7 @@ fn rungs(chronicle: &Chronicle, cone: &BTreeSet<EventId>, wish: &Ladder) -> Vec<
         .numbered()
         .rev()
         .filter(is_rung)
-        .take(wish.lines)
+        .take(options.lines)
         .map(|(id, _)| id)
         .collect();
     rungs.reverse();
@@ -105,14 +105,14 @@ fn write_head(
     chronicle: &Chronicle,
     servers: &[LaneId],
     cell: usize,
-    wish: &Ladder,
+    options: &Ladder,
 ) {
     let mut head = " ".repeat(GUTTER - 1);
     for server in servers {
         write!(head, " {}", fitted(chronicle.name(*server), cell)).expect("a string takes all");
     }
     head.push_str("  what, and what the server is then");
-    text.push_str(&shortened(&head, wish.width));
+    text.push_str(&shortened(&head, options.width));
     text.push('\n');
 }
 
@@ -249,14 +249,14 @@ mod tests {
 
     #[test]
     fn a_ladder_has_a_column_for_each_server_and_keeps_to_its_width_without_colours() {
-        let wish = Ladder {
+        let options = Ladder {
             width: 100,
             lines: 50,
             only_causes: false,
             paint: Paint::Plain,
         };
         let chronicle = chronicle();
-        let ladder = ladder(&chronicle, &wish);
+        let ladder = ladder(&chronicle, &options);
         let head = ladder.lines().next().expect("it has a head");
         for lane in chronicle
             .lanes

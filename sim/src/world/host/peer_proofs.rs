@@ -6,7 +6,7 @@ use replica::auth::{Password, PeerAuthRules};
 use replica::{PeerKerberosAnswer, PeerKerberosToken};
 use serde::{Deserialize, Serialize};
 
-/// The proof that a dialling server gives before its greeting.
+/// The proof that a dialling server gives before its handshake.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum PeerProofs {

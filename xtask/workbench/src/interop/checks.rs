@@ -40,8 +40,8 @@ pub(super) fn run_translated(
     report: &mut Report,
     translate: fn(&str) -> Option<String>,
 ) -> Result<()> {
-    let mut grant = |wish: &str| match &mut servers {
-        Some(servers) => grant(wish, servers),
+    let mut grant = |request: &str| match &mut servers {
+        Some(servers) => grant(request, servers),
         None => bail!("nobody here kills servers"),
     };
     run_with(command, &mut grant, report, translate)
@@ -50,7 +50,7 @@ pub(super) fn run_translated(
 /// Answers what a program asks for.
 pub(super) type Grants<'g> = dyn FnMut(&str) -> Result<String> + 'g;
 
-/// As [`run_translated`], with somebody else who grants wishes.
+/// As [`run_translated`], with another handler for the script's requests.
 pub(super) fn run_with(
     command: &mut Command,
     grant: &mut Grants<'_>,
@@ -94,8 +94,9 @@ fn converse(
     loop {
         match lines.recv_timeout(SILENCE_MAX) {
             Ok(line) => {
-                if let Some(wish) = line.strip_prefix("ask ") {
-                    let answer = grant(wish).unwrap_or_else(|error| format!("cannot: {error:#}"));
+                if let Some(request) = line.strip_prefix("ask ") {
+                    let answer =
+                        grant(request).unwrap_or_else(|error| format!("cannot: {error:#}"));
                     writeln!(stdin, "{answer}")?;
                     stdin.flush()?;
                 } else if translate(&line).is_some_and(|line| report.take(&line)) {
@@ -145,8 +146,8 @@ fn listen(child: &mut Child) -> Receiver<String> {
     lines
 }
 
-fn grant(wish: &str, servers: &mut Ensemble) -> Result<String> {
-    let (verb, address) = wish.split_once(' ').unwrap_or((wish, ""));
+fn grant(request: &str, servers: &mut Ensemble) -> Result<String> {
+    let (verb, address) = request.split_once(' ').unwrap_or((request, ""));
     let find = |servers: &Ensemble| {
         let all = servers.clients();
         let found = all.iter().position(|client| client.to_string() == address);

@@ -187,11 +187,11 @@ fn check(
     for (name, words) in others {
         command.args([name, &**words]);
     }
-    let mut grant = |wish: &str| match wish {
+    let mut grant = |request: &str| match request {
         "fault" => Ok(sides.fault.map_or("none".to_owned(), |fault| fault.when())),
         "strike" => sides.strike().map(|()| "done".to_owned()),
         "relent" => sides.relent().map(|()| "done".to_owned()),
-        _ => bail!("nobody can {wish}"),
+        _ => bail!("nobody can {request}"),
     };
     checks::run_with(&mut command, &mut grant, report, |line| {
         Some(line.to_owned())
