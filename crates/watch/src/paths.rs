@@ -124,7 +124,7 @@ impl<W: Copy + Ord> Paths<W> {
             .remove();
         self.free.push(id);
         self.len -= 1;
-        // A client that sets and fires one watch after the other should not make the parts anew each time.
+        // A small table keeps its memory, or every single watch would allocate the index again.
         if self.len == 0 && self.free.len() > PARTS {
             *self = Paths::new(self.key);
         }

@@ -21,7 +21,7 @@ pub(super) fn check_clippy(findings: &mut Findings) -> Result<()> {
         "--deny",
         "warnings",
     ];
-    // In CI it runs beside the tests, and should use the processor time that they leave.
+    // In CI it runs beside the tests, and should use the CPU time that they leave.
     let mut command = cargo();
     if exists("nice") {
         command = program("nice");
