@@ -54,7 +54,10 @@ pub(crate) fn seal(origin: Origin, header: &TxnHeader, txn: &Txn, scratch: &mut 
     writer.long(origin.tag.0.cast_signed());
     encode_txn(header, txn, scratch);
     let payload = Bytes::from(scratch.as_slice());
-    scratch.shrink_to(SCRATCH_BYTES);
+    if scratch.capacity() > SCRATCH_BYTES {
+        // Shrinking would copy it, and so would growing again.
+        *scratch = Vec::new();
+    }
     payload
 }
 

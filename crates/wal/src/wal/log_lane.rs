@@ -176,7 +176,10 @@ impl Wal {
         let segment = *self.segments.live.back().expect("there is room in it");
         let seed = Seed::new(self.storage_id, segment.named.generation);
         let mut bytes = core::mem::take(&mut self.buffer);
-        bytes.reserve(batch.bytes);
+        if bytes.capacity() < batch.bytes {
+            // Growing would copy the old contents.
+            bytes = Vec::with_capacity(batch.bytes);
+        }
         // Drops each record while its payload is in the cache.
         for (_, record) in batch.records.drain(..) {
             let at = bytes.len();
