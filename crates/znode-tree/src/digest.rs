@@ -25,23 +25,22 @@ impl Digest {
     /// Counts a node as it is now; the nodes below `/zookeeper` count for nothing.
     ///
     /// Source: `operations.md` §5.4.
-    pub(crate) fn add(&mut self, path: &str, index: NodeIndex, node: &Node) {
-        if path.starts_with("/zookeeper/") {
-            return self.keep(index, 0);
+    pub(crate) fn add(&mut self, path: &[u8], index: NodeIndex, node: &Node) {
+        if path.starts_with(b"/zookeeper/") {
+            return;
         }
-        let path = if path == "/" { "" } else { path };
+        let path = if path == b"/" { &[] } else { path };
         let data = node.data.as_deref().unwrap_or_default();
         if path.len() + data.len() > COPIED_BYTES_MAX {
             let mut fixed = [0; FIXED_BYTES];
             lay_out_fixed(node, &mut fixed);
             let mut hasher = Hasher::new();
-            for part in [path.as_bytes(), data, &fixed] {
+            for part in [path, data, &fixed] {
                 hasher.update(part);
             }
             return self.keep(index, hasher.finalize());
         }
-        self.keep(index, 0);
-        self.layouts.extend_from_slice(path.as_bytes());
+        self.layouts.extend_from_slice(path);
         self.layouts.extend_from_slice(data);
         let start = self.layouts.len();
         self.layouts.extend_from_slice(&[0; FIXED_BYTES]);
@@ -55,7 +54,10 @@ impl Digest {
     /// Counts a node no more that was counted.
     pub(crate) fn take_away(&mut self, index: NodeIndex) {
         let (chunk, offset) = place(index);
-        let sum = mem::take(&mut self.sums[chunk][offset]);
+        let sum = self
+            .sums
+            .get_mut(chunk)
+            .map_or(0, |sums| mem::take(&mut sums[offset]));
         self.summed = self.summed.wrapping_sub(sum.into());
         if sum == 0 {
             let mut waiting = self.waiting.iter_mut().rev();
@@ -70,7 +72,8 @@ impl Digest {
         sums.fold(self.summed, u64::wrapping_add)
     }
 
-    /// Notes a new node.
+    /// Adds the hash of a node that has none.
+    #[inline]
     fn keep(&mut self, index: NodeIndex, sum: u32) {
         let (chunk, offset) = place(index);
         if chunk >= self.sums.len() {
@@ -197,7 +200,7 @@ mod tests {
             if turn % 3 != 0 {
                 let length = [0, 1, 100, COPIED_BYTES_MAX - 2, COPIED_BYTES_MAX - 1][turn % 5];
                 let node = node(&alloc::vec![9; length], i32::try_from(turn).expect("a few"));
-                digest.add("/a", index, &node);
+                digest.add(b"/a", index, &node);
                 counted.insert(index, sum_of("/a", &node));
             }
             assert_eq!(digest.value(), counted.values().sum(), "turn {turn}");
@@ -207,10 +210,10 @@ mod tests {
     #[test]
     fn the_root_has_no_path_there_and_what_is_below_zookeeper_counts_for_nothing() {
         let mut digest = Digest::default();
-        digest.add("/zookeeper/quota", 0, &node(b"x", 0));
+        digest.add(b"/zookeeper/quota", 0, &node(b"x", 0));
         assert_eq!(digest.value(), 0);
         digest.take_away(0);
-        digest.add("/", 0, &node(b"x", 0));
+        digest.add(b"/", 0, &node(b"x", 0));
         assert_eq!(digest.value(), sum_of("", &node(b"x", 0)));
     }
 }

@@ -6,34 +6,30 @@
 use crate::Tree;
 use crate::node::{NO_NODE, Node, NodeIndex};
 use alloc::vec::Vec;
+use core::mem;
 use zk_types::NodeKind;
 
 impl Tree {
     /// Adds a node at `path`, whose parent it names; the parent's own fields stay, but for the
     /// list of children. The caller has set the node's hash and counted the reference to the access list.
-    pub(crate) fn attach(&mut self, path: &str, node: Node) -> NodeIndex {
-        let parent = node.parent;
-        let index = self.nodes.insert(node);
+    pub(crate) fn attach(&mut self, path: &str, mut node: Node) -> NodeIndex {
+        let (index, parent) = (self.nodes.next_index(), node.parent);
         self.note_created(index);
         if parent != NO_NODE {
             self.preserve(parent);
             self.reapable.leave(parent, &self.nodes[parent]);
-            self.link(parent, index);
-            self.reapable.enter(parent, &self.nodes[parent]);
+            self.link_new(index, &mut node);
         }
-        self.enter(path, index);
+        self.index.insert(node.path_hash, index);
+        self.nodes.insert(node);
+        self.count(path.as_bytes(), index);
+        self.list_by_kind(index);
         index
     }
 
-    /// Enters a node that has its place, links and hash into the index and all figures.
-    pub(crate) fn enter(&mut self, path: &str, index: NodeIndex) {
-        self.index.insert(self.nodes[index].path_hash, index);
-        self.count(path, index);
-        self.list_by_kind(index);
-    }
-
     /// Counts a node in the digest and the figures.
-    pub(crate) fn count(&mut self, path: &str, index: NodeIndex) {
+    #[inline]
+    pub(crate) fn count(&mut self, path: &[u8], index: NodeIndex) {
         let node = &self.nodes[index];
         self.digest.add(path, index, node);
         self.node_count += 1;
@@ -65,7 +61,7 @@ impl Tree {
         self.reapable.leave(index, node);
         change(node);
         self.reapable.enter(index, node);
-        self.digest.add(path, index, node);
+        self.digest.add(path.as_bytes(), index, node);
     }
 
     /// Removes a childless node and releases its access list.
@@ -85,7 +81,7 @@ impl Tree {
         let node = self.nodes.remove(index);
         self.digest.take_away(index);
         self.node_count -= 1;
-        self.data_size -= size_of_node(path, &node);
+        self.data_size -= size_of_node(path.as_bytes(), &node);
         self.acls.remove_node(node.acl);
         match node.kind() {
             NodeKind::Persistent | NodeKind::Container | NodeKind::Ttl(_) => {}
@@ -109,8 +105,18 @@ impl Tree {
         self.data_size = self.data_size - to_u64(before) + to_u64(after);
     }
 
-    /// Puts a node at the head of its parent's list.
+    /// Puts a node that is about to be inserted at the head of its parent's list. Returns the previous head.
     #[inline]
+    pub(crate) fn link_new(&mut self, index: NodeIndex, node: &mut Node) -> Option<&Node> {
+        let parent = &mut self.nodes[node.parent];
+        parent.children += 1;
+        node.next_sibling = mem::replace(&mut parent.first_child, index);
+        let next = self.nodes.get_mut(node.next_sibling)?;
+        next.previous_sibling = index;
+        Some(next)
+    }
+
+    /// Puts a node at the head of its parent's list.
     pub(crate) fn link(&mut self, parent: NodeIndex, child: NodeIndex) {
         let first = self.nodes[parent].first_child;
         if first != NO_NODE {
@@ -155,7 +161,7 @@ impl Tree {
     }
 }
 
-fn size_of_node(path: &str, node: &Node) -> u64 {
+fn size_of_node(path: &[u8], node: &Node) -> u64 {
     to_u64(path.len()) + to_u64(node.data_length())
 }
 

@@ -25,8 +25,13 @@ impl Slab {
         self.slots
     }
 
+    /// The index of the next node that is inserted.
+    pub(crate) fn next_index(&self) -> NodeIndex {
+        self.free.last().copied().unwrap_or(self.slots)
+    }
+
     #[inline]
-    pub(crate) fn insert(&mut self, node: Node) -> NodeIndex {
+    pub(crate) fn insert(&mut self, node: Node) {
         let index = self.free.pop().unwrap_or(self.slots);
         assert!(index < NO_NODE, "a tree holds fewer than 2^32 - 1 nodes");
         self.slots = self.slots.max(index + 1);
@@ -46,16 +51,14 @@ impl Slab {
             chunk.push(Some(node));
         }
         self.occupied[number] += 1;
-        index
     }
 
     pub(crate) fn remove(&mut self, index: NodeIndex) -> Node {
-        let node = self
-            .slot_mut(index)
+        let (number, offset) = place(index);
+        let node = self.chunks[number][offset]
             .take()
             .expect("only a live node is removed");
         self.free.push(index);
-        let (number, _) = place(index);
         self.occupied[number] -= 1;
         if self.occupied[number] == 0
             && let Some(older) = self.spare.replace(number)
@@ -73,9 +76,9 @@ impl Slab {
         self.chunks.get(chunk)?.get(offset)?.as_ref()
     }
 
-    fn slot_mut(&mut self, index: NodeIndex) -> &mut Option<Node> {
+    pub(crate) fn get_mut(&mut self, index: NodeIndex) -> Option<&mut Node> {
         let (chunk, offset) = place(index);
-        &mut self.chunks[chunk][offset]
+        self.chunks.get_mut(chunk)?.get_mut(offset)?.as_mut()
     }
 }
 
@@ -90,8 +93,7 @@ impl core::ops::Index<NodeIndex> for Slab {
 
 impl core::ops::IndexMut<NodeIndex> for Slab {
     fn index_mut(&mut self, index: NodeIndex) -> &mut Node {
-        self.slot_mut(index)
-            .as_mut()
+        self.get_mut(index)
             .expect("an index held by the tree is a live node")
     }
 }

@@ -267,12 +267,12 @@ impl Tree {
 
     /// The full path of a node.
     pub(crate) fn path_of(&self, index: NodeIndex) -> String {
-        let mut path = String::new();
-        self.append_path(index, &mut path);
+        let mut path = Vec::new();
+        self.write_path(index, &mut path);
         if path.is_empty() {
-            path.push('/');
+            path.push(b'/');
         }
-        path
+        String::from_utf8(path).expect("names are text")
     }
 
     /// Length of a node's path, 0 for the root.
@@ -285,17 +285,17 @@ impl Tree {
         length
     }
 
-    /// Appends the full path of a node, nothing for the root.
-    pub(crate) fn append_path(&self, index: NodeIndex, path: &mut String) {
-        let mut line = Vec::new();
-        let mut at = index;
+    /// Replaces `path` with the full path of a node, which is empty for the root.
+    pub(crate) fn write_path(&self, mut at: NodeIndex, path: &mut Vec<u8>) {
+        let mut end = self.path_length(at);
+        path.resize(end, 0);
         while at != ROOT {
-            line.push(at);
-            at = self.nodes[at].parent;
-        }
-        for at in line.into_iter().rev() {
-            path.push('/');
-            path.push_str(self.nodes[at].name.as_str());
+            let node = &self.nodes[at];
+            let name = node.name.as_bytes();
+            path[end - name.len()..end].copy_from_slice(name);
+            end -= name.len() + 1;
+            path[end] = b'/';
+            at = node.parent;
         }
     }
 }

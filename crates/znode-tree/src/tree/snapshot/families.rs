@@ -4,13 +4,12 @@
 //! processor's cache.
 
 use super::damage::Damage;
-use super::node_record::NodeRecord;
-use crate::node::{NO_NODE, NodeIndex, ROOT, kind_of_owner};
+use crate::node::{NO_NODE, Node, NodeIndex, ROOT};
 use crate::path_index::PathIndex;
 use crate::tree::Tree;
 use alloc::collections::BTreeSet;
-use alloc::string::String;
 use alloc::vec::Vec;
+use core::mem;
 use zk_types::NodeKind;
 
 /// The parents and children found so far.
@@ -19,6 +18,8 @@ pub(super) struct Families {
     places: Places,
     /// How many children of each node did not come yet.
     missing: Vec<u32>,
+    /// The hash of each node's path. The index is built from these, because the nodes have left the cache by then.
+    hashes: Vec<u32>,
     /// The last requested parent: its place in the snapshot, and its index in the tree.
     latest: Option<(NodeIndex, NodeIndex)>,
     /// Nodes that precede their parents in the snapshot.
@@ -38,45 +39,58 @@ impl Families {
         u64::from(place) >= self.places.next
     }
 
-    /// Takes the node that came to `index`, where its parent is still named by its place in the
-    /// snapshot.
+    /// Adds the node that has this place in the snapshot. Its parent and child count are as the snapshot states them.
     #[inline]
     pub(super) fn push(
         &mut self,
         tree: &mut Tree,
-        index: NodeIndex,
-        record: &NodeRecord<'_>,
+        place: NodeIndex,
+        mut node: Node,
     ) -> Result<(), Damage> {
-        self.places.push(record.index, index);
-        self.missing.push(record.children);
-        match kind_of_owner(record.owner) {
+        let index = tree.nodes.slots();
+        let children = mem::take(&mut node.children);
+        self.places.push(place, index);
+        self.missing.push(children);
+        match node.kind() {
             NodeKind::Persistent => {}
-            NodeKind::Ephemeral(_) if record.children > 0 => return Err(Damage::Children),
+            NodeKind::Ephemeral(_) if children > 0 => return Err(Damage::Children),
             NodeKind::Ephemeral(_) | NodeKind::Container | NodeKind::Ttl(_) => {
                 self.kinds.push(index);
             }
         }
-        if index == ROOT {
-            enter(tree, "/", ROOT);
-        } else if !self.join(tree, index)? {
-            self.orphans.push(index);
-            self.unnamed.insert(index);
-        } else if self.is_unnamed(tree.nodes[index].parent) || tree.nodes[index].parent == index {
-            self.unnamed.insert(index);
+        let path = if index == ROOT {
+            Some(b"/".as_slice())
+        } else if let Some(parent) = self.claim_parent(node.parent, index)? {
+            node.parent = parent;
+            let older = tree.link_new(index, &mut node);
+            if older.is_some_and(|older| older.czxid > node.czxid) {
+                self.disordered.insert(parent);
+            }
+            (!self.is_unnamed(parent)).then(|| self.paths.of(tree, &node))
         } else {
-            self.name(tree, index, record.name);
+            self.orphans.push(index);
+            None
+        };
+        node.path_hash = path.map_or(0, |path| tree.hash_bytes(path));
+        self.hashes.push(node.path_hash);
+        tree.nodes.insert(node);
+        if let Some(path) = path {
+            tree.count(path, index);
+        } else {
+            self.unnamed.insert(index);
         }
         Ok(())
     }
 
     /// Completes the tree once all nodes have come.
     pub(super) fn finish(mut self, tree: &mut Tree) -> Result<(), Damage> {
-        let orphans = core::mem::take(&mut self.orphans);
+        let orphans = mem::take(&mut self.orphans);
         for &index in &orphans {
-            if !self.join(tree, index)? {
-                return Err(Damage::Parent);
-            }
-            self.disordered.insert(tree.nodes[index].parent);
+            let parent = self.claim_parent(tree.nodes[index].parent, tree.nodes.slots())?;
+            let parent = parent.ok_or(Damage::Parent)?;
+            tree.nodes[index].parent = parent;
+            tree.link(parent, index);
+            self.disordered.insert(parent);
         }
         if self.missing.iter().any(|missing| *missing > 0) {
             return Err(Damage::Children);
@@ -103,22 +117,23 @@ impl Families {
             let (one, other) = (&nodes[one], &nodes[other]);
             (one.parent, one.name.as_str()) == (other.parent, other.name.as_str())
         };
-        let hashes = (0..nodes.slots()).map(|index| (nodes[index].path_hash, index));
+        let hashes = self.hashes.into_iter().zip(0..nodes.slots());
         tree.index = PathIndex::of(hashes, is_same).ok_or(Damage::Duplicate)?;
         Ok(())
     }
 
-    /// Turns the parent's place in the snapshot into its place here, and lists the node among its
-    /// children; false when the parent is not there.
+    /// Finds the parent with this place in the snapshot among the first `nodes` nodes, and counts one of its children.
     #[inline]
-    fn join(&mut self, tree: &mut Tree, index: NodeIndex) -> Result<bool, Damage> {
-        let nodes = &mut tree.nodes;
-        let place = nodes[index].parent;
+    fn claim_parent(
+        &mut self,
+        place: NodeIndex,
+        nodes: NodeIndex,
+    ) -> Result<Option<NodeIndex>, Damage> {
         let parent = match self.latest {
             Some((latest, parent)) if latest == place => parent,
             Some(_) | None => {
-                let Some(parent) = self.places.find(place, nodes.slots()) else {
-                    return Ok(false);
+                let Some(parent) = self.places.find(place, nodes) else {
+                    return Ok(None);
                 };
                 self.latest = Some((place, parent));
                 parent
@@ -126,23 +141,11 @@ impl Families {
         };
         let missing = &mut self.missing[to_usize(parent)];
         *missing = missing.checked_sub(1).ok_or(Damage::Children)?;
-        nodes[index].parent = parent;
-        let first = nodes[parent].first_child;
-        if first != NO_NODE && nodes[first].czxid > nodes[index].czxid {
-            self.disordered.insert(parent);
-        }
-        tree.link(parent, index);
-        Ok(true)
+        Ok(Some(parent))
     }
 
     fn is_unnamed(&self, index: NodeIndex) -> bool {
         !self.unnamed.is_empty() && self.unnamed.contains(&index)
-    }
-
-    /// Sets the path of a node below a parent with a known path.
-    fn name(&mut self, tree: &mut Tree, index: NodeIndex, name: &str) {
-        let path = self.paths.below(tree, tree.nodes[index].parent, name);
-        enter(tree, path, index);
     }
 
     /// Sets the paths of an orphan and its descendants.
@@ -150,8 +153,10 @@ impl Families {
         let mut at = top;
         loop {
             self.unnamed.remove(&at);
-            let name = tree.nodes[at].name.clone();
-            self.name(tree, at, name.as_str());
+            let path = self.paths.of(tree, &tree.nodes[at]);
+            let hash = tree.hash_bytes(path);
+            (tree.nodes[at].path_hash, self.hashes[to_usize(at)]) = (hash, hash);
+            tree.count(path, at);
             if tree.nodes[at].first_child != NO_NODE {
                 at = tree.nodes[at].first_child;
                 continue;
@@ -167,31 +172,25 @@ impl Families {
     }
 }
 
-#[inline]
-fn enter(tree: &mut Tree, path: &str, index: NodeIndex) {
-    tree.nodes[index].path_hash = tree.hash(path);
-    tree.count(path, index);
-}
-
 /// Paths of nodes, most of which have the parent of the one before.
 #[derive(Clone, Debug, Default)]
 struct Paths {
     parent: Option<NodeIndex>,
     /// Length of the parent's path, without the slash of the root.
     parent_bytes: usize,
-    path: String,
+    path: Vec<u8>,
 }
 
 impl Paths {
-    fn below(&mut self, tree: &Tree, parent: NodeIndex, name: &str) -> &str {
-        if self.parent != Some(parent) {
-            self.path.clear();
-            tree.append_path(parent, &mut self.path);
-            (self.parent, self.parent_bytes) = (Some(parent), self.path.len());
+    #[inline]
+    fn of(&mut self, tree: &Tree, node: &Node) -> &[u8] {
+        if self.parent != Some(node.parent) {
+            tree.write_path(node.parent, &mut self.path);
+            (self.parent, self.parent_bytes) = (Some(node.parent), self.path.len());
         }
         self.path.truncate(self.parent_bytes);
-        self.path.push('/');
-        self.path.push_str(name);
+        self.path.push(b'/');
+        self.path.extend_from_slice(node.name.as_bytes());
         &self.path
     }
 }

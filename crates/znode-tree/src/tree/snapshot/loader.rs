@@ -205,7 +205,7 @@ impl Loader {
         }
         let acl = *self.acls.get(&record.acl).ok_or(Damage::AclId)?;
         self.tree.acls.retain(acl);
-        let index = self.tree.nodes.insert(Node {
+        let node = Node {
             name: Name::new(record.name),
             data: record.data.map(Bytes::from),
             czxid: record.czxid,
@@ -221,11 +221,11 @@ impl Loader {
             first_child: NO_NODE,
             next_sibling: NO_NODE,
             previous_sibling: NO_NODE,
-            children: 0,
+            children: record.children,
             acl,
             path_hash: 0,
-        });
-        self.families.push(&mut self.tree, index, record)
+        };
+        self.families.push(&mut self.tree, record.index, node)
     }
 
     fn complete(&mut self) -> Result<(), Damage> {
