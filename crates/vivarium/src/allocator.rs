@@ -12,8 +12,9 @@ const PURGE_DELAY: mi_option_t = 15;
 
 /// Call this before any thread is started.
 pub(crate) fn configure() {
-    // With huge pages, an idle server takes twice the memory and is hardly faster. The call fails only on a system
-    // without them.
+    // With huge pages, an idle server takes twice the memory and is hardly faster. The `no_thp` feature stops mimalloc
+    // from asking for them, which it would do before `main`; this is for systems that hand them out unasked. The call
+    // fails only on a system without them.
     #[cfg(target_os = "linux")]
     let _ = nix::sys::prctl::set_thp_disable(true);
 

@@ -286,3 +286,17 @@ fn a_log_for_programs_is_a_json_object_in_each_line() {
     }
     assert!(lines.contains("\"server\":1"), "{lines}");
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_server_asks_for_no_huge_pages() {
+    let home = Home::new();
+    let server = Running::serve(&home.standalone(""));
+    let maps = fs::read_to_string(format!("/proc/{}/smaps", server.pid())).unwrap();
+    let flags = maps
+        .lines()
+        .filter_map(|line| line.strip_prefix("VmFlags:"));
+    let flags: Vec<_> = flags.flat_map(str::split_whitespace).collect();
+    assert!(flags.contains(&"wr"), "{maps}");
+    assert!(!flags.contains(&"hg"), "{maps}");
+}

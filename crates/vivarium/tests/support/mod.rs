@@ -159,6 +159,10 @@ impl Running {
         self.port = self.logged("listens for clients on port ");
     }
 
+    pub(crate) fn pid(&self) -> u32 {
+        self.child.id()
+    }
+
     pub(crate) fn address(&self) -> String {
         format!("127.0.0.1:{}", self.port)
     }
@@ -181,7 +185,7 @@ impl Running {
 
     pub(crate) fn signal(&self, name: &str) {
         // Shells have `kill` built in; some systems lack the program.
-        let command = format!("kill -{name} {}", self.child.id());
+        let command = format!("kill -{name} {}", self.pid());
         let status = Command::new("sh").args(["-c", &command]).status().unwrap();
         assert!(status.success());
     }
