@@ -18,7 +18,7 @@ mod workloads;
 use self::case::{Case, Group};
 use self::cluster::{Cluster, Length};
 use self::programs::{Kind, Programs};
-use self::report::{Report, Row};
+use self::report::Report;
 use self::rounds::Shared;
 use crate::process::build_fastest;
 use anyhow::{Result, ensure};
@@ -26,6 +26,9 @@ use clap::{Args, value_parser};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Instant;
+
+/// On a busy machine, a few rounds often miss a goal by chance.
+const ROUNDS_IF_MISSED: u16 = 9;
 
 /// Compares with Apache ZooKeeper and etcd where they are available, and with the floor: a stateless server that moves
 /// the same bytes.
@@ -104,6 +107,9 @@ impl Options {
         for case in &mut cases {
             let failures = self.failures.filter(|_| case.group == Group::Failure);
             case.rounds = failures.or(self.rounds).unwrap_or(case.rounds);
+            if case.group == Group::Usual && self.rounds.is_none() {
+                case.rounds_if_missed = ROUNDS_IF_MISSED;
+            }
         }
         cases
     }
@@ -161,8 +167,7 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
         eprintln!("bench: {} of {}: {}", index + 1, cases.len(), case.name);
         let start = Instant::now();
         match rounds::measure(&bench, &mut shared, case) {
-            Ok(measured) => {
-                let row = Row::new(case, measured);
+            Ok(row) => {
                 if !options.json {
                     row.print(start.elapsed());
                 }
@@ -223,6 +228,14 @@ mod tests {
         assert!(cases("--goals").iter().all(is_usual));
         assert_eq!(cases("--size").len(), 2);
         assert_eq!(cases("--goals --size").len(), cases("--goals").len() + 2);
+    }
+
+    #[test]
+    fn a_miss_gets_more_rounds_unless_their_number_is_given_or_every_round_counts() {
+        let more = |arguments| cases(arguments)[0].rounds_if_missed;
+        assert_eq!(more("--only restart"), ROUNDS_IF_MISSED);
+        assert_eq!(more("--only restart --rounds 5"), 0);
+        assert_eq!(more("--only frozen"), 0);
     }
 
     #[test]

@@ -16,6 +16,8 @@ pub(super) struct Case {
     /// The kinds of servers that take turns, if they are available.
     pub(super) kinds: Vec<Kind>,
     pub(super) rounds: u16,
+    /// How many rounds there are in all if the first ones miss a goal.
+    pub(super) rounds_if_missed: u16,
     pub(super) goals: &'static [Goal],
     pub(super) method: Method,
 }
@@ -117,6 +119,7 @@ impl Case {
             group: Group::Usual,
             kinds,
             rounds: 3,
+            rounds_if_missed: 0,
             goals: &[],
             method,
         }

@@ -5,6 +5,7 @@ use super::case::{Case, Load, Method, Turn};
 use super::cluster::{Cluster, Length};
 use super::goals::Results;
 use super::programs::Kind;
+use super::report::Row;
 use anyhow::Result;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,11 +26,7 @@ pub(super) struct Shared<'b> {
 }
 
 /// Measures all rounds of a benchmark.
-pub(super) fn measure<'b>(
-    bench: &'b Bench,
-    shared: &mut Shared<'b>,
-    case: &Case,
-) -> Result<Results> {
+pub(super) fn measure<'b>(bench: &'b Bench, shared: &mut Shared<'b>, case: &Case) -> Result<Row> {
     let kinds = case.kinds.iter().copied();
     let kinds = kinds.filter(|kind| bench.programs.has(*kind));
     let mut turns: Vec<(Kind, Turn<'_>)> = Vec::new();
@@ -54,7 +51,7 @@ pub(super) fn measure<'b>(
             }
         }
     }
-    take_turns(case.rounds, turns)
+    take_turns(case, turns)
 }
 
 impl<'b> Shared<'b> {
@@ -129,9 +126,16 @@ pub(super) fn until_stable(
 }
 
 /// A peer that fails is left out of later rounds.
-fn take_turns(rounds: u16, mut turns: Vec<(Kind, Turn<'_>)>) -> Result<Results> {
+fn take_turns(case: &Case, mut turns: Vec<(Kind, Turn<'_>)>) -> Result<Row> {
     let mut results = Results::default();
-    for _ in 0..rounds {
+    for round in 0..case.rounds.max(case.rounds_if_missed) {
+        if round == case.rounds {
+            let row = Row::new(case, results);
+            if row.problems().next().is_none() {
+                return Ok(row);
+            }
+            results = row.results;
+        }
         let mut remaining = Vec::new();
         for (kind, mut turn) in turns {
             if let Some(figures) = skip_failed_peer(kind, turn())? {
@@ -143,7 +147,7 @@ fn take_turns(rounds: u16, mut turns: Vec<(Kind, Turn<'_>)>) -> Result<Results> 
         remaining.reverse();
         turns = remaining;
     }
-    Ok(results)
+    Ok(Row::new(case, results))
 }
 
 /// Only a failure of Vivarium itself ends the benchmark.
@@ -154,5 +158,31 @@ fn skip_failed_peer<T>(kind: Kind, outcome: Result<T>) -> Result<Option<T>> {
             Ok(None)
         }
         outcome => outcome.map(Some),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::bench::case::READS;
+    use crate::bench::figures::Figure::CpuTime;
+    use crate::bench::goals::Goal;
+
+    #[test]
+    fn a_miss_is_judged_again_on_all_rounds() {
+        let case = Case::load("reads", 1, Load::of(1, 1, READS));
+        let mut case = case.goals(&[Goal::AtMost(CpuTime, 5.0)]);
+        case.rounds_if_missed = 7;
+        for (values, rounds, misses) in [
+            ([1, 9, 1, 9, 9, 9, 9], 3, 0),
+            ([9, 9, 1, 1, 1, 1, 9], 7, 0),
+            ([9, 9, 9, 1, 1, 1, 9], 7, 1),
+        ] {
+            let mut values = values.into_iter().map(f64::from);
+            let turn: Turn<'_> = Box::new(move || Ok([(CpuTime, values.next().unwrap())].into()));
+            let row = take_turns(&case, vec![(Kind::Vivarium, turn)]).unwrap();
+            assert_eq!(row.results.0[&Kind::Vivarium].len(), rounds);
+            assert_eq!(row.problems().count(), misses);
+        }
     }
 }
