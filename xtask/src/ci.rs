@@ -1,12 +1,13 @@
 //! The checks of continuous integration, and the long searches of `--long`.
 
-use crate::{read_options, test, tidy, workbench};
+use crate::test::{self, Compiler};
+use crate::{read_options, tidy, workbench};
 use anyhow::Result;
 use lexopt::Parser;
 use std::process::ExitCode;
 
 const HELP: &str = "\
-Run what CI runs: `tidy --quick`, then all tests and lints.
+Run what CI runs: clippy, all tests, and `tidy --quick`.
 
 Usage: cargo xtask ci [--long]
 
@@ -35,9 +36,6 @@ pub(crate) fn run(words: Parser) -> Result<ExitCode> {
     } else {
         tidy::Depth::Quick
     };
-    if !tidy::check(depth)? {
-        failed.push("cargo xtask tidy".to_owned());
-    }
     for search in LONG.iter().filter(|_| is_long) {
         let command = format!("cargo xtask {}", search.join(" "));
         println!("ci: {command}");
@@ -46,5 +44,5 @@ pub(crate) fn run(words: Parser) -> Result<ExitCode> {
             failed.push(command);
         }
     }
-    test::run_all(test::SEEDS, failed, || tidy::check(tidy::Depth::Lints))
+    test::run_all(test::SEEDS, Compiler::Clippy, failed, || tidy::check(depth))
 }

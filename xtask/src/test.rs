@@ -9,7 +9,7 @@ use std::process::{Command, ExitCode, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::thread;
 use std::time::Instant;
-use xtask::{cargo, like_tests, program, shown, target};
+use xtask::{cargo, like_tests, program, root, shown, target};
 
 const HELP: &str = "\
 Run all tests, including doctests, then a range of simulation seeds.
@@ -20,6 +20,14 @@ Usage: cargo xtask test [--seeds A..B]
 
 /// Default seeds of the simulated worlds.
 pub(crate) const SEEDS: &str = "0..200";
+
+/// What compiles the workspace's crates.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Compiler {
+    Rustc,
+    /// The same compiler with clippy's lints. Any warning fails the build.
+    Clippy,
+}
 
 /// What cargo counted.
 #[derive(Clone, Copy, Default, Debug, PartialEq, Eq)]
@@ -38,7 +46,7 @@ pub(crate) fn run(words: Parser) -> Result<ExitCode> {
         Ok(name == "seeds")
     })?;
     if is_wanted {
-        run_all(&seeds, Vec::new(), || Ok(true))
+        run_all(&seeds, Compiler::Rustc, Vec::new(), || Ok(true))
     } else {
         Ok(ExitCode::SUCCESS)
     }
@@ -49,13 +57,14 @@ pub(crate) fn run(words: Parser) -> Result<ExitCode> {
 /// at the end.
 pub(crate) fn run_all(
     seeds: &str,
+    compiler: Compiler,
     mut failed: Vec<String>,
     tidy: impl Fn() -> Result<bool> + Sync,
 ) -> Result<ExitCode> {
     let started = Instant::now();
     let (mut counts, is_tidy) = thread::scope(|scope| {
         let mut checks = None;
-        let counts = tests_and_worlds(seeds, || checks = Some(scope.spawn(&tidy)))?;
+        let counts = tests_and_worlds(seeds, compiler, || checks = Some(scope.spawn(&tidy)))?;
         let is_tidy = match checks {
             Some(checks) => checks.join().expect("the checks do not panic")?,
             // Not every test was built.
@@ -80,9 +89,9 @@ pub(crate) fn run_all(
 }
 
 /// Counts the tests, and all worlds as one test. Calls `on_built` before the first test runs.
-fn tests_and_worlds(seeds: &str, on_built: impl FnOnce()) -> Result<Counts> {
+fn tests_and_worlds(seeds: &str, compiler: Compiler, on_built: impl FnOnce()) -> Result<Counts> {
     println!("test: running all tests and doctests");
-    let (mut counts, all_ran) = cargo_test(on_built)?;
+    let (mut counts, all_ran) = cargo_test(compiler, on_built)?;
     if !all_ran && counts.failed == 0 {
         println!("test: cargo failed before it ran every test");
         counts.failed = 1;
@@ -109,9 +118,16 @@ fn worlds(seeds: &str) -> Result<bool> {
 
 /// Runs cargo, prints what it prints, and adds up the results; whether it ended well comes along,
 /// because a crate that does not build has no result to add. Cargo lets others build from the call of `on_built` on.
-fn cargo_test(on_built: impl FnOnce()) -> Result<(Counts, bool)> {
+fn cargo_test(compiler: Compiler, on_built: impl FnOnce()) -> Result<(Counts, bool)> {
     let mut command: Command = cargo();
     like_tests(command.args(["test", "--no-fail-fast"])).stdout(Stdio::piped());
+    if compiler == Compiler::Clippy {
+        // Cargo keeps the artifacts of each wrapper apart, so an earlier build cannot hide a warning.
+        command.env(
+            "RUSTC_WORKSPACE_WRAPPER",
+            root().join("xtask/clippy-for-tests"),
+        );
+    }
     // `cargo test` builds all binaries before it runs the first test.
     command.env("VIVARIUM_BINARY", target().join("debug").join("vivarium"));
     let mut child = command

@@ -51,8 +51,6 @@ const PURE: [&str; 18] = [
 pub(crate) enum Depth {
     /// Those that need no compiler.
     Quick,
-    /// Clippy alone.
-    Lints,
     All,
 }
 
@@ -106,8 +104,8 @@ pub(crate) fn check(depth: Depth) -> Result<bool> {
         ("tests named in documents", claims::check),
         ("simulator rules", claims::check_rules),
     ];
-    let lints: (&str, Check) = ("clippy", tools::check_clippy);
-    let slow: [(&str, Check); 4] = [
+    let slow: [(&str, Check); 5] = [
+        ("clippy", tools::check_clippy),
         ("pure crates build for 32 bits without std", no_std::check),
         ("a shell builds without TLS", tools::check_without_tls),
         ("packages", tools::check_packages),
@@ -115,8 +113,7 @@ pub(crate) fn check(depth: Depth) -> Result<bool> {
     ];
     let checks: Vec<(&str, Check)> = match depth {
         Depth::Quick => quick.into(),
-        Depth::Lints => vec![lints],
-        Depth::All => quick.into_iter().chain([lints]).chain(slow).collect(),
+        Depth::All => quick.into_iter().chain(slow).collect(),
     };
     let mut findings = Findings::default();
     for (name, check) in checks {

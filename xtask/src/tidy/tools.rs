@@ -2,7 +2,7 @@
 
 use super::Findings;
 use anyhow::Result;
-use xtask::{cargo, exists, program, run};
+use xtask::{cargo, run};
 
 pub(super) fn check_formatting(findings: &mut Findings) -> Result<()> {
     if run(cargo().args(["fmt", "--all", "--check", "--", "--files-with-diff"])).is_err() {
@@ -21,13 +21,7 @@ pub(super) fn check_clippy(findings: &mut Findings) -> Result<()> {
         "--deny",
         "warnings",
     ];
-    // In CI it runs beside the tests, and should use the CPU time that they leave.
-    let mut command = cargo();
-    if exists("nice") {
-        command = program("nice");
-        command.arg(cargo().get_program());
-    }
-    if run(command.args(arguments)).is_err() {
+    if run(cargo().args(arguments)).is_err() {
         findings.error("cargo clippy is not clean");
     }
     Ok(())
