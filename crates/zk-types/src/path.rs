@@ -64,14 +64,17 @@ impl ZnodePath {
         if text.ends_with('/') {
             return Err(PathError::TrailingSlash);
         }
-        // Nearly all paths are printable ASCII in which no component begins with a dot. One pass proves them valid.
-        // It has no early exit, so that the compiler can check many bytes at once.
-        let is_plain = |plain: bool, (&before, &byte): (&u8, &u8)| {
-            let begins_oddly = (before == b'/') & ((byte == b'/') | (byte == b'.'));
-            plain & (0x20..0x7f).contains(&byte) & !begins_oddly
-        };
+        // Nearly all paths are plain. Blocks of a fixed length are checked in a few vector instructions.
         let bytes = text.as_bytes();
-        if bytes.iter().zip(&bytes[1..]).fold(true, is_plain) {
+        let is_all_plain = match bytes.last_chunk::<17>() {
+            Some(last) => bytes
+                .array_windows()
+                .step_by(16)
+                .chain([last])
+                .all(|block| is_plain(block)),
+            None => is_plain(bytes),
+        };
+        if is_all_plain {
             return Ok(());
         }
         text[1..].split('/').try_for_each(check_component)
@@ -111,6 +114,16 @@ impl ZnodePath {
             &self.0[..cut]
         })))
     }
+}
+
+/// Whether the bytes after the first are printable ASCII, and no component begins with a slash or a dot.
+#[inline]
+fn is_plain(bytes: &[u8]) -> bool {
+    let pairs = bytes.iter().zip(&bytes[1..]);
+    pairs.fold(true, |plain, (&before, &byte)| {
+        let begins_oddly = (before == b'/') & ((byte == b'/') | (byte == b'.'));
+        plain & (0x20..0x7f).contains(&byte) & !begins_oddly
+    })
 }
 
 fn check_component(component: &str) -> Result<(), PathError> {
@@ -201,6 +214,28 @@ mod tests {
             "/\0",
         ] {
             assert!(ZnodePath::validate(path).is_err(), "{path:?}");
+        }
+    }
+
+    #[test]
+    fn a_fault_is_found_at_every_offset() {
+        let faults = [
+            ("//", PathError::EmptyComponent),
+            ("/./", PathError::RelativeComponent),
+            ("\u{7f}", PathError::Character(0x7f)),
+        ];
+        for (before, after) in (1..40).flat_map(|before| (1..20).map(move |after| (before, after)))
+        {
+            let path = |middle| ["/", &"a".repeat(before), middle, &"b".repeat(after)].concat();
+            assert_eq!(ZnodePath::validate(&path("/")), Ok(()));
+            for (fault, error) in faults {
+                assert_eq!(
+                    ZnodePath::validate(&path(fault)),
+                    Err(error),
+                    "{}",
+                    path(fault)
+                );
+            }
         }
     }
 
