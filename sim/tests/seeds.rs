@@ -105,6 +105,13 @@ fn an_observer_master_relays_a_refusal_before_later_commits() {
 }
 
 #[test]
+fn a_notification_that_follows_authentication_is_credited_to_its_sender() {
+    let report = sim::run(&options(100_122, Profile::Operator));
+    assert!(report.exercised.contains("L16"), "{:?}", report.exercised);
+    assert!(report.passed(), "{:#?}", report.story);
+}
+
+#[test]
 fn recipes_hold_in_small_worlds() {
     for seed in 0..15 {
         let report = sim::run(&options(seed, Profile::Recipes));

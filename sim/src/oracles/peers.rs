@@ -130,9 +130,10 @@ impl Peers {
         disks: &mut Durability,
     ) -> Result<(), Broken> {
         let link = self.links.entry(sending.conn).or_default();
-        link.voter = (sending.port == Port::Election).then_some(sending.from);
-        if (sending.port, sending.side) == (Port::Quorum, Side::Dialler) {
-            link.ends = Some((sending.to, sending.from));
+        match (sending.side, sending.port) {
+            (Side::Dialler, Port::Election) => link.voter = Some(sending.from),
+            (Side::Dialler, Port::Quorum) => link.ends = Some((sending.to, sending.from)),
+            (Side::Dialler, Port::Client) | (Side::Accepter, _) => {}
         }
         let Ok(frames) = link.readers[sending.side.index()].push(sending.bytes) else {
             let seen = format!(
@@ -282,7 +283,8 @@ impl Peers {
         }
     }
 
-    /// A server has read bytes. Returns the voters among the senders, if the bytes came to the election port.
+    /// A server has read bytes. Returns their sender if they came to an election port. In the other direction, such a
+    /// link carries only authentication packets.
     pub(crate) fn heard(
         &mut self,
         (conn, side): (ConnNumber, Side),
@@ -295,7 +297,7 @@ impl Peers {
                 self.support.heard(leader, learner, time);
             }
         }
-        link.voter
+        link.voter.filter(|_| side == Side::Dialler)
     }
 
     /// A leader reports that it refused a server with a promise of a later epoch.
