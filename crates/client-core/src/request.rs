@@ -47,8 +47,8 @@ pub enum ClientRequest {
         /// Who wants to know of the next change of the list, or the node's deletion.
         watch: Option<Watcher>,
     },
-    /// Lists children a page at a time, the latest first. Only for servers whose
-    /// [`ClientRequest::ServerFeatures`] have a line `children-pages`: others close the connection.
+    /// Lists children a page at a time, the latest first. The server closes the connection unless
+    /// [`ClientRequest::ServerFeatures`] was sent on it before, and has a line `children-pages`.
     GetChildrenPage {
         /// Node.
         path: String,

@@ -1,8 +1,9 @@
 //! Connections that servers close: a connection whose session is open, and did not move to another server, stays as
 //! long as the roles of its server and its leader do not change.
 
+use crate::oracles::asked::Asked;
 use crate::oracles::broken::{Broken, server_name};
-use crate::oracles::evidence::{ConnNumber, Micros};
+use crate::oracles::evidence::{ConnNumber, FEATURES, Micros};
 use crate::oracles::sessions::is_over;
 use crate::oracles::timeline::Timeline;
 use crate::oracles::wire::{FrameKind, Request, Tap};
@@ -64,6 +65,7 @@ pub(super) fn has_left(
     let tap = &taps[number];
     tap.session.is_none_or(|session| {
         asks_to_end(tap)
+            || asks_for_a_page_too_early(tap)
             || went_elsewhere(taps, number, session, by)
             || is_over(timeline, session, by, proposed_at)
     })
@@ -81,6 +83,17 @@ fn asks_to_end(tap: &Tap) -> bool {
         FrameKind::Reply { error, .. } => *error == UNIMPLEMENTED,
         FrameKind::Connect { .. } | FrameKind::Connected { .. } | FrameKind::Event { .. } => false,
     })
+}
+
+/// Whether a page was requested before the feature znode was read on this connection. The server then closes the
+/// connection, and its reply may be lost.
+fn asks_for_a_page_too_early(tap: &Tap) -> bool {
+    let reads_features =
+        |request: &Request| matches!(request, Request::GetData { path, .. } if path == FEATURES);
+    tap.requests()
+        .map(|(_, (_, request))| request)
+        .take_while(|request| !reads_features(request))
+        .any(|request| matches!(request, Request::Asked(asked) if matches!(**asked, Asked::Page { .. })))
 }
 
 /// Whether the client asked another server to resume the session: either earlier and without an answer so far, or later
@@ -149,5 +162,37 @@ mod tests {
         assert!(verdict(&[tap(5, 30, true), tap(6, 80, false)], close).is_ok());
         let close = Close { since: 31, ..close };
         assert!(verdict(&[tap(5, 30, true)], close).is_ok());
+    }
+
+    #[test]
+    fn a_request_for_a_page_excuses_a_close_only_before_the_features_are_read() {
+        let features = Request::GetData {
+            path: FEATURES.into(),
+            watch: false,
+        };
+        let page = Request::Asked(Box::new(Asked::Page {
+            path: "/".into(),
+            names_max: 1,
+            before: 0,
+        }));
+        let is_excused = |requests: [&Request; 2]| {
+            let mut tap = tap(5, 30, true);
+            tap.frames.extend((1..).zip(requests).map(|(xid, request)| {
+                let request = request.clone();
+                Frame {
+                    order: 40,
+                    time: 40,
+                    what: FrameKind::Request { xid, request },
+                }
+            }));
+            let close = Close {
+                conn: 5,
+                time: 90,
+                since: 20,
+            };
+            verdict(&[tap], close).is_ok()
+        };
+        assert!(is_excused([&page, &features]));
+        assert!(!is_excused([&features, &page]));
     }
 }
