@@ -72,8 +72,10 @@ fn the_wait_of_a_linearizable_read_is_not_taken_for_overload() {
 
 #[test]
 fn a_restore_brings_back_a_counter_that_has_overflowed() {
-    let report = sim::run(&options(82, Profile::Operator));
-    assert!(report.passed(), "{:#?}", report.story);
+    for seed in [82, 102_178] {
+        let report = sim::run(&options(seed, Profile::Operator));
+        assert!(report.passed(), "{:#?}", report.story);
+    }
 }
 
 #[test]

@@ -282,7 +282,7 @@ impl Restoration {
         let wanted = node.children - self.left_out.get(&at).copied().unwrap_or(0);
         let missing = wanted.saturating_sub(present.map_or(0, |present| present.children));
         let missing = i32::try_from(missing).unwrap_or(i32::MAX);
-        let created = node.cversion.saturating_sub(missing);
+        let created = node.cversion.wrapping_sub(missing);
         match present {
             Some(present) if is_usage(&path) || is_owned(present) => return,
             Some(present) => {

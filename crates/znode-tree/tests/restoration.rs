@@ -247,6 +247,36 @@ fn the_parent_of_a_restored_node_gives_no_name_out_twice() {
 }
 
 #[test]
+fn a_child_named_restored_does_not_keep_a_counter_from_being_raised() {
+    let (mut backup, mut server) = (Server::new(), Server::new());
+    for path in ["/queue", "/queue/restored", "/queue/restored_"] {
+        backup.make(path);
+        server.make(path);
+    }
+    backup.write(&create("/queue/n-", 2)).unwrap();
+    backup.write(&delete("/queue/n-0000000002", -1)).unwrap();
+    restore(&mut server, &backup.tree, "/", usize::MAX);
+    server.write(&create("/queue/n-", 2)).unwrap();
+    let names = ["n-0000000003", "restored", "restored_"];
+    assert_eq!(server.names("/queue"), names);
+}
+
+#[test]
+fn a_copy_gets_the_counter_of_the_backup_on_both_sides_of_each_overflow() {
+    let near = |limit: i32| (-4..=1).map(move |by| limit.wrapping_add(by));
+    for age in near(i32::MAX).chain(near(-1)) {
+        let mut backup = Server::new();
+        backup.tree.age_root(age);
+        backup.make("/a");
+        backup.make("/b");
+        let mut server = Server::new();
+        copy(&mut server, &backup.tree, "/", "/copy");
+        let counter = nodes(&server.tree)["/copy"].2[2];
+        assert_eq!(counter, age.wrapping_add(2), "{age}");
+    }
+}
+
+#[test]
 fn a_copy_changes_nothing_outside_its_path() {
     let backup = busy().tree;
     let mut server = busy();

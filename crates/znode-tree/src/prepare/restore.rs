@@ -92,8 +92,9 @@ impl Preparation<'_> {
         }
         self.set_acl_as(wanted, txns);
         if is_new && wanted.created < 0 {
-            // The counter has overflowed, and one step covers only half of its range.
+            // The counter has overflowed, and one step covers less than half of its range: two reach -2 at most.
             self.raise_counter(path, i32::MAX, txns)?;
+            self.raise_counter(path, wanted.created.min(-2), txns)?;
         }
         self.raise_counter(path, wanted.created, txns)
     }
@@ -174,9 +175,12 @@ impl Preparation<'_> {
         txns: &mut Vec<Txn>,
     ) -> Result<(), ErrorCode> {
         let node = self.look(path).expect("it was found or made");
-        let child = format!("{}/{CHILD}", if path == "/" { "" } else { path });
-        if !is_later(counter, node.cversion) || self.look(&child).is_some() {
+        if !is_later(counter, node.cversion) {
             return Ok(());
+        }
+        let mut child = format!("{}/{CHILD}", if path == "/" { "" } else { path });
+        while self.look(&child).is_some() {
+            child.push('_');
         }
         let (acl, kind) = (Acl::open(), NodeKind::Persistent);
         self.create_as(&child, None, &acl, kind, Some(counter), txns)?;
