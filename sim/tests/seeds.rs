@@ -114,6 +114,12 @@ fn a_notification_that_follows_authentication_is_credited_to_its_sender() {
 }
 
 #[test]
+fn a_read_only_server_may_refuse_a_session_that_began_after_it_was_cut_off() {
+    let report = sim::run(&options(105_143, Profile::Swarm));
+    assert!(report.passed(), "{:#?}", report.story);
+}
+
+#[test]
 fn recipes_hold_in_small_worlds() {
     for seed in 0..15 {
         let report = sim::run(&options(seed, Profile::Recipes));

@@ -112,7 +112,9 @@ pub(crate) fn judge_refusals(
     let settled = term.since + timing.tick * SETTLED_TICKS;
     for handshake in handshakes(taps) {
         let session = handshake.session;
+        // Like Apache's, a read-only server refuses a session that it does not know, and says that it is read-only.
         let is_refused = session != 0
+            && !handshake.tap.read_only
             && handshake.granted.0 == 0
             && passwords.get(&session) == Some(&handshake.password);
         if !is_refused || handshake.asked_at < settled || !was_opened(timeline, session) {
