@@ -1,41 +1,39 @@
 #![forbid(unsafe_code)]
 #![doc = include_str!("../README.md")]
 
-mod collections;
-mod faults;
-mod operator;
-mod oracles;
-mod report;
-mod scenario;
-mod workload;
-mod world;
+mod catalogue;
+mod hunt;
+mod incident;
+pub mod real;
+mod shrink;
 
-pub use faults::nemesis::{
-    Action, Fate, Harm, Limits, Mishap, MishapKind, Rift, Seat, StormKind, Strike,
-};
-pub use faults::sweep::{Boundary, Crash, Place, Sweep, SweepCounts, Unsynced};
-pub use oracles::liveness::{Distribution, Recoveries, Recovery};
-pub use report::catalogue::{FaultKind, RuleFamily, catalogue, rules};
-pub use report::{Report, Verdict};
-pub use report::{replay, trace, view};
-pub use scenario::hunt::{Kill, activate, hunt, shrink_hunt};
-pub use scenario::incident::replay_recording;
-pub use scenario::real;
-pub use scenario::script::{Ask, Op, Script};
-pub use scenario::shrink::{Shrunk, Size, shrink};
-pub use scenario::stage::{Sizes, Stage};
-pub use scenario::{Anchored, Expect, Fact, Outcome, ReadError, Scenario, What, run_scenario};
+pub use self::catalogue::{CatalogueEntry, RuleFamily, catalogue, rules};
+pub use self::hunt::{Kill, activate, hunt, shrink_hunt};
+pub use self::incident::replay_recording;
+pub use self::shrink::{Shrunk, Size, shrink};
 pub use sim_core::internal::{
-    Dials, Domain, IoFault as Trouble, Key, LieKind, Micros, NetKnobs, NoiseRules, Port, Rule,
-    Side, Survival, Tape, Volume,
+    Dials, Domain, IoFault as Trouble, Key, LieKind, Micros, NetKnobs, NoiseRules, Port,
+    Rule as NoiseRule, Side, Survival, Tape, Volume,
 };
-pub use world::checkpoint::Snapshot;
-pub use world::deployment::Change;
-pub use world::host::Death;
-pub use world::net::{ConnName, Machine};
-pub use world::options::{Options, Profile, Trace};
-pub use world::run::{
+pub use sim_engine::report::Report;
+pub use sim_engine::run::{
     drawn, record, record_servers, run, run_script, run_script_with_tape, run_twice,
     run_with_hash_salt,
 };
-pub use world::swarm::{DiskFault, DiskKnobs, Fault, Locality, Minority, Swarm, WorkWeights};
+pub use sim_engine::scenario::{Outcome, run_scenario};
+pub use sim_engine::stage::{Sizes, Stage};
+pub use sim_engine::sweep::{Boundary, CrashRun, Place, Sweep, SweepCounts, Unsynced};
+pub use sim_engine::world::checkpoint::Snapshot;
+pub use sim_oracles::liveness::{Distribution, Recoveries, Recovery};
+pub use sim_script::fault::change::Change;
+pub use sim_script::fault::harm::Harm;
+pub use sim_script::fault::mishap::{Limits, Mishap, MishapKind, StormKind};
+pub use sim_script::fault::{Action, Crash, CrashKind, Partition, Seat, Strike};
+pub use sim_script::names::{ConnName, Machine};
+pub use sim_script::options::{Options, Profile, Tracing};
+pub use sim_script::scenario::{Anchored, Expect, Fact, ReadError, Scenario, Verdict, What};
+pub use sim_script::script::{Ask, Op, Script};
+pub use sim_script::settings::{
+    DiskFault, DiskKnobs, FaultKind, Locality, Minority, Settings, WorkWeights,
+};
+pub use sim_trace::{replay, trace, view};

@@ -1,6 +1,8 @@
 //! More than any ensemble survives: service ends, and nobody is told anything wrong.
 
-use sim::{Action, Death, Fate, Harm, Options, Profile, Report, Sizes, Stage, Trace, Trouble};
+use sim::{
+    Action, Crash, CrashKind, Harm, Options, Profile, Report, Sizes, Stage, Tracing, Trouble,
+};
 
 fn harmed(seed: u64, harm: impl Fn(&mut Stage, usize)) -> Report {
     let sizes = Sizes {
@@ -16,9 +18,9 @@ fn harmed(seed: u64, harm: impl Fn(&mut Stage, usize)) -> Report {
     stage.finish()
 }
 
-fn back_soon() -> Fate {
-    Fate {
-        death: Death::Process,
+fn back_soon() -> Crash {
+    Crash {
+        death: CrashKind::Process,
         key: 3,
         restart_after: Some(300_000),
     }
@@ -32,7 +34,7 @@ fn times(report: &Report, what: &str) -> u64 {
 fn where_most_disks_are_new_nobody_serves_what_one_remembers() {
     let fate = back_soon();
     let report = harmed(1, |stage, server| {
-        assert!(stage.inflict(Action::Wipe { server, fate }));
+        assert!(stage.inject(Action::Wipe { server, fate }));
     });
     assert_eq!(times(&report, "a stop with a reason"), 1);
 }
@@ -41,7 +43,7 @@ fn where_most_disks_are_new_nobody_serves_what_one_remembers() {
 fn where_most_promises_are_lost_nobody_leads() {
     let fate = back_soon();
     let report = harmed(2, |stage, server| {
-        assert!(stage.inflict(Action::PromiseLoss { server, fate }));
+        assert!(stage.inject(Action::PromiseLoss { server, fate }));
     });
     assert_eq!(times(&report, "a stop with a reason"), 1);
 }
@@ -71,7 +73,7 @@ fn a_few_seeds_without_a_budget_pass() {
         let report = sim::run(&Options {
             seed,
             profile: Profile::Beyond,
-            trace: Trace::Off,
+            trace: Tracing::Off,
         });
         assert!(report.passed(), "{:#?}", report.story);
     }

@@ -2,7 +2,8 @@
 //! is judged and which has to serve again afterwards.
 
 use sim::{
-    Action, ConnName, Death, Fate, Machine, Port, Report, Rift, Side, Sizes, Stage, Survival,
+    Action, ConnName, Crash, CrashKind, Machine, Partition, Port, Report, Side, Sizes, Stage,
+    Survival,
 };
 
 const SECOND: u64 = 1_000_000;
@@ -19,14 +20,14 @@ fn survives(seed: u64, breaks: impl FnOnce(&mut Stage) -> Vec<Action>) -> Report
     let mut stage = Stage::new(seed, sizes);
     stage.work_ms(2_000);
     for action in breaks(&mut stage) {
-        assert!(stage.inflict(action.clone()), "{action}");
+        assert!(stage.inject(action.clone()), "{action}");
     }
     stage.work_ms(4_000);
     stage.finish()
 }
 
-fn back_soon(death: Death) -> Fate {
-    Fate {
+fn back_soon(death: CrashKind) -> Crash {
+    Crash {
         death,
         key: 7,
         restart_after: Some(SECOND / 2),
@@ -73,7 +74,7 @@ fn of_a_message_that_is_cut_off_nothing_is_taken() {
 #[test]
 fn a_follower_that_hears_its_leader_no_more_comes_back() {
     survives(3, |stage| {
-        let rift = Rift::OneWay {
+        let rift = Partition::OneWay {
             from: Machine::Server(stage.leader()),
             to: Machine::Server(stage.follower()),
         };
@@ -87,7 +88,7 @@ fn a_server_that_loses_one_of_its_ports_comes_back() {
     for port in [Port::Election, Port::Quorum] {
         survives(4, |stage| {
             let server = stage.leader();
-            let rift = Rift::AtPort { server, port };
+            let rift = Partition::AtPort { server, port };
             let length = 2 * SECOND;
             vec![Action::Block { rift, length }]
         });
@@ -97,7 +98,7 @@ fn a_server_that_loses_one_of_its_ports_comes_back() {
 #[test]
 fn clients_that_are_cut_off_from_a_server_are_served_by_another() {
     survives(5, |stage| {
-        let rift = Rift::Clients(stage.server_of(0).expect("it is served"));
+        let rift = Partition::Clients(stage.server_of(0).expect("it is served"));
         let length = 3 * SECOND;
         vec![Action::Block { rift, length }]
     });
@@ -107,7 +108,7 @@ fn clients_that_are_cut_off_from_a_server_are_served_by_another() {
 fn two_halves_that_do_not_hear_each_other_agree_later() {
     survives(6, |stage| {
         let side = vec![Machine::Server(stage.leader()), Machine::Client(0)];
-        let rift = Rift::Between(side);
+        let rift = Partition::Between(side);
         let length = 2 * SECOND;
         vec![Action::Block { rift, length }]
     });
@@ -149,7 +150,7 @@ fn who_stood_still_for_longer_than_anybody_waits_joins_again() {
 fn a_server_may_die_between_any_two_effects() {
     for effects in 0..12 {
         survives(9, |stage| {
-            let fate = back_soon(Death::Power(Survival::Torn));
+            let fate = back_soon(CrashKind::Power(Survival::Torn));
             vec![Action::DieAfter {
                 server: stage.leader(),
                 effects,
@@ -163,7 +164,7 @@ fn a_server_may_die_between_any_two_effects() {
 fn a_server_may_die_with_any_file_it_writes() {
     for prefix in ["log.", "spare.", "manifest", "snapshot"] {
         let report = survives(10, |stage| {
-            let fate = back_soon(Death::Power(Survival::Mixed));
+            let fate = back_soon(CrashKind::Power(Survival::Mixed));
             vec![Action::DieAtFile {
                 server: stage.follower(),
                 prefix: prefix.to_owned(),
@@ -180,7 +181,7 @@ fn a_server_may_die_again_and_again_while_it_recovers() {
     for operations in [0, 3, 9, 20] {
         survives(11, |stage| {
             let server = stage.follower();
-            let fate = back_soon(Death::Power(Survival::Mixed));
+            let fate = back_soon(CrashKind::Power(Survival::Mixed));
             vec![
                 Action::Die { server, fate },
                 Action::DieInRecovery {
@@ -201,7 +202,7 @@ fn a_server_may_die_again_and_again_while_it_recovers() {
 #[test]
 fn all_processes_may_die_at_once() {
     survives(12, |_| {
-        let fate = back_soon(Death::Process);
+        let fate = back_soon(CrashKind::Process);
         (0..3).map(|server| Action::Die { server, fate }).collect()
     });
 }
@@ -226,7 +227,7 @@ fn a_disk_that_crawls_or_stalls_costs_time_and_nothing_else() {
 #[test]
 fn a_server_that_lost_its_promise_counts_again_when_all_others_follow() {
     survives(14, |stage| {
-        let fate = back_soon(Death::Process);
+        let fate = back_soon(CrashKind::Process);
         let server = stage.follower();
         vec![Action::PromiseLoss { server, fate }]
     });
@@ -242,7 +243,7 @@ fn a_bit_that_flips_in_an_old_record_is_missed() {
             file,
             offset: offset + 100,
             bit: 3,
-            fate: Some(back_soon(Death::Process)),
+            fate: Some(back_soon(CrashKind::Process)),
         }]
     });
     assert_eq!(times(&report, "rot in a log"), 1);
@@ -258,7 +259,7 @@ fn a_bit_that_flips_in_a_snapshot_costs_that_snapshot_alone() {
             file,
             offset: 100,
             bit: 3,
-            fate: Some(back_soon(Death::Process)),
+            fate: Some(back_soon(CrashKind::Process)),
         }]
     });
     assert_eq!(times(&report, "rot in a snapshot"), 1);

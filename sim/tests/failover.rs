@@ -1,7 +1,7 @@
 //! What clients see of a silent leader, and of a bad disk.
 
 use crate::one_bad_server::create;
-use sim::{Action, Machine, Rift, Sizes, Stage};
+use sim::{Action, Machine, Partition, Sizes, Stage};
 
 const MS: u64 = 1_000;
 const TIMEOUT: u64 = 400 * MS;
@@ -43,7 +43,7 @@ fn pause(server: usize, length: u64) -> Action {
 }
 
 fn isolate(server: usize, length: u64) -> Action {
-    let rift = Rift::Around(server);
+    let rift = Partition::Around(server);
     Action::Block { rift, length }
 }
 
@@ -54,7 +54,7 @@ fn everybody_follows_a_new_leader_soon_after_the_old_one_falls_silent() {
         for silence in [pause, isolate] {
             let mut stage = stage(servers, observers, masters);
             let (old, followed) = (stage.leader(), stage.noted("is following"));
-            assert!(stage.inflict(silence(old, SYNC_LIMIT)));
+            assert!(stage.inject(silence(old, SYNC_LIMIT)));
             stage.pass_ms((TIMEOUT + SLACK) / MS);
             assert_eq!(epochs(&stage), 2, "{servers} servers");
             let following = stage.noted("is following") - followed;
@@ -67,8 +67,8 @@ fn everybody_follows_a_new_leader_soon_after_the_old_one_falls_silent() {
 fn a_follower_that_missed_the_election_finds_the_new_leader() {
     let mut stage = stage(5, 0, false);
     let (old, late) = (stage.leader(), stage.follower());
-    assert!(stage.inflict(isolate(old, SYNC_LIMIT)));
-    assert!(stage.inflict(pause(late, TIMEOUT * 2)));
+    assert!(stage.inject(isolate(old, SYNC_LIMIT)));
+    assert!(stage.inject(pause(late, TIMEOUT * 2)));
     stage.pass_ms(TIMEOUT * 2 / MS);
     assert_eq!(epochs(&stage), 2);
     let followed = stage.noted("is following");
@@ -81,7 +81,7 @@ fn an_isolated_leader_gives_up_its_clients_before_their_sessions_expire() {
     let mut stage = stage(3, 0, false);
     let (old, sessions) = (stage.leader(), stage.sessions());
     assert!(client_of(&stage, old).is_some());
-    assert!(stage.inflict(isolate(old, SYNC_LIMIT * 3)));
+    assert!(stage.inject(isolate(old, SYNC_LIMIT * 3)));
     stage.pass_ms(TIMEOUT * 9 / 4 / MS + 10);
     assert_eq!(stage.noted("QuorumLost"), 1);
     stage.pass_ms(SYNC_LIMIT * 2 / MS);
@@ -96,7 +96,7 @@ fn neither_one_follower_nor_a_pause_of_all_servers_causes_an_election() {
     let mut stage = stage(3, 0, false);
     let (leader, follower) = (stage.leader(), stage.follower());
     let (from, to) = (Machine::Server(leader), Machine::Server(follower));
-    let (rift, length) = (Rift::OneWay { from, to }, TIMEOUT * 5);
+    let (rift, length) = (Partition::OneWay { from, to }, TIMEOUT * 5);
     let followed = stage.noted("is following");
     for faults in [
         vec![Action::Block { rift, length }],
@@ -104,7 +104,7 @@ fn neither_one_follower_nor_a_pause_of_all_servers_causes_an_election() {
         vec![pause(0, length), pause(1, length), pause(2, length)],
     ] {
         for fault in faults {
-            assert!(stage.inflict(fault));
+            assert!(stage.inject(fault));
         }
         stage.pass_ms(length * 2 / MS);
     }
@@ -121,7 +121,7 @@ fn the_clients_of_a_server_whose_disk_hangs_wait_at_most_once() {
         let bad = servers.find_map(|server| Some((server, client_of(&stage, server)?)));
         let (server, client) = bad.expect("it has a client");
         let (length, began) = (SYNC_LIMIT * 3, stage.now());
-        assert!(stage.inflict(Action::StallDisk { server, length }));
+        assert!(stage.inject(Action::StallDisk { server, length }));
         let mut waits = Vec::new();
         while stage.now() < began + length {
             let asked = stage.now();
@@ -150,7 +150,7 @@ fn an_ensemble_whose_disks_are_all_slow_keeps_its_leader() {
     for round in 0..4 {
         for server in 0..3 {
             let length = 1_500 * MS + 100 * MS * u64::try_from((server + round) % 3).unwrap();
-            assert!(stage.inflict(Action::StallDisk { server, length }));
+            assert!(stage.inject(Action::StallDisk { server, length }));
         }
         stage.work_ms(2_200);
     }

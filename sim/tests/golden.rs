@@ -2,7 +2,7 @@
 //! and with other keys in the hash tables of its servers. `cargo xtask simulate golden` checks all
 //! kept seeds in release; `--bless` keeps the new chains.
 
-use sim::{Options, Profile, Trace};
+use sim::{Options, Profile, Tracing};
 use std::collections::BTreeMap;
 use std::fs;
 
@@ -17,11 +17,11 @@ fn kept_chains_are_the_same_in_this_build_and_with_other_hash_keys() {
             let options = Options {
                 seed: *seed,
                 profile: Profile::Lite,
-                trace: Trace::Off,
+                trace: Tracing::Off,
             };
             let report = sim::run_with_hash_salt(&options, salt);
             assert_eq!(
-                format!("{:032x}", report.chain),
+                format!("{:032x}", report.trace_hash),
                 *chain,
                 "lite seed {seed}, salt {salt:#x}: `cargo xtask simulate golden --bless` keeps \
                  what has changed on purpose"

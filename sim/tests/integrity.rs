@@ -1,6 +1,6 @@
 //! Servers that diverge, and files that rot while their server runs.
 
-use sim::{Action, Fate, Sizes, Stage};
+use sim::{Action, Crash, Sizes, Stage};
 
 /// A run with some history.
 fn begun(sizes: Sizes) -> Stage {
@@ -25,7 +25,7 @@ fn with_snapshots() -> Sizes {
 
 /// The ensemble is idle afterwards.
 fn misapply(stage: &mut Stage, server: usize) {
-    assert!(stage.inflict(Action::Misapply { server }));
+    assert!(stage.inject(Action::Misapply { server }));
     stage.work_ms(100);
 }
 
@@ -52,11 +52,11 @@ fn a_server_may_lose_power_while_it_sets_its_files_aside() {
     for times in 1..=6 {
         let mut stage = begun(with_snapshots());
         let server = stage.leader();
-        let fate = Fate {
+        let fate = Crash {
             restart_after: Some(100_000),
-            ..Fate::lost()
+            ..Crash::lost()
         };
-        assert!(stage.inflict(Action::DieAtFile {
+        assert!(stage.inject(Action::DieAtFile {
             server,
             prefix: "diverged-".to_owned(),
             times,
@@ -77,7 +77,7 @@ fn a_scrubbed_server_restarts_without_its_corrupt_files() {
     });
     let server = stage.follower();
     let (file, offset) = stage.old_sector(server);
-    assert!(stage.inflict(Action::Rot {
+    assert!(stage.inject(Action::Rot {
         server,
         file,
         offset,

@@ -3,6 +3,8 @@
 mod beyond;
 mod breakage;
 mod catalogue;
+mod debugger;
+mod diagrams;
 mod disks;
 mod failover;
 mod golden;

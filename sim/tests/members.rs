@@ -6,7 +6,7 @@ const VOTES: Seat = Seat::Votes(1);
 
 fn change(stage: &mut Stage, seats: &[Seat]) {
     let seats = seats.to_vec();
-    assert!(stage.inflict(Action::Members { seats }));
+    assert!(stage.inject(Action::Members { seats }));
     stage.pass_ms(2_000);
     stage.settle();
 }
@@ -46,7 +46,7 @@ fn a_leader_that_leaves_is_replaced_at_once() {
         let mut seats = vec![VOTES; 3];
         seats[leader] = Seat::Out;
         let before = stage.now();
-        assert!(stage.inflict(Action::Members { seats }));
+        assert!(stage.inject(Action::Members { seats }));
         stage.until_led_by_another(leader);
         assert!(stage.now() - before < 500_000, "seed {seed}");
         stage.finish();
@@ -64,7 +64,7 @@ fn members_may_change_while_a_server_is_cut_off_or_dies() {
         let mut stage = Stage::new(seed, sizes);
         let leader = stage.leader();
         let seats = vec![Seat::Out, VOTES, VOTES, VOTES];
-        assert!(stage.inflict(Action::Members { seats }));
+        assert!(stage.inject(Action::Members { seats }));
         if seed % 2 == 0 {
             stage.isolate(leader);
         } else {
@@ -125,7 +125,7 @@ fn after_a_missed_reconfiguration(seed: u64, first: Seat, seats: [Seat; 4]) -> S
     stage.leader();
     stage.pass_ms(3_000);
     let seats = seats.to_vec();
-    assert!(stage.inflict(Action::Members { seats }));
+    assert!(stage.inject(Action::Members { seats }));
     stage.pass_ms(2_000);
     // With equal logs, the highest id is elected.
     for _ in 0..10 {

@@ -1,12 +1,12 @@
 //! Live migrations from a model of an Apache ensemble.
 
-use sim::{Options, Profile, Trace};
+use sim::{Options, Profile, Tracing};
 
 fn options(seed: u64) -> Options {
     Options {
         seed,
         profile: Profile::Migration,
-        trace: Trace::Off,
+        trace: Tracing::Off,
     }
 }
 

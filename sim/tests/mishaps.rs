@@ -3,7 +3,7 @@
 
 use client_core::{ClientRequest, Create, CreateMode, CreateReply};
 use sim::{
-    Action, ConnName, Dials, Limits, Machine, Mishap, Port, Report, Rift, Side, Sizes, Stage,
+    Action, ConnName, Dials, Limits, Machine, Mishap, Partition, Port, Report, Side, Sizes, Stage,
     StormKind,
 };
 use zk_types::{Acl, Perms};
@@ -21,7 +21,7 @@ fn create(path: &str) -> ClientRequest {
 }
 
 fn happens(stage: &mut Stage, mishap: Mishap) {
-    assert!(stage.inflict(Action::Mishap(mishap)));
+    assert!(stage.inject(Action::Mishap(mishap)));
 }
 
 /// The connection by which a follower follows.
@@ -172,15 +172,15 @@ fn a_leader_that_sees_two_halves_goes_on_and_so_does_a_ring() {
         apart.extend(others[2..].iter().map(|right| (*left, *right)));
     }
     let length = 10 * SECOND;
-    let rift = Rift::Apart(apart);
-    stage.inflict(Action::Block { rift, length });
+    let rift = Partition::Apart(apart);
+    stage.inject(Action::Block { rift, length });
     stage.work_ms(2_000);
     stage.ask(0, create("/bridged")).expect("a quorum talks");
     assert_eq!(stage.leader(), leader);
     stage.pass_ms(10_000);
     let ring = [(0, 2), (0, 3), (1, 3), (1, 4), (2, 4)].to_vec();
-    let rift = Rift::Apart(ring);
-    stage.inflict(Action::Block { rift, length });
+    let rift = Partition::Apart(ring);
+    stage.inject(Action::Block { rift, length });
     stage.work_ms(5_000);
     stage.finish();
 }
@@ -220,13 +220,13 @@ fn a_wall_clock_that_stands_still_or_goes_back_stops_nothing() {
     let mut stage = Stage::new(15, Sizes::default());
     let server = stage.leader();
     let by_ms = -1_000;
-    stage.inflict(Action::WallJump { server, by_ms });
+    stage.inject(Action::WallJump { server, by_ms });
     stage.work_ms(2_000);
     // A machine that moves: it stands still past every limit, and its clock shows another time.
     let length = 6 * SECOND;
-    stage.inflict(Action::Pause { server, length });
+    stage.inject(Action::Pause { server, length });
     let by_ms = 60_000;
-    stage.inflict(Action::WallJump { server, by_ms });
+    stage.inject(Action::WallJump { server, by_ms });
     stage.work_ms(10_000);
     stage.settle();
     stage.finish();
@@ -264,7 +264,7 @@ fn all_servers_stand_still_together_and_go_on() {
     let mut stage = Stage::new(16, Sizes::default());
     for server in 0..3 {
         let length = 6 * SECOND;
-        stage.inflict(Action::Pause { server, length });
+        stage.inject(Action::Pause { server, length });
     }
     stage.work_ms(12_000);
     stage.finish();

@@ -2,7 +2,7 @@
 //! grow.
 
 use client_core::{ClientRequest, Create, CreateMode, CreateReply};
-use sim::{Action, Machine, Port, Rift, Sizes, Stage};
+use sim::{Action, Machine, Partition, Port, Sizes, Stage};
 use zk_types::{Acl, Perms};
 
 const SECOND: u64 = 1_000_000;
@@ -43,9 +43,9 @@ fn the_others_go_on(mut ail: impl FnMut(&mut Stage, usize, usize)) {
     stage.finish();
 }
 
-fn rift(stage: &mut Stage, rift: Rift) {
+fn rift(stage: &mut Stage, rift: Partition) {
     let length = SECOND / 2;
-    assert!(stage.inflict(Action::Block { rift, length }));
+    assert!(stage.inject(Action::Block { rift, length }));
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn a_server_that_starts_and_dies_again_and_again_disturbs_nobody() {
 fn a_server_with_a_slow_disk_disturbs_nobody() {
     the_others_go_on(|stage, _, server| {
         let (times, length) = (1_000, SECOND / 2);
-        assert!(stage.inflict(Action::SlowDisk {
+        assert!(stage.inject(Action::SlowDisk {
             server,
             times,
             length
@@ -72,7 +72,7 @@ fn a_server_with_a_slow_disk_disturbs_nobody() {
 fn a_server_whose_disk_does_nothing_disturbs_nobody() {
     the_others_go_on(|stage, _, server| {
         let length = SECOND / 2;
-        assert!(stage.inflict(Action::StallDisk { server, length }));
+        assert!(stage.inject(Action::StallDisk { server, length }));
     });
 }
 
@@ -80,7 +80,7 @@ fn a_server_whose_disk_does_nothing_disturbs_nobody() {
 fn a_server_that_does_not_hear_its_leader_disturbs_nobody() {
     the_others_go_on(|stage, leader, bad| {
         let (from, to) = (Machine::Server(leader), Machine::Server(bad));
-        rift(stage, Rift::OneWay { from, to });
+        rift(stage, Partition::OneWay { from, to });
     });
 }
 
@@ -88,20 +88,20 @@ fn a_server_that_does_not_hear_its_leader_disturbs_nobody() {
 fn a_server_that_its_leader_does_not_hear_disturbs_nobody() {
     the_others_go_on(|stage, leader, bad| {
         let (from, to) = (Machine::Server(bad), Machine::Server(leader));
-        rift(stage, Rift::OneWay { from, to });
+        rift(stage, Partition::OneWay { from, to });
     });
 }
 
 #[test]
 fn a_server_that_is_cut_off_now_and_then_disturbs_nobody() {
-    the_others_go_on(|stage, _, bad| rift(stage, Rift::Around(bad)));
+    the_others_go_on(|stage, _, bad| rift(stage, Partition::Around(bad)));
 }
 
 #[test]
 fn a_server_that_stands_still_now_and_then_disturbs_nobody() {
     the_others_go_on(|stage, _, server| {
         let length = SECOND / 2;
-        assert!(stage.inflict(Action::Pause { server, length }));
+        assert!(stage.inject(Action::Pause { server, length }));
     });
 }
 
@@ -115,12 +115,12 @@ fn a_candidate_that_cannot_be_reached_is_passed_over() {
         for server in 0..best {
             stage.kill(server);
         }
-        let rift = Rift::AtPort {
+        let rift = Partition::AtPort {
             server: best,
             port: Port::Quorum,
         };
         let length = 60 * SECOND;
-        assert!(stage.inflict(Action::Block { rift, length }));
+        assert!(stage.inject(Action::Block { rift, length }));
         stage.pass_ms(3_000);
         for server in 0..best {
             stage.start(server);

@@ -1,6 +1,6 @@
 //! Runs of the profile `operator`.
 
-use sim::{Options, Profile, Trace};
+use sim::{Options, Profile, Tracing};
 use std::collections::BTreeSet;
 
 #[test]
@@ -11,7 +11,7 @@ fn the_operator_completes_each_kind_of_command_and_makes_each_kind_of_mistake() 
         let report = sim::run(&Options {
             seed,
             profile: Profile::Operator,
-            trace: Trace::Off,
+            trace: Tracing::Off,
         });
         assert!(report.passed(), "{}", report.story.join("\n"));
         counted.extend(report.faults.into_keys());

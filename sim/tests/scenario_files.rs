@@ -1,6 +1,6 @@
 //! Every scenario ends as it says, and what happened in it is what was reviewed.
 
-use sim::{Expect, Options, Profile, Scenario, Trace};
+use sim::{Expect, Options, Profile, Scenario, Tracing};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -66,7 +66,7 @@ fn a_recorded_run_has_words_that_are_the_same_run() {
         let (report, script) = sim::record(&Options {
             seed,
             profile: Profile::Lite,
-            trace: Trace::Off,
+            trace: Tracing::Off,
         });
         let mut scenario = Scenario {
             title: vec!["A run.".to_owned()],
@@ -84,7 +84,10 @@ fn a_recorded_run_has_words_that_are_the_same_run() {
         worded += 1;
         let read = Scenario::read(&text).unwrap_or_else(|error| panic!("{error}: {text}"));
         assert!(read == scenario, "{text}");
-        assert_eq!(sim::run_scenario(&read).report.chain, report.chain);
+        assert_eq!(
+            sim::run_scenario(&read).report.trace_hash,
+            report.trace_hash
+        );
     }
     assert!(worded > 0);
 }

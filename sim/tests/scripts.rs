@@ -1,12 +1,12 @@
 //! A run as data: recorded, played again, and cut down.
 
-use sim::{NoiseRules, Options, Profile, Script, Trace};
+use sim::{NoiseRules, Options, Profile, Script, Tracing};
 
 fn options(seed: u64, profile: Profile) -> Options {
     Options {
         seed,
         profile,
-        trace: Trace::Off,
+        trace: Tracing::Off,
     }
 }
 
@@ -22,7 +22,7 @@ fn a_recorded_script_is_the_same_run() {
         let first = if profile == Profile::Lite { 0 } else { 3 };
         for seed in first..=3 {
             let (mut report, script) = sim::record(&options(seed, profile));
-            let again = sim::run_script(&script, Trace::Off);
+            let again = sim::run_script(&script, Tracing::Off);
             // What was spared was not done, and no script tells of it.
             report.faults.remove("spared by the budget");
             assert_eq!(report, again);
@@ -49,7 +49,7 @@ fn half_of_a_script_is_a_run_that_passes() {
         };
         script.ops.retain(|_| every_other());
         script.strikes.retain(|_| every_other());
-        let report = sim::run_script(&script, Trace::Off);
+        let report = sim::run_script(&script, Tracing::Off);
         assert!(report.passed(), "{:#?}", report.story);
     }
 }

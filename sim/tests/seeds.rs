@@ -1,12 +1,12 @@
 //! A few seeds of every profile, and that a seed is one run.
 
-use sim::{Options, Profile, Snapshot, Trace};
+use sim::{Options, Profile, Snapshot, Tracing};
 
 fn options(seed: u64, profile: Profile) -> Options {
     Options {
         seed,
         profile,
-        trace: Trace::Off,
+        trace: Tracing::Off,
     }
 }
 
@@ -16,7 +16,7 @@ fn the_same_seed_is_the_same_run() {
         let report = sim::run_twice(&options(seed, Profile::Lite));
         assert!(report.passed(), "{:#?}", report.story);
         let other = sim::run(&options(seed + 10, Profile::Lite));
-        assert_ne!(report.chain, other.chain);
+        assert_ne!(report.trace_hash, other.trace_hash);
     }
 }
 
@@ -154,15 +154,15 @@ fn a_run_that_is_recorded_is_the_same_run() {
     let seed = options(5, Profile::Lite);
     let silent = sim::run(&seed);
     let recorded = sim::run(&Options {
-        trace: Trace::Full,
+        trace: Tracing::Full,
         ..seed
     });
-    assert_eq!(silent.chain, recorded.chain);
-    assert_eq!(silent.chronicle, None);
-    let chronicle = recorded.chronicle.expect("it was asked for");
-    for (id, event) in chronicle.numbered() {
+    assert_eq!(silent.trace_hash, recorded.trace_hash);
+    assert_eq!(silent.trace, None);
+    let trace = recorded.trace.expect("it was asked for");
+    for (id, event) in trace.numbered() {
         assert!(event.causes.iter().all(|cause| *cause < id));
     }
-    let again = sim::trace::Chronicle::from_bytes(&chronicle.to_bytes());
-    assert_eq!(again.as_ref(), Ok(&*chronicle));
+    let again = sim::trace::Trace::from_bytes(&trace.to_bytes());
+    assert_eq!(again.as_ref(), Ok(&*trace));
 }

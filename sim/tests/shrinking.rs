@@ -1,6 +1,6 @@
 //! Failing runs are cut down to what makes them fail.
 
-use sim::{NoiseRules, Scenario, Script, Trace, Verdict};
+use sim::{NoiseRules, Scenario, Script, Tracing, Verdict};
 use std::fmt::Write as _;
 
 /// A run that says that nothing is broken on purpose, in which a client stands still for so long
@@ -26,7 +26,7 @@ fn not_as_calm_as_it_says() -> Script {
 #[test]
 fn what_is_left_of_a_failing_run_breaks_the_same_rule_and_is_all_it_takes() {
     let script = not_as_calm_as_it_says();
-    let whole = sim::run_script(&script, Trace::Off);
+    let whole = sim::run_script(&script, Tracing::Off);
     assert_ne!(whole.verdict, Verdict::Pass);
     let shrunk = sim::shrink(script, &mut || true, &mut |_| true).expect("it fails");
     assert_eq!(
@@ -36,6 +36,6 @@ fn what_is_left_of_a_failing_run_breaks_the_same_rule_and_is_all_it_takes() {
     assert!(shrunk.before.ops > 20);
     assert_eq!((shrunk.after.ops, shrunk.after.deviations), (0, 1));
     assert_eq!(shrunk.script.noise, NoiseRules::silent());
-    let again = sim::run_script(&shrunk.script, Trace::Off);
+    let again = sim::run_script(&shrunk.script, Tracing::Off);
     assert_eq!(again, shrunk.report);
 }

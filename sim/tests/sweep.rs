@@ -32,7 +32,7 @@ fn a_crash_is_the_same_run_every_time() {
     let again = || {
         let mut chains = Vec::new();
         let swept = Sweep::default().run(&|number| number == 700, &mut |crash| {
-            chains.push(crash.report.chain);
+            chains.push(crash.report.trace_hash);
             chains.len() < 6
         });
         swept.expect("the base run has what it is there for");

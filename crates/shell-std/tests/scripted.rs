@@ -5,7 +5,7 @@ use recording::{RecordTo, beginning_of, for_each_event, record, restart, runs};
 use replica::io::Input;
 use replica::{PeerKerberosAnswer, Reading};
 use shell_core::{Connection, FileJob, Io, Listener, ServerLoop, ServerSettings, SocketId};
-use sim::{Options, Profile, Trace};
+use sim::{Options, Profile, Tracing};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
@@ -105,7 +105,7 @@ fn for_the_same_seed_the_loop_of_the_shells_has_the_chain_of_the_simulators_host
         let options = move |seed| Options {
             seed,
             profile,
-            trace: Trace::Off,
+            trace: Tracing::Off,
         };
         let all = (0..).map(options);
         all.filter(|options| !sim::drawn(options).contains("probes"))

@@ -19,7 +19,7 @@ use self::player::Player;
 use self::stage::Stage;
 use serde_json::json;
 use sim::real::{Evidence, Finding, Plan, Target, judge};
-use sim::{Options, Profile, Scenario, Trace, Verdict};
+use sim::{Options, Profile, Scenario, Tracing, Verdict};
 use std::fs;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -102,7 +102,7 @@ fn run(arguments: &Arguments) -> Result<Verdict, String> {
     let mut finding = judge(&played.evidence);
     if let (Verdict::Pass, Some(missing)) = (finding.verdict, played.missing) {
         finding.verdict = missing.verdict;
-        finding.broken = Some((missing.rule.to_owned(), missing.seen));
+        finding.violation = Some((missing.rule.to_owned(), missing.seen));
     }
     Ok(tell(arguments, &finding, &milder))
 }
@@ -118,7 +118,7 @@ fn plan(arguments: &Arguments) -> Result<Plan, String> {
         let options = Options {
             seed,
             profile: Profile::Lite,
-            trace: Trace::Off,
+            trace: Tracing::Off,
         };
         let (_, script) = sim::record(&options);
         return Ok(Plan::of_run(&script, arguments.slower));
@@ -134,7 +134,7 @@ fn plan(arguments: &Arguments) -> Result<Plan, String> {
 
 /// Says what the oracles say.
 fn tell(arguments: &Arguments, finding: &Finding, milder: &[String]) -> Verdict {
-    let (rule, seen) = finding.broken.clone().unzip();
+    let (rule, seen) = finding.violation.clone().unzip();
     if arguments.is_json {
         let object = json!({
             "scenario": arguments.file,

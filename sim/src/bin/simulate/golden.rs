@@ -103,7 +103,7 @@ fn bless() -> Result<(), String> {
 fn chain(seed: u64, profile: Profile, salt: u64) -> Result<String, String> {
     let report = sim::run_with_hash_salt(&world(seed, profile), salt);
     match report.rule {
-        None => Ok(format!("{:032x}", report.chain)),
+        None => Ok(format!("{:032x}", report.trace_hash)),
         Some(rule) => Err(format!("{profile} {seed} fails: {rule}")),
     }
 }

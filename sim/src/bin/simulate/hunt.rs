@@ -31,7 +31,7 @@ fn show(kill: &sim::Kill, options: &Options) -> io::Result<()> {
     if options.wanted.is_nothing() {
         return Ok(());
     }
-    let chronicle = pictures::record(&world(kill.seed, kill.profile), &kill.mutant);
-    let chronicle = chronicle.ok_or_else(|| io::Error::other("the run cannot be recorded"))?;
-    pictures::show(&chronicle, &options.wanted)
+    let trace = pictures::record(&world(kill.seed, kill.profile), &kill.mutant);
+    let trace = trace.ok_or_else(|| io::Error::other("the run cannot be recorded"))?;
+    pictures::show(&trace, &options.wanted)
 }

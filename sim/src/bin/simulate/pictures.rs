@@ -1,9 +1,9 @@
 //! Runs a seed again and records the run: as a trace, a ladder, a drawing and a page.
 
 use clap::Args;
-use sim::trace::{Chronicle, EventId, Kind};
+use sim::trace::{EventId, Kind, Trace};
 use sim::view::{Ladder, Paint, drawing, ladder, page};
-use sim::{Options, Trace};
+use sim::{Options, Tracing};
 use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -47,74 +47,74 @@ impl Wanted {
 }
 
 /// Runs a world and records it; the mutant, if any, is switched on meanwhile.
-pub(crate) fn record(options: &Options, mutant: &str) -> Option<Box<Chronicle>> {
+pub(crate) fn record(options: &Options, mutant: &str) -> Option<Box<Trace>> {
     sim::activate(mutant);
     let report = sim::run(&Options {
-        trace: Trace::Full,
+        trace: Tracing::Full,
         ..*options
     });
     sim::activate("");
-    let mut chronicle = report.chronicle?;
-    chronicle.header.commit = commit();
+    let mut trace = report.trace?;
+    trace.header.commit = commit();
     if !mutant.is_empty() {
-        let command = &mut chronicle.header.command;
+        let command = &mut trace.header.command;
         command.push_str(" --mutant ");
         command.push_str(mutant);
     }
-    Some(chronicle)
+    Some(trace)
 }
 
 /// Writes and prints what is wanted of a run.
-pub(crate) fn show(chronicle: &Chronicle, wanted: &Wanted) -> io::Result<()> {
+pub(crate) fn show(trace: &Trace, wanted: &Wanted) -> io::Result<()> {
     if let Some(file) = &wanted.trace {
         let is_text = file.extension().is_some_and(|extension| extension == "txt");
         let bytes = if is_text {
-            chronicle.text().into_bytes()
+            trace.text().into_bytes()
         } else {
-            chronicle.to_bytes()
+            trace.to_bytes()
         };
         put(file, &bytes)?;
     }
     if let Some(file) = &wanted.html {
-        put(file, page(&chronicle.excerpt(PAGE_EVENTS)).as_bytes())?;
+        put(file, page(&trace.excerpt(PAGE_EVENTS)).as_bytes())?;
     }
     if let Some(file) = &wanted.svg {
-        put(file, drawing(chronicle, DRAWING_ROWS).as_bytes())?;
+        put(file, drawing(trace, DRAWING_ROWS).as_bytes())?;
     }
     if wanted.ladder {
         let is_terminal = io::stdout().is_terminal();
         let width = terminal_size::terminal_size().map_or(120, |(width, _)| usize::from(width.0));
-        print!("{}", climb(chronicle, width, is_terminal));
+        print!("{}", climb(trace, width, is_terminal));
     }
     if let Some(event) = wanted.until {
-        print_until(chronicle, event);
+        print_until(trace, event);
     }
     Ok(())
 }
 
 /// Writes everything there is to see of a failure into a folder of its own; gives the files.
-pub(crate) fn keep(chronicle: &Chronicle, folder: &Path) -> io::Result<Vec<PathBuf>> {
-    keep_in(chronicle, &folder.join(chronicle.header.seed.to_string()))
+pub(crate) fn keep(trace: &Trace, folder: &Path) -> io::Result<Vec<PathBuf>> {
+    keep_in(trace, &folder.join(trace.header.seed.to_string()))
 }
 
 /// As [`keep`], into this folder.
-pub(crate) fn keep_in(chronicle: &Chronicle, folder: &Path) -> io::Result<Vec<PathBuf>> {
+pub(crate) fn keep_in(trace: &Trace, folder: &Path) -> io::Result<Vec<PathBuf>> {
     fs::create_dir_all(folder)?;
     let files =
         ["page.html", "drawing.svg", "ladder.txt", "trace.bin"].map(|name| folder.join(name));
-    let [html, svg, ladder, trace] = &files;
+    let [html, svg, ladder, file] = &files;
     let wanted = Wanted {
-        trace: Some(trace.clone()),
+        trace: Some(file.clone()),
         html: Some(html.clone()),
         svg: Some(svg.clone()),
         ..Wanted::default()
     };
-    show(chronicle, &wanted)?;
-    put(ladder, climb(chronicle, 160, false).as_bytes())?;
+    show(trace, &wanted)?;
+    put(ladder, climb(trace, 160, false).as_bytes())?;
     Ok(files.to_vec())
 }
 
-fn climb(chronicle: &Chronicle, width: usize, is_terminal: bool) -> String {
+fn climb(trace: &Trace, width: usize, is_terminal: bool) -> String {
     let layout = Ladder {
         width,
         lines: LADDER_LINES,
@@ -125,20 +125,20 @@ fn climb(chronicle: &Chronicle, width: usize, is_terminal: bool) -> String {
             Paint::Plain
         },
     };
-    ladder(chronicle, &layout)
+    ladder(trace, &layout)
 }
 
-fn print_until(chronicle: &Chronicle, event: EventId) {
-    println!("{}", chronicle.line(event));
-    for (lane, named) in (0u16..).zip(&chronicle.lanes) {
-        if let Some((since, state)) = chronicle.state_at(lane, event) {
+fn print_until(trace: &Trace, event: EventId) {
+    println!("{}", trace.line(event));
+    for (lane, named) in (0u16..).zip(&trace.lanes) {
+        if let Some((since, state)) = trace.state_at(lane, event) {
             println!("{:<4} since #{since:<6} {}", named.name, state.line());
         }
     }
-    let mut faults = chronicle.numbered().filter(|(id, _)| *id <= event);
+    let mut faults = trace.numbered().filter(|(id, _)| *id <= event);
     let last = faults.rfind(|(_, event)| event.kind == Kind::Fault);
     if let Some((id, _)) = last {
-        println!("last fault: {}", chronicle.line(id));
+        println!("last fault: {}", trace.line(id));
     }
 }
 

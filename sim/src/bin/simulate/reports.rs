@@ -99,7 +99,7 @@ pub(crate) fn json(report: &Report, cpu_ms: f64) -> String {
         verdict: report.verdict,
         rule: report.rule.as_deref(),
         signature: report.signature.as_deref(),
-        chain: format!("{:032x}", report.chain),
+        chain: format!("{:032x}", report.trace_hash),
         events: report.events,
         sim_ms: report.sim_ms,
         cpu_ms,

@@ -137,7 +137,7 @@ fn print_one(report: &Report, options: &Options) {
         report.sim_ms as f64 / 1_000.0,
         report.events
     );
-    println!("Trace hash: {:032x}", report.chain);
+    println!("Trace hash: {:032x}", report.trace_hash);
 }
 
 /// Tells the first stories, and keeps pictures of them.
@@ -185,7 +185,7 @@ fn print_command(failures: &[Report]) {
 fn keep_pictures(report: &Report, asked: &Options) -> io::Result<Vec<PathBuf>> {
     let folder = asked.pictures.clone().unwrap_or_else(kept);
     match pictures::record(&world(report.seed, report.profile), "") {
-        Some(chronicle) => pictures::keep(&chronicle, &folder),
+        Some(trace) => pictures::keep(&trace, &folder),
         None => Ok(Vec::new()),
     }
 }
@@ -194,7 +194,7 @@ fn keep_pictures(report: &Report, asked: &Options) -> io::Result<Vec<PathBuf>> {
 fn show_first(failures: &[Report], asked: &Options) -> io::Result<()> {
     let first = asked.worlds.first();
     let seed = failures.first().map_or(first.seed, |first| first.seed);
-    let chronicle = pictures::record(&world(seed, first.profile), "");
-    let chronicle = chronicle.ok_or_else(|| io::Error::other("the run cannot be recorded"))?;
-    pictures::show(&chronicle, &asked.wanted)
+    let trace = pictures::record(&world(seed, first.profile), "");
+    let trace = trace.ok_or_else(|| io::Error::other("the run cannot be recorded"))?;
+    pictures::show(&trace, &asked.wanted)
 }

@@ -3,7 +3,7 @@
 use crate::{now, pictures};
 use clap::Args;
 use serde::Serialize;
-use sim::{Boundary, Crash, Sweep, SweepCounts, Trace, Unsynced, Verdict};
+use sim::{Boundary, CrashRun, Sweep, SweepCounts, Tracing, Unsynced, Verdict};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 use std::thread;
@@ -66,7 +66,7 @@ struct Whole<'c> {
 pub(crate) fn run(options: &Options, pictures: &Path) -> Verdict {
     let started = now();
     sim::activate(&options.mutant);
-    let mut failures: Vec<Crash> = Vec::new();
+    let mut failures: Vec<CrashRun> = Vec::new();
     let swept = sweep(options, |crash| {
         if options.json {
             println!("{}", line(&crash));
@@ -110,7 +110,7 @@ pub(crate) fn run(options: &Options, pictures: &Path) -> Verdict {
 }
 
 /// Sweeps in as many threads as asked for; `each` says whether to go on.
-fn sweep(options: &Options, mut each: impl FnMut(Crash) -> bool) -> Result<SweepCounts, String> {
+fn sweep(options: &Options, mut each: impl FnMut(CrashRun) -> bool) -> Result<SweepCounts, String> {
     let jobs = options.jobs;
     let (sender, receiver) = mpsc::sync_channel(64);
     let workers: Vec<_> = (0..jobs)
@@ -150,7 +150,7 @@ fn sweep(options: &Options, mut each: impl FnMut(Crash) -> bool) -> Result<Sweep
     counts.ok_or_else(|| "no thread ran the sweep".to_owned())
 }
 
-fn line(crash: &Crash) -> String {
+fn line(crash: &CrashRun) -> String {
     let report = &crash.report;
     let line = Line {
         boundary: &crash.boundary,
@@ -158,14 +158,14 @@ fn line(crash: &Crash) -> String {
         down_us: crash.down,
         verdict: report.verdict,
         rule: report.rule.as_deref(),
-        chain: format!("{:032x}", report.chain),
+        chain: format!("{:032x}", report.trace_hash),
         events: report.events,
         sim_ms: report.sim_ms,
     };
     serde_json::to_string(&line).expect("words and numbers are JSON")
 }
 
-fn tell(failures: &[Crash], options: &Options, pictures: &Path) {
+fn tell(failures: &[CrashRun], options: &Options, pictures: &Path) {
     for crash in failures.iter().take(STORIES_MAX) {
         println!("{}", words(crash));
         for line in &crash.report.story {
@@ -187,7 +187,7 @@ fn tell(failures: &[Crash], options: &Options, pictures: &Path) {
     }
 }
 
-fn words(crash: &Crash) -> String {
+fn words(crash: &CrashRun) -> String {
     let (unsynced, ms) = (crash.unsynced, crash.down / 1_000);
     format!(
         "{}, unsynced {unsynced}, back after {ms} ms",
@@ -195,7 +195,7 @@ fn words(crash: &Crash) -> String {
     )
 }
 
-fn command(crash: &Crash, options: &Options) -> String {
+fn command(crash: &CrashRun, options: &Options) -> String {
     let mut command = crash.command();
     if !options.mutant.is_empty() {
         command.push_str(" --mutant ");
@@ -204,25 +204,25 @@ fn command(crash: &Crash, options: &Options) -> String {
     command
 }
 
-fn keep_pictures(crash: &Crash, folder: &Path) -> std::io::Result<Vec<PathBuf>> {
+fn keep_pictures(crash: &CrashRun, folder: &Path) -> std::io::Result<Vec<PathBuf>> {
     let mut sweep = Sweep::default();
-    sweep.trace = Trace::Full;
+    sweep.trace = Tracing::Full;
     sweep.outcomes = vec![crash.unsynced];
-    let mut chronicle = None;
+    let mut trace = None;
     let number = crash.boundary.number;
     let swept = sweep.run(&|one| one == number, &mut |again| {
         let is_it = again.down == crash.down;
         if is_it {
-            chronicle = again.report.chronicle;
+            trace = again.report.trace;
         }
         !is_it
     });
     swept.map_err(std::io::Error::other)?;
-    let mut chronicle = chronicle.ok_or_else(|| std::io::Error::other("it does not fail again"))?;
-    chronicle.header.command = crash.command();
+    let mut trace = trace.ok_or_else(|| std::io::Error::other("it does not fail again"))?;
+    trace.header.command = crash.command();
     let ms = crash.down / 1_000;
     let name = format!("sweep-{number}-{}-{ms}ms", crash.unsynced);
-    pictures::keep_in(&chronicle, &folder.join(name))
+    pictures::keep_in(&trace, &folder.join(name))
 }
 
 fn sentence(whole: &Whole<'_>) -> String {

@@ -1,6 +1,6 @@
 //! The summary of one run or of many.
 
-use sim::{Fault, Recoveries, Report};
+use sim::{FaultKind, Recoveries, Report};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
@@ -40,7 +40,7 @@ impl Totals {
             let family = self.faults.entry(family).or_default();
             *family.entry(name).or_default() += times;
         }
-        self.chain = self.chain.rotate_left(1) ^ report.chain;
+        self.chain = self.chain.rotate_left(1) ^ report.trace_hash;
         self.recoveries.add(&report.recovery);
     }
 
@@ -159,7 +159,7 @@ pub(crate) fn wrapped(head: &str, list: &str) -> String {
 /// The faults that struck in a run: heading, name and times.
 pub(crate) fn struck(report: &Report) -> impl Iterator<Item = (&'static str, &'static str, u64)> {
     let catalogue = sim::catalogue();
-    Fault::names().filter_map(move |name| {
+    FaultKind::names().filter_map(move |name| {
         let times = report.faults.get(name).filter(|times| **times > 0)?;
         let kind = catalogue.iter().find(|kind| kind.counters.contains(&name));
         Some((kind.map_or("Others", |kind| kind.family), name, *times))

@@ -8,7 +8,7 @@ use rustyline::history::MemHistory;
 use rustyline::{Config, Editor};
 use serde_json::json;
 use sim::replay::{HELP, Replay};
-use sim::trace::Chronicle;
+use sim::trace::Trace;
 use std::fs;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -39,15 +39,15 @@ pub(crate) struct Options {
 
 /// Walks through the first seed, or through a trace that was kept.
 pub(crate) fn run(options: &Options) -> ExitCode {
-    let chronicle = match &options.trace {
+    let trace = match &options.trace {
         Some(file) => fs::read(file)
             .map_err(|error| format!("cannot read {}: {error}", file.display()))
-            .and_then(|bytes| Chronicle::from_bytes(&bytes).map_err(|error| error.to_string())),
+            .and_then(|bytes| Trace::from_bytes(&bytes).map_err(|error| error.to_string())),
         None => pictures::record(&options.worlds.first(), &options.mutant)
-            .map(|chronicle| *chronicle)
+            .map(|trace| *trace)
             .ok_or_else(|| "the run cannot be recorded".to_owned()),
     };
-    match chronicle.and_then(|chronicle| walk(chronicle, options)) {
+    match trace.and_then(|trace| walk(trace, options)) {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => hindered(error),
@@ -55,10 +55,10 @@ pub(crate) fn run(options: &Options) -> ExitCode {
 }
 
 /// Walks through a run; returns whether all commands were understood.
-fn walk(chronicle: Chronicle, options: &Options) -> Result<bool, String> {
-    let header = chronicle.header.clone();
-    let (events, broken) = (chronicle.end(), chronicle.broken);
-    let mut replay = Replay::new(chronicle);
+fn walk(trace: Trace, options: &Options) -> Result<bool, String> {
+    let header = trace.header.clone();
+    let (events, violation) = (trace.end(), trace.violation);
+    let mut replay = Replay::new(trace);
     if let Some(commands) = &options.commands {
         let commands = commands.split([';', '\n']).map(str::trim);
         return Ok(commands
@@ -70,9 +70,9 @@ fn walk(chronicle: Chronicle, options: &Options) -> Result<bool, String> {
             == 0);
     }
     println!("seed {}, {events} events: {}", header.seed, header.verdict);
-    if let (Some(rule), Some(broken)) = (&header.rule, broken) {
+    if let (Some(rule), Some(violation)) = (&header.rule, violation) {
         println!(
-            "rule: {rule}\nseen: {}\nbroken in event #{broken}",
+            "rule: {rule}\nseen: {}\nbroken in event #{violation}",
             header.seen
         );
     }

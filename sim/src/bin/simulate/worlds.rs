@@ -2,7 +2,7 @@
 
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use sim::{Options, Profile, Trace};
+use sim::{Options, Profile, Tracing};
 use std::ops::Range;
 use std::path::PathBuf;
 use std::{env, fs};
@@ -42,7 +42,7 @@ pub(crate) fn world(seed: u64, profile: Profile) -> Options {
     Options {
         seed,
         profile,
-        trace: Trace::Off,
+        trace: Tracing::Off,
     }
 }
 

@@ -3,7 +3,7 @@
 use super::Catch;
 use super::found::{Failure, Found};
 use crate::measured::{Counter, Measured};
-use sim::Fault;
+use sim::FaultKind;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -149,7 +149,7 @@ fn counters(page: &mut String, catch: &Catch) {
         sum.worlds += counter.worlds;
     }
     let mut faults = String::new();
-    for name in Fault::names() {
+    for name in FaultKind::names() {
         line(&mut faults, name, sums.remove(name).unwrap_or_default());
     }
     let mut marks = String::new();

@@ -1,0 +1,552 @@
+//! The oracles. After each step of a server they see its applied records and its state, at each commit the disks, and at
+//! the end the whole history.
+
+mod budget;
+mod digests;
+mod end;
+mod failover;
+mod holding;
+mod migration;
+mod operator;
+mod scrubbing;
+pub(crate) mod views;
+
+use self::digests::Divergence;
+use self::migration::OldCommit;
+use self::scrubbing::Scrub;
+use crate::host::Host;
+use replica::Replica;
+use sim_core::internal::{ConnNumber, Micros, Side, SimDisk};
+use sim_oracles::closes::Close;
+use sim_oracles::collections::{SortedMap, SortedSet};
+use sim_oracles::durability::{Commit, Durability};
+use sim_oracles::holding::Holds;
+use sim_oracles::ledger::{Ledger, State};
+use sim_oracles::memory::DataLimits;
+use sim_oracles::peer_auth::Unauthenticated;
+use sim_oracles::peers::{Peers, Sending};
+use sim_oracles::quorum_model::QuorumRule;
+use sim_oracles::resumes::Timing;
+use sim_oracles::sessions::Term;
+use sim_oracles::violation::Violation;
+use sim_oracles::votes::Votes;
+use sim_script::members::listed;
+use sim_script::names::{server_name, zxid_name};
+use sim_script::settings::security::PeerAuth;
+use sim_script::settings::{Locality, Rollout, Settings, Throttles};
+use sim_trace::notes::Notes;
+use wal::File;
+use xxhash_rust::xxh3::Xxh3Default;
+use zab_core::Role;
+use zab_core::io::Note;
+use zk_types::{Membership, Standing};
+
+/// A server that takes no step for longer than this was paused.
+const STANDSTILL: Micros = 2_500_000;
+
+/// All judges.
+#[derive(Clone)]
+pub(crate) struct Oracles {
+    pub(crate) ledger: Ledger,
+    durability: Durability,
+    peers: Peers,
+    votes: Votes,
+    divergence: Divergence,
+    scrubs: Vec<Scrub>,
+    /// The leaders of epochs, past and present.
+    leaders: SortedMap<u32, Term>,
+    roles: Vec<Option<Role>>,
+    /// Whether members may change.
+    reconfigures: bool,
+    /// Who knows a session.
+    locality: Locality,
+    timing: Timing,
+    throttles: Throttles,
+    /// The longest `syncLimit` of any server, as a time.
+    sync_timeout: Micros,
+    failover_timeout: Option<Micros>,
+    backlog_bytes_max: usize,
+    /// `None` if peers need not authenticate.
+    unauthenticated: Option<Unauthenticated>,
+    /// When each server started.
+    starts: Vec<Vec<Micros>>,
+    /// The times at which the servers took their present roles.
+    since: Vec<Micros>,
+    /// Connections of clients that servers have closed, with those of the step under way.
+    closes: Vec<Close>,
+    closing: Vec<ConnNumber>,
+    /// Which servers hold connections, and whether followers may feed observers.
+    holding: (Rollout, bool),
+    holds: Holds,
+    /// The sessions that somebody has tried to evict.
+    pub(crate) evicted: SortedSet<i64>,
+    /// False in a migration even if the setting is on: Apache answers a sync without asking a quorum.
+    demands_linearizable_reads: bool,
+    /// Whether the server has given a reason, in the step under way, to close all its connections.
+    is_dismissing: bool,
+    /// The times of the servers' last steps, and of their last steps after standing still.
+    steps: Vec<(Micros, Micros)>,
+    /// Whether the servers migrate from an Apache ensemble, and what that ensemble has committed.
+    migrates: bool,
+    old_history: Vec<OldCommit>,
+}
+
+impl Oracles {
+    pub(crate) fn new(settings: &Settings) -> Self {
+        let servers = settings.servers;
+        let ms = |time: Micros| i32::try_from(time / 1_000).expect("some seconds");
+        let mut ledger = Ledger::new(servers);
+        ledger.root_age = settings.work.root_age;
+        ledger.data_limits = DataLimits::of(settings);
+        let mut durability = Durability::new(servers, QuorumRule::of(&listed(settings)));
+        durability.applies_ahead = settings.applies_ahead;
+        Oracles {
+            ledger,
+            durability,
+            peers: Peers::default(),
+            votes: Votes::new(servers),
+            divergence: Divergence::new(settings),
+            scrubs: vec![Scrub::default(); servers],
+            leaders: SortedMap::new(),
+            roles: vec![None; servers],
+            reconfigures: settings.reconfigures,
+            locality: settings.locality,
+            timing: Timing {
+                timeout_ms: (
+                    ms(settings.session_timeout.0),
+                    ms(settings.session_timeout.1),
+                ),
+                tick: settings.tick,
+            },
+            throttles: settings.throttles,
+            sync_timeout: settings.tick * u64::from(settings.sync_limit),
+            failover_timeout: settings.failover_timeout,
+            backlog_bytes_max: settings.backlog_bytes_max,
+            unauthenticated: (settings.peer_proofs != PeerAuth::Nothing)
+                .then(Unauthenticated::default),
+            starts: vec![Vec::new(); servers],
+            since: vec![0; servers],
+            closes: Vec::new(),
+            closing: Vec::new(),
+            holding: (settings.holding, settings.masters),
+            holds: Holds::default(),
+            evicted: SortedSet::new(),
+            demands_linearizable_reads: settings.linearizable_reads && settings.migration.is_none(),
+            is_dismissing: false,
+            steps: vec![(0, 0); servers],
+            migrates: settings.migration.is_some(),
+            old_history: Vec::new(),
+        }
+    }
+
+    /// A server knows these members in force, and these that are proposed.
+    pub(crate) fn members(&mut self, server: usize, known: (&Membership, Option<&Membership>)) {
+        if !known.0.is_empty() {
+            self.durability.quorums.learn(server, known);
+        }
+    }
+
+    /// The operator marks the disk of a server as new.
+    pub(crate) fn marked(&mut self, server: usize) {
+        self.durability.marked(server);
+    }
+
+    /// A server is about to start from its disk.
+    pub(crate) fn before_start(
+        &mut self,
+        server: usize,
+        now: Micros,
+        host: &Host,
+    ) -> Result<(), Violation> {
+        self.starts[server].push(now);
+        self.roles[server] = None;
+        self.votes.started(server);
+        self.holds.started(server);
+        self.divergence.started(server);
+        self.scrubs[server].started();
+        let looks = host.disk.as_cached();
+        self.durability.before_start(server, &host.disk, &looks)
+    }
+
+    /// A server is about to say something to another one.
+    pub(crate) fn sent(&mut self, sending: &Sending<'_>, disk: &SimDisk) -> Result<(), Violation> {
+        let judged = self
+            .durability
+            .look_at(sending.from, disk)
+            .and_then(|()| self.peers.sent(sending, &mut self.durability));
+        judged.map_err(|violation| self.with_roles(violation))
+    }
+
+    /// A server reads bytes of `side`.
+    pub(crate) fn heard(
+        &mut self,
+        server: usize,
+        (conn, side): (ConnNumber, Side),
+        now: Micros,
+        bytes: &[u8],
+    ) {
+        if let (Some(unauthenticated), Side::Dialler) = (&mut self.unauthenticated, side) {
+            unauthenticated.read(conn, bytes);
+        }
+        self.peers.failover.heard(server, conn, now);
+        if let Some(from) = self.peers.heard((conn, side), now) {
+            for said in self.votes.heard(conn, (from, server), bytes) {
+                self.peers.failover.notified(server, from, &said);
+            }
+        }
+    }
+
+    /// A server closes the connection of a client.
+    pub(crate) fn closed(&mut self, conn: ConnNumber) {
+        self.closing.push(conn);
+    }
+
+    /// A server is told whom to follow.
+    pub(crate) fn suggested(&mut self, server: usize) {
+        self.votes.suggested(server);
+    }
+
+    /// How many epochs somebody led.
+    pub(crate) fn epochs(&self) -> usize {
+        self.leaders.len()
+    }
+
+    /// The number of messages between servers.
+    pub(crate) fn messages(&self) -> u64 {
+        self.peers.messages
+    }
+
+    /// What a server notes of the protocol is no sign of somebody's fault, where nobody is broken.
+    pub(crate) fn noted(
+        &mut self,
+        server: usize,
+        note: &Note,
+        (now, settings): (Micros, &Settings),
+    ) -> Result<(), Violation> {
+        if let (Note::LockedOut { learner }, Some(Role::Leading { epoch })) =
+            (note, self.roles[server])
+        {
+            let epoch = epoch.0;
+            self.peers.turned_away(server, (*learner, epoch), now);
+        }
+        self.noted_silence(server, note, now)?;
+        let (Note::IllegalMessage { .. } | Note::Contradiction { .. }) = note else {
+            return Ok(());
+        };
+        if !settings.is_calm() {
+            return Ok(());
+        }
+        let seen = format!("{} notes {note:?}", server_name(server));
+        let rule = "S10 legality: nobody says what is illegal where nothing is broken";
+        Err(self.with_roles(Violation::safety(rule, seen).server(server)))
+    }
+
+    /// How often a server has started.
+    pub(crate) fn incarnation(&self, server: usize) -> usize {
+        self.starts[server].len()
+    }
+
+    /// Something has happened, and may have changed what disks hold for certain.
+    pub(crate) fn look_at_disks(&mut self, hosts: &[Host]) -> Result<(), Violation> {
+        for (server, host) in hosts.iter().enumerate() {
+            let judged = self.durability.look_at(server, &host.disk);
+            judged.map_err(|violation| self.with_roles(violation))?;
+        }
+        Ok(())
+    }
+
+    /// A server is about to take a file's name away.
+    pub(crate) fn goes(
+        &mut self,
+        server: usize,
+        disk: &SimDisk,
+        file: &File,
+    ) -> Result<(), Violation> {
+        let judged = self.durability.goes(server, disk, file);
+        judged.map_err(|violation| self.with_roles(violation))
+    }
+
+    /// What the configuration file of a server lists from now on, if the members ever changed.
+    pub(crate) fn write_file(&mut self, server: usize) -> Option<&Membership> {
+        self.durability.quorums.write_file(server)
+    }
+
+    /// A server has written the members of this version to its config file.
+    pub(crate) fn file_written(&mut self, server: usize, version: u64) {
+        self.durability.quorums.set_file(server, version);
+    }
+
+    /// Whether a disk tells its server of another voter.
+    pub(crate) fn names_another_voter(
+        &mut self,
+        server: usize,
+        disk: &SimDisk,
+    ) -> Result<bool, Violation> {
+        self.durability.names_another_voter(server, disk)
+    }
+
+    /// An idle server waits for space.
+    pub(crate) fn is_full(&mut self, server: usize, disk: &SimDisk) -> Result<(), Violation> {
+        let judged = self.durability.is_full(server, disk);
+        judged.map_err(|violation| self.with_roles(violation))
+    }
+
+    /// A server has started.
+    pub(crate) fn started(&mut self, server: usize, host: &Host) -> Result<(), Violation> {
+        let Some(replica) = host.replica() else {
+            return Ok(());
+        };
+        let observed = replica.observe();
+        self.durability
+            .recovered(server, &host.disk, &observed.zab, replica.findings())?;
+        self.import_old_history();
+        self.ledger.jumped(server, observed.applied)
+    }
+
+    /// A server's step is over: it must have closed the connections that began without authentication.
+    pub(crate) fn check_unauthenticated(
+        &mut self,
+        server: usize,
+        is_open: impl Fn(ConnNumber) -> bool,
+    ) -> Result<(), Violation> {
+        match &mut self.unauthenticated {
+            Some(unauthenticated) => unauthenticated.check_closed(server, is_open),
+            None => Ok(()),
+        }
+    }
+
+    /// A server has taken a step.
+    pub(crate) fn look_at(
+        &mut self,
+        server: usize,
+        now: Micros,
+        hosts: &mut [Host],
+        notes: &mut Notes,
+    ) -> Result<(), Violation> {
+        let judged = self.step(server, now, hosts, notes);
+        judged.map_err(|violation| self.with_roles(violation))
+    }
+
+    fn step(
+        &mut self,
+        server: usize,
+        now: Micros,
+        hosts: &mut [Host],
+        notes: &mut Notes,
+    ) -> Result<(), Violation> {
+        let (last, resumed) = self.steps[server];
+        let resumed = if now - last > STANDSTILL {
+            now
+        } else {
+            resumed
+        };
+        self.steps[server] = (now, resumed);
+        self.durability.quorums.batch_ends(server);
+        let clock_rate = hosts[server].clock_rate();
+        let is_active = hosts[server].is_active();
+        if !is_active {
+            // A paused leader cannot step down.
+            self.peers.support.follows(server);
+        }
+        self.check_holds(server, now, &hosts[server])?;
+        let closing = std::mem::take(&mut self.closing);
+        let (Some(replica), disk) = hosts[server].replica_and_disk() else {
+            return Ok(());
+        };
+        if self.follows_old_history(server, replica, disk)? {
+            return Ok(());
+        }
+        let mut fresh = None;
+        for record in replica.hooks().take_applied() {
+            notes.record(|recorder| recorder.applied(server, record.zxid.0));
+            let (zxid, chain) = (record.zxid.0, record.chain.0);
+            self.durability
+                .chains
+                .histories_match(server, zxid, chain)?;
+            if self.ledger.applied(server, now, &record)? {
+                fresh = Some(record.zxid);
+            }
+        }
+        timers_are_armed(server, replica)?;
+        let observed = replica.observe();
+        let role = observed.zab.role;
+        let serves = matches!(role, Role::Leading { .. } | Role::Following { .. });
+        if serves && observed.zab.standing == Standing::Member {
+            self.durability.serves(server);
+        }
+        let state = State {
+            tree: observed.digest,
+            sessions: sessions_hash(observed.sessions.iter().map(|(id, ms)| (id.0, ms))),
+        };
+        self.divergence.look_at(server, replica);
+        if !self.divergence.is_wrong(server) {
+            self.ledger
+                .states_are_equal(server, observed.applied, state)?;
+        }
+        let applied = observed.applied.0;
+        self.durability
+            .stepped(server, disk, &observed.zab, applied)?;
+        self.check_disk_lag(server, &observed.zab)?;
+        if is_active {
+            self.check_failover(server, &observed.zab, now)?;
+        }
+        let committed = observed.zab.committed.0;
+        let was = self.roles[server].replace(role);
+        // Where members may change, a server also asks voters who leads, and needs no election.
+        let listed = (!self.reconfigures).then(|| self.durability.quorums.listed());
+        self.votes.stepped(server, was, &observed.zab, listed)?;
+        self.close(server, was, role, closing);
+        if let Role::Leading { epoch } = role {
+            self.peers.leads_with(epoch.0, observed.zab.last.0, now);
+            self.ledger.leads_with(applied, observed.zab.last.0);
+            let rules = self.durability.quorums.rules_of(server);
+            let times = (now, self.timing.tick, self.sync_timeout);
+            self.peers.support.check_quorum(server, &rules, times)?;
+        } else {
+            self.peers.support.follows(server);
+            self.peers.support.has_stepped_down |= matches!(was, Some(Role::Leading { .. }));
+        }
+        let led = led_meanwhile(was, role, committed);
+        let now_is = (was != Some(role)).then_some(role);
+        for role in led.into_iter().chain(now_is) {
+            let term = Term {
+                server,
+                since: now,
+                clock_rate,
+            };
+            self.role(term, role)?;
+        }
+        // A leader may commit, end its epoch and prepare the next in one step. A single voter may lead in between.
+        let led_before = matches!(led.or(was), Some(Role::Leading { .. }));
+        if let (false, Some(zxid), Role::LeadingPrepare { .. }) = (led_before, fresh, role)
+            && !self.durability.quorums.is_ever_single()
+        {
+            let name = server_name(server);
+            let seen = format!("{name} applies {zxid:?}, and its epoch is not established");
+            let rule = "S32 marker: records of earlier epochs commit with their successor's marker";
+            return Err(Violation::safety(rule, seen).server(server).at(zxid.0));
+        }
+        self.commits(server, (led.or(was), role), committed)?;
+        let committed = self.durability.last_committed();
+        self.peers.observers_learn_commits(server, committed)
+    }
+
+    /// Notes what a server closed that is what it was before, in an epoch that it serves.
+    fn close(&mut self, server: usize, was: Option<Role>, role: Role, closing: Vec<ConnNumber>) {
+        let time = self.steps[server].0;
+        if was != Some(role) {
+            self.since[server] = time;
+            return;
+        }
+        let (Role::Leading { epoch } | Role::Following { epoch, .. }) = role else {
+            return;
+        };
+        let term = self.leaders.get(&epoch.0).map_or(time, |term| term.since);
+        let since = self.since[server].max(term);
+        let closes = closing.into_iter().map(|conn| Close { conn, time, since });
+        self.closes.extend(closes);
+    }
+
+    /// A leader commits what it knows to be committed; everybody else was told.
+    fn commits(
+        &mut self,
+        server: usize,
+        (was, role): (Option<Role>, Role),
+        committed: u64,
+    ) -> Result<(), Violation> {
+        if let (Role::Leading { epoch }, _) | (_, Some(Role::Leading { epoch })) = (role, was) {
+            let commit = Commit {
+                zxid: committed,
+                epoch: epoch.0,
+                server,
+            };
+            self.durability.leaders_abdicate(commit)?;
+            return self.durability.committed(commit);
+        }
+        if committed <= self.durability.last_committed() {
+            return Ok(());
+        }
+        let seen = format!(
+            "{} takes {} for committed, and no leader committed it",
+            server_name(server),
+            zxid_name(committed)
+        );
+        let rule = "S30 follower: nobody knows of a commit before a leader";
+        Err(Violation::safety(rule, seen).server(server).at(committed))
+    }
+
+    fn role(&mut self, term: Term, role: Role) -> Result<(), Violation> {
+        let server = term.server;
+        let Role::Leading { epoch } = role else {
+            if !matches!(role, Role::LeadingPrepare { .. }) {
+                self.durability.leads(server, false);
+            }
+            return Ok(());
+        };
+        match self.leaders.insert(epoch.0, term) {
+            None => self.durability.established(server, epoch.0),
+            Some(before) => {
+                let seen = format!(
+                    "{} leads epoch {}, which {} led already",
+                    server_name(server),
+                    epoch.0,
+                    server_name(before.server)
+                );
+                let rule = "S4 one term: an epoch has one leader, once";
+                Err(Violation::safety(rule, seen)
+                    .server(server)
+                    .server(before.server))
+            }
+        }
+    }
+
+    /// Adds the roles of the servers concerned to a broken rule.
+    fn with_roles(&self, mut violation: Violation) -> Violation {
+        let roles = violation.who.iter().map(|who| {
+            let number = who
+                .strip_prefix('s')
+                .and_then(|id| id.parse::<usize>().ok());
+            let role = number.and_then(|id| self.roles.get(id.wrapping_sub(1))?.as_ref());
+            match role {
+                None => "down",
+                Some(Role::Looking) => "looking",
+                Some(Role::LeadingPrepare { .. }) => "preparing to lead",
+                Some(Role::Leading { .. }) => "leading",
+                Some(Role::FollowingPrepare { .. }) => "preparing to follow",
+                Some(Role::Following { .. }) => "following",
+            }
+        });
+        violation.roles = roles.collect();
+        violation
+    }
+}
+
+/// What a server was in between that came to lead, and ceased to, in one step.
+fn led_meanwhile(was: Option<Role>, role: Role, committed: u64) -> Option<Role> {
+    let Some(Role::LeadingPrepare { epoch: Some(epoch) }) = was else {
+        return None;
+    };
+    let has_committed = committed >> 32 == u64::from(epoch.0);
+    (has_committed && role != Role::Leading { epoch }).then_some(Role::Leading { epoch })
+}
+
+/// A leader always has a timer. A server in another role may wait for its disk alone.
+fn timers_are_armed(server: usize, replica: &Replica) -> Result<(), Violation> {
+    let leads = matches!(replica.role(), Role::Leading { .. });
+    if !leads || replica.next_deadline().is_some() {
+        return Ok(());
+    }
+    let seen = format!("{} waits for nothing", server_name(server));
+    let rule = "S40 armed: a leader always has a deadline";
+    Err(Violation::resource(rule, seen).server(server))
+}
+
+/// A hash of sessions and their timeouts, in the order of their ids.
+fn sessions_hash(sessions: impl Iterator<Item = (i64, i32)>) -> u64 {
+    let mut hasher = Xxh3Default::new();
+    for (session, timeout_ms) in sessions {
+        hasher.update(&session.to_be_bytes());
+        hasher.update(&timeout_ms.to_be_bytes());
+    }
+    hasher.digest()
+}

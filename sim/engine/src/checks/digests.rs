@@ -1,0 +1,184 @@
+//! Servers that diverge: no alarm without a cause, nothing discarded without a majority, and none is overlooked.
+//!
+//! A misapplied write leaves a negative `mtime` on `/zookeeper`, its *mark*. Snapshots carry it to other servers.
+
+use super::Oracles;
+use crate::host::Host;
+use replica::{Notice, Replica};
+use sim_oracles::collections::SortedMap;
+use sim_oracles::quorum_model::{QuorumRule, Servers, bit};
+use sim_oracles::violation::Violation;
+use sim_script::names::server_name;
+use sim_script::settings::Settings;
+use zab_core::Role;
+use zk_types::Zxid;
+
+/// A server waits longer each time that it sets its files aside, and soon for longer than a run lasts.
+const MISAPPLIED_MAX: i64 = 2;
+
+#[derive(Clone, Default)]
+pub(super) struct Divergence {
+    /// The servers that compare digests.
+    comparing: Servers,
+    /// How many writes were misapplied.
+    misapplied: i64,
+    /// Servers whose next write will be misapplied.
+    armed: Servers,
+    /// Servers with a wrong tree, when last seen.
+    wrong: Servers,
+    /// By mark: the servers that ever had it.
+    holders: SortedMap<i64, Servers>,
+    /// Servers that have raised the alarm in their present role.
+    alarmed: Servers,
+    /// How many snapshots were installed before the first misapplied write.
+    installs_before: usize,
+}
+
+impl Divergence {
+    pub(super) fn new(settings: &Settings) -> Divergence {
+        let comparing = (0..settings.servers).filter(|server| settings.digests.is_on_at(*server));
+        Divergence {
+            comparing: comparing.fold(0, |set, server| set | bit(server)),
+            ..Divergence::default()
+        }
+    }
+
+    /// The servers that may set their files aside.
+    pub(super) fn at_risk(&self) -> Servers {
+        self.armed | self.wrong
+    }
+
+    pub(super) fn is_wrong(&self, server: usize) -> bool {
+        self.wrong & bit(server) != 0
+    }
+
+    pub(super) fn started(&mut self, server: usize) {
+        self.armed &= !bit(server);
+    }
+
+    pub(super) fn look_at(&mut self, server: usize, replica: &Replica) {
+        if self.misapplied == 0 {
+            return;
+        }
+        self.wrong &= !bit(server);
+        if let Some(mark) = mark_of(replica) {
+            self.wrong |= bit(server);
+            self.armed &= !bit(server);
+            *self.holders.entry(mark).or_default() |= bit(server);
+        }
+    }
+}
+
+fn mark_of(replica: &Replica) -> Option<i64> {
+    let mtime = replica.tree().stat("/zookeeper")?.mtime.0;
+    (mtime < 0).then_some(mtime)
+}
+
+fn is_majority(rule: &QuorumRule, servers: Servers) -> bool {
+    let count = (servers & rule.voters).count_ones();
+    count >= 2 && 2 * count > rule.voters.count_ones() && rule.is_quorum(servers)
+}
+
+impl Oracles {
+    pub(crate) fn may_diverge(&self, server: usize) -> bool {
+        let divergence = &self.divergence;
+        divergence.misapplied < MISAPPLIED_MAX && divergence.at_risk() & bit(server) == 0
+    }
+
+    pub(crate) fn has_misapplied(&self) -> bool {
+        self.divergence.misapplied > 0
+    }
+
+    /// A server is going to misapply a write. Returns its mark.
+    pub(crate) fn misapplies(&mut self, server: usize) -> i64 {
+        let divergence = &mut self.divergence;
+        if divergence.misapplied == 0 {
+            divergence.installs_before = self.peers.snapshots.len();
+        }
+        divergence.misapplied += 1;
+        divergence.armed |= bit(server);
+        -divergence.misapplied
+    }
+
+    #[expect(clippy::wildcard_enum_match_arm, reason = "no other notice counts")]
+    pub(crate) fn check_digest_notice(
+        &mut self,
+        server: usize,
+        replica: &Replica,
+        notice: &Notice,
+    ) -> Result<(), Violation> {
+        match notice {
+            Notice::Diverged { .. }
+            | Notice::LearnerDiverged { .. }
+            | Notice::DigestMismatch { .. }
+                if !self.has_misapplied() =>
+            {
+                let seen = format!("{} reports {notice:?}", server_name(server));
+                let rule = "S41 false alarm: digests differ only after a write was misapplied";
+                return Err(Violation::safety(rule, seen).server(server));
+            }
+            Notice::Diverged { .. } => {
+                self.check_majority(server, mark_of(replica))?;
+                self.durability.exercised.insert("S42 L19");
+                self.durability.sets_aside(server);
+            }
+            Notice::FilesSetAside { .. } if self.durability.is_member(server) => {
+                let seen = format!(
+                    "{} has emptied its log, and its disk lets it vote",
+                    server_name(server)
+                );
+                let rule = "S42 vote: a server gives up its vote before it discards its data";
+                return Err(Violation::safety(rule, seen).server(server));
+            }
+            Notice::FilesSetAside { .. } => {
+                self.durability.has_set_aside(server);
+                self.ledger.jumped(server, Zxid::ZERO)?;
+            }
+            Notice::DigestMismatch { .. } => self.divergence.alarmed |= bit(server),
+            Notice::Role(_) => self.divergence.alarmed &= !bit(server),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn check_majority(&self, server: usize, own: Option<i64>) -> Result<(), Violation> {
+        let divergence = &self.divergence;
+        let others = divergence
+            .holders
+            .iter()
+            .filter(|(mark, _)| Some(**mark) != own);
+        let mut groups = others
+            .map(|(_, holders)| *holders)
+            .chain(own.map(|_| Servers::MAX));
+        let rules = self.durability.rules_in_play();
+        let outvotes = |group: Servers| {
+            let group = group & divergence.comparing & !bit(server);
+            rules.iter().any(|rule| is_majority(rule, group))
+        };
+        if groups.any(outvotes) {
+            return Ok(());
+        }
+        let seen = format!("{} sets its files aside", server_name(server));
+        let rule = "S42 majority: a server discards its data only if a majority has another tree";
+        Err(Violation::safety(rule, seen).server(server))
+    }
+
+    /// Why different trees are neither healed nor rightly left with an alarm.
+    pub(crate) fn unhealed(&self, hosts: &[Host]) -> Option<String> {
+        let divergence = &self.divergence;
+        let comparing = (0..hosts.len()).filter(|server| divergence.comparing & bit(*server) != 0);
+        let replicas = comparing.filter_map(|server| Some((server, hosts[server].replica()?)));
+        let leads =
+            |(_, replica): &(usize, &Replica)| matches!(replica.role(), Role::Leading { .. });
+        let (leader, led) = replicas.clone().find(leads)?;
+        let (other, _) = { replicas }.find(|(_, replica)| mark_of(replica) != mark_of(led))?;
+        let right = divergence.comparing & !divergence.wrong;
+        let rules = self.durability.quorums.rules_of(leader);
+        // A tree that was copied during the mismatch settles nothing.
+        let is_decidable = rules.iter().all(|rule| is_majority(rule, right))
+            && self.peers.snapshots.len() == divergence.installs_before;
+        let is_alarmed = divergence.alarmed & bit(leader) != 0;
+        let (leader, other) = (server_name(leader), server_name(other));
+        (is_decidable || !is_alarmed).then(|| format!("{leader} and {other} have different trees"))
+    }
+}

@@ -1,0 +1,96 @@
+//! The scrub blames only corrupt files, keeps them from learners, and makes up for them.
+
+use super::Oracles;
+use crate::host::Host;
+use replica::{Notice, Replica};
+use sim_core::internal::SimDisk;
+use sim_oracles::image::is_snapshot;
+use sim_oracles::violation::Violation;
+use sim_script::names::server_name;
+use wal::{DiskOp, DiskTask, File};
+use xxhash_rust::xxh3::xxh3_64;
+use zk_types::SnapshotId;
+
+/// One server's scrub.
+#[derive(Clone, Default)]
+pub(super) struct Scrub {
+    /// Whether a file of its disk was ever corrupted, or could not be read.
+    pub(super) has_cause: bool,
+    /// The files that it has reported since its last snapshot, and that snapshot.
+    reported: Vec<(File, Option<SnapshotId>)>,
+}
+
+impl Scrub {
+    pub(super) fn started(&mut self) {
+        self.reported.clear();
+    }
+}
+
+/// Whether the file ends with the hash of the bytes before.
+fn is_intact(disk: &SimDisk, snapshot: &File) -> bool {
+    let parts = disk
+        .durable_file(snapshot)
+        .and_then(<[u8]>::split_last_chunk);
+    parts.is_some_and(|(bytes, hash)| xxh3_64(bytes).to_be_bytes() == *hash)
+}
+
+impl Oracles {
+    pub(crate) fn scrub_read_failed(&mut self, server: usize) {
+        self.scrubs[server].has_cause = true;
+    }
+
+    pub(crate) fn check_scrub_notice(
+        &mut self,
+        server: usize,
+        replica: &Replica,
+        notice: &Notice,
+    ) -> Result<(), Violation> {
+        let scrub = &mut self.scrubs[server];
+        if let Notice::SnapshotTaken { .. } | Notice::FilesSetAside { .. } = notice {
+            scrub.reported.clear();
+        } else if let Notice::FileCorrupt(file) = notice {
+            if !scrub.has_cause {
+                let seen = format!("{} reports {}", server_name(server), file.name);
+                let rule = "D12 scrub: only corrupt files are reported";
+                return Err(Violation::safety(rule, seen).server(server));
+            }
+            scrub
+                .reported
+                .push((file.clone(), replica.newest_snapshot()));
+            self.durability.exercised.insert("D12 D13 L20");
+        }
+        Ok(())
+    }
+
+    /// A server asks its disk for something.
+    pub(crate) fn check_snapshot_read(
+        &self,
+        server: usize,
+        task: &DiskTask,
+        disk: &SimDisk,
+    ) -> Result<(), Violation> {
+        let mut reported = self.scrubs[server].reported.iter();
+        if let DiskOp::Read { file, .. } = &task.op
+            && reported.any(|(corrupt, _)| corrupt == file)
+            && !task.is_scrub()
+            && is_snapshot(&file.name)
+            && !is_intact(disk, file)
+        {
+            let seen = format!("{} reads {} for a learner", server_name(server), file.name);
+            let rule = "D13 quarantine: a snapshot that was found corrupt is sent to nobody";
+            return Err(Violation::safety(rule, seen).server(server));
+        }
+        Ok(())
+    }
+
+    /// Which server of a run with scrubbing still needs a new snapshot.
+    pub(crate) fn unrepaired(&self, hosts: &[Host]) -> Option<String> {
+        let needs_one = |(host, scrub): (&Host, &Scrub)| {
+            let newest = host.replica().and_then(Replica::newest_snapshot);
+            let is_corrupt = |id| !is_intact(&host.disk, &wal::snapshot_file(id));
+            newest.is_some_and(is_corrupt) || scrub.reported.iter().any(|(_, then)| *then == newest)
+        };
+        let server = hosts.iter().zip(&self.scrubs).position(needs_one)?;
+        Some(format!("{} needs a corrupt file", server_name(server)))
+    }
+}

@@ -1,0 +1,108 @@
+//! What servers tell operators about the ensemble and its load.
+
+use replica::Replica;
+use server_metrics::status::{EnsembleView, MemberRole, MemberView};
+use sim_oracles::collections::SortedMap;
+use sim_oracles::sessions::Term;
+use sim_oracles::violation::Violation;
+use sim_script::names::server_name;
+use zab_core::Role;
+use zk_types::{ServerId, SessionId};
+
+fn index_of(id: ServerId) -> usize {
+    usize::try_from(id.0 - 1).expect("few servers")
+}
+
+/// A view names only the true leader of its server's epoch, and without a leader it vouches for nobody.
+pub(crate) fn check_view(replica: &Replica, terms: &SortedMap<u32, Term>) -> Result<(), Violation> {
+    let view = replica.ensemble();
+    let is_honest = match replica.role() {
+        Role::Leading { epoch } | Role::Following { epoch, .. } => {
+            let leader = terms.get(&epoch.0).map(|term| term.server);
+            let leading = view
+                .members
+                .iter()
+                .filter(|it| it.role == MemberRole::Leader);
+            let mut named = leading.map(|member| member.id).chain(view.leader);
+            view.leaderless_ms.is_none()
+                && named.all(|id| leader.is_none_or(|it| it == index_of(id)))
+        }
+        Role::Looking | Role::LeadingPrepare { .. } | Role::FollowingPrepare { .. } => {
+            let is_unknown =
+                |it: &MemberView| it.id == view.server || it.role == MemberRole::Unknown;
+            view.leader.is_none()
+                && view.leaderless_ms.is_some()
+                && view.members.iter().all(is_unknown)
+        }
+    };
+    if is_honest {
+        return Ok(());
+    }
+    let rule = "V1 honest view: a server claims no more about the members than it can know";
+    Err(Violation::safety(rule, describe(&view)).server(index_of(view.server)))
+}
+
+/// In a healthy and idle ensemble, every view is right. It is also complete if all servers share their status.
+pub(crate) fn views_agree(
+    replicas: &[&Replica],
+    all_share: bool,
+    with_figures: bool,
+) -> Result<(), Violation> {
+    for view in replicas.iter().map(|replica| replica.ensemble()) {
+        let is_right = |member: &MemberView| {
+            let own = replicas[index_of(member.id)];
+            let role = match (own.role(), member.voter) {
+                (Role::Leading { .. }, _) if own.members().is_empty() => MemberRole::Standalone,
+                (Role::Leading { .. }, _) => MemberRole::Leader,
+                (_, true) => MemberRole::Follower,
+                (_, false) => MemberRole::Observer,
+            };
+            let znodes = member.status.as_ref().map(|status| status.znodes);
+            let figures = (
+                Some(own.applied()),
+                Some(0),
+                Some(own.tree().node_count() as u64),
+            );
+            match all_share {
+                true if with_figures => {
+                    member.role == role && (member.zxid, member.lag, znodes) == figures
+                }
+                true => member.role == role && znodes.is_some(),
+                false => [role, MemberRole::Unknown].contains(&member.role),
+            }
+        };
+        if !view.members.iter().all(is_right) {
+            let rule = "V2 whole view: every server comes to know every member";
+            return Err(Violation::liveness(rule, describe(&view)).server(index_of(view.server)));
+        }
+    }
+    Ok(())
+}
+
+/// A session is over when its eviction succeeds.
+pub(crate) fn check_evicted(
+    server: usize,
+    replica: &Replica,
+    session: SessionId,
+    has_succeeded: bool,
+) -> Result<(), Violation> {
+    if !has_succeeded || !replica.sessions().contains(session) {
+        return Ok(());
+    }
+    let seen = format!("{} still has session {session}", server_name(server));
+    Err(Violation::safety("V3 evicted: an evicted session is over", seen).server(server))
+}
+
+fn describe(view: &EnsembleView) -> String {
+    let member = |it: &MemberView| {
+        let (name, role) = (server_name(index_of(it.id)), it.role.name());
+        format!("{name} {role} at {:?}, lag {:?}", it.zxid, it.lag)
+    };
+    let members: Vec<String> = view.members.iter().map(member).collect();
+    let name = server_name(index_of(view.server));
+    format!(
+        "{name} shows leader {:?}; {}",
+        view.leader,
+        members.join("; ")
+    )
+}

@@ -1,0 +1,68 @@
+//! What an operator does to a server, through its admin port and its config file.
+
+use super::{Context, Host, Step};
+use replica::io::{Input, RestoreError};
+use replica::{Command, RestoreStep};
+use sim_oracles::violation::Violation;
+use zk_types::{Membership, SessionId, Zxid};
+
+/// The batches of restore operations that a process has submitted. They are answered in order.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Restores {
+    unanswered: u32,
+    last_outcome: Option<Result<Zxid, RestoreError>>,
+}
+
+impl Restores {
+    pub(super) fn answered(&mut self, outcome: Result<Zxid, RestoreError>) {
+        self.unanswered -= 1;
+        self.last_outcome = (self.unanswered == 0).then_some(outcome);
+    }
+}
+
+impl Host {
+    pub(crate) fn take_snapshot(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
+        self.administer(Input::Command(Command::TakeSnapshot), cx)
+    }
+
+    pub(crate) fn sample_load(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
+        self.administer(Input::Command(Command::SampleLoad), cx)
+    }
+
+    pub(crate) fn evict(
+        &mut self,
+        session: SessionId,
+        cx: &mut Context<'_>,
+    ) -> Result<Step, Violation> {
+        let (user, ip) = ("super", None);
+        self.administer(Input::Evict { session, user, ip }, cx)
+    }
+
+    pub(crate) fn submit_restore(
+        &mut self,
+        steps: Vec<RestoreStep>,
+        cx: &mut Context<'_>,
+    ) -> Result<Step, Violation> {
+        self.restores.unanswered += 1;
+        self.restores.last_outcome = None;
+        self.administer(Input::Restore(steps), cx)
+    }
+
+    /// The outcome of the last batch, once it is known.
+    pub(crate) fn take_restored(&mut self) -> Option<Result<Zxid, RestoreError>> {
+        self.restores.last_outcome.take()
+    }
+
+    /// Takes effect at the next start.
+    pub(crate) fn replace_config_file(&mut self, members: Membership) {
+        self.members = members;
+    }
+
+    fn administer(&mut self, input: Input<'_>, cx: &mut Context<'_>) -> Result<Step, Violation> {
+        let mut step = self.handle(input, cx)?;
+        if step == Step::Alive {
+            step = self.drain(cx)?;
+        }
+        self.finish_step(step, cx)
+    }
+}

@@ -1,0 +1,336 @@
+//! The lanes of a disk: queues of operations that run in order.
+
+use super::{Context, Host, HostEvent, Step, Waiting};
+use crate::host::words::{op_name, op_words};
+use crate::world::Event;
+use sim_core::internal::{DiskError, Domain, Micros, is_sync};
+use sim_oracles::violation::Violation;
+use sim_script::fault::{Crash, CrashKind};
+use sim_script::names::server_name;
+use std::collections::VecDeque;
+use std::mem;
+use wal::{DiskOp, DiskTask};
+
+/// The number of lanes: the log's, and a background lane for each directory.
+pub(crate) const LANES: usize = 3;
+
+/// How often a background lane tries whether there is space.
+const SPACE_AGAIN: Micros = 250_000;
+
+/// Tries of an idle server before its files are judged.
+const IDLE_TRIES_MAX: u32 = 8;
+
+/// Stands for the files that go when a log is cut, whatever their names.
+pub(crate) const CUT: &str = "cut";
+
+/// Chunks of a leader's snapshot that may wait, short chunks included.
+const STAGED_MAX: usize = 40;
+
+/// Length of a copy in a file with two copies.
+const COPY_BYTES: usize = 4096;
+
+#[derive(Clone, Default)]
+pub(super) struct LaneState {
+    pub(super) waiting: VecDeque<DiskTask>,
+    pub(super) running: Option<Running>,
+    /// Operations that began since the server started.
+    begun: u64,
+    /// The room of what was written last, which is handed back as the shells do.
+    room: Vec<u8>,
+}
+
+impl LaneState {
+    /// When the operation under way began.
+    pub(super) fn running_since(&self) -> Option<Micros> {
+        self.running.as_ref().map(|running| running.since)
+    }
+}
+
+/// An operation under way.
+#[derive(Clone, Debug)]
+pub(super) struct Running {
+    task: DiskTask,
+    /// The last write it may cover.
+    last_write: u64,
+    since: Micros,
+    failure: Option<DiskError>,
+    /// Whether the server was told that the operation waits for space.
+    is_told: bool,
+    /// Tries for lack of space in a row during which the server was idle.
+    idle_tries: u32,
+}
+
+impl Running {
+    /// The operation, if a death in its middle may leave a part of it.
+    pub(super) fn what_may_be_left(self) -> Option<DiskOp> {
+        let is_allocation = matches!(self.task.op, DiskOp::Allocate { .. });
+        (self.failure.is_none() || is_allocation).then_some(self.task.op)
+    }
+}
+
+impl Host {
+    /// The operation under way in a lane is done.
+    pub(crate) fn disk_done(
+        &mut self,
+        lane: usize,
+        cx: &mut Context<'_>,
+    ) -> Result<Step, Violation> {
+        let running = self.lanes[lane]
+            .running
+            .take()
+            .expect("an operation is done once");
+        // As in the shells, a failed read of the scrub returns nothing.
+        let is_unreadable = running.failure.is_some() && running.task.is_scrub();
+        if let Some(failure) = running.failure.filter(|_| !is_unreadable) {
+            if self.waits_for_space(failure, &running) {
+                self.try_again(lane, running, cx)?;
+                return Ok(Step::Alive);
+            }
+            let words = format!("cannot {}: {failure}", op_words(&running.task.op));
+            cx.notes.add(cx.queue.now(), server_name(self.index), words);
+            self.lanes[lane].running = Some(running);
+            let fate = self.fate_of_disk(CrashKind::Disk, cx.settings);
+            return Ok(Step::Dies(fate));
+        }
+        self.count_inversion(&running);
+        let Running {
+            task, last_write, ..
+        } = running;
+        let bytes = if is_unreadable {
+            cx.oracles.scrub_read_failed(self.index);
+            Vec::new()
+        } else {
+            self.disk.finish(&task.op, last_write)
+        };
+        if let Some(fate) = self.dies_with(lane, &task.op) {
+            return Ok(Step::Dies(fate));
+        }
+        cx.trace_hash.push(
+            cx.queue.now(),
+            22,
+            self.name(),
+            op_name(&task.op).as_bytes(),
+        );
+        cx.notes.record(|recorder| {
+            recorder.disk_done(self.index, lane, op_words(&task.op), task.id);
+        });
+        let room = &mut self.lanes[lane].room;
+        if let DiskOp::Write { bytes, .. } = task.op {
+            *room = bytes;
+            room.clear();
+        }
+        if let Some(id) = task.id {
+            let bytes = if bytes.is_empty() {
+                mem::take(room)
+            } else {
+                bytes
+            };
+            self.inbox.push_back(Waiting::Disk { id, bytes });
+            self.wake(cx);
+        }
+        self.start_op(lane, cx)?;
+        Ok(Step::Alive)
+    }
+
+    pub(super) fn start_op(&mut self, lane: usize, cx: &mut Context<'_>) -> Result<(), Violation> {
+        let Some(task) = self.lanes[lane].waiting.pop_front() else {
+            return Ok(());
+        };
+        let now = cx.queue.now();
+        if let DiskOp::Rename { from: file, .. }
+        | DiskOp::Recycle { from: file, .. }
+        | DiskOp::Remove { file } = &task.op
+        {
+            cx.oracles.goes(self.index, &self.disk, file)?;
+        }
+        let failure = self.disk.begin(&task.op).err();
+        self.copies_are_safe(&task.op)?;
+        let knobs = &cx.settings.disk;
+        let (low, high) = if is_sync(&task.op) {
+            knobs.sync
+        } else {
+            knobs.other
+        };
+        let lane_name = u64::try_from(lane).expect("a few lanes");
+        let key = (self.start_name() << 2 | lane_name, self.lanes[lane].begun);
+        self.lanes[lane].begun += 1;
+        let takes = cx.noise.range(Domain::Disk, key, low, high) * self.disk_slow;
+        let done = (now + takes).max(self.disk_stalled_until[lane]);
+        self.lanes[lane].running = Some(Running {
+            task,
+            last_write: self.disk.last_write(),
+            since: now,
+            failure,
+            is_told: false,
+            idle_tries: 0,
+        });
+        let event = Event::Host(self.index, self.process, HostEvent::Disk(lane));
+        cx.queue.at(done, event);
+        Ok(())
+    }
+
+    /// As in the shells, a write waits for space until the server asks to be stopped.
+    fn waits_for_space(&self, failure: DiskError, running: &Running) -> bool {
+        let op = &running.task.op;
+        let writes = matches!(op, DiskOp::Write { .. } | DiskOp::Allocate { .. });
+        let must_stop = running.is_told && self.out_of_space == Some(op.directory());
+        failure == DiskError::Full && writes && !must_stop
+    }
+
+    fn try_again(
+        &mut self,
+        lane: usize,
+        mut running: Running,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
+        self.disk.count_if(true, "waited for space");
+        self.wastes_nothing(lane, &mut running, cx)?;
+        let directory = running.task.op.directory();
+        let free = self.disk.free_space_while_full(directory);
+        let free = if lane == 0 {
+            free.while_log_waits()
+        } else {
+            free
+        };
+        self.inbox.push_back(Waiting::DiskFull(free));
+        running.is_told = true;
+        self.wake(cx);
+        self.clear_up(lane, &running.task.op, cx)?;
+        running.failure = self.disk.begin(&running.task.op).err();
+        running.last_write = self.disk.last_write();
+        self.lanes[lane].running = Some(running);
+        let event = Event::Host(self.index, self.process, HostEvent::Disk(lane));
+        cx.queue.after(SPACE_AGAIN, event);
+        Ok(())
+    }
+
+    /// Runs removals that may overtake an operation which waits for space.
+    fn clear_up(
+        &mut self,
+        lane: usize,
+        stopped: &DiskOp,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
+        while let Some(task) =
+            DiskTask::take_one_that_may_pass(stopped, &mut self.lanes[lane].waiting)
+        {
+            if let DiskOp::Rename { from: file, .. } | DiskOp::Remove { file } = &task.op {
+                cx.oracles.goes(self.index, &self.disk, file)?;
+            }
+            if self.disk.begin(&task.op).is_err() {
+                self.lanes[lane].waiting.push_front(task);
+                break;
+            }
+            let bytes = self.disk.finish(&task.op, self.disk.last_write());
+            self.disk.count_if(true, "passed what waited for space");
+            if let Some(id) = task.id {
+                self.inbox.push_back(Waiting::Disk { id, bytes });
+                self.wake(cx);
+            }
+        }
+        Ok(())
+    }
+
+    /// An idle server must not wait for space while its disk holds obsolete files.
+    fn wastes_nothing(
+        &mut self,
+        lane: usize,
+        running: &mut Running,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
+        let others = self.lanes.iter().enumerate().filter(|(at, _)| *at != lane);
+        let mut others = others.map(|(_, lane)| lane);
+        let is_idle = self.is_active()
+            && self.inbox.is_empty()
+            && others.all(|lane| lane.running.is_none() && lane.waiting.is_empty());
+        running.idle_tries = if is_idle { running.idle_tries + 1 } else { 0 };
+        // A server plans its space only if the volume has reported a limit from the start.
+        let has_limit = cx.settings.disk.volume.bytes.is_some();
+        if running.idle_tries < IDLE_TRIES_MAX || !has_limit || lane == 0 {
+            return Ok(());
+        }
+        cx.oracles.is_full(self.index, &self.disk)
+    }
+
+    /// Counts a sync that overtook an earlier sync of another lane.
+    fn count_inversion(&mut self, done: &Running) {
+        let mut others = self.lanes.iter().filter_map(|lane| lane.running.as_ref());
+        let syncs = |running: &Running| {
+            matches!(
+                running.task.op,
+                DiskOp::Sync { .. } | DiskOp::Truncate { .. }
+            )
+        };
+        let is_late = others.any(|other| syncs(other) && other.since < done.since);
+        let is_inverted = syncs(done) && is_late;
+        self.disk.count_if(is_inverted, "sync order inverted");
+    }
+
+    /// Whether the server is to die after this operation.
+    fn dies_with(&mut self, lane: usize, op: &DiskOp) -> Option<Crash> {
+        let cuts = match op {
+            DiskOp::Rename { from: file, .. }
+            | DiskOp::Recycle { from: file, .. }
+            | DiskOp::Remove { file } => lane == 0 && file.name.starts_with("log."),
+            DiskOp::Write { .. }
+            | DiskOp::Sync { .. }
+            | DiskOp::Truncate { .. }
+            | DiskOp::Allocate { .. }
+            | DiskOp::SyncDirectory { .. }
+            | DiskOp::Read { .. } => false,
+        };
+        let name = match op {
+            DiskOp::Write { file, .. }
+            | DiskOp::Sync { file }
+            | DiskOp::Truncate { file, .. }
+            | DiskOp::Allocate { file, .. }
+            | DiskOp::Rename { to: file, .. }
+            | DiskOp::Recycle { to: file, .. }
+            | DiskOp::Remove { file } => file.name.as_str(),
+            // Every operation is meant where no kind of file is.
+            DiskOp::SyncDirectory { .. } | DiskOp::Read { .. } => "",
+        };
+        let (kind, left, fate) = self.dies_at_file.as_mut()?;
+        let is_meant = if kind == CUT {
+            cuts
+        } else {
+            name.starts_with(kind.as_str())
+        };
+        if !is_meant {
+            return None;
+        }
+        *left -= 1;
+        (*left == 0).then_some(*fate)
+    }
+
+    /// A leader's snapshot is taken in no faster than the disk takes it.
+    pub(super) fn staging_is_bounded(&self, task: &DiskTask) -> Result<(), Violation> {
+        let is_staged = |task: &&DiskTask| matches!(&task.op, DiskOp::Write { file, .. } if file.name == "staged.tmp");
+        let waiting = self.lanes.iter().flat_map(|lane| &lane.waiting);
+        let waiting = waiting.filter(is_staged).count();
+        if !is_staged(&task) || waiting <= STAGED_MAX {
+            return Ok(());
+        }
+        let seen = format!(
+            "{waiting} chunks wait for the disk of {}",
+            server_name(self.index)
+        );
+        let rule = "D8 staging: a snapshot comes no faster than the disk takes it";
+        Err(Violation::safety(rule, seen).server(self.index))
+    }
+
+    /// Of a value that is kept in two copies, one is whole at any time.
+    fn copies_are_safe(&self, op: &DiskOp) -> Result<(), Violation> {
+        let DiskOp::Write { file, .. } = op else {
+            return Ok(());
+        };
+        let has_copies = ["promise", "manifest"].contains(&file.name.as_str());
+        if !has_copies || !self.disk.risks_both_halves(file, COPY_BYTES) {
+            return Ok(());
+        }
+        let name = server_name(self.index);
+        let seen = format!("{name} writes both copies of {file:?} at once");
+        let rule = "of two copies one is whole at any time";
+        Err(Violation::safety(rule, seen).server(self.index))
+    }
+}

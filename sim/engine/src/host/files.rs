@@ -1,0 +1,203 @@
+//! A server's files beside its disk, and the addresses that it dials and listens on.
+//!
+//! Real servers replace these files atomically, so a crash leaves a file stale, never half written.
+
+use super::{Context, Host, Step};
+use crate::net::Location;
+use crate::world::deployment::OBSERVER_PORT;
+use replica::io::Input;
+use replica::{DialAddress, FileTicket, FileUpdate, ListenAddress, PeerRole, PortRole, Settings};
+use sim_core::internal::{ConnNumber, Port, Target};
+use sim_oracles::violation::Violation;
+use sim_script::names::server_name;
+use sim_script::settings::deployment::{Deployment, Layout};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use zk_types::{Membership, ServerId};
+
+/// What the operator and the server have written.
+#[derive(Clone)]
+pub(super) struct Files {
+    deployment: Deployment,
+    /// By server: the site that the operator has put into this server's config file.
+    sites: Vec<u8>,
+    address_history: Vec<u8>,
+}
+
+impl Files {
+    pub(super) fn new(deployment: Deployment, servers: usize) -> Files {
+        Files {
+            deployment,
+            sites: vec![0; servers],
+            address_history: Vec::new(),
+        }
+    }
+
+    /// The disk is replaced.
+    pub(super) fn wipe(&mut self) {
+        self.address_history.clear();
+    }
+
+    /// A list as the operator writes it into the config file of server `me`. Its ports stay.
+    pub(super) fn spelled_for(&self, me: usize, list: &Membership) -> Membership {
+        let mut spelled = list.clone();
+        for (id, member) in list.iter() {
+            let server = index_of(id);
+            let at = |network| Location {
+                server,
+                site: self.sites[server],
+                network,
+            };
+            let hosts = match self.deployment.layout {
+                Layout::Wildcards if server == me => vec!["0.0.0.0".to_owned()],
+                Layout::Names => vec![at(0).name()],
+                Layout::TwoNetworks => vec![at(0).ip().to_string(), at(1).ip().to_string()],
+                Layout::Plain
+                | Layout::Wildcards
+                | Layout::Firewall
+                | Layout::MovingPorts
+                | Layout::Copy
+                | Layout::Move => vec![at(0).ip().to_string()],
+            };
+            let mut member = member.clone();
+            let ports = member.addresses[0].clone();
+            member.addresses = hosts
+                .into_iter()
+                .map(|host| zk_types::MemberAddress {
+                    host,
+                    ..ports.clone()
+                })
+                .collect();
+            spelled = spelled.with_member(id, member);
+        }
+        spelled
+    }
+}
+
+fn index_of(id: ServerId) -> usize {
+    usize::try_from(id.0 - 1).expect("few servers")
+}
+
+impl Host {
+    /// The operator corrects the lines of these servers in the config file.
+    pub(crate) fn correct_lines(&mut self, moved: &[Location]) {
+        for location in moved {
+            self.files.sites[location.server] = location.site;
+        }
+        let corrected = self.files.spelled_for(self.index, &self.members);
+        for (id, member) in corrected.iter() {
+            if moved.iter().any(|location| location.server == index_of(id)) {
+                self.members = std::mem::take(&mut self.members).with_member(id, member.clone());
+            }
+        }
+    }
+
+    /// Whether `vivarium refound` accepts the server's config file.
+    pub(crate) fn may_be_refounded(&self) -> bool {
+        ops_core::refound::check(&self.members, self.config.me).is_ok()
+    }
+
+    /// Whether the server can tell at its next start that it has moved.
+    pub(crate) fn has_address_history(&self) -> bool {
+        !self.files.address_history.is_empty()
+    }
+
+    /// Reads the files, and opens the ports that the config file names.
+    pub(super) fn read_files(&self, server: &mut Settings, cx: &mut Context<'_>) {
+        let own = self.members.get(self.config.me);
+        let mut listen = vec![ListenAddress::new(
+            PortRole::Client,
+            (Ipv4Addr::UNSPECIFIED, 2181).into(),
+        )];
+        for address in own.iter().flat_map(|own| &own.addresses) {
+            let ip = Location::of(&address.host)
+                .map_or(IpAddr::from(Ipv4Addr::UNSPECIFIED), Location::ip);
+            let at = |role, port| ListenAddress::new(role, SocketAddr::new(ip, port));
+            listen.push(at(PortRole::Quorum, address.quorum_port));
+            listen.push(at(PortRole::Election, address.election_port));
+            if self.files.deployment.layout == Layout::Firewall {
+                listen.push(at(PortRole::Observer, OBSERVER_PORT));
+                server.observer_port = Some(OBSERVER_PORT);
+            }
+        }
+        cx.net.listen(self.index, listen.clone());
+        server.listen = listen;
+        server
+            .address_history
+            .clone_from(&self.files.address_history);
+    }
+
+    pub(super) fn update_file(
+        &mut self,
+        ticket: FileTicket,
+        update: FileUpdate,
+        cx: &mut Context<'_>,
+    ) -> Result<Step, Violation> {
+        let mut outcome = Ok(());
+        match update {
+            FileUpdate::Members { .. } if !self.files.deployment.is_writable => {
+                outcome = Err("the file is read-only");
+            }
+            FileUpdate::Members { members, .. } => {
+                cx.oracles.file_written(self.index, members.version());
+                self.members = members;
+            }
+            FileUpdate::AddressHistory(bytes) => self.files.address_history = bytes,
+            FileUpdate::RemoveInitialize => self.is_marked = false,
+            other => unreachable!("a host has every file: {other:?}"),
+        }
+        self.handle(Input::FileUpdated { ticket, outcome }, cx)
+    }
+
+    /// Dials an address at which the server expects server `to`.
+    pub(super) fn dial(
+        &self,
+        to: ServerId,
+        port: Port,
+        address: &DialAddress,
+        cx: &mut Context<'_>,
+    ) -> Result<ConnNumber, Violation> {
+        let migration = cx.settings.migration;
+        let old = migration.and_then(|setup| setup.machine_at(&address.host, address.port));
+        if let Some(old) = old.and_then(|machine| cx.net.node(machine)) {
+            return Ok(cx.net.dial(self.index, old, port));
+        }
+        let (to, host) = (index_of(to), &address.host);
+        let violation = |rule| {
+            let seen = format!(
+                "{} dials {host} for {}",
+                server_name(self.index),
+                server_name(to)
+            );
+            Err(Violation::safety(rule, seen).server(self.index))
+        };
+        let now_at = cx.net.location(to);
+        let is_observer = self
+            .members
+            .get(self.config.me)
+            .is_some_and(|own| own.role == PeerRole::Observer);
+        let target = match (Location::of(host), self.files.deployment.layout) {
+            // The server knows no address at all.
+            (None, _) if host.ends_with(".invalid") => Target::Unresolved,
+            (None, _) => return violation(RULE_ADDRESS),
+            (Some(dialled), _) if dialled.server != to => return violation(RULE_ADDRESS),
+            (Some(dialled), _) if dialled.site < self.files.sites[to] => {
+                return violation(RULE_EDIT);
+            }
+            (Some(dialled), _) if dialled.site != now_at.site => Target::Dropped,
+            (Some(dialled), Layout::TwoNetworks) if dialled.network == 0 => Target::Dropped,
+            (Some(_), Layout::Firewall) if is_observer && address.port != OBSERVER_PORT => {
+                Target::Dropped
+            }
+            (Some(_), _)
+                if cx.deployed.lost_name == Some(to) && address.fallback != Some(now_at.ip()) =>
+            {
+                Target::Unresolved
+            }
+            (Some(_), _) => Target::Number(address.port),
+        };
+        Ok(cx.net.dial_target(self.index, to, port, target))
+    }
+}
+
+const RULE_ADDRESS: &str = "N1 address: a server dials an address of the peer that it wants";
+const RULE_EDIT: &str = "N2 edit: a server never dials an address that the operator has replaced";

@@ -1,0 +1,69 @@
+//! Inputs that only tests can give a server: a suggested leader, and reconfigurations without a client.
+
+use super::{Context, Host, Step};
+use crate::panics;
+use sim_oracles::violation::Violation;
+use sim_script::fault::Seat;
+use sim_script::members::lines_of;
+use sim_script::names::server_name;
+use zk_types::ServerId;
+
+impl Host {
+    /// Tells a server that looks for a leader whom to follow.
+    pub(crate) fn suggest(
+        &mut self,
+        leader: usize,
+        cx: &mut Context<'_>,
+    ) -> Result<Step, Violation> {
+        let local = self.clock.local(cx.queue.now());
+        let Some(replica) = self.replica.as_mut().filter(|_| !self.paused) else {
+            return Ok(Step::Alive);
+        };
+        self.records.end();
+        cx.oracles.suggested(self.index);
+        let leader = ServerId(u64::try_from(leader + 1).expect("few servers"));
+        if let Err(panic) = panics::catch(|| replica.hooks().suggest_leader(local, leader)) {
+            let seen = format!("{} panicked: {panic}", server_name(self.index));
+            return Err(Violation::safety("a server never panics", seen).server(self.index));
+        }
+        let step = self.drain(cx)?;
+        self.finish_step(step, cx)
+    }
+
+    /// Asks a leader for other members, as an operator does.
+    pub(crate) fn change_members(
+        &mut self,
+        seats: &[Seat],
+        cx: &mut Context<'_>,
+    ) -> Result<Step, Violation> {
+        self.propose_members(&lines_of(seats), cx)
+    }
+
+    /// The same, for the lines of a member list.
+    pub(crate) fn propose_members(
+        &mut self,
+        lines: &str,
+        cx: &mut Context<'_>,
+    ) -> Result<Step, Violation> {
+        let now = cx.queue.now();
+        let (local, wall) = (self.clock.local(now), self.clock.wall(now));
+        let Some(replica) = self.replica.as_mut().filter(|_| !self.paused) else {
+            return Ok(Step::Alive);
+        };
+        self.records.end();
+        let asked = panics::catch(|| replica.hooks().suggest_members(local, wall, lines));
+        match asked {
+            Ok(Ok(())) => {}
+            Ok(Err(code)) => {
+                let words = format!("refuses other members: {code}");
+                cx.notes.add(now, server_name(self.index), words);
+            }
+            Err(panic) => {
+                let seen = format!("{} panicked: {panic}", server_name(self.index));
+                return Err(Violation::safety("a server never panics", seen).server(self.index));
+            }
+        }
+        let step = self.drain(cx)?;
+        self.finish_step(step, cx)
+    }
+}

@@ -1,0 +1,239 @@
+//! What a host tells its replica: bytes, connections, finished disk operations and due timers.
+
+use super::{Context, Host, Purpose, Step, Waiting, origin};
+use crate::panics;
+use replica::io::Input;
+use replica::{ConnId, PeerPort, Replica, accepted_link};
+use sim_core::internal::{ConnNumber, Domain, Port, Side, SocketEvent, SocketIo};
+use sim_oracles::violation::Violation;
+use sim_script::names::server_name;
+use sim_trace::trace::Recorder;
+use wal::FreeSpace;
+
+impl Host {
+    /// Something came from the network.
+    pub(crate) fn told(&mut self, told: SocketEvent, cx: &mut Context<'_>) {
+        if told.process == self.process && self.replica.is_some() {
+            self.inbox.push_back(Waiting::Told(told));
+            self.wake(cx);
+        }
+    }
+
+    /// The replica's deadline may have come.
+    pub(crate) fn timer(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
+        self.timer_due = None;
+        self.run(cx)
+    }
+
+    /// Takes the waiting inputs and the due timers.
+    pub(crate) fn run(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
+        self.run_due = false;
+        if !self.is_active() {
+            return Ok(Step::Alive);
+        }
+        let now = cx.queue.now();
+        let batch = cx.settings.batch_max.max(1);
+        let mut taken = 0;
+        while taken < batch {
+            let Some(waiting) = self.inbox.pop_front() else {
+                break;
+            };
+            taken += 1;
+            if let Step::Dies(fate) = self.take(waiting, cx)? {
+                return Ok(Step::Dies(fate));
+            }
+        }
+        let key = (self.start_name(), self.runs);
+        self.runs += 1;
+        let (low, high) = cx.settings.input_cost;
+        let cost = cx.noise.range(Domain::Cost, key, low, high);
+        self.busy_until = now + cost * (taken + 1) * self.cpu_slow;
+        let step = self.drain(cx)?;
+        self.finish_step(step, cx)
+    }
+
+    pub(super) fn take_now(
+        &mut self,
+        waiting: Waiting,
+        cx: &mut Context<'_>,
+    ) -> Result<Step, Violation> {
+        match waiting {
+            Waiting::Kerberos(link, answer) => {
+                self.handle(Input::PeerKerberos { link, answer }, cx)
+            }
+            Waiting::ClientKerberos(conn, answer) => {
+                self.handle(Input::ClientKerberos { conn, answer }, cx)
+            }
+            Waiting::File(ticket, update) => {
+                cx.notes.record(Recorder::handles_nothing);
+                self.update_file(ticket, update, cx)
+            }
+            Waiting::DiskFull(free) => {
+                self.out_of_space
+                    .take_if(|directory| *directory == free.directory);
+                cx.notes
+                    .record(|recorder| recorder.disk_heard(self.index, FreeSpace::TASK));
+                self.handle(Input::DiskFull(free), cx)
+            }
+            Waiting::Disk { id, bytes } => {
+                cx.notes
+                    .record(|recorder| recorder.disk_heard(self.index, id));
+                self.handle(Input::DiskDone { id, bytes }, cx)
+            }
+            Waiting::Told(SocketEvent { conn, side, io, .. }) => {
+                let purpose = self.purposes.get(&conn).copied();
+                cx.notes.record(|recorder| match &io {
+                    SocketIo::Bytes(bytes) => {
+                        recorder.received(self.index, conn, side.other(), bytes.len());
+                    }
+                    SocketIo::Closed if purpose.is_some() => recorder.lost(self.index, conn),
+                    SocketIo::Closed
+                    | SocketIo::Accepted(_)
+                    | SocketIo::Connected
+                    | SocketIo::Sent(_) => {
+                        recorder.handles_nothing();
+                    }
+                });
+                match (io, purpose) {
+                    (SocketIo::Accepted(port), None) => self.accept(conn, side, port, cx),
+                    (SocketIo::Connected, Some(Purpose::Link(link))) => {
+                        self.records.connected(link);
+                        self.handle(Input::PeerConnected { link }, cx)
+                    }
+                    (SocketIo::Bytes(bytes), Some(Purpose::Link(link))) => {
+                        let (wire, bytes) = ((conn, side.other()), &bytes);
+                        let now = cx.queue.now();
+                        cx.oracles.heard(self.index, wire, now, bytes);
+                        self.handle(Input::PeerBytes { link, bytes }, cx)
+                    }
+                    (SocketIo::Bytes(bytes), Some(Purpose::Client(conn))) => self.handle(
+                        Input::ClientBytes {
+                            conn,
+                            bytes: &bytes,
+                        },
+                        cx,
+                    ),
+                    (SocketIo::Sent(bytes), Some(Purpose::Client(conn))) => {
+                        self.handle(Input::ClientSent { conn, bytes }, cx)
+                    }
+                    (SocketIo::Closed, Some(Purpose::Link(link))) => {
+                        self.purposes.remove(&conn);
+                        self.links.remove(&link);
+                        self.handle(Input::PeerClosed { link }, cx)
+                    }
+                    (SocketIo::Closed, Some(Purpose::Client(id))) => {
+                        self.purposes.remove(&conn);
+                        self.conns.remove(&id);
+                        self.handle(Input::ClientClosed { conn: id }, cx)
+                    }
+                    // What is left of a connection that the server closed, and what a peer's
+                    // socket has taken, which nobody asks for.
+                    (
+                        SocketIo::Accepted(_)
+                        | SocketIo::Connected
+                        | SocketIo::Bytes(_)
+                        | SocketIo::Sent(_)
+                        | SocketIo::Closed,
+                        _,
+                    ) => Ok(Step::Alive),
+                }
+            }
+        }
+    }
+
+    fn accept(
+        &mut self,
+        conn: ConnNumber,
+        side: Side,
+        port: Port,
+        cx: &mut Context<'_>,
+    ) -> Result<Step, Violation> {
+        cx.net.accepted(self.index, port);
+        let peer_port = match port {
+            Port::Election => PeerPort::Election,
+            Port::Quorum => PeerPort::Quorum,
+            Port::Client => {
+                self.clients += 1;
+                let id = ConnId(self.clients);
+                self.purposes.insert(conn, Purpose::Client(id));
+                self.conns.insert(id, conn);
+                let origin = origin(cx.net, conn);
+                let port = 1024 + u16::try_from(conn % 60_000).expect("below 60 000");
+                let (conn, ip) = (id, origin.ip);
+                let step = self.handle(Input::ClientConnected { conn, ip, port }, cx)?;
+                let is_told = step == Step::Alive && cx.settings.probes.is_some();
+                return match origin.subject.filter(|_| is_told) {
+                    Some(subject) => self.handle(Input::ClientCertificate { conn, subject }, cx),
+                    None => Ok(step),
+                };
+            }
+        };
+        let link = accepted_link(self.accepted);
+        self.accepted += 1;
+        self.records.connected(link);
+        self.purposes.insert(conn, Purpose::Link(link));
+        self.links.insert(link, (conn, side));
+        self.handle(
+            Input::PeerAccepted {
+                link,
+                port: peer_port,
+                ip: cx
+                    .net
+                    .ends(conn)
+                    .map(|(from, _, _)| cx.net.location(from).ip()),
+            },
+            cx,
+        )
+    }
+
+    pub(super) fn drain(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
+        let now = cx.queue.now();
+        cx.notes.record(Recorder::handles_all);
+        let step = self.effects(cx)?;
+        if step != Step::Alive {
+            return Ok(step);
+        }
+        let due = self.replica.as_ref().and_then(Replica::next_deadline);
+        if due.is_some_and(|due| due <= self.clock.local(now)) {
+            let step = self.handle(Input::Timeout, cx)?;
+            if step != Step::Alive {
+                return Ok(step);
+            }
+        }
+        let step = self.handle(Input::BatchEnd, cx)?;
+        self.after_batch(step, cx)
+    }
+
+    pub(super) fn finish_step(
+        &mut self,
+        step: Step,
+        cx: &mut Context<'_>,
+    ) -> Result<Step, Violation> {
+        if step == Step::Alive {
+            self.ask_kerberos();
+            self.set_timer(cx);
+            if !self.inbox.is_empty() {
+                self.wake(cx);
+            }
+        }
+        Ok(step)
+    }
+
+    pub(super) fn handle(
+        &mut self,
+        input: Input<'_>,
+        cx: &mut Context<'_>,
+    ) -> Result<Step, Violation> {
+        let now = cx.queue.now();
+        let (local, wall) = (self.clock.local(now), self.clock.wall(now));
+        let Some(replica) = self.replica.as_mut() else {
+            return Ok(Step::Alive);
+        };
+        self.records.input(local, wall, &input);
+        if let Err(panic) = panics::catch(|| replica.step(local, wall, input)) {
+            let seen = format!("{} panicked: {panic}", server_name(self.index));
+            return Err(Violation::safety("a server never panics", seen).server(self.index));
+        }
+        self.effects(cx)
+    }
+}

@@ -1,0 +1,283 @@
+//! Carries out the outputs of a server, in order.
+
+use super::{Context, Host, Purpose, Step};
+use crate::checks::views::check_evicted;
+use crate::host::words::role_words;
+use crate::panics;
+use replica::io::Output;
+use replica::{Notice, PeerPort, Reading};
+use sim_core::internal::{ConnNumber, Micros, Port, Side};
+use sim_oracles::peers::Sending;
+use sim_oracles::violation::Violation;
+use sim_script::names::server_name;
+use sim_trace::trace::Kind;
+use wal::{Directory, Lane};
+
+impl Host {
+    pub(super) fn effects(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
+        if let Some(replica) = &self.replica {
+            cx.oracles.members(self.index, replica.known_members());
+        }
+        loop {
+            let Some(replica) = self.replica.as_mut() else {
+                return Ok(Step::Alive);
+            };
+            let output = match panics::catch(|| replica.poll()) {
+                Ok(Some(output)) => output,
+                Ok(None) => return Ok(Step::Alive),
+                Err(panic) => {
+                    let seen = format!("{} panicked: {panic}", server_name(self.index));
+                    return Err(Violation::safety("a server never panics", seen).server(self.index));
+                }
+            };
+            self.records.output(&output);
+            if is_crash_point(&output) {
+                match &mut self.dies_after {
+                    Some((0, fate)) => return Ok(Step::Dies(*fate)),
+                    Some((left, _)) => *left -= 1,
+                    None => {}
+                }
+                self.effects += 1;
+            }
+            self.effect(output, cx)?;
+        }
+    }
+
+    /// Logs a notice that is no part of the trace hash.
+    fn notice(&mut self, notice: Notice, cx: &mut Context<'_>) {
+        if matches!(notice, Notice::Audit(_) | Notice::SessionsExpired { .. }) {
+            return;
+        }
+        let (now, name) = (cx.queue.now(), server_name(self.index));
+        let words = if let Notice::FileNotUpdated { why, .. } = &notice {
+            format!("cannot update a file: {why}")
+        } else {
+            format!("reports {notice:?}")
+        };
+        cx.notes.add(now, name, words);
+        if let Notice::Members(members) = notice {
+            self.reported = members;
+        }
+    }
+
+    fn effect(&mut self, output: Output, cx: &mut Context<'_>) -> Result<(), Violation> {
+        let now = cx.queue.now();
+        let name = self.name();
+        match output {
+            Output::ClientSend { conn, bytes } => {
+                cx.trace_hash.push(now, 30, name, &bytes);
+                if let Some(conn) = self.conns.get(&conn) {
+                    cx.oracles.answered((self.index, *conn), now, &bytes)?;
+                    self.record_sending(*conn, Side::Accepter, &bytes, cx);
+                    cx.net.send(*conn, Side::Accepter, bytes);
+                }
+            }
+            Output::ClientClose { conn } | Output::ClientCut { conn } => {
+                cx.trace_hash.push(now, 31, name, &conn.0.to_be_bytes());
+                if let Some(number) = self.conns.remove(&conn) {
+                    self.purposes.remove(&number);
+                    cx.oracles.closed(number);
+                    cx.net.close(number, Side::Accepter);
+                }
+            }
+            Output::ClientReading { conn, reading } => {
+                if let Some(number) = self.conns.get(&conn) {
+                    let reading = reading == Reading::Resumed;
+                    cx.net.set_reading(*number, Side::Accepter, reading);
+                }
+            }
+            Output::PeerDial {
+                link,
+                to,
+                port,
+                address,
+            } => {
+                cx.trace_hash.push(now, 32, name, &to.0.to_be_bytes());
+                let port = match port {
+                    PeerPort::Election => Port::Election,
+                    PeerPort::Quorum => Port::Quorum,
+                };
+                let conn = self.dial(to, port, &address, cx)?;
+                self.purposes.insert(conn, Purpose::Link(link));
+                self.links.insert(link, (conn, Side::Dialler));
+            }
+            Output::PeerSend { link, bytes } => {
+                cx.trace_hash.push(now, 33, name, &bytes);
+                let Some((conn, side)) = self.links.get(&link).copied() else {
+                    let seen = format!("{} sends on {link:?}", server_name(self.index));
+                    let rule = "S9 dead link: nothing is said on a link that is over";
+                    return Err(Violation::safety(rule, seen).server(self.index));
+                };
+                self.record_sending(conn, side, &bytes, cx);
+                self.judge_sending(conn, side, &bytes, cx)?;
+                cx.net.send(conn, side, bytes);
+            }
+            Output::PeerClose { link } => {
+                cx.trace_hash.push(now, 34, name, &link.0.to_be_bytes());
+                if let Some((conn, side)) = self.links.remove(&link) {
+                    self.purposes.remove(&conn);
+                    cx.net.close(conn, side);
+                }
+            }
+            Output::Disk(task) => {
+                let lane = match task.lane {
+                    Lane::Log => 0,
+                    Lane::Background(Directory::Data) => 1,
+                    Lane::Background(Directory::Log) => 2,
+                };
+                cx.notes
+                    .record(|recorder| recorder.disk_asked(self.index, lane));
+                self.staging_is_bounded(&task)?;
+                cx.oracles
+                    .check_snapshot_read(self.index, &task, &self.disk)?;
+                self.lanes[lane].waiting.push_back(task);
+                if self.lanes[lane].running.is_none() {
+                    self.start_op(lane, cx)?;
+                }
+            }
+            Output::Listen(ports) => cx.net.listen(self.index, ports),
+            Output::UpdateFile { ticket, update } => {
+                self.inbox.push_back(super::Waiting::File(ticket, update));
+            }
+            Output::PeerKerberos(token) => self.tokens.push(token),
+            Output::ClientKerberos(asked) => {
+                let answer = super::security::kerberos_answer(&asked.token);
+                let answer = super::Waiting::ClientKerberos(asked.conn, answer);
+                self.inbox.push_back(answer);
+            }
+            Output::Restored(outcome) => self.restores.answered(outcome),
+            Output::Evicted { session, outcome } => {
+                let replica = self.replica.as_ref().expect("it answers");
+                check_evicted(self.index, replica, session, outcome.is_ok())?;
+            }
+            Output::OutOfSpace(directory) => self.out_of_space = Some(directory),
+            Output::Notice(notice) => {
+                if let Notice::Note(note) = &notice {
+                    let known = (now, cx.settings);
+                    cx.oracles.noted(self.index, note, known)?;
+                }
+                if let Some(replica) = &mut self.replica {
+                    let time = (now, self.clock.local(now));
+                    cx.oracles.reported((self.index, replica), time, &notice);
+                    cx.oracles
+                        .check_digest_notice(self.index, replica, &notice)?;
+                    cx.oracles
+                        .check_scrub_notice(self.index, replica, &notice)?;
+                }
+                match traced_words(&notice) {
+                    Some(words) => self.event(&notice, words, cx),
+                    None => self.notice(notice, cx),
+                }
+            }
+            Output::ClientsWaiting(_) | _ => {}
+        }
+        Ok(())
+    }
+
+    fn record_sending(&self, conn: ConnNumber, side: Side, bytes: &[u8], cx: &mut Context<'_>) {
+        cx.notes.record(|recorder| {
+            recorder.sent(self.index, (conn, side), cx.net.ends(conn), bytes);
+        });
+    }
+
+    fn judge_sending(
+        &self,
+        conn: ConnNumber,
+        side: Side,
+        bytes: &[u8],
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
+        let Some((dialler, accepter, port)) = cx.net.ends(conn) else {
+            return Ok(());
+        };
+        let to = match side {
+            Side::Dialler => accepter,
+            Side::Accepter => dialler,
+        };
+        // Whoever sends nonsense on a port for servers is told nothing that matters.
+        if to >= cx.settings.servers {
+            return Ok(());
+        }
+        let applied = || {
+            let replica = self.replica.as_ref().expect("it sends");
+            replica.observe().applied.0
+        };
+        let now = cx.queue.now();
+        let unwritten = || {
+            let replica = self.replica.as_ref().expect("it sends");
+            let summary = replica.summary();
+            (summary.durable != summary.last).then_some(summary.last.0)
+        };
+        let sending = Sending {
+            applied: &applied,
+            unwritten: &unwritten,
+            stalled: &|| self.log_stalls(now),
+            incarnation: cx.oracles.incarnation(self.index),
+            patience: self.patience(cx.settings.tick),
+            order: cx.trace_hash.events(),
+            time: cx.queue.now(),
+            conn,
+            port,
+            side,
+            from: self.index,
+            to,
+            bytes,
+        };
+        cx.oracles.sent(&sending, &self.disk)
+    }
+
+    /// How long the log has been busy with one write, while everything in it is committed by others.
+    fn log_stalls(&self, now: Micros) -> Micros {
+        let summary = self.replica.as_ref().expect("it sends").summary();
+        let goes_on = summary.committed == summary.last && summary.durable < summary.last;
+        let since = self.lanes[0].running_since().filter(|_| goes_on);
+        since.map_or(0, |since| now - since)
+    }
+
+    fn event(&mut self, notice: &Notice, words: String, cx: &mut Context<'_>) {
+        let now = cx.queue.now();
+        cx.trace_hash.push(now, 35, self.name(), words.as_bytes());
+        let kind = if matches!(notice, Notice::Role(_)) {
+            Kind::Became
+        } else {
+            Kind::Note
+        };
+        cx.notes.tell(kind, now, server_name(self.index), words);
+    }
+}
+
+/// Whether a planned crash can strike just before this output. Scenarios count these outputs, so a new kind of output
+/// does not change them.
+#[expect(clippy::wildcard_enum_match_arm, reason = "no new output counts")]
+fn is_crash_point(output: &Output) -> bool {
+    match output {
+        Output::ClientSend { .. }
+        | Output::ClientClose { .. }
+        | Output::ClientCut { .. }
+        | Output::ClientReading { .. }
+        | Output::PeerDial { .. }
+        | Output::PeerSend { .. }
+        | Output::PeerClose { .. }
+        | Output::Disk(_) => true,
+        Output::Notice(notice) => traced_words(notice).is_some(),
+        _ => false,
+    }
+}
+
+/// The text of a notice that is part of the trace hash.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "a new notice does not change the trace hash"
+)]
+fn traced_words(notice: &Notice) -> Option<String> {
+    Some(match notice {
+        Notice::Role(role) => format!("is {}", role_words(*role)),
+        Notice::Note(note) => format!("notes {note:?}"),
+        Notice::SlowSync { took } => format!("synced its disk for {took:?}"),
+        Notice::SnapshotTaken { zxid } => format!("took a snapshot at {zxid:?}"),
+        Notice::QuotaPassed(passed) => format!("sees a quota passed: {passed:?}"),
+        Notice::ClientAuthFailed { ip, what } => format!("{ip} did not prove: {what:?}"),
+        Notice::PeerRejected { why, .. } => format!("heard nonsense: {why}"),
+        _ => return None,
+    })
+}

@@ -1,0 +1,51 @@
+//! Proofs of servers to each other: passwords, or tickets of a made-up Kerberos.
+
+use super::{Host, Waiting};
+use replica::auth::{Password, PeerAuthRules};
+use replica::{PeerKerberosAnswer, PeerKerberosToken};
+use sim_script::members::address;
+use sim_script::settings::security::PeerAuth;
+
+impl Host {
+    /// Has the tokens of a batch answered. The answers come with the next batch.
+    pub(super) fn ask_kerberos(&mut self) {
+        for asked in std::mem::take(&mut self.tokens) {
+            let principal = format!("zkquorum/{}@SIM", address(self.index));
+            let answer = answer(&principal, &asked);
+            let answer = Waiting::Kerberos(asked.link, answer);
+            self.inbox.push_back(answer);
+        }
+    }
+}
+
+/// The ticket is the name of its service behind the tag of an application.
+fn answer(principal: &str, asked: &PeerKerberosToken) -> PeerKerberosAnswer {
+    match (&asked.service, &asked.token[..]) {
+        (Some(service), _) => PeerKerberosAnswer::Token([b"\x60", service.as_bytes()].concat()),
+        (None, [b'\x60', service @ ..]) if service == principal.as_bytes() => {
+            PeerKerberosAnswer::Token(b"layers".to_vec())
+        }
+        (None, b"layers") => PeerKerberosAnswer::Last(principal.into()),
+        (None, [b'\x60', ..]) => PeerKerberosAnswer::Refused("it is for another service".into()),
+        (None, name) => PeerKerberosAnswer::Proven(String::from_utf8_lossy(name).into_owned()),
+    }
+}
+
+/// The rules of all servers.
+pub(super) fn rules(scheme: PeerAuth) -> PeerAuthRules {
+    let mut rules = PeerAuthRules::default();
+    match scheme {
+        PeerAuth::Nothing => return rules,
+        PeerAuth::Password => {
+            let user = ("zk".to_owned(), Password("secret".to_owned()));
+            rules.users = [user.clone()].into();
+            rules.login = Some(user);
+        }
+        PeerAuth::Ticket => {
+            rules.service = Some("zkquorum/_HOST@SIM".to_owned());
+            rules.realm = Some("SIM".to_owned());
+        }
+    }
+    rules.required = true;
+    rules
+}

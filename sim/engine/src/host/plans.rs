@@ -1,0 +1,68 @@
+//! What is planned against a server, and taken back.
+
+use super::Host;
+use sim_core::internal::{IoFault, Micros};
+use sim_script::fault::{Crash, CrashKind};
+use sim_script::settings::Settings;
+use std::ops::Range;
+
+impl Host {
+    /// Dies before the effect that is this many after the next.
+    pub(crate) fn die_after(&mut self, effects: u64, fate: Crash) {
+        self.dies_after = Some((effects, fate));
+    }
+
+    /// Dies after `times` operations on files whose names begin with `kind`.
+    pub(crate) fn die_at_file(&mut self, kind: &str, times: u64, fate: Crash) {
+        self.dies_at_file = Some((kind.to_owned(), times, fate));
+    }
+
+    /// Dies `effects` effects after the next start without such a plan.
+    pub(crate) fn die_again(&mut self, effects: u64, fate: Crash) {
+        self.dies_again.push_back((effects, fate));
+    }
+
+    /// Dies `operations` operations into the next recovery.
+    pub(crate) fn die_in_recovery(&mut self, operations: u32, fate: Crash) {
+        self.disk.crash_after(Some(operations));
+        self.dies_in_recovery = Some(fate);
+    }
+
+    /// Dies by `fate` when an operation of the disk fails.
+    pub(crate) fn fail_disk(&mut self, trouble: IoFault, fate: Crash) {
+        self.disk.set_io_fault(Some(trouble));
+        self.disk_fate = Some(fate);
+    }
+
+    /// The fate of a server whose disk failed an operation or is unusable.
+    pub(super) fn fate_of_disk(&mut self, death: CrashKind, settings: &Settings) -> Crash {
+        let planned = self.disk_fate.take().filter(|_| death == CrashKind::Disk);
+        planned.unwrap_or(Crash {
+            death,
+            key: 0,
+            restart_after: Some(settings.tick * 4),
+        })
+    }
+
+    /// Makes the disk this many times slower.
+    pub(crate) fn slow_disk(&mut self, times: u64) {
+        self.disk_slow = times;
+    }
+
+    /// Lets these lanes of the disk answer nothing before `until`.
+    pub(crate) fn stall_disk(&mut self, lanes: Range<usize>, until: Micros) {
+        self.disk_stalled_until[lanes].fill(until);
+    }
+
+    /// Cancels all plans against the server.
+    pub(crate) fn spare(&mut self) {
+        self.dies_after = None;
+        self.dies_at_file = None;
+        self.dies_again.clear();
+        self.dies_in_recovery = None;
+        self.disk_fate = None;
+        self.disk_slow = 1;
+        self.disk.crash_after(None);
+        self.disk.stop_faults();
+    }
+}

@@ -1,0 +1,19 @@
+//! The event loop and the hosts of a simulated run, with the clients, the nemesis and the operator.
+
+#![forbid(unsafe_code)]
+#![allow(missing_docs, reason = "only the simulator uses this crate")]
+
+mod checks;
+mod host;
+mod migration;
+mod nemesis;
+mod net;
+mod operator;
+mod panics;
+pub mod report;
+pub mod run;
+pub mod scenario;
+pub mod stage;
+pub mod sweep;
+mod workload;
+pub mod world;

@@ -1,0 +1,236 @@
+//! The old leader's sessions, and the requests that wait for a quorum.
+
+use super::{Apache, ApacheEvent};
+use crate::host::Context;
+use crate::migration::apache::state::Logged;
+use crate::migration::operator::OperatorEvent;
+use ops_core::finish::CUTOVER_ZNODE;
+use sim_core::internal::{ConnNumber, Micros, START_WALL_MS};
+use sim_oracles::violation::Violation;
+use sim_script::settings::migration::Release;
+use zk_proto::Xid;
+use zk_types::{ErrorCode, Op, SessionId, Txn, TxnHeader, WallTime, Zxid};
+
+/// A request that is answered once every earlier proposal is committed.
+#[derive(Clone)]
+pub(super) enum Work {
+    /// A proposal, and the connection that it came from.
+    Proposal(Box<Logged>, Option<ConnNumber>),
+    /// A learner or a client asks to resume a session.
+    Resume(ConnNumber, SessionId),
+    /// A learner's sync.
+    Sync(ConnNumber),
+    /// A client's `getData`, or without a path its ping.
+    Read(ConnNumber, Xid, Option<String>),
+}
+
+impl Work {
+    pub(super) fn into_proposal(self) -> Option<Logged> {
+        match self {
+            Work::Proposal(logged, _) => Some(*logged),
+            Work::Resume(..) | Work::Sync(_) | Work::Read(..) => None,
+        }
+    }
+}
+
+/// What the leader knows of an open session.
+#[derive(Clone, Copy)]
+pub(super) struct Lease {
+    timeout_ms: i32,
+    heard: Micros,
+    /// The connection that may write for the session.
+    owner: Option<ConnNumber>,
+}
+
+impl Apache {
+    /// A new leader gives every session its whole timeout.
+    pub(super) fn renew_leases(&mut self, now: Micros) {
+        let lease = |(session, timeout_ms): (&SessionId, &i32)| {
+            let (timeout_ms, heard, owner) = (*timeout_ms, now, None);
+            (
+                *session,
+                Lease {
+                    timeout_ms,
+                    heard,
+                    owner,
+                },
+            )
+        };
+        self.leases = self.committed.sessions.iter().map(lease).collect();
+    }
+
+    pub(super) fn touch(&mut self, session: SessionId, timeout_ms: i32, now: Micros) {
+        if let Some(lease) = self.leases.get_mut(&session) {
+            (lease.timeout_ms, lease.heard) = (timeout_ms, now);
+        }
+    }
+
+    pub(super) fn resume(
+        &mut self,
+        conn: ConnNumber,
+        (session, timeout_ms): (SessionId, i32),
+        cx: &mut Context<'_>,
+    ) {
+        self.touch(session, timeout_ms, cx.queue.now());
+        if let Some(lease) = self.leases.get_mut(&session) {
+            lease.owner = Some(conn);
+        }
+        self.enqueue(Work::Resume(conn, session), cx);
+    }
+
+    pub(super) fn expire_sessions(&mut self, cx: &mut Context<'_>) {
+        let now = cx.queue.now();
+        let is_expired =
+            |lease: &Lease| now > lease.heard + 1_000 * u64::from(lease.timeout_ms.unsigned_abs());
+        let expired = self.leases.iter().filter(|(_, lease)| is_expired(lease));
+        for session in expired.map(|(session, _)| *session).collect::<Vec<_>>() {
+            self.propose(None, (session, 0), &Op::CloseSession, cx);
+        }
+    }
+
+    /// A client that the operator overlooked writes after the cutover.
+    pub(super) fn accept_stray_write(&mut self, cx: &mut Context<'_>) {
+        let (path, data, version) = (Some("/".into()), None, -1);
+        self.propose(
+            None,
+            (SessionId::NONE, 0),
+            &Op::SetData {
+                path,
+                data,
+                version,
+            },
+            cx,
+        );
+    }
+
+    /// Proposes a request from a connection, or one of the leader's own.
+    pub(super) fn propose(
+        &mut self,
+        from: Option<ConnNumber>,
+        (session, cxid): (SessionId, i32),
+        op: &Op<'_>,
+        cx: &mut Context<'_>,
+    ) {
+        let now = cx.queue.now();
+        let last = self.proposed.tree.last_zxid().max(Zxid::marker(self.epoch));
+        let header = TxnHeader {
+            session,
+            cxid,
+            zxid: Zxid(last.0 + 1),
+            time: WallTime(START_WALL_MS + i64::try_from(now / 1_000).expect("runs are short")),
+        };
+        let txn = match self.check_session(from, session, op, now) {
+            Ok(()) => self.proposed.prepare(&header, op),
+            Err(code) => Txn::Error(code),
+        };
+        self.proposed.apply(&header, &txn);
+        let is_cutover = cutover_version(&txn).is_some();
+        let digest = (self.setup.release != Release::V3_4).then(|| self.proposed.tree.digest());
+        let logged = Box::new(Logged {
+            header,
+            txn,
+            digest,
+        });
+        self.enqueue(Work::Proposal(logged, from), cx);
+        if is_cutover && self.has_faults && self.rng.percent(25) {
+            self.isolate_leader(cx);
+        }
+    }
+
+    fn check_session(
+        &mut self,
+        from: Option<ConnNumber>,
+        session: SessionId,
+        op: &Op<'_>,
+        now: Micros,
+    ) -> Result<(), ErrorCode> {
+        if let Op::CreateSession { timeout_ms } = *op {
+            let (heard, owner) = (now, from);
+            self.leases.insert(
+                session,
+                Lease {
+                    timeout_ms,
+                    heard,
+                    owner,
+                },
+            );
+        }
+        if let Some(conn) = from {
+            let lease = self
+                .leases
+                .get_mut(&session)
+                .ok_or(ErrorCode::SessionExpired)?;
+            if *lease.owner.get_or_insert(conn) != conn {
+                return Err(ErrorCode::SessionMoved);
+            }
+        }
+        if let Op::CloseSession = op {
+            self.leases.remove(&session);
+        }
+        Ok(())
+    }
+
+    pub(super) fn enqueue(&mut self, work: Work, cx: &mut Context<'_>) {
+        if self.pipeline.is_empty() {
+            let delay = self.rng.log_uniform(200, cx.settings.tick / 10);
+            cx.queue
+                .after(delay, ApacheEvent::Commit(self.epoch).into());
+        }
+        self.pipeline.push_back(work);
+    }
+
+    pub(super) fn drain_pipeline(&mut self, cx: &mut Context<'_>) -> Result<(), Violation> {
+        while let Some(work) = self.pipeline.pop_front() {
+            match work {
+                Work::Proposal(logged, from) => {
+                    let applied = self.committed.apply(&logged.header, &logged.txn);
+                    self.reply_to_write(from, &logged, &applied, cx);
+                    self.inform_learners(&logged, cx);
+                    self.record_commit(*logged, cx)?;
+                }
+                Work::Resume(conn, session) if self.learners.contains_key(&conn) => {
+                    self.reply_to_revalidation(conn, session, cx);
+                }
+                Work::Resume(conn, session) => self.grant_session(conn, session, cx),
+                Work::Sync(conn) => self.reply_to_sync(conn, cx),
+                Work::Read(conn, xid, path) => {
+                    self.reply_to_read(conn, xid, path.as_deref(), cx);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// `logged` has just been applied to the committed state.
+    pub(super) fn record_commit(
+        &mut self,
+        logged: Logged,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
+        let sessions = self.committed.sessions.iter();
+        let sessions = sessions.map(|(session, timeout_ms)| (session.0, *timeout_ms));
+        let (now, digest) = (cx.queue.now(), self.committed.tree.digest());
+        cx.oracles
+            .old_commit((&logged.header, &logged.txn), (digest, sessions), now);
+        if let Some(version) = cutover_version(&logged.txn) {
+            let zxid = logged.header.zxid;
+            self.note(
+                self.leader,
+                format!("commits version {version} of the cutover znode at {zxid}"),
+                cx,
+            );
+            cx.oracles.old_cutover((version % 2 == 0).then_some(zxid))?;
+            cx.queue.after(0, OperatorEvent::CutoverCommitted.into());
+        }
+        self.log.push(logged);
+        Ok(())
+    }
+}
+
+/// The version that a transaction gives the cutover znode.
+fn cutover_version(txn: &Txn) -> Option<i32> {
+    if let Txn::SetData { path, version, .. } = txn {
+        return (**path == *CUTOVER_ZNODE).then_some(*version);
+    }
+    matches!(txn, Txn::Create(create) if *create.path == *CUTOVER_ZNODE).then_some(0)
+}

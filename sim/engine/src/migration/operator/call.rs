@@ -1,0 +1,147 @@
+//! One connection of `vivarium migrate finish`: a four-letter word, or a session with a single request.
+
+use crate::world::World;
+use ops_core::finish::{CUTOVER_ZNODE, Identity, Input, Output, Write, WriteError};
+use sim_core::internal::{Micros, Side, SocketEvent, SocketIo};
+use sim_oracles::wire::Tap;
+use zk_proto::{
+    ConnectRequest, ConnectResponse, FRAME_BYTES_MAX_DEFAULT, FrameDecoder, Incoming, OpCode,
+    ReplyHeader, Request, Response, Xid,
+};
+use zk_types::{CreateCall, CreateOp, Op, Perms, RawAcl, SessionId, Zxid};
+
+const TIMEOUT: Micros = 2_000_000;
+
+#[derive(Clone)]
+pub(super) struct Call {
+    request: Output,
+    /// The deadline, or the time at which the connection closed.
+    pub(super) ends_at: Micros,
+    /// The response to a four-letter word, or the data that was read.
+    received: Vec<u8>,
+    frames: FrameDecoder,
+    session: Option<SessionId>,
+    /// The oracles see the handshake and the requests, since they explain transactions. They do not see the replies,
+    /// which may show the old history after the cutover.
+    tap: Option<usize>,
+}
+
+impl Call {
+    pub(super) fn new(request: Output, now: Micros) -> Call {
+        Call {
+            request,
+            ends_at: now + TIMEOUT,
+            received: Vec::new(),
+            frames: FrameDecoder::for_replies(FRAME_BYTES_MAX_DEFAULT),
+            session: None,
+            tap: None,
+        }
+    }
+
+    pub(super) fn told(&mut self, told: SocketEvent, world: &mut World) {
+        let mut out = Vec::new();
+        match (told.io, &self.request) {
+            (SocketIo::Closed, _) => self.ends_at = world.queue.now(),
+            (SocketIo::Connected, Output::Ask { word, .. }) => out.extend(word.bytes()),
+            (SocketIo::Bytes(bytes), Output::Ask { .. }) => self.received.extend(bytes),
+            (SocketIo::Connected, _) => {
+                let server = world.net.ends(told.conn).map_or(0, |(_, to, _)| to);
+                self.tap = Some(world.taps.len());
+                world
+                    .taps
+                    .push(Tap::without_manners(world.clients.len(), server));
+                ConnectRequest {
+                    last_zxid_seen: Zxid::ZERO,
+                    timeout_ms: 1_000,
+                    session: SessionId::NONE,
+                    password: Some(&[0; 16]),
+                    read_only: Some(false),
+                }
+                .encode(&mut out);
+            }
+            (SocketIo::Bytes(bytes), _) => self.on_bytes(&bytes, &mut out, world),
+            (SocketIo::Accepted(_) | SocketIo::Sent(_), _) => {}
+        }
+        if let Some(tap) = self.tap {
+            let when = (world.trace_hash.events(), world.queue.now());
+            world.taps[tap]
+                .up(when, &out)
+                .expect("the operator sends frames");
+        }
+        world.net.send(told.conn, Side::Dialler, out);
+    }
+
+    fn on_bytes(&mut self, mut bytes: &[u8], out: &mut Vec<u8>, world: &mut World) {
+        while let Some(Incoming::Frame(frame)) =
+            self.frames.next(&mut bytes).expect("servers send frames")
+        {
+            if self.session.is_some() {
+                let (header, body) = ReplyHeader::decode(frame).expect("servers send replies");
+                if matches!(self.request, Output::Identify { .. })
+                    && (header.xid, header.err) == (Xid(1), 0)
+                    && let Ok(Response::Data { data, .. }) = Response::decode(OpCode::GetData, body)
+                {
+                    self.received = data.unwrap_or_default().into_owned();
+                }
+                continue;
+            }
+            let response = ConnectResponse::decode(frame).expect("servers answer handshakes");
+            let mut framed = Vec::new();
+            response.encode(&mut framed);
+            let tap = &mut world.taps[self.tap.expect("the connection is up")];
+            let when = (world.trace_hash.events(), world.queue.now());
+            tap.down(when, &framed).expect("it was just encoded");
+            if !response.is_refusal() {
+                self.session = Some(response.session);
+                request_for(&self.request).encode(Xid(1), out);
+                Request::Write(Op::CloseSession).encode(Xid(2), out);
+            }
+        }
+    }
+
+    pub(super) fn into_input(self, phrases_only: bool) -> Input {
+        let no_session = || "the server granted no session".to_owned();
+        if let Output::Ask { server, .. } = self.request {
+            let text = String::from_utf8_lossy(&self.received);
+            let is_sent = |line: &&str| !(phrases_only && line.starts_with("Migration state"));
+            let text: String = text.split_inclusive('\n').filter(is_sent).collect();
+            let response = Some(text).filter(|text| !text.is_empty());
+            return Input::Response((server, response.ok_or_else(|| "no response".to_owned())));
+        }
+        let session = self.session.ok_or_else(no_session);
+        if let Output::Identify { server } = self.request {
+            let identity = session.map(|session| Identity::new(session, &self.received));
+            return Input::Identified((server, identity));
+        }
+        Input::Written(session.map(drop).map_err(WriteError::NoSession))
+    }
+}
+
+fn request_for(output: &Output) -> Request<'static> {
+    let Output::Write { write, .. } = output else {
+        let (path, watch) = (Some("/zookeeper/config".into()), false);
+        return Request::GetData { path, watch };
+    };
+    let (path, data) = (Some(CUTOVER_ZNODE.into()), Some(b""[..].into()));
+    Request::Write(match *write {
+        Write::Create => Op::Create(CreateOp {
+            call: CreateCall::Create,
+            path,
+            data,
+            acl: Some(vec![RawAcl {
+                perms: Perms::ALL,
+                scheme: Some("world".into()),
+                id: Some("anyone".into()),
+            }]),
+            flags: 0,
+            ttl_ms: -1,
+        }),
+        Write::SetData(version) => Op::SetData {
+            path,
+            data,
+            version,
+        },
+        Write::Delete => Op::Delete { path, version: -1 },
+        _ => unreachable!("the machine requests no other write"),
+    })
+}

@@ -1,0 +1,123 @@
+//! One process of `vivarium migrate finish`: the real machine, with its I/O on the simulated network.
+
+use super::{OperatorEvent, note};
+use crate::migration::apache::Apache;
+use crate::migration::operator::arguments::resolve;
+use crate::migration::operator::call::Call;
+use crate::world::World;
+use ops_core::finish::{Error, Finish, Input, Options, Output, Write};
+use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent};
+use sim_oracles::collections::SortedMap;
+use sim_oracles::violation::Violation;
+use sim_script::names::client_name;
+use sim_script::settings::migration::{Setup, host};
+use zk_types::Instant;
+
+#[derive(Clone)]
+pub(super) struct Command {
+    number: u64,
+    machine: Finish,
+    started: Micros,
+    phrases_only: bool,
+    calls: SortedMap<ConnNumber, Call>,
+    wakes_at: Option<Micros>,
+    pub(super) has_requested_cutover: bool,
+}
+
+impl Command {
+    pub(super) fn new(number: u64, options: Options, setup: Setup, now: Micros) -> Command {
+        Command {
+            number,
+            machine: Finish::new(Instant::from_micros(now), options),
+            started: now,
+            phrases_only: setup.phrases_only,
+            calls: SortedMap::new(),
+            wakes_at: None,
+            has_requested_cutover: false,
+        }
+    }
+
+    pub(super) fn owns(&self, conn: ConnNumber) -> bool {
+        self.calls.contains_key(&conn)
+    }
+
+    pub(super) fn told(&mut self, told: SocketEvent, world: &mut World) {
+        let call = self
+            .calls
+            .get_mut(&told.conn)
+            .expect("the command owns the connection");
+        call.told(told, world);
+    }
+
+    pub(super) fn kill(self, world: &mut World) {
+        for conn in self.calls.into_keys() {
+            world.net.close(conn, Side::Dialler);
+        }
+    }
+
+    /// Gives the machine what is due, and carries out its outputs. Returns the command's result when it ends.
+    pub(super) fn advance(
+        &mut self,
+        (node, apache): (Node, &Apache),
+        rng: &mut Rng,
+        world: &mut World,
+    ) -> Result<Option<Result<(), Error>>, Violation> {
+        let now = world.queue.now();
+        let calls = std::mem::take(&mut self.calls).into_iter();
+        let (ended, open): (SortedMap<_, _>, _) = calls.partition(|(_, call)| call.ends_at <= now);
+        self.calls = open;
+        for (conn, call) in ended {
+            world.net.close(conn, Side::Dialler);
+            let input = call.into_input(self.phrases_only);
+            self.machine.handle(Instant::from_micros(now), input);
+        }
+        self.machine
+            .handle(Instant::from_micros(now), Input::Timeout);
+        while let Some(output) = self.machine.poll_output() {
+            let server = match &output {
+                Output::Finished(result) => return Ok(Some(result.clone())),
+                Output::Progress(words) => {
+                    note(&format!("reads: {words}"), world);
+                    continue;
+                }
+                Output::Ask { server, .. } | Output::Identify { server } => server,
+                Output::Write { servers, write } => {
+                    if *write == Write::Create
+                        || matches!(write, Write::SetData(version) if version % 2 == 1)
+                    {
+                        self.has_requested_cutover = true;
+                        self.old_servers_are_drained(apache)?;
+                    }
+                    &servers[rng.index(servers.len())]
+                }
+                _ => unreachable!("the machine has no other output"),
+            };
+            let conn = world.net.dial(node, resolve(server, apache), Port::Client);
+            self.calls.insert(conn, Call::new(output, now));
+        }
+        let calls = self.calls.values().map(|call| call.ends_at);
+        let due = calls
+            .chain(self.machine.next_deadline().map(Instant::as_micros))
+            .min();
+        if let Some(due) = due.filter(|due| self.wakes_at != Some(*due)) {
+            self.wakes_at = Some(due);
+            world.queue.at(due, OperatorEvent::Wake(self.number).into());
+        }
+        Ok(None)
+    }
+
+    /// The command must have seen every client that was connected all the time.
+    fn old_servers_are_drained(&self, apache: &Apache) -> Result<(), Violation> {
+        let Some((client, server)) = apache.client_since(self.started) else {
+            return Ok(());
+        };
+        let seen = format!(
+            "migrate finish requests the cutover, and {} has been connected to {} since before it started",
+            client_name(client),
+            host(server)
+        );
+        let rule =
+            "M2 drained: the cutover is not requested while a client is connected to an old server";
+        Err(Violation::safety(rule, seen).client(client))
+    }
+}

@@ -1,0 +1,304 @@
+//! `vivarium backup` and `vivarium restore`. A restore runs inside a server's process, and dies with it.
+
+use super::backup_oracle;
+use crate::host::Host;
+use crate::operator::backup_oracle::Restoring;
+use crate::world::World;
+use crate::world::context;
+use client_core::ClientRequest;
+use ops_core::restore::{Input, Limits, Output, Restore};
+use replica::StoredState;
+use replica::io::RestoreError;
+use sim_core::internal::Micros;
+use sim_oracles::violation::Violation;
+use sim_script::names::server_name;
+use sim_script::script::{Ask, Op};
+use std::rc::Rc;
+use std::time::Duration;
+use zk_types::{Instant, Zxid};
+use znode_tree::{Restoration, Tree, TreeConfig};
+
+/// The backups taken so far, and the commands that run.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Backups {
+    taken: Vec<Rc<Tree>>,
+    /// The server that is asked for a snapshot, and the zxid that the snapshot must include.
+    pending: Option<(usize, Zxid)>,
+    restores: Vec<Run>,
+    /// The last restore that did not complete.
+    to_repeat: Option<Restoring>,
+}
+
+#[derive(Clone, Debug)]
+struct Run {
+    what: Restoring,
+    /// The start of the server in which it runs.
+    process: u64,
+    machine: Restore,
+    /// When the server shows its tree.
+    reads_at: Option<Micros>,
+}
+
+impl Backups {
+    pub(super) fn add(&mut self, backup: Tree) {
+        self.taken.push(Rc::new(backup));
+    }
+
+    pub(super) fn unfinished(&self) -> Option<&'static str> {
+        (!self.restores.is_empty() || self.to_repeat.is_some()).then_some("a restore")
+    }
+
+    pub(super) fn deadline(&self, now: Micros) -> Option<Micros> {
+        let deadline = |run: &Run| run.machine.next_deadline().map(Instant::as_micros);
+        let deadlines = self
+            .restores
+            .iter()
+            .filter_map(|run| run.reads_at.or(deadline(run)));
+        // The deadline of a paused server's restore passes, and its resumption is an event of its own.
+        deadlines.filter(|due| *due > now).min()
+    }
+}
+
+impl World {
+    pub(super) fn start_backup(&mut self) -> Result<(), Violation> {
+        let Some(server) = self.draw_active_server() else {
+            return Ok(());
+        };
+        let applied = self.hosts[server]
+            .replica()
+            .map(|replica| replica.applied());
+        self.operator.backups.pending = applied.map(|applied| (server, applied));
+        let step = self.hosts[server].take_snapshot(context!(self))?;
+        self.after_step(server, step)
+    }
+
+    /// The accident that backups are for: a client deletes a top-level znode and everything below it.
+    pub(super) fn delete_subtree(&mut self) -> Result<(), Violation> {
+        let Some(replica) = self
+            .leader()
+            .and_then(|server| self.hosts[server].replica())
+        else {
+            return Ok(());
+        };
+        let top = format!("/k{}", self.operator.rng.index(self.settings.work.paths));
+        for path in backup_oracle::paths_below(replica.tree(), &top)
+            .into_iter()
+            .rev()
+        {
+            self.obey(Op {
+                at: self.queue.now(),
+                client: 0,
+                ask: Ask::Request(ClientRequest::Delete {
+                    path,
+                    version: None,
+                }),
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Repeats the unfinished restore, or restores any backup, wholly or in part.
+    pub(super) fn start_restore(&mut self) -> Result<(), Violation> {
+        let Some(server) = self.draw_active_server() else {
+            return Ok(());
+        };
+        let backups = &mut self.operator.backups;
+        if backups.taken.is_empty() {
+            return self.start_backup();
+        }
+        // The admin port of a server runs one restore at a time.
+        if backups.restores.iter().any(|run| run.what.server == server) {
+            return Ok(());
+        }
+        let mut what = match backups.to_repeat.take() {
+            Some(unfinished) => unfinished,
+            None => self.draw_restore(server),
+        };
+        (what.server, what.since) = (server, self.oracles.ledger.entries().len());
+        let Ok(mut restoration) = Restoration::new(Tree::clone(&what.backup), &what.top) else {
+            return backup_oracle::check_not_restorable(&what.backup, &what.top);
+        };
+        if what.target != what.top {
+            restoration = restoration.to(&what.target).expect("the path is valid");
+        }
+        let (rng, tick) = (&mut self.operator.rng, self.settings.tick);
+        let mut limits = Limits::default();
+        limits.batch_bytes = usize::try_from(rng.log_uniform(256, 16_384)).expect("small");
+        limits.znodes_per_read = usize::try_from(rng.log_uniform(2, 64)).expect("small");
+        limits.timeout = Duration::from_micros(4 * tick + 1_000_000);
+        limits.retry_interval = Duration::from_micros(tick);
+        limits.attempts = u32::try_from(rng.range(1, 6)).expect("small");
+        let now = Instant::from_micros(self.queue.now());
+        if rng.percent(25) {
+            let live = self.hosts[server].replica().expect("it is active").tree();
+            what.check_dry_run(Restore::dry_run(now, restoration.clone(), limits), live)?;
+            self.nemesis.count("operator: dry run");
+        }
+        let (top, target, name) = (&what.top, &what.target, server_name(server));
+        self.note_operator(format!("restores {top} to {target} at {name}"));
+        self.operator.backups.restores.push(Run {
+            what,
+            process: self.hosts[server].process,
+            machine: Restore::new(now, restoration, limits),
+            reads_at: None,
+        });
+        Ok(())
+    }
+
+    pub(super) fn interrupt_restore(&mut self) -> Result<(), Violation> {
+        if let Some(run) = self.operator.backups.restores.pop() {
+            self.abandon_restore(run.what, "it was interrupted");
+        }
+        Ok(())
+    }
+
+    fn abandon_restore(&mut self, what: Restoring, reason: &str) {
+        self.nemesis.count("operator: restore incomplete");
+        self.note_operator(format!("sees the restore of {} end: {reason}", what.top));
+        self.operator.backups.to_repeat = Some(what);
+    }
+
+    fn draw_active_server(&mut self) -> Option<usize> {
+        let server = self.operator.rng.index(self.hosts.len());
+        self.hosts[server].is_active().then_some(server)
+    }
+
+    /// A backup and the path to restore. Paths whose parent is gone are the hard case.
+    fn draw_restore(&mut self, server: usize) -> Restoring {
+        let (rng, taken) = (&mut self.operator.rng, &self.operator.backups.taken);
+        let backup = Rc::clone(&taken[rng.index(taken.len())]);
+        let live = self.hosts[server].replica().expect("it is active").tree();
+        let mut paths = backup_oracle::paths_below(&backup, "/");
+        // The model knows only quotas that have both of their znodes.
+        paths.retain(|path| !path.contains("/zookeeper_"));
+        let is_orphan = |path: &String| {
+            let parent = sim_oracles::model::split(path);
+            parent.is_some_and(|(parent, _)| live.stat(parent).is_none())
+        };
+        if paths.iter().any(is_orphan) && rng.percent(60) {
+            paths.retain(is_orphan);
+        } else if rng.percent(60) {
+            paths.truncate(1);
+        }
+        let top = paths.swap_remove(rng.index(paths.len()));
+        let target = match rng.below(10) {
+            0 => "/copy".to_owned(),
+            1 => "/copies/one".to_owned(),
+            _ => top.clone(),
+        };
+        Restoring {
+            server,
+            backup,
+            top,
+            target,
+            since: 0,
+        }
+    }
+
+    pub(super) fn drive_backups(&mut self) -> Result<(), Violation> {
+        self.collect_backup()?;
+        let backups = &self.operator.backups;
+        if !self.injects_faults() && backups.restores.is_empty() && backups.to_repeat.is_some() {
+            self.start_restore()?;
+        }
+        for run in std::mem::take(&mut self.operator.backups.restores) {
+            self.drive_restore(run)?;
+        }
+        Ok(())
+    }
+
+    /// Reads the requested snapshot from the server's disk, once it is there.
+    fn collect_backup(&mut self) -> Result<(), Violation> {
+        let Some((server, wanted)) = self.operator.backups.pending else {
+            return Ok(());
+        };
+        let host = &self.hosts[server];
+        let newest = host.replica().and_then(|replica| replica.newest_snapshot());
+        let Some(id) = newest.filter(|id| id.zxid >= wanted) else {
+            return Ok(());
+        };
+        self.operator.backups.pending = None;
+        let bytes = host.disk.durable_file(&wal::snapshot_file(id));
+        // The command refuses a snapshot that a disk fault has damaged.
+        let read = bytes.map(|bytes| StoredState::read_snapshot(bytes, TreeConfig::new([1, 2])));
+        if let Some(Ok(state)) = read {
+            self.operator.backups.add(state.tree);
+            self.nemesis.count("operator: backup taken");
+            self.note_operator(format!("has a backup of {}", id.zxid));
+        }
+        Ok(())
+    }
+
+    fn drive_restore(&mut self, mut run: Run) -> Result<(), Violation> {
+        let (server, now) = (run.what.server, self.queue.now());
+        let instant = Instant::from_micros(now);
+        loop {
+            let host = &mut self.hosts[server];
+            if host.process != run.process || host.replica().is_none() {
+                self.abandon_restore(run.what, "the server died");
+                return Ok(());
+            }
+            // The restore stands still with its process.
+            if !host.is_active() && run.reads_at.is_none() {
+                self.operator.backups.restores.push(run);
+                return Ok(());
+            }
+            match run.machine.poll_output() {
+                Some(Output::ReadTree { .. }) => {
+                    let tree = host.replica().expect("it runs").tree();
+                    if run.what.check_marked(tree, &self.oracles.ledger)? {
+                        self.nemesis.count("operator: restore marked");
+                    }
+                    run.reads_at = Some(now + self.operator.rng.log_uniform(50, 20_000));
+                }
+                Some(Output::Submit(steps)) => {
+                    let step = host.submit_restore(steps, context!(self))?;
+                    self.after_step(server, step)?;
+                }
+                Some(Output::Finished(Ok(_))) => {
+                    self.nemesis.count("operator: restore completed");
+                    if run.what.target != run.what.top {
+                        self.nemesis.count("operator: copy restored");
+                    }
+                    self.note_operator(format!("has restored {}", run.what.top));
+                    let tree = self.hosts[server].replica().expect("it runs").tree();
+                    return run.what.check_completed(tree, &self.oracles.ledger);
+                }
+                Some(Output::Finished(Err(failure))) => {
+                    self.nemesis.count("operator: restore failed");
+                    run.what.check_failed(&failure, &self.oracles.ledger)?;
+                    let is_rejected = failure.reason.contains("ephemeral");
+                    self.abandon_restore(run.what, &failure.to_string());
+                    // That znode stays as long as its session, so repeating does not help.
+                    self.operator.backups.to_repeat.take_if(|_| is_rejected);
+                    return Ok(());
+                }
+                Some(_) => unreachable!("the simulator is built with its version of ops-core"),
+                None => match next_input(&mut run, host, now) {
+                    Some(input) => run.machine.handle(instant, input),
+                    None => {
+                        self.operator.backups.restores.push(run);
+                        return Ok(());
+                    }
+                },
+            }
+        }
+    }
+}
+
+fn next_input<'h>(run: &mut Run, host: &'h mut Host, now: Micros) -> Option<Input<'h>> {
+    if run.reads_at.take_if(|at| *at <= now).is_some() {
+        let replica = host.replica().filter(|_| host.is_active());
+        let tree = replica.map(|replica| Input::Tree(replica.tree()));
+        return Some(tree.unwrap_or(Input::Unavailable("the server does not respond")));
+    }
+    match host.take_restored() {
+        Some(Ok(_)) => Some(Input::Applied),
+        Some(Err(RestoreError::Rejected(code))) => Some(Input::Rejected(code)),
+        Some(Err(_)) => Some(Input::Unknown),
+        None => {
+            let deadline = run.machine.next_deadline()?;
+            (deadline.as_micros() <= now).then_some(Input::Timeout)
+        }
+    }
+}

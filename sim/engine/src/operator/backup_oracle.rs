@@ -1,0 +1,322 @@
+//! A restored tree equals its backup, except where clients have written meanwhile.
+
+use ops_core::restore::{Failure, Input, Output, Restore};
+use sim_oracles::collections::{SortedMap, SortedSet};
+use sim_oracles::ledger::Ledger;
+use sim_oracles::model::{CONFIG, split};
+use sim_oracles::txn::{Change, Created};
+use sim_oracles::violation::Violation;
+use sim_oracles::{collections, txn};
+use sim_script::names::server_name;
+use std::rc::Rc;
+use zk_types::{Identity, Instant, RecordBody, SessionId, Stat};
+use znode_tree::Tree;
+
+const RESTORED: &str = "O6 restored: after a restore the tree equals the backup";
+const MARKED: &str = "O9 marked: a tree is marked while it is partly restored, and no longer";
+const CONFINED: &str =
+    "O10 confined: a restore changes only its subtree, and a dry run only counts";
+const MARKERS: &str = "/zookeeper/restoring";
+
+/// What a restore is to do.
+#[derive(Clone, Debug)]
+pub(super) struct Restoring {
+    pub(super) server: usize,
+    pub(super) backup: Rc<Tree>,
+    pub(super) top: String,
+    /// Where `top` is restored.
+    pub(super) target: String,
+    /// The length of the ledger when the restore began.
+    pub(super) since: usize,
+}
+
+/// What was committed during a restore.
+#[derive(Default)]
+struct Meanwhile {
+    /// The paths that others changed.
+    by_others: SortedSet<String>,
+    /// The zxids of this restore's transactions, from its first, empty one on.
+    own: Vec<u64>,
+    /// The paths that they changed.
+    by_itself: SortedSet<String>,
+}
+
+impl Restoring {
+    /// The restore has reported success, and its server has this tree.
+    pub(super) fn check_completed(&self, live: &Tree, ledger: &Ledger) -> Result<(), Violation> {
+        let Meanwhile {
+            mut by_others,
+            own,
+            by_itself,
+        } = self.meanwhile(ledger);
+        let violation = |path: &str, what: &str| {
+            let (top, name) = (&self.top, server_name(self.server));
+            let seen = format!("after {name} restored {top}, {path} {what}");
+            Err(Violation::history(RESTORED, seen).server(self.server))
+        };
+        let applied = live.last_zxid();
+        if self.since > 0 && applied < ledger.entries()[self.since - 1].record.zxid {
+            return violation("the tree", "lacks writes from before the restore");
+        }
+        let is_outside = |path: &&String| {
+            !is_within(path, &self.target) && !is_within(path, MARKERS) && !self.is_on_the_way(path)
+        };
+        if let Some(path) = by_itself.iter().find(is_outside) {
+            return Err(self.violation(CONFINED, &format!("changed {path}")));
+        }
+        let is_covered = |path: String| is_within(&path, &self.target);
+        if live.incomplete_restores().any(is_covered) && !has_markers(&by_others) {
+            return Err(self.violation(MARKED, "completed and left a marker"));
+        }
+        // Live sessions keep their ephemeral znodes, and with them their ancestors.
+        let paths = self.paths(live);
+        by_others.extend(
+            paths
+                .iter()
+                .filter(|path| is_ephemeral(live, path))
+                .cloned(),
+        );
+        let is_disturbed = |path: &str| by_others.iter().any(|other| is_within(other, path));
+        let (before, after) = (sequence_counters(&self.backup), sequence_counters(live));
+        let reuses_names = |source: &str, path: &str| after[path].wrapping_sub(before[source]) < 0;
+        for path in paths
+            .iter()
+            .filter(|path| !is_kept_by_servers(path) && !by_others.contains(*path))
+        {
+            let source = self.source(path);
+            match (self.wanted(&source), live.stat(path)) {
+                (None, None) => {}
+                (None, Some(_)) if is_disturbed(path) => {}
+                (None, Some(_)) => return violation(path, "still exists"),
+                (Some(_), None) => return violation(path, "is missing"),
+                (Some(_), Some(_)) if contents(live, path) != contents(&self.backup, &source) => {
+                    return violation(path, "has other data, another ACL or another version");
+                }
+                (Some(_), Some(_)) if !is_disturbed(path) && reuses_names(&source, path) => {
+                    return violation(path, "will hand out sequential names again");
+                }
+                (Some(_), Some(_)) => {}
+            }
+        }
+        let mut path = &*self.top;
+        while let Some((parent, _)) = split(path).filter(|_| self.top == self.target) {
+            path = parent;
+            let (wanted, found) = (self.backup.stat(path), live.stat(path));
+            if let (Some(_), Some(found)) = (wanted, found)
+                && own.contains(&found.czxid.0)
+                && !is_disturbed(path)
+                && reuses_names(path, path)
+            {
+                return violation(
+                    path,
+                    "was created again, and will hand out sequential names again",
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// The restore is between two batches. Returns whether it has changed the tree.
+    pub(super) fn check_marked(&self, live: &Tree, ledger: &Ledger) -> Result<bool, Violation> {
+        let meanwhile = self.meanwhile(ledger);
+        let is_marked = live.incomplete_restores().any(|path| path == self.target);
+        if meanwhile.by_itself.is_empty() || is_marked || has_markers(&meanwhile.by_others) {
+            return Ok(is_marked);
+        }
+        Err(self.violation(MARKED, "applied a part, and the tree has no marker"))
+    }
+
+    /// Runs a dry run to its end on a tree that stands still, and counts the differences independently.
+    pub(super) fn check_dry_run(&self, mut machine: Restore, live: &Tree) -> Result<(), Violation> {
+        let counts = loop {
+            match machine.poll_output() {
+                Some(Output::ReadTree { .. }) => machine.handle(Instant::ZERO, Input::Tree(live)),
+                Some(Output::Finished(Ok((_, counts)))) => break counts,
+                _ => return Err(self.violation(CONFINED, "submits a batch in a dry run")),
+            }
+        };
+        let paths = self.paths(live);
+        let ancestors = std::iter::successors(split(&self.target), |(parent, _)| split(parent));
+        let mut created = ancestors
+            .filter(|(parent, _)| live.stat(parent).is_none())
+            .count();
+        let (mut changed, mut deleted) = (0, 0);
+        for path in paths.iter().filter(|path| !is_ephemeral(live, path)) {
+            let source = self.source(path);
+            let is_pinning = |other: &String| is_within(other, path) && is_ephemeral(live, other);
+            match (self.wanted(&source), live.stat(path)) {
+                (Some(_), None) => created += 1,
+                (Some(_), Some(_)) if is_kept_by_servers(path) => {}
+                (Some(_), Some(_)) => {
+                    changed += usize::from(contents(live, path) != contents(&self.backup, &source));
+                }
+                (None, Some(_)) => deleted += usize::from(!paths.iter().any(is_pinning)),
+                (None, None) => {}
+            }
+        }
+        // A znode of another kind counts as changed, too, and a `Stat` does not show the kind.
+        if (counts.created, counts.deleted) == (created, deleted) && counts.changed >= changed {
+            return Ok(());
+        }
+        let seen =
+            format!("counts {counts:?} in a dry run, and not {created}, {changed} and {deleted}");
+        Err(self.violation(CONFINED, &seen))
+    }
+
+    /// The restore has reported a failure.
+    pub(super) fn check_failed(&self, failure: &Failure, ledger: &Ledger) -> Result<(), Violation> {
+        let claims_no_change = failure.to_string().ends_with("nothing was changed");
+        if !claims_no_change || self.meanwhile(ledger).by_itself.is_empty() {
+            return Ok(());
+        }
+        let seen = format!("{} says: {failure}", server_name(self.server));
+        let rule = "O7 admitted: a failed restore that changed the tree says so";
+        Err(Violation::history(rule, seen).server(self.server))
+    }
+
+    fn violation(&self, rule: &'static str, what: &str) -> Violation {
+        let (target, name) = (&self.target, server_name(self.server));
+        Violation::history(rule, format!("the restore of {target} at {name} {what}"))
+            .server(self.server)
+    }
+
+    /// The paths of the restored subtree, in either tree.
+    fn paths(&self, live: &Tree) -> SortedSet<String> {
+        let restored = paths_below(&self.backup, &self.top).into_iter();
+        let restored = restored.map(|path| rebase(&path, &self.top, &self.target));
+        let paths = restored.chain(paths_below(live, &self.target));
+        paths.filter(|path| !is_within(path, MARKERS)).collect()
+    }
+
+    fn source(&self, path: &str) -> String {
+        rebase(path, &self.target, &self.top)
+    }
+
+    /// The backup's znode, if it is to be restored.
+    fn wanted(&self, source: &str) -> Option<Stat> {
+        let is_copy_of_root = self.top == "/" && self.target != "/";
+        let skipped = if is_copy_of_root {
+            "/zookeeper"
+        } else {
+            MARKERS
+        };
+        let is_skipped = is_ephemeral(&self.backup, source) || is_within(source, skipped);
+        self.backup.stat(source).filter(|_| !is_skipped)
+    }
+
+    /// Whether `path` is an ancestor of the subtree, or the child that raises an ancestor's counter.
+    fn is_on_the_way(&self, path: &str) -> bool {
+        is_within(&self.target, path.strip_suffix("/restored").unwrap_or(path))
+    }
+
+    fn meanwhile(&self, ledger: &Ledger) -> Meanwhile {
+        let mut meanwhile = Meanwhile::default();
+        for committed in &ledger.entries()[self.since..] {
+            let RecordBody::Txn(payload) = &committed.record.body else {
+                continue;
+            };
+            let entry = txn::read(payload).expect("a committed transaction is readable");
+            let is_from_here = entry.is_restore() && entry.origin == super::id_of(self.server).0;
+            // An earlier restore at this server may still commit a batch, but only before the empty one of this restore.
+            if let Change::Multi(parts) = &entry.change
+                && is_from_here
+                && (parts.is_empty() || !meanwhile.own.is_empty())
+            {
+                meanwhile.own.push(entry.zxid);
+                add_paths(&entry.change, &mut meanwhile.by_itself);
+            } else {
+                add_paths(&entry.change, &mut meanwhile.by_others);
+            }
+        }
+        meanwhile
+    }
+}
+
+/// The backup was refused for this path.
+pub(super) fn check_not_restorable(backup: &Tree, top: &str) -> Result<(), Violation> {
+    if is_ephemeral(backup, top) || is_within(top, MARKERS) {
+        return Ok(());
+    }
+    Err(Violation::history(
+        RESTORED,
+        format!("{top} is in the backup, and was refused"),
+    ))
+}
+
+/// `top` and its descendants, parents first; nothing if it does not exist.
+pub(super) fn paths_below(tree: &Tree, top: &str) -> Vec<String> {
+    let mut paths = Vec::new();
+    tree.each_stored(&mut |node| {
+        let path = if node.path.is_empty() { "/" } else { node.path };
+        if is_within(path, top) {
+            paths.push(path.to_owned());
+        }
+    });
+    collections::sort(&mut paths);
+    paths
+}
+
+fn has_markers(paths: &SortedSet<String>) -> bool {
+    paths.iter().any(|path| is_within(path, MARKERS))
+}
+
+fn rebase(path: &str, from: &str, to: &str) -> String {
+    let names = to.split('/').chain(path[from.len()..].split('/'));
+    let names: Vec<&str> = names.filter(|name| !name.is_empty()).collect();
+    format!("/{}", names.join("/"))
+}
+
+/// The members and the usage of quotas are not restored.
+fn is_kept_by_servers(path: &str) -> bool {
+    path == CONFIG || path.ends_with("/zookeeper_stats")
+}
+
+fn is_within(path: &str, top: &str) -> bool {
+    let rest = path.strip_prefix(top);
+    rest.is_some_and(|rest| top == "/" || rest.is_empty() || rest.starts_with('/'))
+}
+
+fn add_paths(change: &Change, paths: &mut SortedSet<String>) {
+    match change {
+        Change::Multi(parts) => parts.iter().for_each(|part| add_paths(part, paths)),
+        Change::CloseSession { paths: deleted } => {
+            paths.extend(deleted.iter().map(ToString::to_string));
+        }
+        Change::Create(Created { path, .. })
+        | Change::Delete { path }
+        | Change::Reap { path }
+        | Change::SetData { path, .. }
+        | Change::SetAcl { path, .. } => {
+            paths.insert(path.to_string());
+        }
+        Change::CreateSession { .. }
+        | Change::Members { .. }
+        | Change::Check
+        | Change::Error(_) => {}
+    }
+}
+
+fn is_ephemeral(tree: &Tree, path: &str) -> bool {
+    tree.stat(path)
+        .is_some_and(|stat| stat.ephemeral_owner != SessionId::NONE)
+}
+
+/// What a restore brings back of a znode.
+fn contents<'t>(tree: &'t Tree, path: &str) -> impl PartialEq + use<'t> {
+    let everybody = [Identity {
+        scheme: "super".to_owned(),
+        id: String::new(),
+    }];
+    let data = tree.get_data(path, &everybody).ok();
+    let data = data.map(|(data, stat)| (data.cloned(), stat.version, stat.aversion));
+    (data, tree.acl_of(path).map(|acl| acl.to_vec()))
+}
+
+/// How many children each znode has ever had. A `Stat` loses the highest bit of that number.
+fn sequence_counters(tree: &Tree) -> SortedMap<String, i32> {
+    let mut counters = SortedMap::new();
+    tree.each_stored(&mut |node| {
+        counters.insert(node.path.to_owned(), node.stat.cversion);
+    });
+    counters
+}

@@ -1,0 +1,142 @@
+//! The members change only as valid requests ask.
+
+use crate::host::Host;
+use crate::world::World;
+use sim_oracles::collections::SortedSet;
+use sim_oracles::violation::Violation;
+use sim_script::members::listed;
+use sim_script::names::{server_name, zxid_name};
+use zk_types::Membership;
+
+/// The version that clients see for the members of the config files.
+pub(super) const FIRST_VERSION: u64 = 1 << 32;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct ReconfigOracle {
+    requests: Vec<ValidRequest>,
+    /// The versions that were checked.
+    checked: SortedSet<u64>,
+    /// The versions from which a request has succeeded.
+    replaced: SortedSet<u64>,
+    /// The lists that reconfigurations have put in force, oldest first.
+    history: Vec<Membership>,
+}
+
+/// A request that a leader may accept.
+#[derive(Clone, Debug)]
+struct ValidRequest {
+    /// The version that it applies to.
+    base: u64,
+    next: Membership,
+    /// Whether a leader may still come to propose it.
+    is_open: bool,
+}
+
+/// The number of a valid request.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RequestId(usize);
+
+impl ReconfigOracle {
+    /// A valid request is sent, to change the members of version `base` to `next`.
+    pub(super) fn sent(&mut self, base: u64, next: Membership) -> RequestId {
+        let is_open = self.replaced.last().is_none_or(|last| *last < base);
+        self.requests.push(ValidRequest {
+            base,
+            next,
+            is_open,
+        });
+        RequestId(self.requests.len() - 1)
+    }
+
+    /// A new ensemble begins with these members.
+    pub(super) fn refounded(&mut self, members: Membership) {
+        self.requests.push(ValidRequest {
+            base: 0,
+            next: members,
+            is_open: false,
+        });
+    }
+
+    pub(super) fn rejected(&mut self, RequestId(index): RequestId) {
+        self.requests[index].is_open = false;
+    }
+
+    /// A request has succeeded, with these members in its reply.
+    pub(super) fn accepted(
+        &mut self,
+        RequestId(index): RequestId,
+        reply: &str,
+    ) -> Result<(), Violation> {
+        let ValidRequest { base, next, .. } = &self.requests[index];
+        if !self.replaced.insert(*base) {
+            let seen = format!(
+                "two requests have replaced the members of {}",
+                zxid_name(*base)
+            );
+            let rule = "O2 one at a time: of concurrent reconfigurations at most one succeeds";
+            return Err(Violation::history(rule, seen));
+        }
+        if Membership::parse(reply).is_ok_and(|shown| is_same(&shown, next)) {
+            return Ok(());
+        }
+        let seen = format!(
+            "a request for {} was answered with {}",
+            one_line(next),
+            one_line(&reply)
+        );
+        Err(Violation::history(REQUESTED, seen))
+    }
+
+    pub(super) fn history(&self) -> &[Membership] {
+        &self.history
+    }
+
+    pub(super) fn has_open_requests(&self) -> bool {
+        self.requests.iter().any(|request| request.is_open)
+    }
+}
+
+const REQUESTED: &str = "O1 requested: the members change only as a valid request asks";
+
+impl World {
+    /// Checks each list of members as soon as any server has it, proposed or in force.
+    pub(super) fn check_memberships(&mut self) -> Result<(), Violation> {
+        let oracle = &mut self.operator.oracle;
+        for (server, replica) in self.hosts.iter().map(Host::replica).enumerate() {
+            let Some((current, pending)) = replica.map(|replica| replica.known_members()) else {
+                continue;
+            };
+            if current.version() > oracle.history.last().map_or(0, Membership::version) {
+                oracle.history.push(current.clone());
+            }
+            for request in &mut oracle.requests {
+                request.is_open &= current.version() <= request.base;
+            }
+            for members in [Some(current), pending].into_iter().flatten() {
+                let version = members.version();
+                if version == 0 || !oracle.checked.insert(version) {
+                    continue;
+                }
+                let mut requested = oracle.requests.iter().map(|request| &request.next);
+                if !requested.any(|next| is_same(next, members))
+                    && !is_same(&listed(&self.settings), members)
+                {
+                    let seen = format!("{} has {}", server_name(server), one_line(members));
+                    return Err(Violation::safety(REQUESTED, seen)
+                        .server(server)
+                        .at(version));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Whether two lists are equal apart from their versions.
+fn is_same(one: &Membership, other: &Membership) -> bool {
+    one.iter().eq(other.iter())
+}
+
+pub(super) fn one_line(members: &impl ToString) -> String {
+    members.to_string().replace('\n', ",")
+}

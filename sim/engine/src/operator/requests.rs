@@ -1,0 +1,220 @@
+//! `reconfig` requests that the operator types by hand: valid ones, also two at once, and ones that must be rejected.
+
+use crate::operator::reconfig_oracle::{FIRST_VERSION, RequestId, one_line};
+use crate::operator::terminal::{Login, Terminal, client_address};
+use crate::world::World;
+use client_core::ClientRequest;
+use ops_core::members::Input as Answer;
+use sim_core::internal::{Micros, SocketEvent};
+use sim_oracles::violation::Violation;
+use sim_script::fault::Seat;
+use sim_script::members::{address, members_of};
+use zk_types::ErrorCode::{
+    BadArguments, BadVersion, MarshallingError, NewConfigNoQuorum, NoAuth, ReconfigDisabled,
+    Unimplemented,
+};
+use zk_types::{ErrorCode, Membership};
+
+/// One request, with a session of its own.
+#[derive(Clone, Debug)]
+pub(super) struct RawRequest {
+    terminal: Terminal,
+    request: ClientRequest,
+    expectation: Expectation,
+    is_sent: bool,
+}
+
+#[derive(Clone, Debug)]
+enum Expectation {
+    /// It would change the members of this version to these.
+    Valid(u64, Membership),
+    Sent(RequestId),
+    /// It has this fault, and must be rejected with one of these codes.
+    Rejection(&'static str, &'static [ErrorCode]),
+}
+
+/// The codes that name a fault of a reconfiguration. Others, such as that of an expired session, may answer any request.
+const FAULTS: [ErrorCode; 7] = [
+    BadArguments,
+    BadVersion,
+    MarshallingError,
+    NewConfigNoQuorum,
+    NoAuth,
+    ReconfigDisabled,
+    Unimplemented,
+];
+
+impl RawRequest {
+    pub(super) fn deadline(&self) -> Option<Micros> {
+        self.terminal.deadline()
+    }
+}
+
+impl World {
+    /// Asks for a whole new list, or for two different ones at the same time.
+    pub(super) fn send_valid_reconfigs(&mut self) -> Result<(), Violation> {
+        let base = self.members_in_force().version().max(FIRST_VERSION);
+        for _ in 0..self.operator.rng.range(1, 2) {
+            let next = self.draw_member_list();
+            let request = whole_list(&next.to_string(), Some(base));
+            self.open_request(Login::Super, request, Expectation::Valid(base, next));
+        }
+        Ok(())
+    }
+
+    pub(super) fn send_invalid_reconfig(&mut self) -> Result<(), Violation> {
+        let valid = one_line(&self.draw_member_list());
+        let is_changed = self.members_in_force().version() > FIRST_VERSION;
+        let stale = if is_changed { FIRST_VERSION } else { 1 };
+        let first = format!("server.1={}:2888:3888;2181", address(0));
+        let list = |rest: &str| whole_list(&format!("{first},{rest}"), None);
+        let absent = |ids: std::ops::Range<u64>| {
+            let lines = ids.map(|id| format!("server.{id}=absent-{id}:2888:3888;2181"));
+            lines.collect::<Vec<String>>().join(",")
+        };
+        let change = |joining: &str, leaving: &str| ClientRequest::Reconfig {
+            joining: Some(joining.to_owned()),
+            leaving: Some(leaving.to_owned()),
+            members: None,
+            version: None,
+        };
+        let bad: &[ErrorCode] = &[BadArguments];
+        // An ensemble with groups rejects an incremental request before it parses it.
+        let unparsed: &[ErrorCode] = &[MarshallingError, BadArguments];
+        let mut login = Login::Super;
+        let (fault, request, codes): (_, _, &[ErrorCode]) = match self.operator.rng.below(22) {
+            0..3 => {
+                login = Login::Ordinary;
+                let request = whole_list(&valid, None);
+                ("no permission", request, &[NoAuth, NewConfigNoQuorum])
+            }
+            3..6 => (
+                "a stale version",
+                whole_list(&valid, Some(stale)),
+                &[BadVersion],
+            ),
+            6..9 => ("no quorum", list(&absent(20..22)), &[NewConfigNoQuorum]),
+            9 => {
+                let observer = first.replace(';', ":observer;");
+                ("no voter", whole_list(&observer, None), bad)
+            }
+            10 => ("no voter left", change("", "1,2,3,4,5"), bad),
+            11 => ("a shared port", list(&first.replace(".1=", ".9=")), bad),
+            12 => ("no client port", change("server.9=absent:1:2", ""), bad),
+            13 => ("no `=`", change("absent:1:2;3", ""), bad),
+            14 => ("a bad id", change("", "one"), unparsed),
+            15 => ("a bad version line", list("version=latest"), unparsed),
+            16 => ("an unknown key", list("tickTime=1"), bad),
+            17 => ("a bad line", list("server.9=absent"), bad),
+            18 => {
+                let rest = format!("{},group.1=1", absent(20..21));
+                ("a voter in no group", list(&rest), bad)
+            }
+            19 => {
+                let rest = "server.9=a:1:2|b:1:2;3,group.1=1:9";
+                ("two addresses", list(rest), bad)
+            }
+            20 => ("too many large ids", list(&absent(300..330)), bad),
+            _ => ("too many servers", list(&absent(20..280)), bad),
+        };
+        self.open_request(login, request, Expectation::Rejection(fault, codes));
+        Ok(())
+    }
+
+    fn draw_member_list(&mut self) -> Membership {
+        let rng = &mut self.operator.rng;
+        let weight = if rng.percent(15) { 2 } else { 1 };
+        let choices = [Seat::Out, Seat::Observes, Seat::Votes(1), Seat::Votes(1)];
+        let mut seats: Vec<Seat> = self.hosts.iter().map(|_| rng.pick(&choices)).collect();
+        seats[rng.index(self.hosts.len())] = Seat::Votes(weight);
+        members_of(&seats)
+    }
+
+    fn open_request(&mut self, login: Login, request: ClientRequest, expectation: Expectation) {
+        let mut terminal = Terminal::new(login);
+        let servers: Vec<String> = (0..self.hosts.len()).map(client_address).collect();
+        terminal.connect(&servers.join(","), self);
+        self.operator.requests.push(RawRequest {
+            terminal,
+            request,
+            expectation,
+            is_sent: false,
+        });
+    }
+
+    pub(super) fn drive_requests(&mut self, inbox: &[SocketEvent]) -> Result<(), Violation> {
+        for mut raw in std::mem::take(&mut self.operator.requests) {
+            let goes_on = match raw.terminal.poll(inbox, self) {
+                None => true,
+                Some(Answer::Answered(_)) if !raw.is_sent => self.send_request(&mut raw)?,
+                Some(answer) => {
+                    self.check_answer(&raw.expectation, &answer)?;
+                    false
+                }
+            };
+            if goes_on {
+                self.operator.requests.push(raw);
+            } else {
+                raw.terminal.close(self);
+            }
+        }
+        Ok(())
+    }
+
+    /// False if the fault budget does not allow the request.
+    fn send_request(&mut self, raw: &mut RawRequest) -> Result<bool, Violation> {
+        if let Expectation::Valid(base, next) = &raw.expectation {
+            if !self.injects_faults() || !self.oracles.may_decide(next, &self.hosts)? {
+                return Ok(false);
+            }
+            self.note_operator(format!("asks for {}", one_line(next)));
+            raw.expectation = Expectation::Sent(self.operator.oracle.sent(*base, next.clone()));
+        }
+        raw.is_sent = true;
+        raw.terminal.request(vec![raw.request.clone()], self);
+        Ok(true)
+    }
+
+    fn check_answer(
+        &mut self,
+        expectation: &Expectation,
+        answer: &Answer,
+    ) -> Result<(), Violation> {
+        let rule =
+            "O3 rejected: an invalid reconfiguration is rejected, with the code of its fault";
+        match (expectation, answer) {
+            (Expectation::Sent(id), Answer::Answered(reply)) => {
+                self.nemesis.count("operator: reconfig accepted");
+                self.operator.oracle.accepted(*id, reply)?;
+            }
+            (Expectation::Sent(id), Answer::Rejected(_)) => self.operator.oracle.rejected(*id),
+            (Expectation::Rejection(fault, _), Answer::Answered(_)) => {
+                let seen = format!("a request with {fault} has succeeded");
+                return Err(Violation::history(rule, seen));
+            }
+            (Expectation::Rejection(fault, codes), Answer::Rejected(code)) => {
+                let codes = match (self.settings.reconfigures, self.hosts.len()) {
+                    (false, _) => &[ReconfigDisabled],
+                    (true, 1) => &[Unimplemented],
+                    (true, _) => *codes,
+                };
+                if FAULTS.contains(code) && !codes.contains(code) {
+                    let seen = format!("a request with {fault} was rejected with {code}");
+                    return Err(Violation::history(rule, seen));
+                }
+                self.nemesis.count("operator: invalid reconfig rejected");
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
+fn whole_list(members: &str, version: Option<u64>) -> ClientRequest {
+    ClientRequest::Reconfig {
+        joining: None,
+        leaving: None,
+        members: Some(members.to_owned()),
+        version: version.map(u64::cast_signed),
+    }
+}

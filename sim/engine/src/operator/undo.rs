@@ -1,0 +1,129 @@
+//! `vivarium backup --from`: a backup of a past moment, from a copy of any server's disk.
+
+use crate::operator::refound::after_power_loss;
+use crate::world::World;
+use replica::{Moment, Past, PastState, StoredState};
+use sim_oracles::ledger::Ledger;
+use sim_oracles::txn;
+use sim_oracles::violation::Violation;
+use sim_script::names::server_name;
+use std::convert::Infallible;
+use zk_types::{Record, RecordBody, WallTime, Zxid};
+use znode_tree::TreeConfig;
+
+const RULE: &str = "O11 undo: a backup from a data directory is the committed state of its moment";
+
+impl World {
+    pub(super) fn back_up_a_past_moment(&mut self) -> Result<(), Violation> {
+        let rng = &mut self.operator.rng;
+        let server = rng.index(self.hosts.len());
+        let (disk, entries) = (&self.hosts[server].disk, self.oracles.ledger.entries());
+        if disk.lies().is_some() || entries.is_empty() {
+            return Ok(());
+        }
+        let mut copy = after_power_loss(disk, rng);
+        // Older moments are mostly purged.
+        let age = rng.log_uniform(1, u64::try_from(entries.len()).expect("small") + 1);
+        let record = &entries[entries
+            .len()
+            .saturating_sub(usize::try_from(age).expect("small"))]
+        .record;
+        let moment = match (rng.below(4), time_of(record)) {
+            (0, _) => Moment::Latest,
+            (1, Some(time)) => Moment::Time(WallTime(time)),
+            _ => Moment::Zxid(record.zxid),
+        };
+        let (config, version) = (TreeConfig::new([1, 2]), copy.durable_version());
+        let Ok(past) = Past::read(&mut copy, &config) else {
+            return Ok(());
+        };
+        let violation = |what: &str| {
+            let seen = format!("a backup of {moment:?} from {} {what}", server_name(server));
+            Violation::history(RULE, seen).server(server)
+        };
+        if copy.durable_version() != version {
+            return Err(violation("changes the disk"));
+        }
+        let is_logged = past.records().any(|logged| logged == record);
+        let records: Vec<Record> = past.records().cloned().collect();
+        let past = match past.at(moment) {
+            Ok(past) => past,
+            // A clock that stepped back may put a time outside the log's first and last.
+            Err(_) if is_logged && !matches!(moment, Moment::Time(_)) => {
+                return Err(violation("is refused, although the log has that moment"));
+            }
+            Err(_) => {
+                self.nemesis.count("operator: moment out of reach");
+                return Ok(());
+            }
+        };
+        let zxid = past.state.tree.last_zxid();
+        check_moment(moment, zxid, &records).map_err(violation)?;
+        let is_committed =
+            check_state(&past, &self.oracles.ledger, self.hosts.len()).map_err(violation)?;
+        let mut file = Vec::new();
+        let Ok(_) = past.state.write_snapshot(&mut |part| {
+            file.extend(part);
+            Ok::<_, Infallible>(())
+        });
+        let backup =
+            StoredState::read_snapshot(&file, config).map_err(|_| violation("is unreadable"))?;
+        if is_committed {
+            self.nemesis.count("operator: past moment backed up");
+            self.note_operator(format!("has a backup of {zxid} from a data directory"));
+            self.operator.backups.add(backup.tree);
+        }
+        Ok(())
+    }
+}
+
+/// A backup ends with the last record that is not after its moment.
+fn check_moment(moment: Moment, zxid: Zxid, records: &[Record]) -> Result<(), &'static str> {
+    let is_after = |record: &Record| match moment {
+        Moment::Zxid(until) => record.zxid > until,
+        Moment::Time(until) => time_of(record).is_some_and(|time| time > until.0),
+        Moment::Latest | _ => false,
+    };
+    let last = records.iter().find(|record| record.zxid == zxid);
+    let next = records.iter().find(|record| record.zxid > zxid);
+    if last.is_some_and(is_after) {
+        Err("has a later transaction")
+    } else if next.is_some_and(|next| Some(next.zxid) == zxid.successor() && !is_after(next)) {
+        Err("ends too early")
+    } else {
+        Ok(())
+    }
+}
+
+/// Returns whether the whole backup is committed.
+fn check_state(past: &PastState, ledger: &Ledger, servers: usize) -> Result<bool, &'static str> {
+    // A standalone server commits what is durable, even if it dies before it applies it.
+    let is_pending = servers == 1 && past.committed > ledger.last();
+    let index = ledger.find(past.committed);
+    if index.is_none() && past.committed != Zxid::ZERO && !is_pending {
+        return Err("calls a record committed that is not");
+    }
+    let tree = &past.state.tree;
+    let Some(index) = index.filter(|_| past.committed == tree.last_zxid()) else {
+        return Ok(false);
+    };
+    // No file says that the simulator has aged the root.
+    let known = ledger.entries()[index]
+        .digest()
+        .filter(|_| ledger.root_age == 0);
+    if known.is_some_and(|digest| digest != tree.digest()) {
+        return Err("differs from the tree that the servers had");
+    }
+    Ok(true)
+}
+
+fn time_of(record: &Record) -> Option<i64> {
+    let RecordBody::Txn(payload) = &record.body else {
+        return None;
+    };
+    Some(
+        txn::read(payload)
+            .expect("a logged transaction is readable")
+            .time,
+    )
+}

@@ -1,0 +1,235 @@
+//! The functions that start a run.
+
+use crate::nemesis::Nemesis;
+use crate::panics;
+use crate::report::Report;
+use crate::world::{Phase, World};
+use core::ops::Range;
+use sim_core::internal::{Noise, SimDisk, Tape};
+use sim_oracles::violation::Violation;
+use sim_script::options::{Options, Tracing};
+use sim_script::scenario::Verdict;
+use sim_script::script::Script;
+use sim_script::settings::Settings;
+use sim_trace::hash::Link;
+use sim_trace::story;
+use sim_trace::trace::Header;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::Arc;
+use zk_types::Record;
+
+/// Runs a seed to its verdict.
+pub fn run(options: &Options) -> Report {
+    record(options).0
+}
+
+/// Runs a seed to its verdict, and returns the run as a script.
+pub fn record(options: &Options) -> (Report, Script) {
+    let mut world = World::new(options);
+    let report = finish(options, &mut world);
+    (report, world.script())
+}
+
+/// Runs a seed with other keys in the hash tables of its servers. The run must be the same.
+pub fn run_with_hash_salt(options: &Options, salt: u64) -> Report {
+    let mut world = World::new(options);
+    for host in &mut world.hosts {
+        host.salt_hashes(salt);
+    }
+    finish(options, &mut world)
+}
+
+/// Runs a script to its verdict. A recorded script repeats the events of the recorded run.
+pub fn run_script(script: &Script, trace: Tracing) -> Report {
+    let options = Options {
+        seed: script.seed,
+        profile: script.profile,
+        trace,
+    };
+    let noise = Noise::new(script.seed, &script.noise);
+    let mut world = World::play(Arc::new(script.clone()), noise, trace);
+    finish(&options, &mut world)
+}
+
+/// As [`run_script`]; also returns the chances without their benign outcome, and the part of the script that was
+/// played.
+pub fn run_script_with_tape(script: &Script) -> (Report, Tape, Script) {
+    let options = Options {
+        seed: script.seed,
+        profile: script.profile,
+        trace: Tracing::Off,
+    };
+    let noise = Noise::new(script.seed, &script.noise).taped();
+    let mut world = World::play(Arc::new(script.clone()), noise, Tracing::Off);
+    let report = finish(&options, &mut world);
+    (report, world.noise.tape(), world.script())
+}
+
+fn finish(options: &Options, world: &mut World) -> Report {
+    finish_with(options, world, World::run)
+}
+
+/// Runs a world by `go`, and reports the results.
+pub(crate) fn finish_with(
+    options: &Options,
+    world: &mut World,
+    go: impl FnOnce(&mut World) -> Result<(), Violation>,
+) -> Report {
+    let finished = panics::catch(|| {
+        let outcome = go(world);
+        let outcome = world.excused(outcome);
+        report(options, world, &outcome)
+    });
+    match finished {
+        Ok(report) => report,
+        Err(panic) => Report::of_harness(options, &panic),
+    }
+}
+
+/// Runs one seed twice; the verdict is [`Verdict::Nondeterminism`] when the chains differ.
+pub fn run_twice(options: &Options) -> Report {
+    let [mut one, mut other] = [World::new(options), World::new(options)];
+    let first = finish(options, &mut one);
+    let mut second = finish(options, &mut other);
+    if first.trace_hash != second.trace_hash {
+        second.verdict = Verdict::Nondeterminism;
+        second.rule = Some("a seed is one run".to_owned());
+        second.story = vec![
+            format!(
+                "trace hashes {:032x} and {:032x}",
+                first.trace_hash, second.trace_hash
+            ),
+            format!("{} and {} events", first.events, second.events),
+        ];
+        let window = one.trace_hash.differs_within(&other.trace_hash);
+        second.story.extend(difference(options, window));
+        let command = format!("cargo xtask simulate twice --seed {}", options.seed);
+        second.story.push(command);
+    }
+    second
+}
+
+/// Runs twice again, up to the end of a window of events, and names the first that differs.
+fn difference(options: &Options, window: Range<u64>) -> Vec<String> {
+    let [one, other] = [(); 2].map(|()| {
+        let mut world = World::new(options);
+        world.trace_hash.keep(window.clone());
+        // Whatever is broken on the way was told by the run that led here.
+        let mut step = world.begin();
+        while step.is_ok() && world.phase != Phase::Over && world.trace_hash.events() < window.end {
+            step = world.step();
+        }
+        world
+    });
+    let Some((number, first, second)) = one.trace_hash.first_difference(&other.trace_hash) else {
+        return vec![format!(
+            "the events from {} to {} do not differ when they are run again",
+            window.start, window.end
+        )];
+    };
+    let words = |link: Option<&Link>| link.map_or("nothing".to_owned(), Link::to_string);
+    vec![
+        format!("event {number} differs first"),
+        format!("one:   {}", words(first)),
+        format!("other: {}", words(second)),
+    ]
+}
+
+/// The draws of a seed before its world begins, in one line.
+pub fn drawn(options: &Options) -> String {
+    Settings::draw(options.seed, options.profile).words()
+}
+
+/// Runs a seed, and records the processes of its servers in folders below `directory`.
+pub fn record_servers(options: &Options, directory: &Path) -> Report {
+    let mut world = World::new(options);
+    for (index, host) in world.hosts.iter_mut().enumerate() {
+        host.record(directory.join(format!("server-{}", index + 1)));
+    }
+    let outcome = world.run();
+    report(options, &mut world, &outcome)
+}
+
+fn counters(world: &World) -> BTreeMap<&'static str, u64> {
+    let mut counters = BTreeMap::from_iter(Nemesis::counters(&world.nemesis).clone());
+    counters.extend(world.net.counters());
+    for host in &world.hosts {
+        host.disk.counters().add_to(&mut counters);
+    }
+    let clocks = u64::try_from(world.hosts.len()).expect("few servers");
+    if world.settings.drift_ppm > 0 {
+        counters.insert("clocks that drift", clocks);
+    }
+    counters
+}
+
+pub(crate) fn report(
+    options: &Options,
+    world: &mut World,
+    outcome: &Result<(), Violation>,
+) -> Report {
+    let drawn = world.settings.words();
+    let violation = outcome.as_ref().err();
+    let signature = outcome.as_ref().err().map(Violation::signature);
+    let (verdict, rule, story) = match outcome {
+        Ok(()) => (Verdict::Pass, None, Vec::new()),
+        Err(violation) => {
+            let story = story::tell(options, &drawn, violation, &world.notes);
+            (violation.verdict, Some(violation.rule.to_owned()), story)
+        }
+    };
+    let trace = world.take_trace(violation).map(|mut trace| {
+        trace.header = Header {
+            seed: options.seed,
+            profile: options.profile.name().to_owned(),
+            drawn: drawn.clone(),
+            verdict: format!("{verdict:?}").to_lowercase(),
+            rule: rule.clone(),
+            seen: violation
+                .map(|violation| violation.seen.clone())
+                .unwrap_or_default(),
+            commit: String::new(),
+            command: story::command(options),
+            story: story.clone(),
+        };
+        trace
+    });
+    Report {
+        seed: options.seed,
+        profile: options.profile,
+        verdict,
+        rule,
+        signature,
+        trace_hash: world.trace_hash.value(),
+        events: world.trace_hash.events(),
+        sim_ms: world.queue.now() / 1_000,
+        client_ops: world.clients.iter().map(|client| client.answered).sum(),
+        txns: u64::try_from(world.oracles.ledger.entries().len()).expect("a length"),
+        recovery_ms: world.recovery.map(|time| time / 1_000),
+        recovery: world.stages,
+        faults: counters(world),
+        exercised: match outcome {
+            Ok(()) if !world.nemesis.has_undetectable_damage => {
+                world.exercised().into_iter().collect()
+            }
+            Ok(()) | Err(_) => BTreeSet::new(),
+        },
+        drawn,
+        story,
+        trace,
+    }
+}
+
+/// Runs a script that passes, and returns the committed records and the servers' disks.
+pub fn records_and_disks(script: Script) -> (Vec<Record>, Vec<SimDisk>) {
+    let noise = Noise::new(script.seed, &script.noise);
+    let mut world = World::play(Arc::new(script), noise, Tracing::Off);
+    world.run().expect("the script passes");
+    let entries = world.oracles.ledger.entries().iter();
+    let records = entries.map(|entry| entry.record.clone()).collect();
+    (
+        records,
+        world.hosts.into_iter().map(|host| host.disk).collect(),
+    )
+}

@@ -1,0 +1,133 @@
+//! Playing scenarios in the simulated world.
+
+use crate::report::Report;
+use crate::run;
+use crate::world::{Phase, World};
+use sim_core::internal::Noise;
+use sim_oracles::violation::Violation;
+use sim_script::fault::Strike;
+use sim_script::options::{Options, Tracing};
+use sim_script::scenario::Fact;
+use sim_script::scenario::{Anchored, Expect, Scenario, Verdict, What};
+use sim_script::script::Op;
+use std::sync::Arc;
+use zab_core::Role;
+
+/// The results of a scenario.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Outcome {
+    /// What the oracles say.
+    pub report: Report,
+    /// The events of the run, a line per event, to be reviewed and kept.
+    pub transcript: Vec<String>,
+    /// The difference from the expected end; `None` without a difference.
+    pub surprise: Option<String>,
+}
+
+/// Plays a scenario to its end.
+pub fn run_scenario(scenario: &Scenario) -> Outcome {
+    let script = &scenario.script;
+    let options = Options {
+        seed: script.seed,
+        profile: script.profile,
+        trace: Tracing::Off,
+    };
+    let noise = Noise::new(script.seed, &script.noise);
+    let mut world = World::play(Arc::new(script.clone()), noise, Tracing::Off);
+    let mut waiting = scenario.anchored.iter();
+    let report = run::finish_with(&options, &mut world, |world| play(world, &mut waiting));
+    let transcript = world.notes.lines();
+    let left = waiting.as_slice().first();
+    let surprise = surprise(&scenario.expect, &report).or_else(|| {
+        let left = left.filter(|_| report.passed())?;
+        Some(format!("nothing came of `when {}`", left.fact))
+    });
+    Outcome {
+        report,
+        transcript,
+        surprise,
+    }
+}
+
+fn play(world: &mut World, waiting: &mut std::slice::Iter<'_, Anchored>) -> Result<(), Violation> {
+    world.begin()?;
+    while world.phase != Phase::Over {
+        world.step()?;
+        while let Some(next) = waiting.as_slice().first()
+            && world.phase == Phase::Faults
+            && is_true(next.fact, world)?
+        {
+            waiting.next();
+            happen(world, &next.what)?;
+        }
+    }
+    world.verdict()
+}
+
+fn happen(world: &mut World, what: &What) -> Result<(), Violation> {
+    let at = world.queue.now();
+    match what {
+        What::Ask { client, ask } => world.obey(Op {
+            at,
+            client: *client,
+            ask: ask.clone(),
+        }),
+        What::Do(action) => world
+            .inject(Strike {
+                at,
+                action: action.clone(),
+                fault: None,
+            })
+            .map(drop),
+    }
+}
+
+fn surprise(expect: &Expect, report: &Report) -> Option<String> {
+    let seen = match &report.rule {
+        None => "no rule was broken".to_owned(),
+        Some(rule) => format!("{:?}: {rule}", report.verdict),
+    };
+    match expect {
+        Expect::Pass if report.verdict == Verdict::Pass => None,
+        Expect::Pass => Some(seen),
+        Expect::Violation { verdict, rule } => {
+            let is_it = report.verdict == *verdict && report.rule.as_ref() == Some(rule);
+            (!is_it).then_some(seen)
+        }
+    }
+}
+
+/// Whether the fact is true now.
+fn is_true(fact: Fact, world: &mut World) -> Result<bool, Violation> {
+    let role = |world: &World, server: usize| {
+        let replica = world.hosts.get(server).and_then(|host| host.replica());
+        replica.map(|replica| replica.role())
+    };
+    Ok(match fact {
+        Fact::Durable { server, zxid } => {
+            let Some(host) = world.hosts.get(server) else {
+                return Ok(false);
+            };
+            world.oracles.durable(server, &host.disk)? >= zxid.0
+        }
+        Fact::Applied { server, zxid } => {
+            let replica = world.hosts.get(server).and_then(|host| host.replica());
+            replica.is_some_and(|replica| replica.observe().applied >= zxid)
+        }
+        Fact::Leads(server) => matches!(role(world, server), Some(Role::Leading { .. })),
+        Fact::Follows(server) => matches!(role(world, server), Some(Role::Following { .. })),
+        Fact::Looks(server) => matches!(role(world, server), Some(Role::Looking)),
+        Fact::IsDown(server) => {
+            let has_run = server < world.hosts.len() && world.oracles.incarnation(server) > 0;
+            has_run && role(world, server).is_none()
+        }
+        Fact::Connected(client) => {
+            let client = world.clients.get(client);
+            client.is_some_and(|client| client.open_tap().is_some())
+        }
+        Fact::Answered { client, count } => {
+            let client = world.clients.get(client);
+            client.is_some_and(|client| client.answered >= count)
+        }
+    })
+}

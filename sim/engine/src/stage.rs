@@ -1,0 +1,432 @@
+//! A world driven by hand: what a test does to an ensemble, in the order it says.
+
+use crate::report::Report;
+use crate::run;
+use crate::workload::client::Aim;
+use crate::world::World;
+use client_core::{ClientError, ClientRequest, Response};
+use sim_core::internal::{Micros, Volume};
+use sim_oracles::violation::Violation;
+use sim_script::fault::harm::Harm;
+use sim_script::fault::{Action, Crash, CrashKind, Partition, Seat, Strike};
+use sim_script::options::{Options, Profile, Tracing};
+use sim_script::script::{Ask, Op};
+use sim_script::settings::security::PeerAuth;
+use sim_script::settings::{Locality, Minority, Settings};
+use sim_trace::story;
+
+/// How long a step may wait for what it asks for, in simulated milliseconds.
+const PATIENCE_MS: u64 = 120_000;
+
+/// A world driven by hand, judged by the same judges as any other.
+///
+/// Servers and clients are numbered from 0. Every method panics with the story of the failure
+/// when a rule is broken, or when what it waits for does not come.
+pub struct Stage {
+    world: World,
+    options: Options,
+}
+
+/// The sizes of a [`Stage`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Sizes {
+    /// Servers, 1 to 5.
+    pub servers: usize,
+    /// The number of observers; the last servers are the observers.
+    pub observers: usize,
+    /// Whether followers may feed observers.
+    pub masters: bool,
+    /// Whether members may change.
+    pub reconfigures: bool,
+    /// How many servers, the first ones, have disks that are marked as new.
+    pub marked: usize,
+    /// Clients.
+    pub clients: usize,
+    /// Transactions between snapshots.
+    pub snapshot_txns: u32,
+    /// Bytes of a segment of the log; as drawn if `None`.
+    pub segment_bytes: Option<u64>,
+    /// The kind of the disks' volumes.
+    pub volume: Volume,
+    /// Bytes of log that a leader keeps in memory for learners.
+    pub window_bytes_max: usize,
+    /// Who knows a session.
+    pub locality: Locality,
+    /// What servers without a quorum do.
+    pub minority: Minority,
+    /// Whether faults have no budget.
+    pub beyond: bool,
+    /// `syncLimit`, in ticks of 200 ms; as drawn if `None`.
+    pub sync_limit: Option<u32>,
+    /// The failover timeout; `None` without heartbeats.
+    pub failover_ms: Option<u64>,
+    /// The scrub interval; `None` without scrubbing.
+    pub scrub_ms: Option<u64>,
+    /// Whether [`Action::Misapply`] is possible. No client reads `/zookeeper` then.
+    pub diverges: bool,
+}
+
+impl Default for Sizes {
+    fn default() -> Self {
+        Sizes {
+            servers: 3,
+            observers: 0,
+            masters: false,
+            reconfigures: false,
+            marked: 0,
+            clients: 2,
+            snapshot_txns: 10_000,
+            segment_bytes: None,
+            volume: Volume::default(),
+            window_bytes_max: 1 << 20,
+            locality: Locality::Global,
+            minority: Minority::Silent,
+            beyond: false,
+            sync_limit: None,
+            failover_ms: None,
+            scrub_ms: None,
+            diverges: false,
+        }
+    }
+}
+
+impl Stage {
+    /// An ensemble that has elected a leader, with clients that are connected and ask nothing.
+    ///
+    /// # Panics
+    /// As every method.
+    pub fn new(seed: u64, sizes: Sizes) -> Self {
+        let mut settings = Settings::draw(seed, Profile::Quiet);
+        settings.servers = sizes.servers;
+        settings.observers = sizes.observers;
+        settings.masters = sizes.masters;
+        settings.peer_proofs = PeerAuth::Nothing;
+        settings.weights = Vec::new();
+        settings.reconfigures = sizes.reconfigures;
+        (settings.late, settings.marked) = (0, sizes.marked);
+        settings.clients = sizes.clients;
+        settings.snapshot_txns = sizes.snapshot_txns;
+        settings.segment_bytes = sizes.segment_bytes.unwrap_or(settings.segment_bytes);
+        settings.disk.volume = sizes.volume;
+        settings.locality = sizes.locality;
+        settings.minority = sizes.minority;
+        settings.beyond = sizes.beyond;
+        settings.snapshot_log_bytes = 0;
+        settings.window_bytes_max = sizes.window_bytes_max;
+        settings.counter_max = u32::MAX - 65_536;
+        settings.work.root_age = 0;
+        settings.roaming = 0;
+        settings.member_lists = sim_script::settings::MemberLists::Ignored;
+        settings.outstanding_max = 1_000;
+        settings.requests_max = 0;
+        settings.connects_max = 0;
+        settings.demands_proof = false;
+        settings.tick = 200_000;
+        settings.failover_timeout = sizes.failover_ms.map(|ms| ms * 1_000);
+        settings.sync_limit = sizes.sync_limit.unwrap_or(settings.sync_limit);
+        settings.applies_ahead = true;
+        settings.digests = sim_script::settings::Rollout::Everywhere;
+        settings.scrub_interval = sizes.scrub_ms.map(|ms| ms * 1_000);
+        if sizes.diverges {
+            (settings.has_chroots, settings.probes) = (false, None);
+        }
+        settings.session_timeout = (1_000_000, 4_000_000);
+        settings.net.latency_max = settings.net.latency_max.min(4_000);
+        settings.think = 10_000;
+        settings.work.close = 0;
+        settings.safety = Micros::MAX / 4;
+        settings.by_hand = true;
+        let mut world = World::with(seed, settings, Tracing::Off);
+        for client in &mut world.clients {
+            client.aim = Aim::Rest;
+            client.keep_answers();
+        }
+        let options = Options::seed(seed);
+        let mut stage = Stage { world, options };
+        let begun = stage.world.begin();
+        stage.expect(begun);
+        stage.until("everybody is served", |world| {
+            world.leader().is_some() && world.clients.iter().all(|c| c.open_tap().is_some())
+        });
+        stage
+    }
+
+    /// Lets time pass.
+    ///
+    /// # Panics
+    /// As every method.
+    pub fn pass_ms(&mut self, ms: u64) {
+        let end = self.world.queue.now() + ms * 1_000;
+        while self.world.queue.now() < end {
+            let step = self.world.step();
+            self.expect(step);
+        }
+    }
+
+    /// The time, in microseconds since the world began.
+    pub fn now(&self) -> u64 {
+        self.world.queue.now()
+    }
+
+    /// Lets every client ask for whatever the workload draws, for a while.
+    ///
+    /// # Panics
+    /// As every method.
+    pub fn work_ms(&mut self, ms: u64) {
+        self.aim(Aim::Work);
+        self.pass_ms(ms);
+        self.aim(Aim::Rest);
+    }
+
+    /// The server that leads.
+    ///
+    /// # Panics
+    /// As every method, and when there is no leader for long.
+    pub fn leader(&mut self) -> usize {
+        self.until("somebody leads", |world| world.leader().is_some());
+        self.world.leader().expect("that was waited for")
+    }
+
+    /// Waits until another server than `old` leads.
+    ///
+    /// # Panics
+    /// As [`Stage::leader`].
+    pub fn until_led_by_another(&mut self, old: usize) {
+        self.until("somebody else leads", |world| {
+            world.leader().is_some_and(|leader| leader != old)
+        });
+    }
+
+    /// A server that does not lead.
+    ///
+    /// # Panics
+    /// As [`Stage::leader`].
+    pub fn follower(&mut self) -> usize {
+        (self.leader() + 1) % self.world.settings.servers
+    }
+
+    /// Asks, and waits for the answer.
+    ///
+    /// # Errors
+    /// What the client was told instead of an answer.
+    ///
+    /// # Panics
+    /// As every method.
+    pub fn ask(&mut self, client: usize, request: ClientRequest) -> Result<Response, ClientError> {
+        self.until("the client can ask", |world| {
+            world.clients[client].can_ask()
+        });
+        let ticket = self.world.clients[client].next_ticket();
+        let asked = self.world.obey(Op {
+            at: self.world.queue.now(),
+            client,
+            ask: Ask::Request(request),
+        });
+        self.expect(asked);
+        self.until("an answer comes", |world| {
+            world.clients[client].has_answer(ticket)
+        });
+        self.world.clients[client]
+            .take_answer(ticket)
+            .expect("that was waited for")
+    }
+
+    /// Which server a client is connected to.
+    pub fn server_of(&self, client: usize) -> Option<usize> {
+        let tap = self.world.clients[client].open_tap()?;
+        Some(self.world.taps[tap].server)
+    }
+
+    /// How many sessions every server knows, and how many one alone.
+    ///
+    /// # Panics
+    /// When a server is down.
+    pub fn sessions(&self) -> (usize, usize) {
+        let replicas: Vec<_> = self.world.hosts.iter().map(|host| host.replica()).collect();
+        let each = || replicas.iter().map(|replica| replica.expect("it runs"));
+        let global = each().map(|replica| replica.sessions().len()).max();
+        let local = each().map(replica::Replica::local_sessions_open).sum();
+        (global.unwrap_or(0), local)
+    }
+
+    /// Breaks a client's connection.
+    pub fn disconnect(&mut self, client: usize) {
+        if let Some(conn) = self.world.clients[client].conn() {
+            self.world.net.reset(conn);
+        }
+    }
+
+    /// Lets a client stand still from now on, without its connection ending.
+    pub fn freeze(&mut self, client: usize) {
+        self.world.clients[client].pause();
+    }
+
+    /// Cuts a server off from all others, but not from clients, for two seconds.
+    ///
+    /// # Panics
+    /// As every method.
+    pub fn isolate(&mut self, server: usize) {
+        self.inject(Action::Block {
+            rift: Partition::Around(server),
+            length: 2_000_000,
+        });
+    }
+
+    /// Ends a process; the page cache stays.
+    ///
+    /// # Panics
+    /// As every method.
+    pub fn kill(&mut self, server: usize) {
+        let fate = Crash {
+            death: CrashKind::Process,
+            ..Crash::lost()
+        };
+        self.inject(Action::Die { server, fate });
+    }
+
+    /// Takes a machine's power; everything unsynced is gone.
+    ///
+    /// # Panics
+    /// As every method.
+    pub fn cut_power(&mut self, server: usize) {
+        let fate = Crash::lost();
+        self.inject(Action::Die { server, fate });
+    }
+
+    /// Takes a machine's power before the effect that is this many after the next.
+    ///
+    /// # Panics
+    /// As every method.
+    pub fn cut_power_after(&mut self, server: usize, effects: u64) {
+        let fate = Crash::lost();
+        self.inject(Action::DieAfter {
+            server,
+            effects,
+            fate,
+        });
+    }
+
+    /// Does something to the world; false when it makes no sense now, or the budget forbids it.
+    ///
+    /// # Panics
+    /// As every method.
+    pub fn inject(&mut self, action: Action) -> bool {
+        let inflicted = self.world.inject(Strike {
+            at: self.world.queue.now(),
+            action,
+            fault: None,
+        });
+        self.expect(inflicted)
+    }
+
+    /// Does something to the disk of a server, which loses its power with it if `dies`, and starts
+    /// again a second later; false as [`Stage::inject`].
+    ///
+    /// # Panics
+    /// As every method.
+    pub fn harm(&mut self, server: usize, harm: Harm, dies: bool) -> bool {
+        let fate = dies.then(|| Crash {
+            restart_after: Some(1_000_000),
+            ..Crash::lost()
+        });
+        self.inject(Action::Disk { server, harm, fate })
+    }
+
+    /// File and offset of an old record in a server's log, in a sector whose loss is noticed.
+    ///
+    /// # Panics
+    /// As every method, and when there is none.
+    pub fn old_sector(&mut self, server: usize) -> (String, usize) {
+        let World { oracles, hosts, .. } = &mut self.world;
+        let places = oracles.proven_sectors(server, &hosts[server]);
+        let place = self.expect(places).into_iter().next_back();
+        let (file, offset) = place.expect("the log is long enough");
+        (file.name, offset)
+    }
+
+    /// Name of the newest snapshot on a server's disk.
+    pub fn snapshot_of(&self, server: usize) -> Option<String> {
+        let newest = self.world.hosts[server].disk.newest_snapshot();
+        newest.map(|file| file.name)
+    }
+
+    /// Replaces the disk of a server that is down by an empty one.
+    ///
+    /// # Panics
+    /// When the server runs.
+    pub fn wipe(&mut self, server: usize) {
+        let host = &mut self.world.hosts[server];
+        assert!(host.replica().is_none(), "a running server keeps its disk");
+        host.is_marked = false;
+        self.world.replace_disk(server);
+    }
+
+    /// Replaces the members in a server's config file, from its next start on.
+    pub fn edit_members(&mut self, server: usize, seats: &[Seat]) {
+        self.world.hosts[server].edit_members(seats);
+    }
+
+    /// Starts a server that is down.
+    pub fn start(&mut self, server: usize) {
+        self.world.start_after(server, 0);
+    }
+
+    /// Waits until every server serves and has applied everything that was committed.
+    ///
+    /// # Panics
+    /// As every method.
+    pub fn settle(&mut self) {
+        self.until("servers agree", |world| {
+            world.hosts.iter().all(|host| host.replica().is_some())
+                && world.leader().is_some()
+                && world.oracles.disagreement(&world.hosts).is_none()
+        });
+    }
+
+    /// How many snapshots a server sent or installed were noted so far, by the word that notes of
+    /// the protocol use.
+    pub fn noted(&self, word: &str) -> usize {
+        self.world
+            .notes
+            .kept()
+            .iter()
+            .filter(|note| note.what.contains(word))
+            .count()
+    }
+
+    /// Heals all faults, waits for the clients' proofs that servers serve them, and judges.
+    ///
+    /// # Panics
+    /// As every method.
+    pub fn finish(mut self) -> Report {
+        let ended = self.world.end();
+        self.expect(ended);
+        run::report(&self.options, &mut self.world, &Ok(()))
+    }
+
+    fn aim(&mut self, aim: Aim) {
+        for client in &mut self.world.clients {
+            client.aim = aim;
+        }
+    }
+
+    fn until(&mut self, what: &str, done: impl Fn(&World) -> bool) {
+        let end = self.world.queue.now() + PATIENCE_MS * 1_000;
+        while !done(&self.world) {
+            let step = self.world.step();
+            self.expect(step);
+            assert!(self.world.queue.now() < end, "waited in vain until {what}");
+        }
+    }
+
+    fn expect<T>(&self, outcome: Result<T, Violation>) -> T {
+        match outcome {
+            Ok(value) => value,
+            Err(violation) => {
+                let drawn = self.world.settings.words();
+                let story = story::tell(&self.options, &drawn, &violation, &self.world.notes);
+                panic!("\n{}", story.join("\n"))
+            }
+        }
+    }
+}

@@ -1,0 +1,541 @@
+//! One client: the real machine, the workload that drives the machine, and the answers and events so far.
+
+mod outputs;
+mod proof;
+mod roaming;
+
+use self::proof::{PROOF_ROUNDS, Proof};
+use super::Known;
+use crate::host::Context;
+use crate::workload::recipe_client::Player;
+use crate::world::Event;
+use crate::{panics, workload};
+use client_core::{
+    Auth, Client, ClientConfig, ClientError, ClientRequest, Input, ReadOnlyServers, Response,
+    Roster, Ticket, Unreachable,
+};
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::SeedableRng;
+use sim_core::internal::{
+    ConnNumber, Domain, Key, Micros, Noise, Rng, Side, SocketEvent, SocketIo,
+};
+use sim_oracles::clients::Watches;
+use sim_oracles::collections::SortedMap;
+use sim_oracles::violation::Violation;
+use sim_oracles::wire::Tap;
+use sim_script::draws::Stream;
+use sim_script::names::client_name;
+use sim_script::policy::SASL_USERS;
+use sim_script::script::Ask;
+use sim_script::settings::{MemberLists, Minority, Settings};
+use sim_trace::trace::ClientState;
+use std::time::Duration;
+use zk_types::{Instant, SessionId};
+
+/// How many times faster a client thinks when it is late.
+const HURRY: u64 = 6;
+/// How many times more requests it then has under way at most.
+const HURRY_DEPTH: usize = 4;
+
+/// What a client waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ClientEvent {
+    /// Its deadline may have come.
+    Timer,
+    /// The client's next step to prove that servers serve it.
+    Prove,
+    /// The client opens a new session, since the last session is over.
+    NewSession,
+    /// It goes on after a pause.
+    Resume,
+}
+
+/// What clients are after.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Aim {
+    /// Whatever the workload draws.
+    Work,
+    /// Writes, reads and a watched change, to show that servers serve the client.
+    Proof,
+    /// Nothing more.
+    Rest,
+}
+
+/// One client.
+#[derive(Clone, Debug)]
+pub(crate) struct SimClient {
+    pub(crate) index: usize,
+    node: usize,
+    machine: Client,
+    /// Counts machines: a session that is over is followed by another.
+    generation: u64,
+    conn: Option<ConnNumber>,
+    is_up: bool,
+    is_over: bool,
+    /// Whether the client's list of servers may be incomplete.
+    roams: bool,
+    roster: Roster,
+    /// The version of the members that the client read last, if it follows them.
+    members_read: Option<u64>,
+    /// Whether its program has asked it to close the session.
+    is_closing: bool,
+    timer_due: Option<Micros>,
+    paused: bool,
+    held: Vec<SocketEvent>,
+    next_ticket: u64,
+    asked: SortedMap<Ticket, ClientRequest>,
+    known: Known,
+    count: u64,
+    pub(crate) aim: Aim,
+    proof: Proof,
+    pub(crate) proofs: u32,
+    /// The wire of the current connection, as an index of the world's taps.
+    tap: Option<usize>,
+    pub(crate) watches: Watches,
+    /// What requests were settled with, where a test wants to know.
+    answers: Option<SortedMap<Ticket, Result<Response, ClientError>>>,
+    /// Requests that were answered by a server.
+    pub(crate) answered: u64,
+    steps_of_proof: u64,
+    /// Draws the client's requests, unless a script lists them.
+    rng: Rng,
+    /// The recipe in use, in place of drawn requests.
+    pub(crate) player: Option<Player>,
+}
+
+impl SimClient {
+    pub(crate) fn new(seed: u64, noise: &Noise, index: usize, settings: &Settings) -> Self {
+        let entity = u64::try_from(index).expect("few clients");
+        let machine = machine(noise, index, 0, settings);
+        SimClient {
+            index,
+            node: settings.servers + index,
+            machine,
+            generation: 0,
+            conn: None,
+            is_up: false,
+            is_over: false,
+            roams: false,
+            roster: roaming::whole_roster(settings),
+            members_read: None,
+            is_closing: false,
+            timer_due: None,
+            paused: false,
+            held: Vec::new(),
+            next_ticket: 0,
+            asked: SortedMap::new(),
+            known: Known::default(),
+            count: 0,
+            aim: Aim::Work,
+            proof: Proof::Ask,
+            proofs: 0,
+            tap: None,
+            watches: Watches::new(index, settings.chroot(index)),
+            answers: None,
+            answered: 0,
+            steps_of_proof: 0,
+            rng: Rng::new(seed, Stream::Workload, entity),
+            player: None,
+        }
+    }
+
+    /// The client's session, [`SessionId::NONE`] before the first connection.
+    pub(crate) fn session(&self) -> SessionId {
+        self.machine.session_id()
+    }
+
+    /// Until when its session lives for certain.
+    pub(crate) fn certain_until(&self) -> Option<Instant> {
+        self.machine.certain_until()
+    }
+
+    /// The client's connection, if there is one.
+    pub(crate) fn conn(&self) -> Option<ConnNumber> {
+        self.conn
+    }
+
+    /// From now on a test wants to know what requests are settled with.
+    pub(crate) fn keep_answers(&mut self) {
+        self.answers = Some(SortedMap::new());
+    }
+
+    /// Whether a request of a test was settled.
+    pub(crate) fn has_answer(&self, ticket: Ticket) -> bool {
+        self.answers
+            .as_ref()
+            .is_some_and(|answers| answers.contains_key(&ticket))
+    }
+
+    /// What a request of a test was settled with.
+    pub(crate) fn take_answer(&mut self, ticket: Ticket) -> Option<Result<Response, ClientError>> {
+        self.answers
+            .as_mut()
+            .and_then(|answers| answers.remove(&ticket))
+    }
+
+    /// The ticket of the client's next request.
+    pub(crate) fn next_ticket(&self) -> Ticket {
+        Ticket(self.next_ticket)
+    }
+
+    /// Whether it has a session, or will have one, and does not stand still.
+    pub(crate) fn can_ask(&self) -> bool {
+        !self.paused && !self.is_over
+    }
+
+    /// Draws the pause before the next request. A client that was not served for a while hurries afterwards.
+    pub(crate) fn draw_pause(&mut self, now: Micros, think: Micros) -> Micros {
+        let pause = 1 + self.rng.below(think * 2);
+        let is_late = self.is_late(now, think);
+        if is_late { pause / HURRY + 1 } else { pause }
+    }
+
+    /// Whether it was answered less often than it wanted to ask.
+    fn is_late(&self, now: Micros, think: Micros) -> bool {
+        self.answered < now / think
+    }
+
+    /// Draws the client's requests for this moment.
+    pub(crate) fn draw(&mut self, now: Micros, settings: &Settings) -> Vec<Ask> {
+        let hurry = self.is_late(now, settings.think) && self.is_up;
+        let depth = if hurry {
+            settings.depth * HURRY_DEPTH
+        } else {
+            settings.depth
+        };
+        self.draw_below(depth, settings)
+    }
+
+    /// Draws requests that are sent without waiting for replies.
+    pub(crate) fn draw_burst(&mut self, settings: &Settings) -> Vec<Ask> {
+        let draw = |_| self.draw_below(settings.burst, settings);
+        (0..settings.burst).flat_map(draw).collect()
+    }
+
+    /// Draws requests, unless `depth` of them are under way.
+    fn draw_below(&mut self, depth: usize, settings: &Settings) -> Vec<Ask> {
+        let is_busy = self.asked.len() >= depth;
+        if !self.can_ask() || self.aim != Aim::Work || is_busy {
+            return Vec::new();
+        }
+        self.count += 1;
+        let (rng, known) = (&mut self.rng, &self.known);
+        workload::next(rng, &settings.work, known, self.index, self.count)
+    }
+
+    /// Does what was drawn or written down.
+    pub(crate) fn obey(
+        &mut self,
+        ask: &Ask,
+        taps: &mut [Tap],
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
+        match ask {
+            Ask::Request(request) => self.ask(request.clone(), taps, cx).map(|_| ()),
+            Ask::Close => {
+                self.is_closing = true;
+                self.handle(Input::Close, taps, cx)
+            }
+        }
+    }
+
+    /// The tap of the client's connection, if a server serves the client over it.
+    pub(crate) fn open_tap(&self) -> Option<usize> {
+        self.tap.filter(|_| self.is_up && !self.is_over)
+    }
+
+    /// Whether everything it asked for is settled.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.asked.is_empty()
+    }
+
+    /// Whether the client has proved that servers serve it.
+    pub(crate) fn is_satisfied(&self) -> bool {
+        // Clients that follow a recipe finish the recipe instead.
+        self.player.is_some() || self.proofs >= PROOF_ROUNDS
+    }
+
+    /// The client stands still until it is resumed.
+    pub(crate) fn pause(&mut self) {
+        self.paused = true;
+    }
+
+    /// Begins.
+    pub(crate) fn start(
+        &mut self,
+        taps: &mut [Tap],
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
+        self.handle(Input::Timeout, taps, cx)
+    }
+
+    /// Plans the next step of the client's proof.
+    pub(crate) fn prove_soon(&mut self, cx: &mut Context<'_>) {
+        let key = (self.entity(), self.steps_of_proof);
+        self.steps_of_proof += 1;
+        self.think(Domain::Probe, key, ClientEvent::Prove, cx);
+    }
+
+    fn think(&self, domain: Domain, key: Key, event: ClientEvent, cx: &mut Context<'_>) {
+        let think = cx.settings.think;
+        let pause = cx.noise.range_or(domain, key, 1, think * 2, think);
+        cx.queue.after(pause, Event::Client(self.index, event));
+    }
+
+    /// Something is due.
+    pub(crate) fn event(
+        &mut self,
+        event: ClientEvent,
+        taps: &mut Vec<Tap>,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
+        match event {
+            ClientEvent::Timer => {
+                let now = cx.queue.now();
+                if self.timer_due == Some(now) {
+                    self.timer_due = None;
+                    if !self.paused {
+                        self.handle(Input::Timeout, taps, cx)?;
+                    }
+                }
+                Ok(())
+            }
+            ClientEvent::Prove => {
+                if self.aim == Aim::Proof {
+                    self.prove_soon(cx);
+                    if self.can_ask() {
+                        self.use_all_servers(taps, cx)?;
+                        return self.act_for_proof(taps, cx);
+                    }
+                }
+                Ok(())
+            }
+            ClientEvent::NewSession if self.paused => {
+                let event = Event::Client(self.index, ClientEvent::NewSession);
+                cx.queue.after(cx.settings.think, event);
+                Ok(())
+            }
+            ClientEvent::NewSession => self.begin_new_session(taps, cx),
+            ClientEvent::Resume => {
+                self.paused = false;
+                for told in std::mem::take(&mut self.held) {
+                    self.told(told, taps, cx)?;
+                }
+                self.handle(Input::Timeout, taps, cx)
+            }
+        }
+    }
+
+    /// Something came from the network.
+    pub(crate) fn told(
+        &mut self,
+        told: SocketEvent,
+        taps: &mut Vec<Tap>,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
+        if self.paused {
+            self.held.push(told);
+            return Ok(());
+        }
+        if self.conn != Some(told.conn) {
+            return Ok(());
+        }
+        match told.io {
+            SocketIo::Connected => {
+                self.is_up = true;
+                let server = cx.net.ends(told.conn).map_or(0, |(_, to, _)| to);
+                self.tap = Some(taps.len());
+                let mut tap = Tap::new(self.index, server);
+                tap.conn = Some(told.conn);
+                tap.logins = crate::host::logins(cx.settings, cx.net, told.conn);
+                taps.push(tap);
+                self.handle(Input::Connected, taps, cx)
+            }
+            SocketIo::Bytes(bytes) => {
+                let when = (cx.trace_hash.events(), cx.queue.now());
+                let tap = &mut taps[self.tap.expect("bytes come over a tapped connection")];
+                if tap.down(when, &bytes).is_err() {
+                    let seen = format!("{} was sent bytes that are no frame", self.name());
+                    let rule = "servers send well-formed frames";
+                    return Err(Violation::history(rule, seen)
+                        .client(self.index)
+                        .server(tap.server));
+                }
+                let tap = self.tap;
+                cx.notes.record(|recorder| {
+                    recorder.received(self.node, told.conn, Side::Accepter, bytes.len());
+                });
+                self.handle(Input::Bytes(&bytes), taps, cx)?;
+                self.nothing_is_withheld(tap.map(|tap| &taps[tap]))
+            }
+            SocketIo::Closed => {
+                let was_up = self.is_up;
+                cx.notes.record(|r| r.lost(self.node, told.conn));
+                self.disconnected();
+                let input = if was_up {
+                    Input::Closed
+                } else {
+                    Input::ConnectFailed
+                };
+                self.handle(input, taps, cx)
+            }
+            SocketIo::Sent(_) | SocketIo::Accepted(_) => Ok(()),
+        }
+    }
+
+    fn handle(
+        &mut self,
+        input: Input<'_>,
+        taps: &mut [Tap],
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
+        let now = Instant::from_micros(cx.queue.now());
+        let machine = &mut self.machine;
+        panics::catch(|| machine.handle(now, input)).map_err(|panic| {
+            let seen = format!("{} panicked: {panic}", client_name(self.index));
+            Violation::safety("a client never panics", seen).client(self.index)
+        })?;
+        self.outputs(taps, cx)?;
+        self.follow_members(taps, cx)
+    }
+
+    fn disconnected(&mut self) {
+        self.conn = None;
+        self.is_up = false;
+        self.tap = None;
+        self.known.disconnected();
+    }
+
+    // Work.
+
+    fn ask(
+        &mut self,
+        request: ClientRequest,
+        taps: &mut [Tap],
+        cx: &mut Context<'_>,
+    ) -> Result<Ticket, Violation> {
+        let ticket = Ticket(self.next_ticket);
+        self.next_ticket += 1;
+        self.asked.insert(ticket, request.clone());
+        // The request is hashed when the client sends it.
+        let name = ticket.0.to_be_bytes();
+        cx.trace_hash.push(cx.queue.now(), 45, self.entity(), &name);
+        cx.notes.record(|recorder| {
+            let words = format!("{request:?}");
+            recorder.invoked(self.node, ticket.0, &words);
+        });
+        self.handle(Input::Request { ticket, request }, taps, cx)?;
+        self.roam(ticket, taps, cx)?;
+        Ok(ticket)
+    }
+
+    /// The session is over: a new one begins.
+    fn begin_new_session(
+        &mut self,
+        taps: &mut [Tap],
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
+        if let Some(conn) = self.conn {
+            cx.net.close(conn, Side::Dialler);
+        }
+        self.disconnected();
+        self.generation += 1;
+        self.machine = machine(cx.noise, self.index, self.generation, cx.settings);
+        self.roster = roaming::whole_roster(cx.settings);
+        self.members_read = None;
+        self.is_over = false;
+        self.is_closing = false;
+        self.timer_due = None;
+        self.asked.clear();
+        self.watches.session_over();
+        self.proof = Proof::Ask;
+        self.handle(Input::Timeout, taps, cx)
+    }
+
+    fn learn(&mut self, request: &ClientRequest, result: &Result<Response, ClientError>) {
+        if let Ok(response) = result {
+            self.known.learn(request, response);
+        }
+    }
+
+    // Helpers.
+
+    fn set_timer(&mut self, cx: &mut Context<'_>) {
+        let Some(deadline) = self.machine.next_deadline() else {
+            return;
+        };
+        let due = deadline.as_micros().max(cx.queue.now() + 1);
+        if self.timer_due.is_none_or(|known| due < known) {
+            self.timer_due = Some(due);
+            cx.queue
+                .at(due, Event::Client(self.index, ClientEvent::Timer));
+        }
+    }
+
+    /// The client's state at this moment.
+    pub(crate) fn glance(&self) -> ClientState {
+        ClientState {
+            connection: format!("{:?}", self.machine.state()).to_lowercase(),
+            server: self.machine.server(),
+            session: self.machine.session_id().0,
+            pending: self.asked.len(),
+            is_paused: self.paused,
+        }
+    }
+
+    fn name(&self) -> String {
+        client_name(self.index)
+    }
+
+    fn entity(&self) -> u64 {
+        u64::try_from(self.index).expect("few clients")
+    }
+}
+
+fn machine(noise: &Noise, index: usize, generation: u64, settings: &Settings) -> Client {
+    let entity = u64::try_from(index).expect("few clients");
+    let key = (entity, generation);
+    let (low, high) = settings.session_timeout;
+    let timeout = noise.range_or(Domain::Timeout, key, low, high, high);
+    let config = ClientConfig {
+        session_timeout: Duration::from_micros(timeout),
+        backoff_min: Duration::from_micros(settings.tick / 10),
+        backoff_max: Duration::from_micros(settings.tick * 2),
+        auths: credentials(index, settings),
+        chroot: zk_types::ZnodePath::parse(settings.chroot(index)).ok(),
+        read_only_servers: match settings.minority {
+            Minority::Silent => ReadOnlyServers::Refused,
+            Minority::Readable => ReadOnlyServers::Accepted,
+        },
+        // Whoever never gives up may come back after the end of the session, and learns of it only then.
+        unreachable: match index % 2 {
+            0 => Unreachable::GiveUp,
+            _ => Unreachable::KeepTrying,
+        },
+        ..ClientConfig::new(settings.servers)
+    };
+    let benign = generation << 8 | entity;
+    let rng = ChaCha8Rng::from_seed(noise.key(Domain::Client, key, benign));
+    let client = Client::new(config, rng);
+    match settings.member_lists {
+        MemberLists::Ignored => client,
+        MemberLists::Followed => client.following_members(),
+    }
+}
+
+/// Clients take turns among the schemes that are of use.
+fn credentials(index: usize, settings: &Settings) -> Vec<Auth> {
+    let policy = settings.policy();
+    let mut choices = Vec::new();
+    if policy.required.digest || (settings.has_logins && !settings.demands_proof) {
+        choices.push(Auth {
+            scheme: "digest".to_owned(),
+            auth: b"client:password".to_vec(),
+        });
+    }
+    if policy.required.sasl || (settings.has_logins && !settings.demands_proof && policy.has_sasl) {
+        let (user, password) = SASL_USERS[index / 2 % 2];
+        choices.push(Auth::sasl(user, password));
+    }
+    choices.into_iter().cycle().skip(index).take(1).collect()
+}

@@ -1,0 +1,221 @@
+//! What a client's machine asks for, and what the machine says.
+
+use super::{ClientEvent, SimClient};
+use crate::host::Context;
+use client_core::{ClientError, ClientRequest, ConnectionState, End, Output, Response, Ticket};
+use sim_core::internal::{Domain, Port, Side};
+use sim_oracles::clients::{Record, Watched};
+use sim_oracles::violation::Violation;
+use sim_oracles::wire::Tap;
+use sim_trace::trace::Kind;
+use zk_types::{ErrorCode, Zxid};
+
+impl SimClient {
+    /// Does what the machine asks for.
+    pub(super) fn outputs(
+        &mut self,
+        taps: &mut [Tap],
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
+        let now = cx.queue.now();
+        while let Some(output) = self.machine.poll_output() {
+            match output {
+                Output::Connect { server } => {
+                    cx.trace_hash.push(
+                        now,
+                        40,
+                        self.entity(),
+                        &u64::try_from(server).expect("few servers").to_be_bytes(),
+                    );
+                    self.conn = Some(cx.net.dial(self.node, server, Port::Client));
+                    self.is_up = false;
+                }
+                Output::Send(bytes) => {
+                    cx.trace_hash.push(now, 41, self.entity(), &bytes);
+                    let when = (cx.trace_hash.events(), now);
+                    let tap = self.tap.expect("clients send over a connection that is up");
+                    if taps[tap].up(when, &bytes).is_err() {
+                        let seen = format!("{} sends bytes that are no frame", self.name());
+                        let rule = "clients send well-formed frames";
+                        return Err(Violation::history(rule, seen).client(self.index));
+                    }
+                    let conn = self
+                        .conn
+                        .expect("clients send over a connection that is up");
+                    cx.notes.record(|recorder| {
+                        let ends = cx.net.ends(conn);
+                        recorder.sent(self.node, (conn, Side::Dialler), ends, &bytes);
+                    });
+                    cx.net.send(conn, Side::Dialler, bytes);
+                }
+                Output::Disconnect => {
+                    if let Some(conn) = self.conn {
+                        cx.net.close(conn, Side::Dialler);
+                    }
+                    self.disconnected();
+                }
+                Output::Reply {
+                    ticket,
+                    zxid,
+                    result,
+                } => {
+                    // The answers came as bytes, which are hashed already.
+                    let settled = settlement(ticket, zxid, &result);
+                    cx.trace_hash.push(now, 42, self.entity(), &settled);
+                    let order = cx.trace_hash.events();
+                    cx.notes.record(|recorder| {
+                        let zxid = zxid.map(|zxid| zxid.0);
+                        recorder.settled(self.node, ticket.0, zxid, &outcome(&result));
+                    });
+                    let request = self.asked.remove(&ticket).ok_or_else(|| {
+                        let seen = format!("{} settles {ticket:?} again", self.name());
+                        Violation::history("a request is settled once", seen).client(self.index)
+                    })?;
+                    self.answered += u64::from(zxid.is_some());
+                    if let Some(zxid) = zxid {
+                        self.claim(zxid.0, &request, taps)?;
+                    }
+                    let record = Record {
+                        order,
+                        ticket,
+                        request: &request,
+                        zxid,
+                        result: &result,
+                    };
+                    self.watches.reply(&record)?;
+                    if let Some(answers) = &mut self.answers {
+                        answers.insert(ticket, result.clone());
+                    }
+                    self.learn(&request, &result);
+                    if let Some(player) = &mut self.player {
+                        player.answered(ticket, &result);
+                    }
+                    let is_refused = matches!(
+                        result,
+                        Err(ClientError::Server(
+                            ErrorCode::NotReadOnly | ErrorCode::ThrottledOp
+                        ))
+                    );
+                    let is_served = zxid.is_some() && !is_refused;
+                    if let Err(ClientError::Server(ErrorCode::QuotaExceeded)) = result {
+                        self.excuse_event(ticket);
+                    }
+                    self.prove(ticket, is_served, &request);
+                }
+                Output::Event { event, watchers } => {
+                    cx.trace_hash
+                        .push(now, 43, self.entity(), event.path.as_bytes());
+                    let order = cx.trace_hash.events();
+                    cx.notes.record(|recorder| {
+                        let zxid = event.zxid.map(|zxid| zxid.0);
+                        recorder.fired(self.node, &event.path, zxid, &format!("{:?}", event.kind));
+                    });
+                    if let Some(player) = &mut self.player {
+                        for ticket in &watchers {
+                            player.woken(*ticket, &event);
+                        }
+                    }
+                    let is_of_a_node = event.kind != client_core::EventKind::None;
+                    for ticket in watchers.into_iter().filter(|_| is_of_a_node) {
+                        self.watches.fired(&Watched {
+                            order,
+                            ticket,
+                            event: &event,
+                        })?;
+                        self.watched(ticket);
+                    }
+                }
+                Output::WatchEnded { ticket } => {
+                    self.watches.ended(ticket);
+                    if let Some(player) = &mut self.player {
+                        player.unwatched(ticket);
+                    }
+                }
+                Output::State(state) => self.state(state, cx)?,
+                Output::ConnectionLost { server, loss } => {
+                    let words = format!("lost s{}: {loss:?}", server + 1);
+                    cx.notes.tell(Kind::Session, now, self.name(), words);
+                }
+            }
+        }
+        self.set_timer(cx);
+        Ok(())
+    }
+
+    /// An answer that a user is told is the next one that came over the wire.
+    fn claim(&self, zxid: u64, request: &ClientRequest, taps: &mut [Tap]) -> Result<(), Violation> {
+        let came = self.tap.and_then(|tap| taps[tap].unclaimed.pop_front());
+        if came.map(i64::cast_unsigned) == Some(zxid) {
+            return Ok(());
+        }
+        let seen = format!(
+            "{} told of {request:?} at {zxid:#x}, {came:x?} came",
+            self.name()
+        );
+        let rule = "a user is told what the server answered";
+        Err(Violation::history(rule, seen).client(self.index))
+    }
+
+    /// Every answer that came was told to the client's user.
+    pub(super) fn nothing_is_withheld(&self, tap: Option<&Tap>) -> Result<(), Violation> {
+        match tap {
+            Some(tap) if !tap.unclaimed.is_empty() => {
+                let seen = format!("{} told nobody of {:x?}", self.name(), tap.unclaimed);
+                let rule = "a user is told what the server answered";
+                Err(Violation::history(rule, seen).client(self.index))
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Notes a new state of the connection or of the session.
+    fn state(&mut self, state: ConnectionState, cx: &mut Context<'_>) -> Result<(), Violation> {
+        let now = cx.queue.now();
+        cx.trace_hash
+            .push(now, 44, self.entity(), format!("{state:?}").as_bytes());
+        let words = format!("is {state:?}");
+        cx.notes.tell(Kind::Session, now, self.name(), words);
+        match state {
+            ConnectionState::Connected => self.watches.connected(),
+            ConnectionState::Connecting | ConnectionState::ConnectedReadOnly => {}
+            ConnectionState::Over(end) => {
+                self.is_over = true;
+                if let Some(player) = &mut self.player {
+                    player.session_over();
+                }
+                let key = (self.entity(), self.generation);
+                self.think(Domain::Reconnect, key, ClientEvent::NewSession, cx);
+                // A program may have left its client only a server that has yet to start, and an operator may evict it.
+                let may_end = cx.settings.roaming > 0 || cx.settings.is_watched;
+                if end == End::Expired && cx.settings.is_calm() && !may_end {
+                    let seen = format!("the session of {} expired", self.name());
+                    let rule = "G13 calm: without faults no session expires that its client keeps";
+                    return Err(Violation::history(rule, seen).client(self.index));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A settled request, in the bytes that are hashed: the ticket, the zxid of the answer, and whether the request
+/// succeeded.
+fn settlement(
+    ticket: Ticket,
+    zxid: Option<Zxid>,
+    result: &Result<Response, ClientError>,
+) -> [u8; 17] {
+    let mut bytes = [0; 17];
+    bytes[..8].copy_from_slice(&ticket.0.to_be_bytes());
+    bytes[8..16].copy_from_slice(&zxid.map_or(u64::MAX, |zxid| zxid.0).to_be_bytes());
+    bytes[16] = u8::from(result.is_ok());
+    bytes
+}
+
+/// What came of a request, in a few words.
+fn outcome(result: &Result<Response, ClientError>) -> String {
+    match result {
+        Ok(_) => "ok".to_owned(),
+        Err(error) => error.to_string(),
+    }
+}

@@ -1,0 +1,127 @@
+//! A client whose servers change while requests are under way: by its program, or by the members of the ensemble.
+
+use super::{Aim, SimClient};
+use crate::host::Context;
+use crate::panics;
+use client_core::{Roster, Ticket, Transport};
+use sim_core::internal::Domain;
+use sim_oracles::violation::Violation;
+use sim_oracles::wire::Tap;
+use sim_script::members::address;
+use sim_script::names::{server_name, zxid_name};
+use sim_script::settings::Settings;
+use sim_trace::trace::Kind;
+use zk_types::Instant;
+
+impl SimClient {
+    /// By chance, leaves the client some of the servers.
+    pub(super) fn roam(
+        &mut self,
+        after: Ticket,
+        taps: &mut [Tap],
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
+        let key = (self.entity(), after.0);
+        if self.aim != Aim::Work || !cx.noise.chance(Domain::Roam, key, cx.settings.roaming) {
+            return Ok(());
+        }
+        let all = all_servers(cx);
+        let chosen = cx.noise.range_or(Domain::Roster, key, 1, all, all);
+        self.roams = true;
+        self.use_servers(chosen, taps, cx)
+    }
+
+    /// Gives the client all servers again: the chosen ones may be no members any more.
+    pub(super) fn use_all_servers(
+        &mut self,
+        taps: &mut [Tap],
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
+        if !std::mem::take(&mut self.roams) {
+            return Ok(());
+        }
+        self.use_servers(all_servers(cx), taps, cx)
+    }
+
+    /// `chosen` has a bit for each server.
+    fn use_servers(
+        &mut self,
+        chosen: u64,
+        taps: &mut [Tap],
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
+        let chosen = (0..cx.settings.servers).filter(|server| chosen >> server & 1 == 1);
+        self.roster.replace(&chosen.map(place).collect::<Vec<_>>());
+        self.use_roster(taps, cx)
+    }
+
+    /// Gives the client the members that it has read, as a driver does.
+    pub(super) fn follow_members(
+        &mut self,
+        taps: &mut [Tap],
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
+        let Some(members) = self.machine.take_members() else {
+            return Ok(());
+        };
+        self.members_read = Some(members.version());
+        if self.roster.follow(&members, Transport::Plain) {
+            self.use_roster(taps, cx)?;
+        }
+        Ok(())
+    }
+
+    /// A client that follows the members, and is served at the quiet end of a world, has read the last ones.
+    pub(crate) fn knows_the_members(&self, version: u64) -> Result<(), Violation> {
+        match self.members_read {
+            Some(read) if read < version => {
+                let (read, version) = (zxid_name(read), zxid_name(version));
+                let seen = format!(
+                    "{} has the members of {read}, not of {version}",
+                    self.name()
+                );
+                let rule = "G22 members: a client that follows the members learns the last ones";
+                Err(Violation::history(rule, seen).client(self.index))
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    fn use_roster(&mut self, taps: &mut [Tap], cx: &mut Context<'_>) -> Result<(), Violation> {
+        let now = cx.queue.now();
+        let names: Vec<String> = self.roster.servers().map(server_name).collect();
+        let words = format!("is given the servers {}", names.join(" "));
+        cx.notes.tell(Kind::Session, now, self.name(), words);
+        let roster = &self.roster;
+        let machine = &mut self.machine;
+        panics::catch(|| machine.use_servers(Instant::from_micros(now), roster)).map_err(
+            |panic| {
+                let seen = format!("{} panicked: {panic}", self.name());
+                Violation::safety("a client never panics", seen).client(self.index)
+            },
+        )?;
+        self.outputs(taps, cx)?;
+        match self.machine.server() {
+            Some(server) if !names.contains(&server_name(server)) && !self.is_closing => {
+                let seen = format!("{} stays at {}", self.name(), server_name(server));
+                let rule = "G23 roster: a client uses only the servers that it is given";
+                Err(Violation::history(rule, seen).client(self.index))
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+}
+
+fn all_servers(cx: &Context<'_>) -> u64 {
+    (1 << cx.settings.servers) - 1
+}
+
+/// A roster numbers servers by first appearance, so listing all servers first makes numbers equal indices.
+pub(super) fn whole_roster(settings: &Settings) -> Roster {
+    Roster::new(&(0..settings.servers).map(place).collect::<Vec<_>>())
+}
+
+/// Where a server takes clients, as its line among the members says.
+fn place(server: usize) -> String {
+    format!("{}:2181", address(server))
+}

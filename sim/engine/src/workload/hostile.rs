@@ -1,0 +1,203 @@
+//! A hostile machine that dials all ports and sends bytes that no proper program would send.
+
+mod intruder;
+mod pretender;
+
+use self::intruder::Attempt;
+use crate::net::Net;
+use sim_core::internal::{ConnNumber, Node, Port, Rng, Side, SocketEvent, SocketIo};
+use sim_oracles::collections::SortedMap;
+use sim_oracles::peer_auth::check_intrusion;
+use sim_oracles::violation::Violation;
+use sim_script::draws::Stream;
+use sim_script::settings::Settings;
+use sim_script::settings::security::PeerAuth;
+
+/// A machine that sends nonsense.
+#[derive(Clone, Debug)]
+pub(crate) struct Hostile {
+    node: Node,
+    servers: usize,
+    /// Whether servers require authentication of each other.
+    is_locked_out: bool,
+    /// Whether a server has answered an intruder.
+    pub(crate) has_intruded: bool,
+    plans: SortedMap<ConnNumber, Plan>,
+}
+
+#[derive(Clone, Debug)]
+struct Plan {
+    bytes: Vec<u8>,
+    hangs_up: bool,
+    /// How to answer the first token of the server.
+    attempt: Option<Attempt>,
+    received: Vec<u8>,
+}
+
+impl Hostile {
+    pub(crate) fn new(node: Node, settings: &Settings) -> Self {
+        Hostile {
+            node,
+            servers: settings.servers,
+            is_locked_out: settings.peer_proofs != PeerAuth::Nothing,
+            has_intruded: false,
+            plans: SortedMap::new(),
+        }
+    }
+
+    /// Dials somebody, to send nonsense once the connection is up. `is_founded` says whether any
+    /// server is a member yet.
+    pub(crate) fn strike(&mut self, key: u64, is_founded: bool, net: &mut Net) {
+        let mut draw = Draw {
+            rng: Rng::new(key, Stream::Action, 0),
+        };
+        let to = draw.rng.index(self.servers);
+        let port = draw.rng.pick(&Port::ALL);
+        let plan = Plan {
+            bytes: draw.nonsense(port, (to, self.servers), is_founded),
+            hangs_up: draw.rng.percent(50),
+            attempt: None,
+            received: Vec::new(),
+        };
+        let conn = net.dial(self.node, to, port);
+        self.plans.insert(conn, plan);
+    }
+
+    /// Tries to join the ensemble without valid credentials, if servers require them.
+    pub(crate) fn intrude(&mut self, key: u64, net: &mut Net) {
+        let rng = &mut Rng::new(key, Stream::Action, 4);
+        for port in [Port::Election, Port::Quorum]
+            .into_iter()
+            .filter(|_| self.is_locked_out)
+        {
+            let to = rng.index(self.servers);
+            let attempt = rng.percent(80).then(|| Attempt::draw(rng, to));
+            let handshake = || pretender::handshake(rng, port, (to, self.servers));
+            let plan = Plan {
+                bytes: attempt.as_ref().map_or_else(handshake, Attempt::first),
+                hangs_up: false,
+                attempt,
+                received: Vec::new(),
+            };
+            self.plans.insert(net.dial(self.node, to, port), plan);
+        }
+    }
+
+    /// Hangs up everywhere.
+    pub(crate) fn stop(&mut self, net: &mut Net) {
+        for conn in std::mem::take(&mut self.plans).into_keys() {
+            net.close(conn, Side::Dialler);
+        }
+    }
+
+    /// Something came from the network.
+    pub(crate) fn told(&mut self, told: &SocketEvent, net: &mut Net) -> Result<(), Violation> {
+        match &told.io {
+            SocketIo::Connected => {
+                let Some(plan) = self.plans.get(&told.conn) else {
+                    return Ok(());
+                };
+                net.send(told.conn, Side::Dialler, plan.bytes.clone());
+                if plan.hangs_up {
+                    net.close(told.conn, Side::Dialler);
+                    self.plans.remove(&told.conn);
+                }
+            }
+            SocketIo::Closed => {
+                self.plans.remove(&told.conn);
+            }
+            SocketIo::Bytes(bytes) if self.is_locked_out => {
+                if let Some((_, server, Port::Election | Port::Quorum)) = net.ends(told.conn)
+                    && let Some(plan) = self.plans.get_mut(&told.conn)
+                {
+                    self.has_intruded = true;
+                    plan.received.extend_from_slice(bytes);
+                    if let Some(token) = check_intrusion(server, &plan.received)?
+                        && let Some(attempt) = plan.attempt.take()
+                    {
+                        net.send(told.conn, Side::Dialler, attempt.second(token));
+                    }
+                }
+            }
+            SocketIo::Bytes(_) | SocketIo::Sent(_) | SocketIo::Accepted(_) => {}
+        }
+        Ok(())
+    }
+}
+
+/// The words of operators, and an unknown word.
+const WORDS: [&[u8]; 19] = [
+    b"conf", b"cons", b"crst", b"dirs", b"dump", b"envi", b"gtmk", b"hash", b"isro", b"mntr",
+    b"ruok", b"srst", b"srvr", b"stat", b"stmk", b"wchc", b"wchp", b"wchs", b"zzzz",
+];
+
+struct Draw {
+    rng: Rng,
+}
+
+impl Draw {
+    fn nonsense(&mut self, port: Port, who: (usize, usize), is_founded: bool) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        match self.rng.below(12) {
+            // Nothing at all: a connection that says nothing.
+            0 => {}
+            1 => {
+                bytes.resize(self.rng.index(400) + 1, 0);
+                self.rng.fill(&mut bytes);
+            }
+            // An implausible length.
+            2 => {
+                let length = self
+                    .rng
+                    .pick(&[0x7fff_ffff_u32, 0xffff_ffff, 0x0010_0000, 0]);
+                bytes.extend_from_slice(&length.to_be_bytes());
+                bytes.extend_from_slice(&[1; 40]);
+            }
+            // Half of a frame that might have been right.
+            3 => {
+                bytes.extend_from_slice(&60_u32.to_be_bytes());
+                bytes.resize(4 + self.rng.index(50), 0);
+            }
+            4 => bytes.extend_from_slice(b"GET / HTTP/1.1\r\nHost: example\r\n\r\n"),
+            common => match port {
+                Port::Client if common < 10 => bytes.extend_from_slice(self.rng.pick(&WORDS)),
+                Port::Client => self.odd_client(&mut bytes),
+                Port::Election | Port::Quorum if common < 10 => {
+                    bytes = pretender::speech(&mut self.rng, port, who, is_founded);
+                }
+                Port::Election | Port::Quorum => {
+                    for _ in 0..self.rng.range(1, 5) {
+                        let length = u32::try_from(self.rng.below(64)).expect("small");
+                        bytes.extend_from_slice(&length.to_be_bytes());
+                        let from = bytes.len();
+                        bytes.resize(from + usize::try_from(length).expect("small"), 0);
+                        self.rng.fill(&mut bytes[from..]);
+                    }
+                }
+            },
+        }
+        bytes
+    }
+
+    /// A session that begins correctly and goes on with malformed requests.
+    fn odd_client(&mut self, bytes: &mut Vec<u8>) {
+        bytes.extend_from_slice(&44_u32.to_be_bytes());
+        bytes.extend_from_slice(&[0; 12]);
+        bytes.extend_from_slice(&4_000_u32.to_be_bytes());
+        bytes.extend_from_slice(&[0; 8]);
+        bytes.extend_from_slice(&16_u32.to_be_bytes());
+        bytes.extend_from_slice(&[0; 16]);
+        for xid in 1..=self.rng.range(1, 6) {
+            let xid = u32::try_from(xid).expect("small");
+            // An unknown opcode, or a read whose path runs off the end of the frame.
+            let (code, claimed) = self
+                .rng
+                .pick(&[(77_u32, 4_u32), (3, 0x7fff_fff0), (4, 900)]);
+            bytes.extend_from_slice(&16_u32.to_be_bytes());
+            bytes.extend_from_slice(&xid.to_be_bytes());
+            bytes.extend_from_slice(&code.to_be_bytes());
+            bytes.extend_from_slice(&claimed.to_be_bytes());
+            bytes.extend_from_slice(b"/abc");
+        }
+    }
+}

@@ -1,0 +1,390 @@
+//! A client that follows a recipe: it drives the machines of the crate `recipes`, and reports their outcomes.
+
+mod errand;
+mod last_item;
+mod mirror;
+mod plays;
+mod revocation;
+
+use self::errand::Errand;
+use self::last_item::LastItem;
+pub(crate) use self::mirror::TREE;
+pub(crate) use self::plays::{COUNTER, GROUP, Mood, Play};
+use client_core::{ClientError, ClientRequest, EventKind, Response, Ticket, WatchedEvent};
+use recipes::{
+    Addition, Ask, Attendance, Cache, Claim, Consumer, Contender, Delivery, Gate, Input, Lease,
+    Output, Participant, Presence, Producer, Recipe, Seat, Standing, Sum,
+};
+use sim_core::internal::Rng;
+use sim_oracles::collections::SortedMap;
+use std::collections::VecDeque;
+use zk_types::{Instant, Zxid};
+
+#[derive(Clone, Debug)]
+enum Machine {
+    Contender(Contender, Claim),
+    Lease(Box<Lease>),
+    /// With the item's data.
+    Producer(Producer, String),
+    Consumer(Consumer),
+    Presence(Presence),
+    /// A barrier, and whether the client wants it up.
+    Bar(Presence, bool),
+    Cache(Cache),
+    Gate(Gate),
+    Participant(Participant),
+    Addition(Addition),
+    Errand(Errand),
+}
+
+impl Machine {
+    fn recipe(&mut self) -> &mut dyn Recipe {
+        match self {
+            Machine::Contender(machine, _) => machine,
+            Machine::Lease(machine) => &mut **machine,
+            Machine::Producer(machine, _) => machine,
+            Machine::Consumer(machine) => machine,
+            Machine::Presence(machine) | Machine::Bar(machine, _) => machine,
+            Machine::Cache(machine) => machine,
+            Machine::Gate(machine) => machine,
+            Machine::Participant(machine) => machine,
+            Machine::Addition(machine) => machine,
+            Machine::Errand(machine) => machine,
+        }
+    }
+}
+
+/// One of the machines that a client runs at once: two of recipes, and an errand.
+type Slot = usize;
+const ERRAND: Slot = 2;
+
+/// What a client did.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Deed {
+    /// The queue has an item with this data for certain.
+    Put(String),
+    /// The item is gone, as its consumer wanted.
+    Acknowledged(String),
+    /// The session ended before the answer to an acknowledgement.
+    MaybeAcknowledged(String),
+    /// The client waited for the removal of a barrier, and went on.
+    Passed,
+    /// The client added one to the counter; the number is the counter's value after the addition.
+    Counted(i64),
+    /// The client asks the contender with this node for the lock.
+    Revokes(String),
+    /// The holder with this node was told that another client asks for the lock.
+    WasRevoked(String),
+    /// The client takes the lock by force: it deletes this node of the holder.
+    Breaks(String),
+    /// The client keeps seeing that another node is first in the queue, and still thinks that it holds the lock.
+    MissedTheLoss,
+    /// The client's cache shows the node at this path as this transaction left it, after it showed a later one.
+    WentBack(String, Zxid),
+}
+
+/// What a client with a certain session believes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Belief {
+    /// The client has held the lock since a transaction with this number.
+    Holds(Claim, Zxid),
+    HasLease,
+    WorksOn(String),
+    /// The client keeps a barrier up.
+    Bars,
+    /// All participants of a double barrier have entered.
+    IsInside,
+}
+
+/// What decides a client's beliefs, apart from its machines.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Condition {
+    /// The client stands still, or its session is over.
+    Absent,
+    /// The session may be over.
+    Uncertain,
+    /// The session lives for certain.
+    Certain,
+}
+
+/// The recipes of one client.
+#[derive(Clone, Debug)]
+pub(crate) struct Player {
+    play: Play,
+    index: usize,
+    rng: Rng,
+    machines: [Option<Machine>; 3],
+    asked: SortedMap<Ticket, (Slot, Ask)>,
+    orders: VecDeque<(Slot, Ask, ClientRequest)>,
+    /// The number of machines so far, which is part of the machines' names.
+    started: u64,
+    /// Free items behind the last consumer's item.
+    free: VecDeque<String>,
+    /// The data of the item that the client wants gone.
+    acknowledging: Option<String>,
+    last_item: LastItem,
+    /// The client's news for the other members of the group.
+    news: String,
+    /// The node of the last holder whom the client has asked for the lock.
+    revoked: Option<String>,
+    /// How many listings in a row contradicted that this client holds the lock.
+    contradictions: u32,
+    /// The latest change of each node that the client's cache has shown.
+    shown: SortedMap<String, Zxid>,
+    /// The client's condition when it was judged last; `None` if a machine has moved since.
+    judged: Option<Condition>,
+    /// How often the client did its part since everything healed.
+    finished: u64,
+    /// How many sessions ended.
+    sessions: u64,
+    pub(crate) deeds: Vec<Deed>,
+    /// An event that should not have woken a contender.
+    pub(crate) disturbance: Option<String>,
+}
+
+impl Player {
+    pub(crate) fn new(play: Play, index: usize, rng: Rng) -> Player {
+        Player {
+            play,
+            index,
+            rng,
+            machines: [None, None, None],
+            asked: SortedMap::new(),
+            orders: VecDeque::new(),
+            started: 0,
+            free: VecDeque::new(),
+            acknowledging: None,
+            last_item: LastItem::Due(0),
+            news: String::new(),
+            revoked: None,
+            contradictions: 0,
+            shown: SortedMap::new(),
+            judged: None,
+            finished: 0,
+            sessions: 0,
+            deeds: Vec::new(),
+            disturbance: None,
+        }
+    }
+
+    /// What the client asks for next.
+    pub(crate) fn next_order(&mut self, ticket: Ticket) -> Option<ClientRequest> {
+        let (slot, ask, request) = self.orders.pop_front()?;
+        self.asked.insert(ticket, (slot, ask));
+        Some(request)
+    }
+
+    pub(crate) fn answered(&mut self, ticket: Ticket, result: &Result<Response, ClientError>) {
+        let result = result.clone();
+        self.tell(ticket, |ask| Input::Answer { ask, result });
+    }
+
+    pub(crate) fn woken(&mut self, ticket: Ticket, event: &WatchedEvent) {
+        // Once a holder's first node is deleted, a revocation goes to its second node, which the next contender watches.
+        let is_revocation =
+            self.play == Play::Revocation && event.kind == EventKind::NodeDataChanged;
+        if let Some(Machine::Contender(contender, _)) = &self.machines[0]
+            && !is_revocation
+            && event.kind != EventKind::NodeDeleted
+            && contender.node() != Some(&event.path)
+            && self.asked.contains_key(&ticket)
+        {
+            self.disturbance = Some(format!("{:?} of {}", event.kind, event.path));
+        }
+        self.tell(ticket, |ask| Input::Event { ask, event });
+    }
+
+    pub(crate) fn unwatched(&mut self, ticket: Ticket) {
+        self.tell(ticket, |ask| Input::WatchEnded { ask });
+    }
+
+    fn tell<'a>(&mut self, ticket: Ticket, input: impl FnOnce(Ask) -> Input<'a>) {
+        self.judged = None;
+        if let Some((slot, ask)) = self.asked.get(&ticket).copied()
+            && let Some(machine) = &mut self.machines[slot]
+        {
+            machine.recipe().handle(input(ask));
+            self.take_orders(slot);
+        }
+    }
+
+    /// The session is over, and with it the machines that depend on the session.
+    pub(crate) fn session_over(&mut self) {
+        self.settle();
+        if let Some(data) = self.acknowledging.take() {
+            self.deeds.push(Deed::MaybeAcknowledged(data));
+        }
+        self.machines = [None, None, None];
+        self.shown.clear();
+        self.judged = None;
+        self.asked.clear();
+        self.orders.clear();
+        self.sessions += 1;
+    }
+
+    /// Whether the client's deeds or beliefs may have changed since the last call.
+    pub(crate) fn has_changed(&mut self, condition: Condition) -> bool {
+        self.judged.replace(condition) != Some(condition)
+    }
+
+    /// What the client believes at `now`, if its session lives for certain.
+    pub(crate) fn belief(&self, now: Instant, certain_until: Option<Instant>) -> Option<Belief> {
+        let is_certain = certain_until.is_some_and(|until| now < until);
+        let mut machines = self.machines.iter().flatten();
+        machines.find_map(|machine| match machine {
+            Machine::Contender(contender, claim) => {
+                let Standing::Held { fence, .. } = contender.standing() else {
+                    return None;
+                };
+                let holds = contender.holds(now, certain_until);
+                holds.then_some(Belief::Holds(*claim, fence))
+            }
+            Machine::Lease(lease) => lease.holds(now, certain_until).then_some(Belief::HasLease),
+            Machine::Consumer(consumer) => {
+                let Delivery::Taken(item) = consumer.delivery() else {
+                    return None;
+                };
+                is_certain.then_some(Belief::WorksOn(item.name))
+            }
+            Machine::Bar(presence, is_wanted) => {
+                let is_up = presence.seat() == Seat::Present && *is_wanted;
+                (is_up && is_certain).then_some(Belief::Bars)
+            }
+            Machine::Participant(participant) => {
+                let is_inside = participant.attendance() == Attendance::Inside;
+                (is_inside && is_certain).then_some(Belief::IsInside)
+            }
+            Machine::Presence(_)
+            | Machine::Producer(..)
+            | Machine::Cache(_)
+            | Machine::Gate(_)
+            | Machine::Addition(_)
+            | Machine::Errand(_) => None,
+        })
+    }
+
+    /// The number of the machine that waits at a barrier.
+    pub(crate) fn waits_at_gate(&self) -> Option<u64> {
+        match &self.machines[0] {
+            Some(Machine::Gate(gate)) if gate.outcome().is_none() => Some(self.started),
+            _ => None,
+        }
+    }
+
+    /// Whether the client left a double barrier in order, or has not come to it.
+    pub(crate) fn is_outside(&self) -> bool {
+        match &self.machines[0] {
+            Some(Machine::Participant(participant)) => participant.attendance() == Attendance::Left,
+            _ => true,
+        }
+    }
+
+    /// How many additions the client has begun.
+    pub(crate) fn started(&self) -> u64 {
+        self.started
+    }
+
+    /// How many sessions of the client have ended.
+    pub(crate) fn sessions(&self) -> u64 {
+        self.sessions
+    }
+
+    pub(crate) fn play(&self) -> Play {
+        self.play
+    }
+
+    /// The faults are healed: work that is finished from now on counts.
+    pub(crate) fn heal(&mut self) {
+        self.finished = 0;
+    }
+
+    /// Whether the client has done its part since everything healed.
+    pub(crate) fn has_finished(&self) -> bool {
+        self.finished > 0
+    }
+
+    /// Notes the outcomes of finished machines, and removes the machines.
+    fn settle(&mut self) {
+        for slot in 0..self.machines.len() {
+            let is_over = |machine: &mut Machine| machine.recipe().is_over();
+            if let Some(machine) = self.machines[slot].take_if(is_over) {
+                self.asked.retain(|_, (of, _)| *of != slot);
+                self.orders.retain(|(of, _, _)| *of != slot);
+                self.note(machine);
+            }
+        }
+    }
+
+    /// Notes the outcome of a machine.
+    fn note(&mut self, machine: Machine) {
+        match machine {
+            Machine::Producer(producer, data) if matches!(producer.outcome(), Some(Ok(_))) => {
+                self.deeds.push(Deed::Put(data));
+            }
+            Machine::Consumer(consumer) => {
+                self.free = consumer.free().take(3).map(str::to_owned).collect();
+                if let Some(data) = self.acknowledging.take() {
+                    let deed = if consumer.delivery() == Delivery::Acknowledged {
+                        Deed::Acknowledged(data)
+                    } else {
+                        Deed::MaybeAcknowledged(data)
+                    };
+                    self.deeds.push(deed);
+                }
+            }
+            Machine::Gate(gate) if gate.outcome() == Some(Ok(())) => {
+                self.finished += 1;
+                self.deeds.push(Deed::Passed);
+            }
+            Machine::Addition(addition) => {
+                if let Some(Sum::Is(number)) = addition.sum() {
+                    self.finished += 1;
+                    self.deeds.push(Deed::Counted(number));
+                }
+            }
+            Machine::Errand(errand) if self.play == Play::Revocation => self.go_on_revoking(errand),
+            Machine::Contender(..)
+            | Machine::Errand(_)
+            | Machine::Lease(_)
+            | Machine::Producer(..)
+            | Machine::Presence(_)
+            | Machine::Bar(..)
+            | Machine::Cache(_)
+            | Machine::Gate(_)
+            | Machine::Participant(_) => {}
+        }
+    }
+
+    fn start(&mut self, slot: Slot, machine: Machine) {
+        self.started += 1;
+        self.machines[slot] = Some(machine);
+    }
+
+    /// Sends a single request, unless one is on its way.
+    fn send(&mut self, request: ClientRequest) {
+        if self.machines[ERRAND].is_none() {
+            self.start(ERRAND, Machine::Errand(Errand::new(request)));
+        }
+    }
+
+    /// A name that is unique among the machines of the world.
+    fn token(&self) -> String {
+        format!("{}x{}", self.index, self.started)
+    }
+
+    fn take_orders(&mut self, slot: Slot) {
+        let Some(machine) = &mut self.machines[slot] else {
+            return;
+        };
+        while let Some(output) = machine.recipe().poll_output() {
+            match output {
+                Output::Request { ask, request } => self.orders.push_back((slot, ask, request)),
+                Output::Unwatch { ask } => {
+                    self.asked.retain(|_, asked| *asked != (slot, ask));
+                    self.orders
+                        .retain(|(of, order, _)| (*of, *order) != (slot, ask));
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! A small tree that all clients change, and that each client follows with a cache.
+
+use super::{Deed, Machine, Mood, Player};
+use crate::workload::recipe_client::errand::deletion;
+use client_core::{ClientRequest, Create, CreateMode, CreateReply};
+use recipes::Cache;
+use zk_types::Acl;
+
+/// The nodes that the tree may have, with their depths, in the order of the paths. `a-b` stands between `a` and the
+/// children of `a`.
+pub(crate) const TREE: [(&str, usize); 7] = [
+    ("/tree", 0),
+    ("/tree/a", 1),
+    ("/tree/a-b", 1),
+    ("/tree/a-b/x", 2),
+    ("/tree/a/x", 2),
+    ("/tree/a/x/z", 3),
+    ("/tree/a/y", 2),
+];
+
+impl Player {
+    /// Follows the tree down to `depth`, and changes a node now and then.
+    pub(super) fn mirror(&mut self, depth: usize, mood: Mood) {
+        if self.machines[1].is_none() {
+            self.start(1, Machine::Cache(Cache::new(TREE[0].0, depth)));
+        }
+        self.look_at_the_cache();
+        if mood != Mood::Busy || !self.rng.percent(30) {
+            return;
+        }
+        // A root with many descendants is hardly ever deleted.
+        let nodes = if depth == 0 { &TREE[..2] } else { &TREE[..] };
+        let path = self.rng.pick(nodes).0.to_owned();
+        let data = Some(self.token().into_bytes());
+        let request = match self.rng.below(5) {
+            0 => ClientRequest::SetData {
+                path,
+                data,
+                version: None,
+            },
+            1 | 2 => deletion(&path),
+            _ => ClientRequest::Create(Create {
+                path,
+                data,
+                acl: Acl::open().to_vec(),
+                mode: CreateMode::Persistent,
+                reply: CreateReply::Path,
+            }),
+        };
+        self.send(request);
+    }
+
+    /// The client's cache, unless it has something to read.
+    pub(crate) fn complete_cache(&self) -> Option<&Cache> {
+        match &self.machines[1] {
+            Some(Machine::Cache(cache)) if cache.is_complete() => Some(cache),
+            _ => None,
+        }
+    }
+
+    /// Compares the nodes of the cache with what it has shown before.
+    fn look_at_the_cache(&mut self) {
+        let Some(Machine::Cache(cache)) = &self.machines[1] else {
+            return;
+        };
+        for (path, node) in cache.nodes() {
+            let zxid = node.stat.mzxid;
+            match self.shown.get_mut(path) {
+                Some(shown) if zxid < *shown => {
+                    self.deeds.push(Deed::WentBack(path.to_owned(), zxid));
+                }
+                Some(shown) => *shown = zxid,
+                None => drop(self.shown.insert(path.to_owned(), zxid)),
+            }
+        }
+    }
+}

@@ -1,0 +1,339 @@
+//! The clients' use of recipes, with a function per play.
+
+use super::{ERRAND, Machine, Player};
+use crate::workload::recipe_client::errand::deletion;
+use crate::workload::recipe_client::last_item::LastItem;
+use recipes::{
+    Addition, Attendance, Cache, Claim, Consumer, Contender, Delivery, Form, Gate, Lease,
+    Participant, Place, Pool, Presence, Producer, Seat, Standing, Tenure,
+};
+use sim_core::internal::Rng;
+use zk_types::{Acl, SessionId};
+
+/// The directory of each recipe.
+pub(super) const LOCK: &str = "/recipes/lock";
+const SEMAPHORE: &str = "/recipes/semaphore";
+const QUEUE: &str = "/recipes/queue";
+pub(crate) const GROUP: &str = "/recipes/group";
+const BARRIER: &str = "/recipes/barrier";
+const MEETING: &str = "/recipes/meeting";
+pub(crate) const COUNTER: &str = "/recipes/counter";
+
+/// The recipe that the clients of a world follow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Play {
+    /// The clients take turns with a lock, or with a leadership.
+    Lock(Claim),
+    /// The clients keep a lock until another client asks for it.
+    Revocation,
+    /// The clients read and write under a read-write lock.
+    ReadWrite,
+    /// The clients share this number of leases.
+    Semaphore(usize, Layout),
+    /// The clients put items into a queue, and take items from the queue.
+    Queue,
+    /// The clients are members of a group, and follow the list of members. Now and then a client deletes the node of a
+    /// member.
+    Group,
+    /// The clients change a tree, and follow it with caches of this depth.
+    Mirror(usize),
+    /// The first client keeps a barrier up for a while, and the remaining clients wait at the barrier.
+    Barrier,
+    /// The clients enter and leave a double barrier together.
+    Meeting,
+    /// The clients add to a counter.
+    Counter(Form),
+}
+
+/// Whose nodes a semaphore has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Layout {
+    Kazoo,
+    Curator,
+}
+
+impl Play {
+    pub(crate) fn draw(rng: &mut Rng) -> Play {
+        let layouts = [Layout::Kazoo, Layout::Curator];
+        match rng.below(16) {
+            0 => Play::Lock(Claim::Lock),
+            1 => Play::Revocation,
+            2 => Play::Lock(Claim::Latch),
+            3 | 4 => Play::ReadWrite,
+            5 => Play::Semaphore(1, rng.pick(&layouts)),
+            6 => Play::Semaphore(2, rng.pick(&layouts)),
+            7 | 8 => Play::Queue,
+            9 => Play::Group,
+            10 => Play::Mirror(rng.pick(&[2, usize::MAX])),
+            14 => Play::Mirror(0),
+            11 => Play::Barrier,
+            12 | 13 => Play::Meeting,
+            _ => Play::Counter(rng.pick(&[Form::Text, Form::Int, Form::Long])),
+        }
+    }
+}
+
+/// What a client is up to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mood {
+    /// The client begins new work.
+    Busy,
+    /// The client finishes its work. The client begins new work only if its own part, or the part of a client that needs
+    /// company, has not been done since the faults were healed.
+    Finishing {
+        /// Whether some client has not.
+        is_awaited: bool,
+    },
+}
+
+impl Player {
+    /// Decides what to do next. `clients` follow the same recipe.
+    pub(crate) fn act(&mut self, mood: Mood, session: SessionId, clients: usize) {
+        self.judged = None;
+        self.settle();
+        match self.play {
+            Play::Lock(claim) => self.take_turns(claim, mood),
+            Play::ReadWrite => {
+                let claim = self.rng.pick(&[Claim::Read, Claim::Read, Claim::Write]);
+                self.take_turns(claim, mood);
+            }
+            Play::Revocation => self.hold_until_revoked(mood),
+            Play::Semaphore(size, layout) => self.share(size, layout, mood),
+            Play::Queue => self.work(mood),
+            Play::Group => self.belong(mood, session, clients),
+            Play::Mirror(depth) => self.mirror(depth, mood),
+            Play::Barrier if self.index == 0 => self.bar(mood, session),
+            Play::Barrier => self.pass(mood),
+            Play::Meeting => self.meet(mood, clients),
+            Play::Counter(form) => self.count(form, mood),
+        }
+        for slot in 0..self.machines.len() {
+            self.take_orders(slot);
+        }
+    }
+
+    /// What the client waits for after everything has healed, apart from items and members.
+    pub(crate) fn missing(&self) -> Option<&'static str> {
+        let is_busy = self.machines[0].is_some();
+        match self.play {
+            _ if self.machines[ERRAND].is_some() => Some("waits for an answer"),
+            Play::Lock(_) | Play::Revocation | Play::ReadWrite if self.finished == 0 => {
+                Some("never had the lock")
+            }
+            Play::Lock(_) | Play::Revocation | Play::ReadWrite if is_busy => {
+                Some("has not given the lock back")
+            }
+            Play::Semaphore(..) if self.finished == 0 => Some("never had a lease"),
+            Play::Semaphore(..) if is_busy => Some("has not returned the lease"),
+            Play::Queue if is_busy => Some("still puts an item"),
+            Play::Queue if self.index == 0 && matches!(self.last_item, LastItem::Due(_)) => {
+                Some("has not put the last item")
+            }
+            Play::Barrier if self.index > 0 && self.finished == 0 => Some("waits at the barrier"),
+            Play::Meeting if self.finished == 0 => Some("waits for the others"),
+            Play::Meeting if self.is_leaving() => Some("waits for others to leave"),
+            Play::Counter(_) if self.finished == 0 => Some("has not counted"),
+            Play::Lock(_)
+            | Play::ReadWrite
+            | Play::Revocation
+            | Play::Semaphore(..)
+            | Play::Queue
+            | Play::Group
+            | Play::Barrier
+            | Play::Meeting
+            | Play::Mirror(_)
+            | Play::Counter(_) => None,
+        }
+    }
+
+    /// The members of the group that the client knows, with their sessions and news; `None` while the client reads the
+    /// group.
+    pub(crate) fn members(&self) -> Option<Vec<(String, SessionId, String)>> {
+        let cache = self.complete_cache()?;
+        let members = cache.nodes().filter(|(path, _)| *path != GROUP);
+        let members = members.map(|(path, node)| {
+            let news = String::from_utf8_lossy(&node.data).into_owned();
+            (path.to_owned(), node.stat.ephemeral_owner, news)
+        });
+        Some(members.collect())
+    }
+
+    /// The client's news for the other members of the group.
+    pub(crate) fn news(&self) -> &str {
+        &self.news
+    }
+
+    fn is_leaving(&self) -> bool {
+        match &self.machines[0] {
+            Some(Machine::Participant(one)) => one.attendance() == Attendance::Leaving,
+            _ => false,
+        }
+    }
+
+    /// Whether the client begins its part once more.
+    fn is_willing(&self, mood: Mood) -> bool {
+        mood == Mood::Busy || self.finished == 0
+    }
+
+    /// Queues for the lock, sooner or later.
+    pub(super) fn contend(&mut self, claim: Claim, mood: Mood) {
+        if self.is_willing(mood) && self.rng.percent(50) {
+            let place = Place {
+                directory: LOCK.to_owned(),
+                claim,
+                token: self.token(),
+                data: Vec::new(),
+                acl: Acl::open().to_vec(),
+            };
+            self.start(0, Machine::Contender(Contender::new(place), claim));
+        }
+    }
+
+    fn take_turns(&mut self, claim: Claim, mood: Mood) {
+        let Some(Machine::Contender(contender, _)) = &mut self.machines[0] else {
+            return self.contend(claim, mood);
+        };
+        let standing = contender.standing();
+        if matches!(standing, Standing::Held { .. }) && self.rng.percent(30) {
+            contender.release();
+            self.finished += 1;
+        } else if standing == Standing::Waiting && mood == Mood::Busy && self.rng.percent(2) {
+            contender.release();
+        }
+    }
+
+    fn share(&mut self, size: usize, layout: Layout, mood: Mood) {
+        // Curator's directories are containers, which go when they are empty.
+        if layout == Layout::Curator && mood == Mood::Busy && self.rng.percent(4) {
+            let directory = self.rng.pick(&["leases", "locks"]);
+            self.send(deletion(&format!("{SEMAPHORE}/{directory}")));
+        }
+        let is_willing = self.is_willing(mood);
+        let Some(Machine::Lease(lease)) = &mut self.machines[0] else {
+            if is_willing && self.rng.percent(50) {
+                let pool = match layout {
+                    Layout::Kazoo => Pool::new(SEMAPHORE, size),
+                    Layout::Curator => Pool::of_curator(SEMAPHORE, size),
+                };
+                let lease = Lease::new(&pool, &self.token(), Vec::new(), Acl::open().to_vec());
+                self.start(0, Machine::Lease(Box::new(lease)));
+            }
+            return;
+        };
+        let tenure = lease.tenure();
+        if tenure == Tenure::Held && self.rng.percent(30) {
+            lease.give_back();
+            self.finished += 1;
+        } else if tenure == Tenure::Waiting && mood == Mood::Busy && self.rng.percent(5) {
+            lease.give_back();
+        }
+    }
+
+    pub(super) fn put(&mut self, data: String) {
+        let priority = u16::try_from(self.rng.below(3)).expect("small");
+        let acl = Acl::open().to_vec();
+        let producer = Producer::new(QUEUE, priority, data.clone().into_bytes(), acl);
+        self.start(0, Machine::Producer(producer, data));
+    }
+
+    fn work(&mut self, mood: Mood) {
+        // Items come about as fast as they are taken, so that the queue is empty at times.
+        if self.machines[0].is_none() && mood == Mood::Busy && self.rng.percent(15) {
+            self.put(self.token());
+        }
+        if self.index == 0 && mood != Mood::Busy && self.is_busy_with_the_last_item() {
+            return;
+        }
+        let Some(Machine::Consumer(consumer)) = &mut self.machines[1] else {
+            let (acl, free) = (Acl::open().to_vec(), std::mem::take(&mut self.free));
+            let consumer = Consumer::with_free(QUEUE, &self.token(), acl, free);
+            return self.start(1, Machine::Consumer(consumer));
+        };
+        let is_ready = mood != Mood::Busy || self.rng.percent(40);
+        if let Delivery::Taken(item) = consumer.delivery()
+            && is_ready
+            && self.acknowledging.is_none()
+        {
+            self.acknowledging = Some(String::from_utf8_lossy(&item.data).into_owned());
+            consumer.acknowledge();
+        } else if mood == Mood::Busy && self.rng.percent(3) {
+            consumer.give_back();
+        }
+    }
+
+    fn belong(&mut self, mood: Mood, session: SessionId, clients: usize) {
+        if self.machines[1].is_none() {
+            self.start(1, Machine::Cache(Cache::new(GROUP, 1)));
+        }
+        let token = self.token();
+        let Some(Machine::Presence(presence)) = &mut self.machines[0] else {
+            if session != SessionId::NONE {
+                let path = format!("{GROUP}/member-{}", self.index);
+                let news = self.news.clone().into_bytes();
+                let presence = Presence::new(&path, news, Acl::open().to_vec(), session);
+                self.start(0, Machine::Presence(presence));
+            }
+            return;
+        };
+        if mood != Mood::Busy || presence.seat() != Seat::Present {
+            return;
+        }
+        match self.rng.below(20) {
+            0 => presence.leave(),
+            1 | 2 => {
+                self.news = format!("{token}-{}", self.rng.below(1_000));
+                presence.set_data(self.news.clone().into_bytes());
+            }
+            3 if self.rng.percent(20) => {
+                let member = self.rng.index(clients);
+                self.send(deletion(&format!("{GROUP}/member-{member}")));
+            }
+            _ => {}
+        }
+    }
+
+    /// Sets up a barrier, or removes it.
+    fn bar(&mut self, mood: Mood, session: SessionId) {
+        let Some(Machine::Bar(presence, is_wanted)) = &mut self.machines[0] else {
+            if mood == Mood::Busy && session != SessionId::NONE && self.rng.percent(50) {
+                let presence = Presence::new(BARRIER, Vec::new(), Acl::open().to_vec(), session);
+                self.start(0, Machine::Bar(presence, true));
+            }
+            return;
+        };
+        if mood != Mood::Busy || (presence.seat() == Seat::Present && self.rng.percent(20)) {
+            *is_wanted = false;
+            presence.leave();
+        }
+    }
+
+    fn pass(&mut self, mood: Mood) {
+        if self.machines[0].is_none() && self.is_willing(mood) {
+            self.start(0, Machine::Gate(Gate::new(BARRIER)));
+        }
+    }
+
+    fn meet(&mut self, mood: Mood, clients: usize) {
+        let is_willing = mood != (Mood::Finishing { is_awaited: false });
+        let Some(Machine::Participant(participant)) = &mut self.machines[0] else {
+            if is_willing && self.rng.percent(50) {
+                let (token, acl) = (self.token(), Acl::open().to_vec());
+                let participant = Participant::new(MEETING, clients, &token, Vec::new(), acl);
+                self.start(0, Machine::Participant(participant));
+            }
+            return;
+        };
+        if participant.attendance() == Attendance::Inside && self.rng.percent(40) {
+            participant.leave();
+            self.finished += 1;
+        }
+    }
+
+    fn count(&mut self, form: Form, mood: Mood) {
+        if self.machines[0].is_none() && self.is_willing(mood) {
+            let (token, acl) = (self.token(), Acl::open().to_vec());
+            let addition = Addition::new(COUNTER, form, 1, &token, acl);
+            self.start(0, Machine::Addition(addition));
+        }
+    }
+}

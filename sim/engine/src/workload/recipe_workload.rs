@@ -1,0 +1,367 @@
+//! Worlds whose clients follow recipes, and the rules for recipes.
+
+mod outcome;
+
+use crate::workload::recipe_client::{Belief, Condition, Deed, GROUP, Mood, Play, Player};
+use crate::world::{Phase, World};
+use recipes::Claim;
+use sim_core::internal::Rng;
+use sim_oracles::collections::{SortedMap, SortedSet};
+use sim_oracles::txn::{Change, Entry};
+use sim_oracles::violation::Violation;
+use sim_oracles::{collections, txn};
+use sim_script::draws::Stream;
+use sim_script::names::client_name;
+use sim_script::script::{Ask, Op};
+use zk_types::{Instant, RecordBody, Zxid};
+
+/// What all clients together did.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RecipeWorkload {
+    /// The highest fencing number of a holder so far, and the highest number of a holder with an exclusive lock.
+    fence: Zxid,
+    fence_alone: Zxid,
+    /// The data of items that the queue had for certain.
+    put: SortedSet<String>,
+    /// The data of items that were acknowledged, or may have been.
+    gone: SortedSet<String>,
+    /// The clients that wait at the barrier, with the number of the attempt, and whether the barrier was up all the
+    /// time.
+    barred: SortedMap<usize, (u64, bool)>,
+    /// The numbers that the counter had after additions.
+    counted: SortedSet<i64>,
+    /// The nodes of contenders that were asked for the lock.
+    revoked: SortedSet<String>,
+    /// The nodes of contenders that other clients delete.
+    violation: SortedSet<String>,
+    /// How many committed records were searched for expiries.
+    records_seen: usize,
+}
+
+impl World {
+    /// Gives each client its part in the recipe of a seed.
+    pub(crate) fn cast(&mut self, seed: u64) {
+        let rng = |entity| Rng::new(seed, Stream::Workload, PLAYERS + entity);
+        let play = Play::draw(&mut rng(0));
+        for client in &mut self.clients {
+            let entity = u64::try_from(client.index).expect("few clients");
+            client.player = Some(Player::new(play, client.index, rng(entity + 1)));
+        }
+    }
+
+    /// Lets a client go on with its recipe. Returns false where clients follow none.
+    pub(crate) fn play_on(&mut self, index: usize) -> Result<bool, Violation> {
+        let mut players = self.clients.iter().flat_map(|client| &client.player);
+        let is_awaited = players.any(|player| !player.has_finished());
+        let mood = match self.phase {
+            Phase::Faults => Mood::Busy,
+            // A session that was lost before everything healed may end only now.
+            Phase::Healed { .. } | Phase::Quiet { .. } => Mood::Finishing { is_awaited },
+            Phase::Over => return Ok(self.clients[index].player.is_some()),
+        };
+        let clients = self.clients.len();
+        let client = &mut self.clients[index];
+        let (can_ask, session) = (client.can_ask(), client.session());
+        let Some(player) = &mut client.player else {
+            return Ok(false);
+        };
+        if can_ask {
+            player.act(mood, session, clients);
+        }
+        loop {
+            let client = &mut self.clients[index];
+            let (can_ask, ticket) = (client.can_ask(), client.next_ticket());
+            let player = client.player.as_mut().filter(|_| can_ask);
+            let Some(request) = player.and_then(|player| player.next_order(ticket)) else {
+                return Ok(true);
+            };
+            self.obey(Op {
+                at: self.queue.now(),
+                client: index,
+                ask: Ask::Request(request),
+            })?;
+        }
+    }
+
+    /// Compares the clients' deeds and beliefs. A client that stands still believes nothing.
+    pub(crate) fn judge_recipes(&mut self) -> Result<(), Violation> {
+        let now = Instant::from_micros(self.queue.now());
+        self.judge_certainty(now)?;
+        if !self.has_a_player_changed(now) {
+            return Ok(());
+        }
+        let mut players = self.clients.iter().flat_map(|client| &client.player);
+        let Some(play) = players.next().map(Player::play) else {
+            return Ok(());
+        };
+        let started = self.clients.iter().flat_map(|client| &client.player);
+        let started = started.map(Player::started).sum();
+        let mut beliefs = Vec::new();
+        for client in self.clients.iter_mut().filter(|client| client.can_ask()) {
+            let certain_until = client.certain_until();
+            let index = client.index;
+            let Some(player) = &mut client.player else {
+                continue;
+            };
+            if let Some(event) = player.disturbance.take() {
+                let seen = format!("{} was woken by {event}", client_name(index));
+                let rule = "R3 herd: a contender is woken by the end of the one before it alone";
+                return Err(Violation::safety(rule, seen).client(index));
+            }
+            for deed in player.deeds.drain(..) {
+                self.recipe_workload.judge(index, deed, started)?;
+            }
+            beliefs.extend(
+                player
+                    .belief(now, certain_until)
+                    .map(|belief| (index, belief)),
+            );
+        }
+        match play {
+            Play::Lock(_) | Play::Revocation | Play::ReadWrite => {
+                // A holder cannot know at once that its node was deleted.
+                beliefs.retain(|(index, _)| {
+                    let player = self.clients[*index].player.as_ref();
+                    let node = player.and_then(Player::held_node);
+                    node.is_none_or(|node| !self.recipe_workload.violation.contains(node))
+                });
+                self.recipe_workload.judge_holders(&beliefs)
+            }
+            Play::Semaphore(size, _) => judge_leases(&beliefs, size),
+            Play::Queue => judge_items(&beliefs),
+            Play::Barrier => {
+                self.watch_barrier(!beliefs.is_empty());
+                Ok(())
+            }
+            Play::Meeting => self.judge_meeting(&beliefs),
+            Play::Group | Play::Mirror(_) | Play::Counter(_) => Ok(()),
+        }
+    }
+
+    /// Compares each newly committed expiry with what its client believes, also if the client stands still.
+    fn judge_certainty(&mut self, now: Instant) -> Result<(), Violation> {
+        let entries = self.oracles.ledger.entries();
+        let seen = std::mem::replace(&mut self.recipe_workload.records_seen, entries.len());
+        for committed in entries.iter().skip(seen) {
+            let RecordBody::Txn(payload) = &committed.record.body else {
+                continue;
+            };
+            // A client that closes its session gives the request a number.
+            let expires = |entry: &Entry| {
+                entry.cxid == 0 && matches!(entry.change, Change::CloseSession { .. })
+            };
+            let Some(expiry) = txn::read(payload).ok().filter(expires) else {
+                continue;
+            };
+            let mut clients = self.clients.iter();
+            if let Some(client) = clients.find(|client| client.session().0 == expiry.session)
+                && let Some(until) = client.certain_until().filter(|until| now < *until)
+            {
+                let (name, left) = (client_name(client.index), until.since(now));
+                let seen = format!("the session of {name} expired {left:?} before it could");
+                let rule = "R14 certain: no session expires while its client takes it for certain";
+                return Err(Violation::safety(rule, seen).client(client.index));
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether there is anything new to judge. Most events are the servers' own.
+    fn has_a_player_changed(&mut self, now: Instant) -> bool {
+        let mut has_changed = false;
+        for client in &mut self.clients {
+            let condition = if !client.can_ask() {
+                Condition::Absent
+            } else if client.certain_until().is_some_and(|until| now < until) {
+                Condition::Certain
+            } else {
+                Condition::Uncertain
+            };
+            if let Some(player) = &mut client.player {
+                has_changed |= player.has_changed(condition);
+            }
+        }
+        has_changed
+    }
+
+    /// Notes for each client at the barrier whether the barrier was up for certain since the client came.
+    fn watch_barrier(&mut self, is_up: bool) {
+        let waiting = self.clients.iter().filter_map(|client| {
+            let attempt = client.player.as_ref()?.waits_at_gate()?;
+            let was_up = match self.recipe_workload.barred.get(&client.index) {
+                Some((before, was_up)) if *before == attempt => *was_up,
+                _ => true,
+            };
+            Some((client.index, (attempt, was_up && is_up)))
+        });
+        let waiting = waiting.collect();
+        // A client that has just gone on is judged by its next deed.
+        let before = std::mem::replace(&mut self.recipe_workload.barred, waiting);
+        for (client, state) in before {
+            self.recipe_workload.barred.entry(client).or_insert(state);
+        }
+    }
+
+    /// A participant whose session ended has a node for a while, and may come again meanwhile. So nothing is judged where
+    /// sessions end.
+    fn judge_meeting(&self, beliefs: &[(usize, Belief)]) -> Result<(), Violation> {
+        let Some((inside, _)) = beliefs.first() else {
+            return Ok(());
+        };
+        let players = || self.clients.iter().flat_map(|client| &client.player);
+        let outside = self.clients.iter().find(|client| {
+            let player = client.player.as_ref();
+            player.is_some_and(Player::is_outside)
+        });
+        match outside {
+            Some(client) if players().all(|player| player.sessions() == 0) => {
+                let (outside, inside) = (client_name(client.index), client_name(*inside));
+                let seen = format!("{inside} is inside, {outside} is not there");
+                let rule = "R8 together: all enter a double barrier together, and leave together";
+                Err(Violation::safety(rule, seen).client(client.index))
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// What clients still wait for after everything has healed.
+    pub(crate) fn recipes_missing(&self) -> Option<String> {
+        for client in &self.clients {
+            let player = client.player.as_ref()?;
+            if let Some(what) = player.missing() {
+                return Some(format!("{} {what}", client_name(client.index)));
+            }
+            if player.play() == Play::Group {
+                let expected = self.clients.iter().filter_map(|member| {
+                    let path = format!("{GROUP}/member-{}", member.index);
+                    let news = member.player.as_ref()?.news().to_owned();
+                    Some((path, member.session(), news))
+                });
+                let mut expected: Vec<_> = expected.collect();
+                collections::sort(&mut expected);
+                let known = player.members();
+                if known.as_ref() != Some(&expected) {
+                    let who = client_name(client.index);
+                    return Some(format!("{who} sees {known:?} of the members {expected:?}"));
+                }
+            }
+        }
+        let lost = self
+            .recipe_workload
+            .put
+            .difference(&self.recipe_workload.gone)
+            .next();
+        let lost = lost.map(|item| format!("nobody got the item {item}"));
+        lost.or_else(|| self.difference_from_the_tree())
+    }
+}
+
+impl RecipeWorkload {
+    /// Checks what a client did. All clients together have begun `started` additions.
+    fn judge(&mut self, client: usize, deed: Deed, started: u64) -> Result<(), Violation> {
+        let violation = |rule, seen| Err(Violation::safety(rule, seen).client(client));
+        let who = client_name(client);
+        match deed {
+            Deed::Put(data) => drop(self.put.insert(data)),
+            Deed::Acknowledged(data) | Deed::MaybeAcknowledged(data) => {
+                self.gone.insert(data);
+            }
+            Deed::Passed => {
+                if let Some((_, true)) = self.barred.remove(&client) {
+                    let rule = "R7 barrier: nobody passes a barrier that is up";
+                    return violation(rule, format!("{who} passed"));
+                }
+            }
+            Deed::Revokes(node) => drop(self.revoked.insert(node)),
+            Deed::Breaks(node) => drop(self.violation.insert(node)),
+            Deed::MissedTheLoss => {
+                let rule = "R15 lost: a holder learns that its node was deleted";
+                return violation(rule, format!("{who} holds a lock that another client has"));
+            }
+            Deed::WasRevoked(node) => {
+                if !self.revoked.contains(&node) {
+                    let rule =
+                        "R10 revocation: a holder is told of a revocation only if it was asked";
+                    return violation(rule, format!("nobody asked {who} for {node}"));
+                }
+            }
+            Deed::WentBack(path, zxid) => {
+                let rule = "R11 forwards: a cache never goes back to an older state of a node";
+                return violation(rule, format!("{who} sees {path} of {:#x} again", zxid.0));
+            }
+            Deed::Counted(number) => {
+                let rule = "R9 once: each addition counts once";
+                if !self.counted.insert(number) {
+                    return violation(rule, format!("two additions made {number}"));
+                }
+                if number.cast_unsigned() > started {
+                    return violation(rule, format!("{started} additions made {number}"));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn judge_holders(&mut self, beliefs: &[(usize, Belief)]) -> Result<(), Violation> {
+        let holders = beliefs.iter().filter_map(|(client, belief)| {
+            let Belief::Holds(claim, fence) = belief else {
+                return None;
+            };
+            Some((*client, *claim, *fence))
+        });
+        let holders: Vec<(usize, Claim, Zxid)> = holders.collect();
+        let alone = holders.iter().find(|(_, claim, _)| *claim != Claim::Read);
+        if let Some((one, _, _)) = alone
+            && let Some((other, _, _)) = holders.iter().find(|(other, _, _)| other != one)
+        {
+            let seen = format!("{} and {} hold it", client_name(*one), client_name(*other));
+            let rule = "R1 one holder: a lock has one holder at a time, or readers";
+            return Err(Violation::safety(rule, seen).client(*one));
+        }
+        for (client, claim, fence) in holders {
+            let is_reader = claim == Claim::Read;
+            let before = if is_reader {
+                self.fence_alone
+            } else {
+                self.fence
+            };
+            if fence < before {
+                let seen = format!("{:#x} after {:#x}", fence.0, before.0);
+                let rule = "R2 fence: each holder has a higher number than those before";
+                return Err(Violation::safety(rule, seen).client(client));
+            }
+            self.fence = self.fence.max(fence);
+            if !is_reader {
+                self.fence_alone = fence;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn judge_leases(beliefs: &[(usize, Belief)], size: usize) -> Result<(), Violation> {
+    if let Some((client, _)) = beliefs.get(size) {
+        let seen = format!("{} clients have one of {size}", beliefs.len());
+        let rule = "R6 leases: a semaphore has no more holders than leases";
+        return Err(Violation::safety(rule, seen).client(*client));
+    }
+    Ok(())
+}
+
+fn judge_items(beliefs: &[(usize, Belief)]) -> Result<(), Violation> {
+    let mut items = SortedMap::new();
+    for (client, belief) in beliefs {
+        if let Belief::WorksOn(item) = belief
+            && let Some(other) = items.insert(item, *client)
+        {
+            let (one, other) = (client_name(*client), client_name(other));
+            let seen = format!("{other} and {one} work on {item}");
+            let rule = "R4 one consumer: an item has one consumer at a time";
+            return Err(Violation::safety(rule, seen).client(*client));
+        }
+    }
+    Ok(())
+}
+
+/// The first entity of the draws for recipes. Lower entities are the clients' other work.
+const PLAYERS: u64 = 1 << 32;

@@ -1,0 +1,71 @@
+//! What clients know when everything has healed, compared with the tree of a server.
+
+use crate::host::Host;
+use crate::workload::recipe_client::{COUNTER, Play, Player, TREE};
+use crate::world::World;
+use recipes::Form;
+use sim_script::names::client_name;
+use zk_types::Zxid;
+
+impl World {
+    /// Where a cache or a counter differs from the tree. The servers agree on the tree.
+    pub(super) fn difference_from_the_tree(&self) -> Option<String> {
+        let play = self.clients.first()?.player.as_ref()?.play();
+        if let Play::Mirror(depth) = play {
+            self.stale_cache(depth)
+        } else if let Play::Counter(form) = play {
+            self.wrong_counter(form)
+        } else {
+            None
+        }
+    }
+
+    fn stale_cache(&self, depth: usize) -> Option<String> {
+        let paths = TREE.iter().filter(|(_, at)| *at <= depth);
+        let expected = paths.filter_map(|(path, _)| Some((*path, self.stored(path)?)));
+        let expected: Vec<_> = expected.collect();
+        self.clients.iter().find_map(|client| {
+            let known = client.player.as_ref()?.complete_cache().map(|cache| {
+                let nodes = cache.nodes();
+                let nodes = nodes.map(|(path, node)| (path, (node.stat.mzxid, node.data.clone())));
+                nodes.collect::<Vec<_>>()
+            });
+            let who = client_name(client.index);
+            let is_stale = known.as_ref() != Some(&expected);
+            is_stale.then(|| format!("{who} sees {known:?} of the nodes {expected:?}"))
+        })
+    }
+
+    /// Reads the counter as kazoo and Curator do, without the recipe's own reader.
+    fn wrong_counter(&self, form: Form) -> Option<String> {
+        let highest = *self.recipe_workload.counted.last()?;
+        let (_, data) = self.stored(COUNTER).unwrap_or_default();
+        let number = if form == Form::Int {
+            data[..]
+                .try_into()
+                .ok()
+                .map(i32::from_be_bytes)
+                .map(i64::from)
+        } else if form == Form::Long {
+            data[..].try_into().ok().map(i64::from_be_bytes)
+        } else {
+            String::from_utf8_lossy(&data).parse().ok()
+        };
+        let players = self.clients.iter().flat_map(|client| &client.player);
+        let started: u64 = players.map(Player::started).sum();
+        let possible = highest..=started.cast_signed();
+        let is_right = number.is_some_and(|number| possible.contains(&number));
+        (!is_right)
+            .then(|| format!("the counter has {data:?}, which is no {form:?} in {possible:?}"))
+    }
+
+    /// The last change of a node, and its data.
+    fn stored(&self, path: &str) -> Option<(Zxid, Vec<u8>)> {
+        let tree = self.hosts.iter().find_map(Host::replica)?.tree();
+        let (data, stat) = tree.get_data(path, &[]).ok()?;
+        Some((
+            stat.mzxid,
+            data.map(|data| data.to_vec()).unwrap_or_default(),
+        ))
+    }
+}

@@ -1,0 +1,52 @@
+//! A world in the middle of its run, from which any number of runs go on.
+
+use super::{Phase, World};
+use crate::report::Report;
+use crate::run;
+use sim_oracles::violation::Violation;
+use sim_script::options::Options;
+
+/// A world in the middle of its run. A clone costs far less than the way there; both go on to the
+/// same events.
+#[derive(Clone)]
+pub struct Snapshot {
+    options: Options,
+    world: World,
+    /// The rule that was broken on the way.
+    violation: Option<Violation>,
+}
+
+impl Snapshot {
+    /// The world of a seed after that many events, or at its end if it comes before.
+    pub fn of(options: &Options, events: u64) -> Self {
+        let mut snapshot = Snapshot {
+            options: options.clone(),
+            world: World::new(options),
+            violation: None,
+        };
+        let begun = snapshot.world.begin();
+        snapshot.violation = begun.err();
+        snapshot.go_to(events);
+        snapshot
+    }
+
+    /// Goes on to that many events.
+    pub fn go_to(&mut self, events: u64) {
+        let is_over = |world: &World| world.phase == Phase::Over;
+        while self.violation.is_none()
+            && !is_over(&self.world)
+            && self.world.trace_hash.events() < events
+        {
+            self.violation = self.world.step().err();
+        }
+    }
+
+    /// Runs to the verdict.
+    pub fn finish(mut self) -> Report {
+        let outcome = match self.violation.take() {
+            Some(violation) => Err(violation),
+            None => self.world.finish(),
+        };
+        run::report(&self.options, &mut self.world, &outcome)
+    }
+}

@@ -1,0 +1,82 @@
+//! Replies that do not depend on the tree: to credentials, to clients without them, and to throttled requests.
+
+use crate::bytes::Bytes;
+use crate::collections::SortedSet;
+use crate::login::{Expected, nonce_in};
+use crate::model::code;
+use crate::violation::Violation;
+use crate::wire::{Exchange, Request, Tap};
+
+/// Checks every reply against the model of authentication. `may_throttle` says whether servers are configured to fail
+/// requests that waited too long.
+pub fn check_admission(taps: &[Tap], may_throttle: bool) -> Result<(), Violation> {
+    let mut nonces = SortedSet::new();
+    for tap in taps {
+        let mut is_rejected = false;
+        for exchange in tap.exchanges() {
+            let expected = tap.logins.expected(exchange.frame);
+            let violation = |rule, instead: &str| {
+                let (request, error) = (exchange.request.words(), exchange.error);
+                let seen = format!("{request} was answered with error {error}, {instead}");
+                let violation = Violation::history(rule, seen);
+                Err(violation.client(tap.client).server(tap.server))
+            };
+            if is_rejected {
+                let rule = "A3 closed: a rejected client gets no further reply";
+                return violation(rule, "after a rejection");
+            }
+            let is_locked_out = expected == Some(&Expected::Rejected(code::AUTH_REQUIRED));
+            if exchange.error == code::THROTTLED && !is_locked_out {
+                if may_throttle && may_be_throttled(exchange.request) {
+                    continue;
+                }
+                let rule = "A5 throttle: only requests that a client can repeat are dropped, and only if configured";
+                return violation(rule, "which is a throttle's");
+            }
+            if !is_as_expected(expected, &exchange, &mut nonces) {
+                let rule = if matches!(exchange.request, Request::Login(_)) {
+                    "A1 credentials: valid credentials are accepted, and no others"
+                } else {
+                    "A2 admission: a client is served if and only if it has authenticated as required"
+                };
+                return violation(rule, &describe(expected));
+            }
+            is_rejected = matches!(expected, Some(Expected::Rejected(_)));
+        }
+    }
+    Ok(())
+}
+
+fn is_as_expected<'t>(
+    expected: Option<&Expected>,
+    &Exchange { error, body, .. }: &Exchange<'t>,
+    nonces: &mut SortedSet<&'t str>,
+) -> bool {
+    match expected {
+        None => error != code::AUTH_FAILED && error != code::AUTH_REQUIRED,
+        Some(Expected::Accepted) => error == 0,
+        Some(Expected::Challenge) => nonce_in(body).is_some_and(|nonce| nonces.insert(nonce)),
+        Some(Expected::Token(token)) => error == 0 && Bytes(body).buffer() == Ok(token.as_deref()),
+        Some(Expected::Rejected(code)) => error == *code,
+        Some(Expected::Closed) => false,
+    }
+}
+
+fn describe(expected: Option<&Expected>) -> String {
+    match expected {
+        None | Some(Expected::Accepted) => "but had to be accepted".to_owned(),
+        Some(Expected::Challenge) => "but had to get a challenge with a new nonce".to_owned(),
+        Some(Expected::Token(Some(_))) => "but had to get the next SASL token".to_owned(),
+        Some(Expected::Token(None)) => "but had to get a reply without a token".to_owned(),
+        Some(Expected::Rejected(code)) => format!("but had to be rejected with {code}"),
+        Some(Expected::Closed) => "but had to close the connection".to_owned(),
+    }
+}
+
+/// No client checks whether its own housekeeping failed.
+fn may_be_throttled(request: &Request) -> bool {
+    !matches!(
+        request,
+        Request::Ping | Request::CloseSession | Request::Login(_) | Request::SetWatches(_)
+    )
+}

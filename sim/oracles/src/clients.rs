@@ -1,0 +1,351 @@
+//! What a client's user is told, held against the client's own wire and, later, the timeline:
+//! every answer is the server's, and every watch fires once for the first change after it was set.
+
+use crate::collections::{SortedMap, SortedSet};
+use crate::timeline::Timeline;
+use crate::violation::Violation;
+use client_core::{ClientError, ClientRequest, EventKind, Response, Ticket, WatchedEvent};
+use sim_script::names::zxid_name;
+use zk_types::{ErrorCode, Zxid};
+
+/// A request was settled.
+pub struct Record<'r> {
+    pub order: u64,
+    pub ticket: Ticket,
+    pub request: &'r ClientRequest,
+    pub zxid: Option<Zxid>,
+    pub result: &'r Result<Response, ClientError>,
+}
+
+/// An own watch was told of an event.
+pub struct Watched<'r> {
+    pub order: u64,
+    pub ticket: Ticket,
+    pub event: &'r WatchedEvent,
+}
+
+/// What a watch waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    /// Any change of an existing node.
+    Data,
+    /// As `Data`, set while the node did not exist.
+    Missing,
+    /// A change of the children.
+    Children,
+}
+
+#[derive(Clone, Debug)]
+struct Watch {
+    path: String,
+    kind: Kind,
+    /// The zxid at which the watch was set.
+    armed: u64,
+    /// The watch's place in the order of events.
+    order: u64,
+    fired: Option<Fired>,
+    over: bool,
+    /// Whether the connection it was set on was replaced before it fired.
+    moved: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Fired {
+    order: u64,
+    kind: EventKind,
+    zxid: Option<Zxid>,
+}
+
+/// Everything one client's user was told.
+#[derive(Clone, Debug)]
+pub struct Watches {
+    client: usize,
+    /// What the client puts before its paths.
+    chroot: &'static str,
+    watches: SortedMap<Ticket, Watch>,
+    /// Answers: their place, and the zxid of the shown state.
+    shown: Vec<(u64, u64)>,
+    last_exists: bool,
+    /// Persistent watches, which may fire often; the oracles of the wires check them.
+    persistent: SortedSet<Ticket>,
+}
+
+impl Watches {
+    pub fn new(client: usize, chroot: &'static str) -> Self {
+        Watches {
+            client,
+            chroot,
+            watches: SortedMap::new(),
+            shown: Vec::new(),
+            last_exists: false,
+            persistent: SortedSet::new(),
+        }
+    }
+
+    /// Whether the last `exists` found its node.
+    pub fn last_exists(&self) -> bool {
+        self.last_exists
+    }
+
+    /// Another connection is up.
+    pub fn connected(&mut self) {
+        for watch in self.watches.values_mut() {
+            watch.moved |= watch.fired.is_none();
+        }
+    }
+
+    /// The session is over, and its watches are gone.
+    pub fn session_over(&mut self) {
+        for watch in self.watches.values_mut() {
+            watch.over = true;
+        }
+    }
+
+    /// A request was settled.
+    pub fn reply(&mut self, record: &Record<'_>) -> Result<(), Violation> {
+        // A refusal may show no state at all.
+        if let Some(zxid) = record.zxid.filter(|zxid| zxid.0 != u64::MAX) {
+            self.shown.push((record.order, zxid.0));
+        }
+        let (path, kind) = match (record.request, record.result) {
+            (ClientRequest::Exists { path, watch }, Ok(Response::Exists(found))) => {
+                self.last_exists = found.is_some();
+                let kind = if found.is_some() {
+                    Kind::Data
+                } else {
+                    Kind::Missing
+                };
+                if watch.is_none() {
+                    return Ok(());
+                }
+                (path, kind)
+            }
+            (ClientRequest::Create(create), Ok(Response::Created { path, .. }))
+                if !path.starts_with(&create.path) =>
+            {
+                let seen = format!("a creation of {} returned {path}", create.path);
+                let rule = "G24 chroot: a client sees paths relative to its chroot";
+                return Err(Violation::history(rule, seen).client(self.client));
+            }
+            (ClientRequest::AddWatch { .. }, _) => {
+                self.persistent.insert(record.ticket);
+                return self.error(record);
+            }
+            (
+                ClientRequest::GetData {
+                    path,
+                    watch: Some(_),
+                },
+                Ok(_),
+            ) => (path, Kind::Data),
+            (
+                ClientRequest::GetChildren {
+                    path,
+                    watch: Some(_),
+                },
+                Ok(_),
+            ) => (path, Kind::Children),
+            _ => return self.error(record),
+        };
+        let Some(armed) = record.zxid else {
+            let seen = format!("{:?} succeeded without a server", record.request);
+            return Err(
+                Violation::history("H1 source: answers come from servers", seen)
+                    .client(self.client),
+            );
+        };
+        self.watches.insert(
+            record.ticket,
+            Watch {
+                path: absolute(self.chroot, path),
+                kind,
+                armed: armed.0,
+                order: record.order,
+                fired: None,
+                over: false,
+                moved: false,
+            },
+        );
+        Ok(())
+    }
+
+    fn error(&self, record: &Record<'_>) -> Result<(), Violation> {
+        let from_server = matches!(
+            record.result,
+            Ok(_) | Err(ClientError::Server(_) | ClientError::UnknownCode(_))
+        );
+        let unknown_code = matches!(record.result, Err(ClientError::UnknownCode(_)));
+        let expired = matches!(
+            record.result,
+            Err(ClientError::Server(ErrorCode::SessionExpired))
+        );
+        if unknown_code || (from_server && record.zxid.is_none() && !expired) {
+            let seen = format!("{:?} was settled with {:?}", record.request, record.result);
+            return Err(
+                Violation::history("H1 source: answers come from servers", seen)
+                    .client(self.client),
+            );
+        }
+        Ok(())
+    }
+
+    /// An own watch fired.
+    pub fn fired(&mut self, watched: &Watched<'_>) -> Result<(), Violation> {
+        let violation = |rule, seen| Err(Violation::history(rule, seen).client(self.client));
+        let event = watched.event;
+        if event.kind == EventKind::None {
+            return Ok(());
+        }
+        if self.persistent.contains(&watched.ticket) {
+            return Ok(());
+        }
+        if is_removal(event.kind) {
+            self.ended(watched.ticket);
+            return Ok(());
+        }
+        let Some(watch) = self.watches.get_mut(&watched.ticket) else {
+            let seen = format!("{event:?} for {:?}, which watches nothing", watched.ticket);
+            return violation("W3 nothing else: an event fires only for a watch", seen);
+        };
+        if watch.over || watch.path != absolute(self.chroot, &event.path) {
+            let seen = format!("{event:?} for a watch on {}", watch.path);
+            return violation("W3 nothing else: an event fires only for a watch", seen);
+        }
+        if watch.fired.is_some() {
+            let seen = format!("{event:?} after another event");
+            return violation("W2 once: a watch fires once", seen);
+        }
+        watch.fired = Some(Fired {
+            order: watched.order,
+            kind: event.kind,
+            zxid: event.zxid,
+        });
+        Ok(())
+    }
+
+    /// A watch fires no more.
+    pub fn ended(&mut self, ticket: Ticket) {
+        if let Some(watch) = self.watches.get_mut(&ticket) {
+            watch.over = true;
+        }
+    }
+
+    /// Compares the watches with the committed changes. `settled` says that the client is connected and has received
+    /// all events.
+    pub fn judge(&self, timeline: &Timeline, settled: bool) -> Result<(), Violation> {
+        for watch in self.watches.values() {
+            self.judge_watch(timeline, watch, settled)?;
+        }
+        Ok(())
+    }
+
+    fn judge_watch(
+        &self,
+        timeline: &Timeline,
+        watch: &Watch,
+        settled: bool,
+    ) -> Result<(), Violation> {
+        let last = timeline.moments.last().map_or(0, |moment| moment.zxid);
+        let all = match watch.kind {
+            Kind::Data | Kind::Missing => timeline.last.changes_of(&watch.path),
+            Kind::Children => timeline.last.changes_below(&watch.path),
+        };
+        let since = all.partition_point(|zxid| *zxid <= watch.armed);
+        let mut changes = all[since..].iter().copied();
+        let first = changes.next();
+        if first.is_some_and(|zxid| timeline.is_hidden(&watch.path, zxid)) {
+            return Ok(());
+        }
+        let violation = |rule, seen: String| {
+            let what = format!(
+                "{:?} watch on {} set at {}: {seen}",
+                watch.kind,
+                watch.path,
+                zxid_name(watch.armed)
+            );
+            let violation = Violation::history(rule, what).client(self.client);
+            Err(first.map_or(violation.clone(), |zxid| violation.at(zxid)))
+        };
+        // While its client was away, a node that did not exist may have come and gone unseen.
+        let forgiving = watch.kind == Kind::Missing && watch.moved;
+        match (watch.fired, first) {
+            (Some(fired), None) => violation(
+                "W3 nothing else: nothing fires without a change",
+                format!("{:?} came though nothing changed", fired.kind),
+            ),
+            (Some(fired), Some(first)) => {
+                let stated = fired.zxid.map(|zxid| zxid.0);
+                // After a gap, the first replayed event can be of a later change; W11 checks those.
+                let right = stated.is_none_or(|zxid| {
+                    zxid == first || (watch.moved && changes.any(|change| change == zxid))
+                });
+                if !right {
+                    let seen = format!(
+                        "fired for {}, but {} was the first change",
+                        stated.map_or_else(String::new, zxid_name),
+                        zxid_name(first)
+                    );
+                    return violation("W4 first change: a watch fires for the first change", seen);
+                }
+                let change = if forgiving {
+                    stated.unwrap_or(u64::MAX)
+                } else {
+                    first
+                };
+                match self.shown_between(watch.order, fired.order, change) {
+                    Some(zxid) => violation(
+                        "W1 before its change: an event comes before any reply that shows its change",
+                        format!(
+                            "{} was shown before the event of {}",
+                            zxid_name(zxid),
+                            zxid_name(change)
+                        ),
+                    ),
+                    None => Ok(()),
+                }
+            }
+            (None, Some(first)) if settled && !watch.over => {
+                if forgiving && timeline.node_at(&watch.path, last).is_none() {
+                    return Ok(());
+                }
+                // A client that comes back is told nothing of a node that it may not read by then; W5 judges that moment.
+                let mut later = timeline.moments.iter().filter(|moment| moment.zxid > first);
+                if watch.moved && later.any(|moment| timeline.is_hidden(&watch.path, moment.zxid)) {
+                    return Ok(());
+                }
+                violation(
+                    "W2 not lost: no watch is lost",
+                    format!("{} changed it, and no event came", zxid_name(first)),
+                )
+            }
+            (None, Some(_) | None) => Ok(()),
+        }
+    }
+
+    /// A state at or above `change` that was shown between two places of the order.
+    fn shown_between(&self, from: u64, to: u64, change: u64) -> Option<u64> {
+        let start = self.shown.partition_point(|(order, _)| *order <= from);
+        self.shown[start..]
+            .iter()
+            .take_while(|(order, _)| *order < to)
+            .map(|(_, zxid)| *zxid)
+            .find(|zxid| *zxid >= change)
+    }
+}
+
+fn absolute(chroot: &str, path: &str) -> String {
+    match path {
+        "/" if !chroot.is_empty() => chroot.to_owned(),
+        _ => format!("{chroot}{path}"),
+    }
+}
+
+/// Whether its user is told that a watch was removed, as was asked.
+fn is_removal(kind: EventKind) -> bool {
+    matches!(
+        kind,
+        EventKind::DataWatchRemoved
+            | EventKind::ChildWatchRemoved
+            | EventKind::PersistentWatchRemoved
+    )
+}

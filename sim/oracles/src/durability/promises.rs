@@ -1,0 +1,76 @@
+//! The promise on a disk: how it may change, and what it must cover.
+
+use super::Durability;
+use crate::image::{DurablePromise, DurableStanding};
+use crate::violation::Violation;
+use sim_script::names::{server_name, zxid_name};
+
+impl Durability {
+    pub(super) fn promise_changed(
+        &mut self,
+        server: usize,
+        before: Option<DurablePromise>,
+    ) -> Result<(), Violation> {
+        let image = &self.images[server];
+        let Some(promise) = image.promise else {
+            return Ok(());
+        };
+        let was = before.map(|before| before.standing);
+        if (was, promise.standing) == (Some(DurableStanding::Amnesiac), DurableStanding::Member) {
+            self.readmitted = Some((server, promise.accepted));
+        }
+        if promise.standing == DurableStanding::Member {
+            self.lost[server] = false;
+        }
+        self.promise_is_kept(server, promise)?;
+        self.epochs_are_promised(server, promise)
+    }
+
+    /// A storage remembers its promise, unless it knows of the loss.
+    pub(super) fn promise_is_kept(
+        &mut self,
+        server: usize,
+        promise: DurablePromise,
+    ) -> Result<(), Violation> {
+        let storage_id = self.images[server].storage_id;
+        let (storage, accepted) = self.promised[server];
+        let remembers = promise.standing != DurableStanding::Amnesiac;
+        if storage == storage_id && promise.accepted < accepted && remembers {
+            let seen = format!(
+                "{} had promised epoch {accepted} and remembers {}",
+                server_name(server),
+                promise.accepted
+            );
+            let rule = "S1 promise: a promise is never forgotten";
+            return Err(Violation::safety(rule, seen).server(server));
+        }
+        let highest = if storage == storage_id {
+            accepted.max(promise.accepted)
+        } else {
+            promise.accepted
+        };
+        self.promised[server] = (storage_id, highest);
+        Ok(())
+    }
+
+    /// No record is of an epoch above the promise. Epochs rise along a log, so the last record is enough.
+    pub(super) fn epochs_are_promised(
+        &self,
+        server: usize,
+        promise: DurablePromise,
+    ) -> Result<(), Violation> {
+        let last = self.images[server].last();
+        let remembers = promise.standing != DurableStanding::Amnesiac;
+        if remembers && last >> 32 > u64::from(promise.accepted) && !self.is_corrupt(server) {
+            let seen = format!(
+                "{} holds {} and promised {}",
+                server_name(server),
+                zxid_name(last),
+                promise.accepted
+            );
+            let rule = "S2 epochs: nobody takes records of an epoch it has not promised";
+            return Err(Violation::safety(rule, seen).server(server).at(last));
+        }
+        Ok(())
+    }
+}

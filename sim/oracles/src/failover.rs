@@ -1,0 +1,221 @@
+//! A silent leader is replaced in time, and only if a quorum has lost it. The evidence is what each server has read.
+
+use crate::collections::SortedMap;
+use crate::image::DurableStanding;
+use crate::peer_frames::{Notification, PeerState};
+use crate::quorum_model::{QuorumRule, Servers, all_agree, bit};
+use crate::violation::Violation;
+use sim_core::internal::{ConnNumber, Micros};
+use sim_script::names::server_name;
+
+/// The heartbeats of all servers.
+#[derive(Clone, Debug, Default)]
+pub struct Failover {
+    /// By link: the timeout in its heartbeats, or 0 once that was withdrawn.
+    timeouts: SortedMap<ConnNumber, Micros>,
+    /// By learner.
+    watches: SortedMap<usize, Watch>,
+    /// By leader: the timeout in its last heartbeat, and how long it has been isolated.
+    leaders: SortedMap<usize, (Micros, Intervals)>,
+}
+
+/// A learner's link to its leader.
+#[derive(Clone, Debug)]
+struct Watch {
+    conn: ConnNumber,
+    leader: usize,
+    epoch: u32,
+    silence: Silence,
+}
+
+/// What has happened since a learner last read from its leader.
+#[derive(Clone, Debug, Default)]
+struct Silence {
+    since: Micros,
+    intervals: Intervals,
+    has_asked: bool,
+    /// The voters that have said at any time that they lack this leader.
+    ever_agreed: Servers,
+    /// The members whose last word, since the learner asked, was that they are looking.
+    agreed: Servers,
+}
+
+/// Counts heartbeat intervals in which a server ran, so that a pause counts as one.
+#[derive(Clone, Copy, Debug, Default)]
+struct Intervals {
+    count: u32,
+    last: Micros,
+}
+
+impl Intervals {
+    fn step(&mut self, now: Micros, timeout: Micros) -> u32 {
+        // Clocks may be off by a few percent.
+        if now >= self.last + timeout / 4 - timeout / 100 {
+            (self.count, self.last) = (self.count + 1, now);
+        }
+        self.count
+    }
+}
+
+/// Four intervals make a timeout; the rest is for steps that fall just short of a timer.
+const INTERVALS_MAX: u32 = 7;
+/// An isolated leader steps down at its third heartbeat.
+const ISOLATED_INTERVALS_MAX: u32 = 4;
+
+impl Failover {
+    /// A leader or an observer master sends a heartbeat.
+    pub fn heartbeat(&mut self, conn: ConnNumber, from: usize, timeout: Micros) {
+        let known = self.timeouts.entry(conn).or_insert(timeout);
+        *known = timeout.min(*known);
+        let (announced, isolated) = self.leaders.entry(from).or_default();
+        *announced = timeout;
+        if timeout == 0 {
+            *isolated = Intervals::default();
+        }
+    }
+
+    /// A learner acknowledges NEWLEADER. It reads all earlier heartbeats before it serves.
+    pub fn follows(&mut self, learner: usize, conn: ConnNumber, led: (usize, u32)) {
+        self.watches.remove(&learner);
+        if self.timeouts.contains_key(&conn) {
+            let (leader, epoch) = led;
+            let silence = Silence::default();
+            let watch = Watch {
+                conn,
+                leader,
+                epoch,
+                silence,
+            };
+            self.watches.insert(learner, watch);
+        }
+    }
+
+    /// A server reads bytes from a peer.
+    pub fn heard(&mut self, server: usize, conn: ConnNumber, now: Micros) {
+        if let Some(watch) = self.watches.get_mut(&server).filter(|it| it.conn == conn) {
+            watch.silence = Silence {
+                since: now,
+                ..Silence::default()
+            };
+        }
+    }
+
+    /// A server reads a notification.
+    pub fn notified(&mut self, server: usize, from: usize, said: &Notification) {
+        let Some(watch) = self.watches.get_mut(&server) else {
+            return;
+        };
+        let silence = &mut watch.silence;
+        let looks = said.state == PeerState::Looking;
+        let leader = u64::try_from(watch.leader + 1).expect("few servers");
+        match said.vote {
+            // A quorum has established a later epoch.
+            Some((epoch, _, _)) if !looks && epoch > u64::from(watch.epoch) => {
+                silence.ever_agreed = Servers::MAX;
+            }
+            Some((_, _, theirs)) if theirs != leader => silence.ever_agreed |= bit(from),
+            _ if looks => silence.ever_agreed |= bit(from),
+            _ => {}
+        }
+        silence.agreed &= !bit(from);
+        if silence.has_asked && looks && said.standing == DurableStanding::Member {
+            silence.agreed |= bit(from);
+        }
+    }
+
+    /// A server rejects a peer, so the notifications that it has read may not count.
+    pub fn rejects(&mut self, server: usize) {
+        if let Some(watch) = self.watches.get_mut(&server) {
+            watch.silence.agreed = 0;
+        }
+    }
+
+    /// A follower reports that it asks the others about its leader.
+    pub fn asks(&mut self, server: usize) {
+        if let Some(watch) = self.watches.get_mut(&server) {
+            watch.silence.has_asked = true;
+        }
+    }
+
+    /// A serving learner reports that it leaves its leader because of missed heartbeats.
+    pub fn check_departure(
+        &self,
+        server: usize,
+        rules: &[&QuorumRule],
+        now: Micros,
+    ) -> Result<(), Violation> {
+        let Some(watch) = self.watches.get(&server) else {
+            return Ok(());
+        };
+        let (timeout, silent) = (self.timeouts[&watch.conn], now - watch.silence.since);
+        let agreed = watch.silence.ever_agreed | bit(server);
+        let may_leave = |rule: &&QuorumRule| !rule.votes(server) || rule.is_quorum(agreed);
+        if silent + timeout / 20 >= timeout && rules.iter().any(may_leave) {
+            return Ok(());
+        }
+        let seen = format!(
+            "{} leaves {} after {} ms of silence, and {} other voters have lost it",
+            server_name(server),
+            server_name(watch.leader),
+            silent / 1_000,
+            (agreed & !bit(server)).count_ones()
+        );
+        let rule = "L16 pre-vote: no election is forced by one follower";
+        Err(Violation::liveness(rule, seen).server(server))
+    }
+
+    /// A running learner has taken a step, and still serves.
+    pub fn check_follower(
+        &mut self,
+        (server, is_member): (usize, bool),
+        rules: &[&QuorumRule],
+        now: Micros,
+    ) -> Result<(), Violation> {
+        let Some(watch) = self.watches.get_mut(&server) else {
+            return Ok(());
+        };
+        let (timeout, silence) = (self.timeouts[&watch.conn], &mut watch.silence);
+        if timeout == 0 {
+            return Ok(());
+        }
+        let agreed = silence.agreed | if is_member { bit(server) } else { 0 };
+        let why = if silence.has_asked && all_agree(rules, agreed) {
+            "a quorum has lost it"
+        } else if !silence.has_asked && silence.intervals.step(now, timeout) > INTERVALS_MAX {
+            "has asked nobody"
+        } else {
+            return Ok(());
+        };
+        let seen = format!(
+            "{} still follows {} after {} ms of silence, and {why}",
+            server_name(server),
+            server_name(watch.leader),
+            (now - silence.since) / 1_000
+        );
+        let rule = "L15 failover: a silent leader is replaced in time";
+        Err(Violation::liveness(rule, seen).server(server))
+    }
+
+    /// A running leader has taken a step. `silent` gives the other servers from which it has read nothing for so long.
+    pub fn check_leader(
+        &mut self,
+        (leader, now): (usize, Micros),
+        rules: &[&QuorumRule],
+        silent: impl Fn(Micros) -> Servers,
+    ) -> Result<(), Violation> {
+        let Some((timeout, isolated)) = self.leaders.get_mut(&leader) else {
+            return Ok(());
+        };
+        if *timeout == 0 || !all_agree(rules, silent(*timeout * 8 / 5)) {
+            *isolated = Intervals::default();
+            return Ok(());
+        }
+        if isolated.step(now, *timeout) <= ISOLATED_INTERVALS_MAX {
+            return Ok(());
+        }
+        let name = server_name(leader);
+        let seen = format!("{name} still leads, although a quorum has long been silent");
+        let rule = "L17 isolation: a leader that may have been replaced steps down in time";
+        Err(Violation::liveness(rule, seen).server(leader))
+    }
+}

@@ -1,0 +1,443 @@
+//! What clients saw, held against the ledger. ZooKeeper publishes its linearization: replies are
+//! stamped with a zxid, transactions with the session and request they serve. So nothing has to
+//! be searched, and the verdict is always yes or no.
+
+mod answers;
+pub mod linearizable;
+mod past;
+pub mod search;
+
+use self::answers::{Stamps, answer_matches, failure};
+use self::past::{
+    Past, at_most_once, failed_writes_change_nothing, in_order, own_writes_are_seen,
+    writes_keep_their_order,
+};
+use crate::acl::Caller;
+use crate::collections;
+use crate::collections::SortedMap;
+use crate::ledger::Ledger;
+use crate::model::{Writer, code};
+use crate::reads::Reader;
+use crate::timeline::{Telling, Timeline};
+use crate::txn::Change;
+use crate::violation::Violation;
+use crate::wire::{FrameKind, Request, Tap};
+use core::cell::Cell;
+use sim_script::names::zxid_name;
+use sim_script::settings::Locality;
+use std::collections::VecDeque;
+
+/// The answer of a server without a quorum to what needs one.
+const NOT_READ_ONLY: i32 = -119;
+
+/// Every write that clients put on a wire, by session and request number.
+#[derive(Clone, Debug, Default)]
+pub struct Writes<'t> {
+    sessions: SortedMap<i64, OfSession<'t>>,
+}
+
+/// A write with its xid and its sender.
+pub type Sent<'t> = (i32, &'t Request, &'t Caller);
+
+/// The writes of one session.
+#[derive(Clone, Debug, Default)]
+struct OfSession<'t> {
+    /// In the order of their numbers.
+    requests: Vec<Sent<'t>>,
+    /// The index behind the last request that was looked up: mostly the next look-up is for that index.
+    next: Cell<usize>,
+}
+
+impl<'t> Writes<'t> {
+    /// Collects the writes from the frames of all taps.
+    pub fn collect(taps: &'t [Tap]) -> Self {
+        let mut sessions: SortedMap<i64, OfSession<'_>> = SortedMap::new();
+        for tap in taps {
+            // A session may be granted while the grant never arrives, and requests that were
+            // sent behind it count.
+            let Some(session) = tap.session else { continue };
+            let requests = &mut sessions.entry(session).or_default().requests;
+            for (frame, (xid, request)) in tap.requests() {
+                // No transaction may come of a write that authentication rejects.
+                if request.is_write() && tap.logins.expected(frame).is_none() {
+                    requests.push((xid, request, tap.logins.caller(frame)));
+                }
+            }
+        }
+        for of_session in sessions.values_mut() {
+            collections::sort_by_key(&mut of_session.requests, |(xid, ..)| *xid);
+        }
+        Writes { sessions }
+    }
+
+    /// The writes of one name; more than one only when a client began to count again.
+    pub fn of(&self, session: i64, cxid: i32) -> &[Sent<'t>] {
+        let Some(OfSession { requests, next }) = self.sessions.get(&session) else {
+            return &[];
+        };
+        let guess = next.get();
+        let is_before = |index: usize| requests.get(index).is_none_or(|(xid, ..)| *xid < cxid);
+        let starts_there = requests.get(guess).is_some_and(|(xid, ..)| *xid == cxid)
+            && (guess == 0 || is_before(guess - 1));
+        let start = if starts_there {
+            guess
+        } else {
+            requests.partition_point(|(xid, ..)| *xid < cxid)
+        };
+        let own = requests[start..]
+            .iter()
+            .take_while(|(xid, ..)| *xid == cxid);
+        let end = start + own.count();
+        next.set(end);
+        &requests[start..end]
+    }
+}
+
+/// Replays the committed records, and compares the replies with them, in the order of arrival.
+pub fn judge(
+    ledger: &Ledger,
+    taps: &[Tap],
+    writes: &Writes<'_>,
+    locality: Locality,
+) -> Result<Timeline, Violation> {
+    let mut telling = Telling::new(ledger, writes, locality);
+    let replies = judge_replies(&mut telling, taps)?;
+    let timeline = telling.end()?;
+    at_most_once(&timeline, writes)?;
+    writes_keep_their_order(&timeline, taps, writes)?;
+    failed_writes_change_nothing(&timeline, taps, writes)?;
+    own_writes_are_seen(&timeline, taps)?;
+    replies.map(|()| timeline)
+}
+
+/// What is wrong with the replies; fails where something is wrong with what was committed, which
+/// is told no further than replies have shown it: what is near in time is then near in memory.
+fn judge_replies(
+    telling: &mut Telling<'_>,
+    taps: &[Tap],
+) -> Result<Result<(), Violation>, Violation> {
+    let mut past = Past::default();
+    let fresh = |tap| Replies {
+        tap,
+        waiting: VecDeque::new(),
+        synced: 0,
+    };
+    let mut all: Vec<Replies<'_>> = taps.iter().map(fresh).collect();
+    for (tap, place) in in_order(taps) {
+        let frame = &taps[tap].frames[place];
+        if let FrameKind::Reply { zxid, .. } = frame.what {
+            telling.reach(zxid.max(0).cast_unsigned())?;
+        }
+        past.reach(frame.order);
+        if let Err(violation) = all[tap].take(&telling.timeline, place, &mut past) {
+            return Ok(Err(violation));
+        }
+    }
+    Ok(Ok(()))
+}
+
+/// A request without a reply so far.
+struct Waiting<'t> {
+    xid: i32,
+    request: &'t Request,
+    caller: &'t Caller,
+    /// The last zxid in an answer to any client before the request was sent.
+    floor: u64,
+}
+
+/// Whether the transaction of a stamp is that of the request that was answered with it, and
+/// changed something.
+fn took_effect(timeline: &Timeline, tap: &Tap, xid: i32, stamp: i64) -> bool {
+    let index = timeline.find(stamp.max(0).cast_unsigned());
+    let entry = index.and_then(|index| timeline.moments[index].entry.as_ref());
+    entry.is_some_and(|entry| {
+        let own = Some(entry.session) == tap.session && entry.cxid == xid;
+        own && !matches!(entry.change, Change::Error(_))
+    })
+}
+
+/// The replies on one connection.
+struct Replies<'t> {
+    tap: &'t Tap,
+    waiting: VecDeque<Waiting<'t>>,
+    /// The zxid that the last answered sync guarantees.
+    synced: u64,
+}
+
+impl<'t> Replies<'t> {
+    /// Replies come in the order of requests, and say what is true at their stamp.
+    fn take(
+        &mut self,
+        timeline: &Timeline,
+        place: usize,
+        past: &mut Past,
+    ) -> Result<(), Violation> {
+        match &self.tap.frames[place].what {
+            FrameKind::Request { xid, request } => {
+                self.waiting.push_back(Waiting {
+                    xid: *xid,
+                    request,
+                    caller: self.tap.logins.caller(place),
+                    floor: past.finished_before,
+                });
+                Ok(())
+            }
+            FrameKind::Reply {
+                xid,
+                zxid,
+                error,
+                body,
+            } => {
+                let Some(front) = self.waiting.pop_front() else {
+                    let seen = format!("a reply to request {xid}, which is none");
+                    return Err(self.violation("H1 reply: every reply answers a request", seen));
+                };
+                if front.xid != *xid {
+                    let seen = format!("request {xid} before request {}", front.xid);
+                    return Err(self.violation(
+                        "H3 reply order: replies come in the order of requests",
+                        seen,
+                    ));
+                }
+                past.remember(self.tap, *xid, *zxid);
+                self.reply(timeline, &front, *zxid, *error, body)?;
+                self.real_time(timeline, &front, *zxid, *error, past)?;
+                past.session_time(self.tap, front.request, *zxid)
+            }
+            FrameKind::Connect {
+                last_seen, session, ..
+            } => past.comes_back(self.tap, *session, *last_seen),
+            FrameKind::Connected { .. } | FrameKind::Event { .. } => Ok(()),
+        }
+    }
+
+    /// Writes that do not overlap take effect in their order, and a sync sees the writes that were finished before the
+    /// sync began.
+    fn real_time(
+        &mut self,
+        timeline: &Timeline,
+        waiting: &Waiting<'_>,
+        stamp: i64,
+        error: i32,
+        past: &mut Past,
+    ) -> Result<(), Violation> {
+        let zxid = stamp.max(0).cast_unsigned();
+        let Waiting {
+            xid,
+            request,
+            floor,
+            ..
+        } = *waiting;
+        if zxid == 0 || error == NOT_READ_ONLY || error == code::THROTTLED {
+            return Ok(());
+        }
+        if request.is_write() {
+            if !took_effect(timeline, self.tap, xid, stamp) {
+                return Ok(());
+            }
+            past.finished = past.finished.max(zxid);
+            if zxid > floor {
+                return Ok(());
+            }
+            let seen = format!(
+                "{} took effect at {}, but {} had been answered before it was sent",
+                request.words(),
+                zxid_name(zxid),
+                zxid_name(floor)
+            );
+            let rule = "H2 real time: a write comes after every write finished before it";
+            return Err(self.violation(rule, seen).at(zxid).at(floor));
+        }
+        if matches!(request, Request::Sync) {
+            self.synced = self.synced.max(floor);
+        }
+        if zxid >= self.synced {
+            return Ok(());
+        }
+        let seen = format!(
+            "{} showed {}, but {} was finished before the sync",
+            request.words(),
+            zxid_name(zxid),
+            zxid_name(self.synced)
+        );
+        let rule = "H6 sync: a read after a sync sees every write finished before it";
+        Err(self.violation(rule, seen).at(zxid).at(self.synced))
+    }
+
+    fn reply(
+        &self,
+        timeline: &Timeline,
+        waiting: &Waiting<'_>,
+        stamp: i64,
+        error: i32,
+        body: &[u8],
+    ) -> Result<(), Violation> {
+        if stamp <= 0 {
+            return Ok(());
+        }
+        let stamp = stamp.cast_unsigned();
+        self.nothing_older_is_served(waiting, stamp)?;
+        let Some(index) = timeline.find(stamp) else {
+            let seen = format!("a reply shows {}, which is not committed", zxid_name(stamp));
+            return Err(self
+                .violation("H5 committed: only committed state is shown", seen)
+                .at(stamp));
+        };
+        if waiting.request.is_write() {
+            return self.write(timeline, waiting, index, error, body);
+        }
+        let reader = Reader {
+            timeline,
+            session: self.tap.session.unwrap_or_default(),
+            caller: waiting.caller,
+            stamp,
+        };
+        let needs_a_quorum = waiting.request.is_of_keeper() && self.tap.read_only;
+        let is_refused = error == code::THROTTLED || (error == NOT_READ_ONLY && needs_a_quorum);
+        if is_refused || reader.is_right(waiting.request, error, body) == Ok(true) {
+            return Ok(());
+        }
+        let seen = format!(
+            "{} answered error {error}, {} bytes, at {}",
+            waiting.request.words(),
+            body.len(),
+            zxid_name(stamp)
+        );
+        Err(self
+            .violation("H4 read: a read shows the state of its stamp", seen)
+            .at(stamp))
+    }
+
+    /// A server refuses a client that has seen a later state.
+    fn nothing_older_is_served(&self, waiting: &Waiting<'_>, stamp: u64) -> Result<(), Violation> {
+        let first = self.tap.frames.first().map(|frame| &frame.what);
+        let Some(FrameKind::Connect { last_seen, .. }) = first else {
+            return Ok(());
+        };
+        if stamp >= *last_seen {
+            return Ok(());
+        }
+        let seen = format!(
+            "{} showed {} to a client that had seen {}",
+            waiting.request.words(),
+            zxid_name(stamp),
+            zxid_name(*last_seen)
+        );
+        let rule = "E8 ahead: a client is served by nobody who is behind it";
+        Err(self.violation(rule, seen).at(stamp).at(*last_seen))
+    }
+
+    /// A write that was answered is in the ledger, with this answer.
+    fn write(
+        &self,
+        timeline: &Timeline,
+        waiting: &Waiting<'_>,
+        index: usize,
+        error: i32,
+        body: &[u8],
+    ) -> Result<(), Violation> {
+        let moment = &timeline.moments[index];
+        let session = self
+            .tap
+            .session
+            .expect("requests are answered within a session");
+        let own = moment
+            .entry
+            .as_ref()
+            .is_some_and(|entry| entry.session == session && entry.cxid == waiting.xid);
+        let closing = matches!(waiting.request, Request::CloseSession);
+        let no_quorum = self.tap.read_only && error == NOT_READ_ONLY;
+        if no_quorum || error == -112 || error == -118 || error == -127 || closing {
+            return Ok(());
+        }
+        let described = || {
+            format!(
+                "{} (request {} of session {session:#x}) was answered error {error} at {}",
+                waiting.request.words(),
+                waiting.xid,
+                zxid_name(moment.zxid)
+            )
+        };
+        if !own {
+            if error != 0 || matches!(waiting.request, Request::Multi(_)) {
+                return self.refusal(timeline, waiting, moment.zxid, error, body);
+            }
+            let rule = "H1 acknowledged: an answered write is in the ledger at its stamp";
+            return Err(self.violation(rule, described()).at(moment.zxid));
+        }
+        let expected = moment
+            .answer
+            .as_ref()
+            .expect("an own transaction has an answer");
+        if answer_matches(expected, waiting.request, error, body, Stamps::Compared) == Ok(true) {
+            return Ok(());
+        }
+        let seen = format!("{}, and had to be answered {expected:?}", described());
+        Err(self
+            .violation(
+                "H1 answer: a write is answered as a single server would",
+                seen,
+            )
+            .at(moment.zxid))
+    }
+
+    /// A write that was refused without a transaction: a state between the sending of the write and the stamp of its
+    /// answer must refuse the write. Older states do not count.
+    fn refusal(
+        &self,
+        timeline: &Timeline,
+        waiting: &Waiting<'_>,
+        stamp: u64,
+        error: i32,
+        body: &[u8],
+    ) -> Result<(), Violation> {
+        let floor = waiting.floor;
+        let between = timeline.between(floor, stamp);
+        let states = between.iter().rev().map(|moment| moment.zxid);
+        // Only a request that cannot be decoded may be refused by a server that has yet to apply earlier writes.
+        let first = Some(floor).filter(|floor| *floor <= stamp || error == code::MARSHALLING);
+        let failure = failure(waiting.request, error, body);
+        // The session is closing, or has moved.
+        if matches!(failure, -112 | -118) {
+            return Ok(());
+        }
+        let session = self.tap.session.unwrap_or_default();
+        for zxid in states.chain(first) {
+            let mut writer = Writer::new(session, waiting.caller, u64::MAX, 0);
+            writer.is_local = timeline.locality == Locality::Local;
+            if writer.has_quotas && timeline.are_quotas_changing(zxid) {
+                if failure == code::QUOTA_EXCEEDED {
+                    return Ok(());
+                }
+                writer.has_quotas = false;
+            }
+            if let (code::QUOTA_EXCEEDED, Some(limits)) = (failure, timeline.data_limits)
+                && limits.may_refuse(&timeline.last, zxid, writer, waiting.request)
+            {
+                return Ok(());
+            }
+            let (change, answer) = timeline.last.expect_at(zxid, writer, waiting.request);
+            let refused = matches!(change, Change::Error(_));
+            if refused
+                && answer_matches(&answer, waiting.request, error, body, Stamps::Compared)
+                    == Ok(true)
+            {
+                return Ok(());
+            }
+        }
+        let seen = format!(
+            "{} was answered error {error} at {}, which no state since {} answers",
+            waiting.request.words(),
+            zxid_name(stamp),
+            zxid_name(floor)
+        );
+        let rule = "H1 refusal: a write is refused only where a single server would refuse it";
+        Err(self.violation(rule, seen).at(stamp))
+    }
+
+    fn violation(&self, rule: &'static str, seen: String) -> Violation {
+        Violation::history(rule, seen)
+            .client(self.tap.client)
+            .server(self.tap.server)
+    }
+}

@@ -1,0 +1,174 @@
+//! Whether the bytes of an answer say what the model says.
+
+use crate::acl::{Caller, perms};
+use crate::bytes::{Bytes, Malformed};
+use crate::model::{Answer, Node};
+use crate::reads::announcement;
+use crate::wire::{Request, WireStat, stat};
+
+/// Whether what only the place in the history tells is compared too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stamps {
+    Compared,
+    Ignored,
+}
+
+impl Stamps {
+    fn allow(self, shown: &WireStat, right: &WireStat) -> bool {
+        let without = |stat: &WireStat| WireStat {
+            czxid: 0,
+            mzxid: 0,
+            pzxid: 0,
+            ctime: 0,
+            mtime: 0,
+            ..*stat
+        };
+        match self {
+            Stamps::Compared => shown == right,
+            Stamps::Ignored => without(shown) == without(right),
+        }
+    }
+}
+
+pub(super) fn answer_matches(
+    expected: &Answer,
+    request: &Request,
+    error: i32,
+    body: &[u8],
+    stamps: Stamps,
+) -> Result<bool, Malformed> {
+    let mut bytes = Bytes(body);
+    match expected {
+        Answer::Error(code) => Ok(error == *code),
+        Answer::Multi(results) => {
+            if error != 0 {
+                return Ok(false);
+            }
+            let Request::Multi(parts) = request else {
+                return Ok(false);
+            };
+            multi_matches(results, parts, &mut bytes, stamps)
+        }
+        Answer::Created { .. } | Answer::Stat(_) | Answer::Void => {
+            Ok(error == 0 && one_matches(expected, &mut bytes, stamps)? && bytes.is_empty())
+        }
+    }
+}
+
+fn one_matches(
+    expected: &Answer,
+    bytes: &mut Bytes<'_>,
+    stamps: Stamps,
+) -> Result<bool, Malformed> {
+    match expected {
+        Answer::Created { path, stat: shown } => {
+            let path_is_right = bytes.word()? == path;
+            match shown {
+                Some(shown) => Ok(path_is_right && stamps.allow(&stat(bytes)?, shown)),
+                None => Ok(path_is_right),
+            }
+        }
+        Answer::Stat(shown) => Ok(stamps.allow(&stat(bytes)?, shown)),
+        Answer::Void => Ok(true),
+        Answer::Multi(_) | Answer::Error(_) => Ok(false),
+    }
+}
+
+fn multi_matches(
+    results: &[Result<Answer, i32>],
+    parts: &[Request],
+    bytes: &mut Bytes<'_>,
+    stamps: Stamps,
+) -> Result<bool, Malformed> {
+    for (result, part) in results.iter().zip(parts) {
+        let kind = bytes.int()?;
+        let done = bytes.byte()?;
+        let header_error = bytes.int()?;
+        let right = match result {
+            Ok(answer) => {
+                kind == kind_of(part) && header_error == 0 && one_matches(answer, bytes, stamps)?
+            }
+            Err(code) => kind == -1 && header_error == *code && bytes.int()? == *code,
+        };
+        if done != 0 || !right {
+            return Ok(false);
+        }
+    }
+    Ok(bytes.int()? == -1 && bytes.byte()? == 1)
+}
+
+/// The error of a reply, or of the first failed part of a multi; 0 for a success.
+pub(super) fn failure(request: &Request, error: i32, body: &[u8]) -> i32 {
+    if error != 0 || !matches!(request, Request::Multi(_)) {
+        return error;
+    }
+    let mut bytes = Bytes(body);
+    while let (Ok(-1), Ok(0), Ok(error), Ok(_)) =
+        (bytes.int(), bytes.byte(), bytes.int(), bytes.int())
+    {
+        if error != 0 {
+            return error;
+        }
+    }
+    0
+}
+
+fn kind_of(part: &Request) -> i32 {
+    match part {
+        Request::Create {
+            with_stat: true, ..
+        } => 15,
+        Request::Create {
+            may_exist: true, ..
+        } => 502,
+        Request::Create { .. } => 1,
+        Request::Keeper(write) => write.opcode(),
+        Request::Delete { .. } => 2,
+        Request::SetData { .. } => 5,
+        Request::Check { .. } => 13,
+        Request::Multi(_)
+        | Request::Exists { .. }
+        | Request::GetData { .. }
+        | Request::GetChildren { .. }
+        | Request::Sync
+        | Request::Ping
+        | Request::SetWatches(_)
+        | Request::AddWatch { .. }
+        | Request::SetAcl { .. }
+        | Request::Asked(_)
+        | Request::CloseSession
+        | Request::Login(_)
+        | Request::Other(_) => 0,
+    }
+}
+
+/// Whether a read shows this node, whatever its place in the history.
+pub(super) fn read_matches(
+    node: Option<&Node>,
+    (request, caller): (&Request, &Caller),
+    error: i32,
+    body: &[u8],
+) -> Result<bool, Malformed> {
+    if announcement(request).is_some() {
+        return Ok(error == 0);
+    }
+    let mut bytes = Bytes(body);
+    let Some(node) = node else {
+        return Ok(error == -101);
+    };
+    if let Err(refusal) = node.allows(perms::READ, caller) {
+        return Ok(error == refusal);
+    }
+    let mut data_is_right = error == 0;
+    if let Request::GetData { .. } = request {
+        data_is_right &= error != 0 || bytes.buffer()? == node.data.as_deref();
+    }
+    if let Request::GetChildren { with_stat, .. } = request {
+        let count = i32::try_from(bytes.words()?.len());
+        data_is_right &= count == Ok(node.children);
+        if !with_stat {
+            return Ok(data_is_right);
+        }
+    }
+    Ok(data_is_right && Stamps::Ignored.allow(&stat(&mut bytes)?, &node.stat()))
+}

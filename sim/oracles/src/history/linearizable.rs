@@ -1,0 +1,53 @@
+//! Reads in runs that switch on `vivarium.linearizableReads`.
+
+use crate::history::past::in_order;
+use crate::model::code;
+use crate::violation::Violation;
+use crate::wire::{FrameKind, Request, Tap};
+use sim_script::names::zxid_name;
+use std::collections::VecDeque;
+
+/// A read shows a state at least as new as any that a client was shown before the read was sent. H4 checks that the
+/// reply matches the state of its zxid.
+pub fn reads_are_linearizable(taps: &[Tap]) -> Result<(), Violation> {
+    let mut unanswered = vec![VecDeque::new(); taps.len()];
+    // Frames with the same place in the order of events are concurrent.
+    let (mut now, mut shown, mut shown_before) = (0, 0, 0);
+    for (number, place) in in_order(taps) {
+        let (tap, unanswered) = (&taps[number], &mut unanswered[number]);
+        let frame = &tap.frames[place];
+        if frame.order != now {
+            (now, shown_before) = (frame.order, shown);
+        }
+        if let Some((_, request)) = frame.what.request() {
+            unanswered.push_back((request, shown_before));
+        }
+        if let FrameKind::Reply { zxid, error, .. } = frame.what
+            && let Some((request, floor)) = unanswered.pop_front()
+            && zxid > 0
+        {
+            let zxid = zxid.cast_unsigned();
+            shown = shown.max(zxid);
+            if zxid < floor && is_read(request) && error != code::THROTTLED {
+                let seen = format!(
+                    "{} showed {}, but a client had seen {} before it was sent",
+                    request.words(),
+                    zxid_name(zxid),
+                    zxid_name(floor)
+                );
+                let rule = "H16 linearizable: a read sees everything that was seen before it";
+                let violation = Violation::history(rule, seen).client(tap.client);
+                return Err(violation.server(tap.server).at(zxid).at(floor));
+            }
+        }
+    }
+    Ok(())
+}
+
+fn is_read(request: &Request) -> bool {
+    use Request::{Asked, Exists, GetChildren, GetData, SetWatches};
+    matches!(
+        request,
+        Exists { .. } | GetData { .. } | GetChildren { .. } | SetWatches(_) | Asked(_)
+    )
+}

@@ -1,0 +1,304 @@
+//! What came before what: the order of all frames, of writes, and of what a session was shown.
+
+use super::Writes;
+use crate::collections;
+use crate::collections::{SortedMap, SortedSet};
+use crate::history::answers::failure;
+use crate::model::code;
+use crate::timeline::Timeline;
+use crate::txn::Change;
+use crate::violation::Violation;
+use crate::wire::{FrameKind, Request, Tap};
+use sim_script::names::zxid_name;
+use std::cmp::Reverse;
+use std::collections::binary_heap::{BinaryHeap, PeekMut};
+use std::iter;
+
+/// Where every frame is, as connection and place, in the order of all events.
+pub(super) fn in_order(taps: &[Tap]) -> impl Iterator<Item = (usize, usize)> {
+    // The frames of a connection are in order, so the next frame of all is the next frame of one connection.
+    let order = |tap: usize, place: usize| taps[tap].frames.get(place).map(|frame| frame.order);
+    let firsts = (0..taps.len()).filter_map(|tap| Some(Reverse((order(tap, 0)?, tap, 0))));
+    let mut next: BinaryHeap<Reverse<(u64, usize, usize)>> = firsts.collect();
+    iter::from_fn(move || {
+        let mut first = next.peek_mut()?;
+        let Reverse((_, tap, place)) = *first;
+        match order(tap, place + 1) {
+            Some(then) => *first = Reverse((then, tap, place + 1)),
+            None => {
+                PeekMut::pop(first);
+            }
+        }
+        Some((tap, place))
+    })
+}
+
+/// A request makes at most one transaction.
+pub(super) fn at_most_once(timeline: &Timeline, writes: &Writes<'_>) -> Result<(), Violation> {
+    let mut sessions: SortedMap<i64, Vec<(i32, u64)>> = SortedMap::new();
+    for entry in timeline.moments.iter().filter_map(|m| m.entry.as_ref()) {
+        let names = sessions.entry(entry.session).or_default();
+        names.push((entry.cxid, entry.zxid));
+    }
+    for (session, names) in &mut sessions {
+        // Sorted already, unless somebody began to count again.
+        collections::sort(names);
+        for same in names.chunk_by(|one, other| one.0 == other.0) {
+            if same.len() == 1 {
+                continue;
+            }
+            let cxid = same[0].0;
+            let sent = writes.of(*session, cxid).len();
+            if sent > 0 && same.len() > sent {
+                let zxid = same[sent].1;
+                let seen = format!(
+                    "request {cxid} of session {session:#x} took effect again at {}",
+                    zxid_name(zxid)
+                );
+                let rule = "H8 once: a request takes effect at most once";
+                return Err(Violation::history(rule, seen).at(zxid));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// A session's writes take effect in the order in which they were sent, also across its connections.
+pub(super) fn writes_keep_their_order(
+    timeline: &Timeline,
+    taps: &[Tap],
+    writes: &Writes<'_>,
+) -> Result<(), Violation> {
+    let changes = timeline.moments.iter().filter(|it| !it.effects.is_empty());
+    let entries = changes.filter_map(|moment| moment.entry.as_ref());
+    let done: SortedMap<_, _> = entries
+        .map(|entry| ((entry.session, entry.cxid), entry.zxid))
+        .collect();
+    let mut ordered: Vec<&Tap> = taps.iter().collect();
+    collections::sort_by_key(&mut ordered, |tap| {
+        tap.frames.first().map(|frame| frame.order)
+    });
+    let mut latest: SortedMap<i64, u64> = SortedMap::new();
+    for tap in ordered {
+        let Some(session) = tap.session else { continue };
+        let latest = latest.entry(session).or_default();
+        if !tap.is_well_behaved {
+            // It may use several connections at once.
+            *latest = 0;
+        }
+        for (_, (xid, request)) in tap.requests() {
+            let is_unique = || request.is_write() && writes.of(session, xid).len() == 1;
+            let Some(&zxid) = done.get(&(session, xid)).filter(|_| is_unique()) else {
+                continue;
+            };
+            if zxid < *latest {
+                let seen = format!(
+                    "request {xid} of session {session:#x} took effect at {}, and an earlier one at {}",
+                    zxid_name(zxid),
+                    zxid_name(*latest)
+                );
+                let rule = "H15 write order: the writes of a session take effect in order";
+                let violation = Violation::history(rule, seen).client(tap.client);
+                return Err(violation.at(zxid).at(*latest));
+            }
+            *latest = zxid;
+        }
+    }
+    Ok(())
+}
+
+/// A write that is answered with an error has no transaction, before or after the reply.
+pub(super) fn failed_writes_change_nothing(
+    timeline: &Timeline,
+    taps: &[Tap],
+    writes: &Writes<'_>,
+) -> Result<(), Violation> {
+    let mut failed = SortedMap::new();
+    for tap in taps {
+        let Some(session) = tap.session else { continue };
+        for exchange in tap.exchanges().filter(|it| it.request.is_write()) {
+            let error = failure(exchange.request, exchange.error, exchange.body);
+            if error != 0 && writes.of(session, exchange.xid).len() == 1 {
+                failed.insert((session, exchange.xid), (tap, exchange.request, error));
+            }
+        }
+    }
+    let entries = timeline.moments.iter().filter(|it| !it.effects.is_empty());
+    for entry in entries.filter_map(|moment| moment.entry.as_ref()) {
+        let is_the_end = matches!(entry.change, Change::CloseSession { .. });
+        if let Some((tap, request, error)) = failed.get(&(entry.session, entry.cxid))
+            && !is_the_end
+        {
+            let (request, zxid) = (request.words(), zxid_name(entry.zxid));
+            let seen = format!("{request} failed with error {error}, and took effect at {zxid}");
+            let rule = "H14 failed: a write that is answered with an error changes nothing";
+            let violation = Violation::history(rule, seen).client(tap.client);
+            return Err(violation.server(tap.server).at(entry.zxid));
+        }
+    }
+    Ok(())
+}
+
+/// A client that lost a connection looks for the outcome of its writes, and must find the writes that took effect.
+pub(super) fn own_writes_are_seen(timeline: &Timeline, taps: &[Tap]) -> Result<(), Violation> {
+    let mut done: SortedMap<i64, SortedMap<i32, u64>> = SortedMap::new();
+    for entry in timeline.moments.iter().filter_map(|m| m.entry.as_ref()) {
+        let of_session = done.entry(entry.session).or_default();
+        of_session.insert(entry.cxid, entry.zxid);
+    }
+    let mut ordered: Vec<&Tap> = taps.iter().filter(|tap| tap.is_well_behaved).collect();
+    collections::sort_by_key(&mut ordered, |tap| {
+        tap.frames.first().map(|frame| frame.order)
+    });
+    // The last effect of what each session asked for over the connections before.
+    let mut asked: SortedMap<i64, u64> = SortedMap::new();
+    for tap in ordered {
+        let Some(session) = tap.session.filter(|_| !tap.read_only) else {
+            continue;
+        };
+        let asked = asked.entry(session).or_default();
+        if let Some((xid, shown)) = first_read(tap)
+            && shown < *asked
+        {
+            let seen = format!(
+                "request {xid} of session {session:#x} showed {}, but a write that it had sent over \
+                 an earlier connection took effect at {}",
+                zxid_name(shown),
+                zxid_name(*asked)
+            );
+            let rule = "H13 own writes: a session that comes back sees what it wrote before";
+            return Err(Violation::history(rule, seen)
+                .client(tap.client)
+                .server(tap.server)
+                .at(shown)
+                .at(*asked));
+        }
+        let writes = tap.frames.iter().filter_map(|frame| {
+            let request = frame.what.request()?;
+            request.1.is_write().then_some(request.0)
+        });
+        let effects = writes.filter_map(|xid| done.get(&session)?.get(&xid).copied());
+        *asked = effects.fold(*asked, u64::max);
+    }
+    Ok(())
+}
+
+/// The first answered read on a connection, and the zxid of the shown state.
+fn first_read(tap: &Tap) -> Option<(i32, u64)> {
+    let mut reads = SortedSet::new();
+    tap.frames.iter().find_map(|frame| {
+        if let Some((
+            xid,
+            Request::Exists { .. } | Request::GetData { .. } | Request::GetChildren { .. },
+        )) = frame.what.request()
+        {
+            reads.insert(xid);
+        }
+        if let FrameKind::Reply {
+            xid, zxid, error, ..
+        } = &frame.what
+            && *zxid > 0
+            && *error != code::THROTTLED
+            && reads.contains(xid)
+        {
+            return Some((*xid, zxid.cast_unsigned()));
+        }
+        None
+    })
+}
+
+/// What was answered so far.
+#[derive(Debug, Default)]
+pub(super) struct Past {
+    now: u64,
+    /// The last zxid of a write that was answered.
+    pub(super) finished: u64,
+    /// The same, before this moment.
+    pub(super) finished_before: u64,
+    /// The last zxid that a session was shown.
+    shown: SortedMap<i64, u64>,
+    /// The last zxid that the client of a session has to remember.
+    remembered: SortedMap<i64, u64>,
+}
+
+impl Past {
+    /// Time goes on to a place in the order of all events.
+    pub(super) fn reach(&mut self, order: u64) {
+        if order != self.now {
+            self.now = order;
+            self.finished_before = self.finished;
+        }
+    }
+
+    /// A client remembers the zxids of replies to its requests: not those of pings, events and proofs.
+    pub(super) fn remember(&mut self, tap: &Tap, xid: i32, stamp: i64) {
+        if let Some(session) = tap.session.filter(|_| tap.is_well_behaved)
+            && xid > 0
+            && stamp > 0
+        {
+            let remembered = self.remembered.entry(session).or_default();
+            *remembered = (*remembered).max(stamp.cast_unsigned());
+        }
+    }
+
+    /// Only a client that says what it has seen is turned away by a server that is behind it.
+    pub(super) fn comes_back(
+        &self,
+        tap: &Tap,
+        session: i64,
+        last_seen: u64,
+    ) -> Result<(), Violation> {
+        let remembered = self
+            .remembered
+            .get(&session)
+            .filter(|_| tap.is_well_behaved);
+        let Some(remembered) = remembered.filter(|remembered| **remembered > last_seen) else {
+            return Ok(());
+        };
+        let seen = format!(
+            "the client of session {session:#x} was answered at {} and says that it has seen {}",
+            zxid_name(*remembered),
+            zxid_name(last_seen)
+        );
+        let rule = "E12 seen: a client tells its next server what it has seen";
+        Err(Violation::history(rule, seen)
+            .client(tap.client)
+            .server(tap.server)
+            .at(*remembered)
+            .at(last_seen))
+    }
+
+    /// Within a session time never goes back, and writes keep their order, also across servers.
+    pub(super) fn session_time(
+        &mut self,
+        tap: &Tap,
+        request: &Request,
+        stamp: i64,
+    ) -> Result<(), Violation> {
+        let Some(session) = tap.session.filter(|_| tap.is_well_behaved) else {
+            return Ok(());
+        };
+        // Clients, Apache's too, do not remember what a ping was answered with.
+        if stamp <= 0 || matches!(request, Request::Ping) {
+            return Ok(());
+        }
+        let zxid = stamp.cast_unsigned();
+        let last = self.shown.entry(session).or_default();
+        if zxid >= *last {
+            *last = zxid;
+            return Ok(());
+        }
+        let seen = format!(
+            "{} of session {session:#x} showed {} after {}",
+            request.words(),
+            zxid_name(zxid),
+            zxid_name(*last)
+        );
+        let rule = "H3 session time: a session never goes back in time";
+        Err(Violation::history(rule, seen)
+            .client(tap.client)
+            .server(tap.server)
+            .at(zxid)
+            .at(*last))
+    }
+}

@@ -1,0 +1,186 @@
+//! The bytes of the files in a data directory, as `wal` documents them.
+
+use super::{DurablePromise, DurableStanding, Mark};
+use crate::bytes::{Bytes, Malformed};
+use crate::chains::chain_after;
+
+pub(super) const SLOT_BYTES: usize = 4096;
+const SLOT_HEAD_BYTES: usize = 24;
+pub(super) const SEGMENT_HEADER_BYTES: usize = 64;
+const FRAME_HEADER_BYTES: usize = 48;
+
+#[derive(Clone, Debug)]
+pub(super) struct Manifest {
+    pub(super) floor_generation: u64,
+    pub(super) incarnation: u32,
+    pub(super) cut: Mark,
+    /// Zxid, length and checksum; oldest first.
+    pub(super) snapshots: Vec<(u64, u64, u64)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct SegmentHeader {
+    pub(super) incarnation: u32,
+    pub(super) previous: Mark,
+}
+
+pub fn newest_slot(bytes: &[u8], magic: &[u8; 8], storage_id: u64) -> Result<Vec<u8>, Malformed> {
+    let copy = |block: Option<&[u8]>| -> Result<(u64, Vec<u8>), Malformed> {
+        let block = block.ok_or(Malformed)?;
+        let mut bytes = Bytes(block);
+        if bytes.take(8)? != magic {
+            return Err(Malformed);
+        }
+        bytes.int()?;
+        let length = usize::try_from(bytes.int()?).map_err(|_| Malformed)?;
+        let sequence = bytes.long()?.cast_unsigned();
+        let payload = bytes.take(length)?.to_vec();
+        let stated = bytes.int()?.cast_unsigned();
+        let mut hasher = crc32fast::Hasher::new();
+        hasher.update(&storage_id.to_be_bytes());
+        hasher.update(&block[..SLOT_HEAD_BYTES + length]);
+        if hasher.finalize() == stated {
+            Ok((sequence, payload))
+        } else {
+            Err(Malformed)
+        }
+    };
+    let first = copy(bytes.get(..SLOT_BYTES));
+    let second = copy(bytes.get(SLOT_BYTES..2 * SLOT_BYTES));
+    match (first, second) {
+        (Ok(first), Ok(second)) if second.0 > first.0 => Ok(second.1),
+        (Ok((_, payload)), _) | (Err(_), Ok((_, payload))) => Ok(payload),
+        (Err(_), Err(_)) => Err(Malformed),
+    }
+}
+
+pub(super) fn promise_of(payload: &[u8]) -> Result<DurablePromise, Malformed> {
+    let mut bytes = Bytes(payload);
+    let accepted = bytes.int()?.cast_unsigned();
+    let standing = match bytes.byte()? {
+        1 | 17 => DurableStanding::Fresh,
+        2 | 18 => DurableStanding::Member,
+        3 => DurableStanding::Damaged,
+        4 => DurableStanding::Amnesiac,
+        _ => return Err(Malformed),
+    };
+    Ok(DurablePromise { accepted, standing })
+}
+
+pub(super) fn manifest_of(payload: &[u8]) -> Result<Manifest, Malformed> {
+    let mut bytes = Bytes(payload);
+    let long = |bytes: &mut Bytes<'_>| bytes.long().map(i64::cast_unsigned);
+    let floor_generation = long(&mut bytes)?;
+    long(&mut bytes)?;
+    let incarnation = bytes.int()?.cast_unsigned();
+    let cut = (long(&mut bytes)?, long(&mut bytes)?);
+    for _ in 0..5 {
+        long(&mut bytes)?;
+    }
+    let snapshots = bytes.list(|bytes| Ok((long(bytes)?, long(bytes)?, long(bytes)?)))?;
+    Ok(Manifest {
+        floor_generation,
+        incarnation,
+        cut,
+        snapshots,
+    })
+}
+
+pub(super) fn segment_header(
+    bytes: &[u8],
+    generation: u64,
+    storage_id: u64,
+) -> Result<SegmentHeader, Malformed> {
+    let block = bytes.get(..SEGMENT_HEADER_BYTES).ok_or(Malformed)?;
+    let (head, stated) = block.split_at(SEGMENT_HEADER_BYTES - 4);
+    if crc32fast::hash(head).to_be_bytes() != *stated {
+        return Err(Malformed);
+    }
+    let mut bytes = Bytes(block);
+    bytes.take(12)?;
+    let incarnation = bytes.int()?.cast_unsigned();
+    let own = bytes.long()?.cast_unsigned() == generation;
+    let previous = (bytes.long()?.cast_unsigned(), bytes.long()?.cast_unsigned());
+    bytes.long()?;
+    if own && bytes.long()?.cast_unsigned() == storage_id {
+        Ok(SegmentHeader {
+            incarnation,
+            previous,
+        })
+    } else {
+        Err(Malformed)
+    }
+}
+
+/// The record at the beginning of `bytes`, if the record continues `last`; what the record states to be durable and
+/// committed, and the record's length.
+pub(super) fn frame(
+    bytes: &[u8],
+    last: Mark,
+    seed: (u64, u64),
+    manifest: &Manifest,
+) -> Result<(Mark, (u64, u64), usize), Malformed> {
+    let (_, incarnation, padded) = sealed(bytes, seed)?;
+    let mut rest = Bytes(bytes);
+    rest.int()?;
+    let length = usize::try_from(rest.int()?).map_err(|_| Malformed)?;
+    rest.int()?;
+    let kind = u64::from(rest.byte()?);
+    rest.take(3)?;
+    let zxid = rest.long()?.cast_unsigned();
+    let committed = rest.long()?.cast_unsigned();
+    let durable_upto = rest.long()?.cast_unsigned();
+    let chain = rest.long()?.cast_unsigned();
+    let body = rest.take(length)?;
+    let belongs = if last.0 < manifest.cut.0 {
+        incarnation <= manifest.incarnation
+    } else {
+        incarnation == manifest.incarnation
+    };
+    if !belongs {
+        return Err(Malformed);
+    }
+    if chain_after(last.1, (zxid, committed), kind - 1, body) != chain {
+        return Err(Malformed);
+    }
+    Ok(((zxid, chain), (durable_upto, committed), padded))
+}
+
+/// A record with a valid checksum, whatever record it continues. Returns the zxid, the incarnation and the length.
+pub fn sealed(
+    bytes: &[u8],
+    (storage_id, generation): (u64, u64),
+) -> Result<(u64, u32, usize), Malformed> {
+    let mut rest = Bytes(bytes);
+    let checksum = rest.int()?.cast_unsigned();
+    let length = usize::try_from(rest.int()?).map_err(|_| Malformed)?;
+    let incarnation = rest.int()?.cast_unsigned();
+    if !(1..=3).contains(&rest.byte()?) || rest.take(3)? != [0; 3] {
+        return Err(Malformed);
+    }
+    let zxid = rest.long()?.cast_unsigned();
+    let padded = (FRAME_HEADER_BYTES + length).next_multiple_of(8);
+    let mut hasher = crc32fast::Hasher::new();
+    hasher.update(&storage_id.to_be_bytes());
+    hasher.update(&generation.to_be_bytes());
+    hasher.update(bytes.get(4..padded).ok_or(Malformed)?);
+    if hasher.finalize() == checksum {
+        Ok((zxid, incarnation, padded))
+    } else {
+        Err(Malformed)
+    }
+}
+
+pub(super) fn snapshot_mark(bytes: &[u8]) -> Result<Mark, Malformed> {
+    let mut rest = Bytes(bytes);
+    rest.take(12)?;
+    let length = usize::try_from(rest.int()?).map_err(|_| Malformed)?;
+    let mark = (rest.long()?.cast_unsigned(), rest.long()?.cast_unsigned());
+    let head = bytes.get(..16 + length).ok_or(Malformed)?;
+    let stated = bytes.get(16 + length..20 + length).ok_or(Malformed)?;
+    if crc32fast::hash(head).to_be_bytes() == *stated {
+        Ok(mark)
+    } else {
+        Err(Malformed)
+    }
+}

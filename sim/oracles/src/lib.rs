@@ -1,0 +1,43 @@
+//! The oracles. They look at disks, connections and applied transactions, and share no code with the servers. They also
+//! check real servers, so no module below imports the simulation; `evidence` defines their input.
+
+#![forbid(unsafe_code)]
+#![allow(missing_docs, reason = "only the simulator uses this crate")]
+
+pub mod acl;
+pub mod admission;
+pub mod asked;
+pub mod bytes;
+pub mod chains;
+pub mod clients;
+pub mod closes;
+pub mod collections;
+pub mod durability;
+pub mod evidence;
+mod failover;
+pub mod history;
+pub mod holding;
+pub mod image;
+mod keeper;
+pub mod ledger;
+pub mod liveness;
+pub mod login;
+pub mod memory;
+pub mod model;
+pub mod peer_auth;
+pub mod peer_frames;
+pub mod peers;
+pub mod quorum_model;
+pub mod reads;
+pub mod reaping;
+pub mod resumes;
+pub mod sessions;
+pub mod syncs;
+#[cfg(test)]
+mod synthetic;
+pub mod timeline;
+pub mod txn;
+pub mod violation;
+pub mod votes;
+pub mod watches;
+pub mod wire;

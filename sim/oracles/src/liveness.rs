@@ -1,0 +1,264 @@
+//! How soon service comes back when faults have ended, stage by stage, in ticks; and what must be
+//! quiet once nobody asks for anything.
+
+use crate::collections;
+use crate::violation::Violation;
+use core::fmt;
+use serde::Serialize;
+use sim_core::internal::Micros;
+use sim_script::names::server_name;
+
+/// How far service has come back, from the first stage to the last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Seen {
+    /// One server leads.
+    pub leader: bool,
+    /// Every server leads or follows.
+    pub serving: bool,
+    /// All servers have applied the records committed before faults ended.
+    pub caught_up: bool,
+    /// At least one client has read, written, and seen a watched change.
+    pub first_write: bool,
+    /// Every client has, ten times.
+    pub complete: bool,
+}
+
+/// How long after the end of faults each stage of service was reached, in thousandths of a tick;
+/// `None` where it never was.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Recovery {
+    /// One server leads.
+    pub leader: Option<u64>,
+    /// Every server leads or follows.
+    pub serving: Option<u64>,
+    /// All servers have applied the records committed before faults ended.
+    pub caught_up: Option<u64>,
+    /// At least one client has read, written, and seen a watched change.
+    pub first_write: Option<u64>,
+    /// Every client has, ten times.
+    pub complete: Option<u64>,
+}
+
+impl Recovery {
+    /// Notes what has been reached `passed` after the end of faults.
+    pub fn note(&mut self, seen: Seen, passed: Micros, tick: Micros) {
+        let ticks = passed * 1_000 / tick;
+        let reach = |stage: &mut Option<u64>, is_reached: bool| {
+            if is_reached {
+                stage.get_or_insert(ticks);
+            }
+        };
+        reach(&mut self.leader, seen.leader);
+        reach(&mut self.serving, seen.serving);
+        reach(&mut self.caught_up, seen.caught_up);
+        reach(&mut self.first_write, seen.first_write);
+        reach(&mut self.complete, seen.complete);
+    }
+
+    /// The stages with their names.
+    pub fn stages(&self) -> [(&'static str, Option<u64>); 5] {
+        [
+            ("leader", self.leader),
+            ("serving", self.serving),
+            ("caught up", self.caught_up),
+            ("first write", self.first_write),
+            ("complete", self.complete),
+        ]
+    }
+}
+
+/// The recoveries of many worlds.
+#[derive(Clone, Debug, Default)]
+pub struct Recoveries {
+    stages: [Vec<u64>; 5],
+}
+
+/// Times that many worlds took, sorted, in thousandths of a tick.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Distribution(Vec<u64>);
+
+impl Distribution {
+    /// Percentages of worlds, and the time that this share of worlds did not exceed. A share is left out unless there
+    /// are enough worlds to tell its time from the longest time.
+    pub fn percentiles(&self) -> Vec<(usize, u64)> {
+        let is_told = |percent: &usize| self.0.len() * (100 - percent) >= 100;
+        let told = [50, 90, 99].into_iter().filter(is_told);
+        told.map(|percent| {
+            let rank = (self.0.len() * percent).div_ceil(100);
+            (percent, self.0[rank - 1])
+        })
+        .collect()
+    }
+
+    /// The longest time.
+    pub fn max(&self) -> u64 {
+        self.0.last().copied().unwrap_or_default()
+    }
+}
+
+impl fmt::Display for Distribution {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let ticks = |thousandths| format!("{}.{}", thousandths / 1_000, thousandths % 1_000 / 100);
+        if self.0.len() == 1 {
+            return f.write_str(&ticks(self.max()));
+        }
+        for (percent, value) in self.percentiles() {
+            write!(f, "{percent} % within {}, ", ticks(value))?;
+        }
+        write!(f, "all within {}", ticks(self.max()))
+    }
+}
+
+impl Recoveries {
+    /// Adds one world.
+    pub fn add(&mut self, recovery: &Recovery) {
+        for (values, (_, value)) in self.stages.iter_mut().zip(recovery.stages()) {
+            values.extend(value);
+        }
+    }
+
+    /// The recovery times of each stage, without stages that no world reached.
+    pub fn distributions(&self) -> Vec<(&'static str, Distribution)> {
+        let names = Recovery::default().stages().map(|(name, _)| name);
+        let stages = names.into_iter().zip(&self.stages);
+        stages
+            .filter(|(_, values)| !values.is_empty())
+            .map(|(name, values)| {
+                let mut sorted = values.clone();
+                collections::sort(&mut sorted);
+                (name, Distribution(sorted))
+            })
+            .collect()
+    }
+}
+
+/// Counters that must stand still while clients are silent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Activity {
+    /// Epochs that somebody led.
+    pub epochs: usize,
+    /// Transactions that were committed.
+    pub txns: usize,
+    /// The last record that was proposed, which commits a little later.
+    pub logged: u64,
+    /// Writes to disks.
+    pub writes: u64,
+    /// Messages between servers.
+    pub messages: u64,
+}
+
+/// Once service is back, one leader stays.
+pub fn one_leader_stays(before: Activity, now: Activity) -> Result<(), Violation> {
+    if now.epochs == before.epochs {
+        return Ok(());
+    }
+    let more = now.epochs - before.epochs;
+    let seen = format!("{more} more epochs began without a fault");
+    let rule = "L2 one leader stays: no epoch begins when everything is well";
+    Err(Violation::liveness(rule, seen))
+}
+
+/// While nothing is proposed, disks are not written to, and servers say no more to each other than
+/// pings, heartbeats and their answers: at most 24 messages with each learner within two ticks, and three more for each
+/// of the `heartbeats` in that time.
+pub fn idle_servers_are_quiet(
+    before: Activity,
+    now: Activity,
+    (learners, heartbeats): (u64, u64),
+) -> Result<(), Violation> {
+    if (now.txns, now.logged) != (before.txns, before.logged) {
+        return Ok(());
+    }
+    let (writes, messages) = (now.writes - before.writes, now.messages - before.messages);
+    if writes == 0 && messages <= (24 + 3 * heartbeats) * learners {
+        return Ok(());
+    }
+    let seen = format!("{writes} writes to disks and {messages} messages in two ticks");
+    let rule = "L11 quiet: idle servers write nothing and say no more than pings";
+    Err(Violation::liveness(rule, seen))
+}
+
+/// Once nobody waits for anything, a server keeps nothing of what is done: it would add up for ever.
+pub fn idle_servers_have_forgotten(
+    servers: impl Iterator<Item = (usize, Vec<&'static str>)>,
+) -> Result<(), Violation> {
+    for (server, left_over) in servers {
+        if !left_over.is_empty() {
+            let seen = format!("{} keeps {}", server_name(server), left_over.join(", "));
+            let rule = "L12 books: idle servers have forgotten what is done";
+            return Err(Violation::resource(rule, seen).server(server));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stage_is_noted_when_it_is_reached_first() {
+        let mut recovery = Recovery::default();
+        let mut seen = Seen {
+            leader: true,
+            serving: false,
+            caught_up: false,
+            first_write: false,
+            complete: false,
+        };
+        recovery.note(seen, 500, 1_000);
+        seen.serving = true;
+        recovery.note(seen, 2_500, 1_000);
+        assert_eq!(recovery.leader, Some(500));
+        assert_eq!(recovery.serving, Some(2_500));
+        assert_eq!(recovery.complete, None);
+    }
+
+    fn after(worlds: u64) -> Distribution {
+        let mut recoveries = Recoveries::default();
+        for leader in 1..=worlds {
+            recoveries.add(&Recovery {
+                leader: Some(leader * 100),
+                ..Recovery::default()
+            });
+        }
+        recoveries.distributions().remove(0).1
+    }
+
+    #[test]
+    fn percentiles_are_values_that_occurred_and_there_are_worlds_enough_for_them() {
+        assert_eq!(
+            after(200).percentiles(),
+            [(50, 10_000), (90, 18_000), (99, 19_800)]
+        );
+        assert_eq!(after(10).percentiles(), [(50, 500), (90, 900)]);
+        assert_eq!(after(1).percentiles(), []);
+        assert_eq!(after(1).to_string(), "0.1");
+        assert_eq!(after(2).to_string(), "50 % within 0.1, all within 0.2");
+    }
+
+    #[test]
+    fn a_chatty_or_writing_ensemble_is_noticed_and_a_pinging_one_is_not() {
+        let before = Activity {
+            epochs: 2,
+            txns: 9,
+            logged: 9,
+            writes: 5,
+            messages: 100,
+        };
+        let after = |writes, messages| Activity {
+            writes,
+            messages,
+            ..before
+        };
+        assert!(idle_servers_are_quiet(before, after(5, 116), (2, 0)).is_ok());
+        assert!(idle_servers_are_quiet(before, after(6, 116), (2, 0)).is_err());
+        assert!(idle_servers_are_quiet(before, after(5, 200), (2, 0)).is_err());
+        let more = Activity {
+            epochs: 3,
+            ..before
+        };
+        assert!(one_leader_stays(before, before).is_ok());
+        assert!(one_leader_stays(before, more).is_err());
+    }
+}

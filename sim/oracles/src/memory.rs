@@ -1,0 +1,111 @@
+//! The memory limit: the data does not grow beyond it, and nothing else is refused because of it.
+
+use crate::acl::{Acl, perms};
+use crate::model::{CONFIG, Model, Node, QUOTAS, Writer};
+use crate::violation::Violation;
+use crate::wire::Request;
+use sim_script::names::zxid_name;
+use sim_script::settings::Settings;
+
+const NODE_BYTES: usize = 192;
+const ACL_BYTES: usize = 256;
+const ACL_ENTRY_BYTES: usize = 128;
+const SESSION_BYTES: usize = 128;
+
+/// At most what the data of the nodes comes to that servers write by themselves.
+const SELF_WRITTEN_BYTES_MAX: usize = 768;
+
+/// The data limits of a run's servers. A leader applies its own, or a smaller one that it has heard of.
+#[derive(Clone, Copy, Debug)]
+pub struct DataLimits {
+    pub smallest: usize,
+    pub largest: usize,
+}
+
+impl DataLimits {
+    pub fn of(settings: &Settings) -> Option<DataLimits> {
+        let limits = || (0..settings.servers).filter_map(|server| settings.data_limit(server));
+        Some(DataLimits {
+            smallest: limits().min()?,
+            largest: limits().max()?,
+        })
+    }
+
+    /// A transaction has changed what the tree counts as from `before` to `after`, and the model has applied it.
+    pub fn check_growth(
+        self,
+        model: &Model,
+        zxid: u64,
+        (before, after): (usize, usize),
+    ) -> Result<(), Violation> {
+        let used = after + SESSION_BYTES * model.sessions.len();
+        // A leader takes a session as gone that is being closed a second time.
+        if after <= before || used <= self.largest + SESSION_BYTES {
+            return Ok(());
+        }
+        let seen = format!(
+            "{} grows the data to {used} bytes of {}",
+            zxid_name(zxid),
+            self.largest
+        );
+        let rule = "A8 memory: no write grows the data beyond the limit";
+        Err(Violation::history(rule, seen).at(zxid))
+    }
+
+    /// Whether the limit may refuse a write in the state after `state`.
+    pub fn may_refuse(
+        self,
+        model: &Model,
+        state: u64,
+        writer: Writer<'_>,
+        request: &Request,
+    ) -> bool {
+        let Some(changed) = model.changes_at(state, writer, request) else {
+            return false;
+        };
+        let kept = model
+            .within(String::new(), state)
+            .filter(|(path, _)| !changed.contains_key(*path));
+        let written = changed
+            .iter()
+            .filter_map(|(path, node)| Some((path.as_str(), node.as_ref()?)));
+        let after = tree_bytes(kept.chain(written));
+        let used = after + SESSION_BYTES * model.sessions_at(state) + SELF_WRITTEN_BYTES_MAX;
+        // The model does not know in which order a server expands `auth`, and another order is another ACL.
+        let may_be_new = |node: &Node| node.acl.entries().len() > 1;
+        let may_grow = after > bytes_at(model, state)
+            || matches!(request, Request::SetAcl { .. })
+                && changed.values().flatten().any(may_be_new);
+        may_grow && used > self.smallest
+    }
+}
+
+/// What the tree counts as after everything through `state`, without data that servers write by themselves.
+pub fn bytes_at(model: &Model, state: u64) -> usize {
+    tree_bytes(model.within(String::new(), state))
+}
+
+/// Whether servers write the data of this node by themselves.
+pub fn is_self_written(path: &str) -> bool {
+    path == CONFIG || path.starts_with(QUOTAS) && path.ends_with("/zookeeper_stats")
+}
+
+fn tree_bytes<'n>(nodes: impl Iterator<Item = (&'n str, &'n Node)>) -> usize {
+    let (open, of_config) = (Acl::default(), Acl::world(perms::READ));
+    let mut acls = vec![open.entries(), of_config.entries()];
+    let mut bytes = 0;
+    for (path, node) in nodes {
+        let data = node.data.as_deref().filter(|_| !is_self_written(path));
+        bytes += NODE_BYTES + path.len() + data.map_or(0, <[u8]>::len);
+        if !acls.contains(&node.acl.entries()) {
+            acls.push(node.acl.entries());
+        }
+    }
+    for entries in &acls[1..] {
+        let entries = entries
+            .iter()
+            .map(|(_, to)| ACL_ENTRY_BYTES + to.scheme.len() + to.id.len());
+        bytes += ACL_BYTES + entries.sum::<usize>();
+    }
+    bytes
+}

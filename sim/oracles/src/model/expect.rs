@@ -1,0 +1,346 @@
+//! The transaction and the reply that a write must get in a state.
+
+use super::{Answer, FIRST, Model, Node, code, fresh, is_valid_path, next_version, quota, split};
+use crate::acl::{Acl, Caller, perms};
+use crate::collections::SortedMap;
+use crate::keeper::KeeperWrite;
+use crate::model::quota::Usage;
+use crate::txn::{Change, Created, Mortality};
+use crate::wire::Request;
+use smol_str::{SmolStr, format_smolstr};
+use std::rc::Rc;
+
+/// Who writes, under which rules, and the zxid and the time of the transaction.
+#[derive(Clone, Copy, Debug)]
+pub struct Writer<'c> {
+    pub session: i64,
+    pub caller: &'c Caller,
+    /// A local session cannot own ephemeral nodes.
+    pub is_local: bool,
+    pub has_quotas: bool,
+    pub zxid: u64,
+    pub time: i64,
+}
+
+impl<'c> Writer<'c> {
+    /// A global session.
+    pub fn new(session: i64, caller: &'c Caller, zxid: u64, time: i64) -> Self {
+        Writer {
+            session,
+            caller,
+            is_local: false,
+            has_quotas: caller.policy.enforces_quotas,
+            zxid,
+            time,
+        }
+    }
+}
+
+impl Model {
+    /// The transaction and the reply for a write in the present state, which does not change.
+    pub fn expect(&self, writer: Writer<'_>, request: &Request) -> (Change, Answer) {
+        self.expect_at(u64::MAX, writer, request)
+    }
+
+    /// The same in the state after `state`.
+    pub fn expect_at(&self, state: u64, writer: Writer<'_>, request: &Request) -> (Change, Answer) {
+        let outcome = self.scratch(state, writer).one(request);
+        outcome.unwrap_or_else(|code| (Change::Error(code), Answer::Error(code)))
+    }
+
+    /// The nodes that a write changes in the state after `state`, unless it fails.
+    pub fn changes_at(
+        &self,
+        state: u64,
+        writer: Writer<'_>,
+        request: &Request,
+    ) -> Option<SortedMap<SmolStr, Option<Node>>> {
+        let mut scratch = self.scratch(state, writer);
+        let (change, _) = scratch.one(request).ok()?;
+        (!matches!(change, Change::Error(_))).then_some(scratch.changed)
+    }
+
+    fn scratch<'m>(&'m self, state: u64, writer: Writer<'m>) -> Scratch<'m> {
+        Scratch {
+            model: self,
+            state,
+            writer,
+            changed: SortedMap::new(),
+        }
+    }
+}
+
+type Outcome = Result<(Change, Answer), i32>;
+
+/// A state with the changes of a request on top.
+struct Scratch<'m> {
+    model: &'m Model,
+    state: u64,
+    writer: Writer<'m>,
+    changed: SortedMap<SmolStr, Option<Node>>,
+}
+
+impl Scratch<'_> {
+    fn get(&self, path: &str) -> Option<&Node> {
+        match self.changed.get(path) {
+            Some(node) => node.as_ref(),
+            None => self.model.node_at(path, self.state),
+        }
+    }
+
+    /// The node, if the writer has the permission on it.
+    fn permitted(&self, perm: i32, path: &str) -> Result<&Node, i32> {
+        let node = self.get(path).ok_or(code::NO_NODE)?;
+        node.allows(perm, self.writer.caller).map(|()| node)
+    }
+
+    /// A node and its descendants, parents first.
+    fn subtree(&self, top: &str) -> SortedMap<&str, &Node> {
+        let prefix = format!("{top}/");
+        let changed = self.changed.keys().map(SmolStr::as_str);
+        let changed = changed.filter(|path| path.starts_with(&prefix));
+        let before = self.model.within(prefix.clone(), self.state);
+        let paths = before.map(|(path, _)| path).chain(changed);
+        let nodes = paths.filter_map(|path| Some((path, self.get(path)?)));
+        nodes.collect()
+    }
+
+    fn put(&mut self, path: &str, node: Option<Node>) {
+        self.changed.insert(path.into(), node);
+    }
+
+    fn one(&mut self, request: &Request) -> Outcome {
+        match request {
+            Request::Create { .. } => self.create(request),
+            Request::SetAcl { path, acl, version } => self.set_acl(path, acl, *version),
+            Request::Delete { path, version } => self.delete(path, *version),
+            Request::SetData {
+                path,
+                data,
+                version,
+            } => self.set_data(path, data.as_ref(), *version),
+            Request::Check { path, version } => {
+                check_version(*version, self.permitted(perms::READ, valid(path)?)?.version)?;
+                Ok((Change::Check, Answer::Void))
+            }
+            Request::Keeper(write) => self.keeper(write),
+            Request::Multi(parts) => self.multi(parts),
+            Request::CloseSession => {
+                let owned = self.model.owned.get(&self.writer.session);
+                let paths = owned.into_iter().flatten().cloned().collect();
+                Ok((Change::CloseSession { paths }, Answer::Void))
+            }
+            Request::Exists { .. }
+            | Request::GetData { .. }
+            | Request::GetChildren { .. }
+            | Request::Sync
+            | Request::Ping
+            | Request::SetWatches(_)
+            | Request::AddWatch { .. }
+            | Request::Asked(_)
+            | Request::Login(_)
+            | Request::Other(_) => unreachable!("only writes are expected to change anything"),
+        }
+    }
+
+    fn create(&mut self, request: &Request) -> Outcome {
+        let Request::Create {
+            path,
+            data,
+            acl,
+            flags,
+            with_stat,
+            may_exist,
+            ttl_ms,
+        } = request
+        else {
+            unreachable!("callers create")
+        };
+        let Writer { zxid, time, .. } = self.writer;
+        let is_ephemeral = matches!(flags, 1 | 3);
+        let is_sequential = matches!(flags, 2 | 3 | 6);
+        let mortality = match flags {
+            0..4 => Mortality::Never,
+            4 => Mortality::Emptied,
+            5 | 6 if *ttl_ms > 0 => Mortality::After(*ttl_ms),
+            _ => return Err(code::BAD_ARGUMENTS),
+        };
+        if self.writer.is_local && is_ephemeral {
+            return Err(code::EPHEMERAL_ON_LOCAL_SESSION);
+        }
+        let parent = parent_of(path)?;
+        let acl = acl.stored(self.writer.caller)?;
+        let above = self.permitted(perms::CREATE, parent)?;
+        if *may_exist && is_sequential {
+            return Err(code::BAD_ARGUMENTS);
+        }
+        let path = if is_sequential {
+            format_smolstr!("{path}{:010}", above.creations)
+        } else {
+            path.clone()
+        };
+        match self.get(valid(&path)?) {
+            Some(_) if *may_exist => {
+                return Ok((Change::Check, Answer::Created { path, stat: None }));
+            }
+            Some(_) => return Err(code::NODE_EXISTS),
+            None if above.owner != 0 => return Err(code::NO_CHILDREN_FOR_EPHEMERALS),
+            None => self.check_quota(&path, [1, quota::length(data.as_ref())])?,
+        }
+        let above = above.with_another(zxid);
+        let created = Created {
+            path: path.clone(),
+            data: data.clone(),
+            acl,
+            owner: if is_ephemeral { self.writer.session } else { 0 },
+            parent_cversion: above.creations,
+            mortality,
+        };
+        let node = fresh(zxid, time, &created);
+        let stat = with_stat.then(|| node.stat());
+        self.put(parent, Some(above));
+        self.put(&path, Some(node));
+        Ok((Change::Create(created), Answer::Created { path, stat }))
+    }
+
+    fn set_data(&mut self, path: &str, data: Option<&Rc<[u8]>>, version: i32) -> Outcome {
+        let node = self.permitted(perms::WRITE, valid(path)?)?;
+        let growth = quota::length(data) - quota::length(node.data.as_ref());
+        self.check_quota(path, [0, growth])?;
+        check_version(version, node.version)?;
+        let node = node.written(data.cloned(), self.writer.zxid, self.writer.time);
+        let change = Change::SetData {
+            path: path.into(),
+            data: data.cloned(),
+            version: node.version,
+        };
+        let answer = Answer::Stat(node.stat());
+        self.put(path, Some(node));
+        Ok((change, answer))
+    }
+
+    fn delete(&mut self, path: &str, version: i32) -> Outcome {
+        if FIRST.contains(&path) {
+            return Err(code::BAD_ARGUMENTS);
+        }
+        let parent = parent_of(path)?;
+        let above = self.permitted(perms::DELETE, parent)?;
+        let node = self.get(path).ok_or(code::NO_NODE)?;
+        check_version(version, node.version)?;
+        if node.children != 0 {
+            return Err(code::NOT_EMPTY);
+        }
+        self.put(parent, Some(above.with_one_less(self.writer.zxid)));
+        self.put(path, None);
+        Ok((Change::Delete { path: path.into() }, Answer::Void))
+    }
+
+    fn set_acl(&mut self, path: &str, acl: &Acl, version: i32) -> Outcome {
+        valid(path)?;
+        let acl = acl.stored(self.writer.caller)?;
+        let node = self.permitted(perms::ADMIN, path)?;
+        check_version(version, node.aversion)?;
+        let version = next_version(node.aversion);
+        let node = node.with_acl(acl.clone(), version);
+        let answer = Answer::Stat(node.stat());
+        self.put(path, Some(node));
+        let path = path.into();
+        Ok((Change::SetAcl { path, acl, version }, answer))
+    }
+
+    fn keeper(&mut self, write: &KeeperWrite) -> Outcome {
+        match write {
+            KeeperWrite::Guard(guard) => {
+                guard.check(self.get(valid(&guard.path)?), self.writer.caller)?;
+                Ok((Change::Check, Answer::Void))
+            }
+            KeeperWrite::TryDelete { path, version } => match self.delete(path, *version) {
+                Err(code::NO_NODE | code::BAD_VERSION | code::NOT_EMPTY) => {
+                    Ok((Change::Check, Answer::Void))
+                }
+                outcome => outcome,
+            },
+            KeeperWrite::DeleteRecursive { path, nodes_max } => {
+                let deletions = self.delete_recursive(path, *nodes_max)?;
+                Ok((Change::Multi(deletions), Answer::Void))
+            }
+        }
+    }
+
+    fn delete_recursive(&mut self, top: &str, nodes_max: i32) -> Result<Vec<Change>, i32> {
+        if FIRST.contains(&top) {
+            return Err(code::BAD_ARGUMENTS);
+        }
+        if let Some(above) = self.get(parent_of(top)?) {
+            above.allows(perms::DELETE, self.writer.caller)?;
+        }
+        if self.get(top).is_none() {
+            return Ok(Vec::new());
+        }
+        let paths = self.subtree(top).into_keys().rev().chain([top]);
+        let paths: Vec<SmolStr> = paths.map(SmolStr::new).collect();
+        if paths.len() > nodes_max.cast_unsigned().max(1) as usize {
+            return Err(code::NOT_EMPTY);
+        }
+        let delete = |path: &SmolStr| Ok(self.delete(path, -1)?.0);
+        paths.iter().map(delete).collect()
+    }
+
+    fn multi(&mut self, parts: &[Request]) -> Outcome {
+        if !self.writer.caller.knows_keeper && parts.iter().any(Request::is_of_keeper) {
+            return Err(code::MARSHALLING);
+        }
+        let mut changes = Vec::new();
+        let mut answers = Vec::new();
+        for (index, part) in parts.iter().enumerate() {
+            match self.one(part) {
+                Ok((change, answer)) => {
+                    changes.push(change);
+                    answers.push(Ok(answer));
+                }
+                Err(code) => {
+                    let mut results = vec![Err(0); index];
+                    results.push(Err(code));
+                    results.resize(parts.len(), Err(code::LATER_OPERATION));
+                    return Ok((Change::Error(code), Answer::Multi(results)));
+                }
+            }
+        }
+        Ok((Change::Multi(changes), Answer::Multi(answers)))
+    }
+
+    fn check_quota(&self, path: &str, change: Usage) -> Result<(), i32> {
+        if !self.writer.has_quotas {
+            return Ok(());
+        }
+        let mut ancestors = std::iter::successors(Some(path), |path| Some(split(path)?.0));
+        let quota = ancestors.find_map(|top| Some((top, self.get(&quota::limits_path(top))?)));
+        let Some((top, limits)) = quota else {
+            return Ok(());
+        };
+        let used = || quota::usage(self.subtree(top).into_values().chain(self.get(top)));
+        quota::check(limits, used, change)
+    }
+}
+
+fn valid(path: &str) -> Result<&str, i32> {
+    is_valid_path(path)
+        .then_some(path)
+        .ok_or(code::BAD_ARGUMENTS)
+}
+
+/// The root counts as its own parent: a creation of it finds that it exists.
+fn parent_of(path: &str) -> Result<&str, i32> {
+    match split(path) {
+        Some((parent, _)) => Ok(parent),
+        None => valid(path),
+    }
+}
+
+fn check_version(expected: i32, version: i32) -> Result<(), i32> {
+    if expected == -1 || expected == version {
+        Ok(())
+    } else {
+        Err(code::BAD_VERSION)
+    }
+}

@@ -1,0 +1,71 @@
+//! Authentication between servers, where it is required. The packets are those of `operations.md` §10.3.
+
+use crate::bytes::Bytes;
+use crate::collections::SortedSet;
+use crate::violation::Violation;
+use sim_core::internal::ConnNumber;
+use sim_script::names::server_name;
+
+/// The first bytes of every packet. As the length of a frame it would be too long.
+pub const MAGIC: [u8; 8] = 0x5F24_3501_3501_EDCC_u64.to_be_bytes();
+
+/// The status of a packet.
+pub const GOES_ON: i32 = 0;
+pub const SUCCESS: i32 = 1;
+
+const RULE: &str = "A4 peers: a server rejects a peer that has not authenticated";
+
+pub fn packet(status: i32, token: &[u8]) -> Vec<u8> {
+    let length = i32::try_from(token.len()).expect("a short token");
+    [
+        &MAGIC[..],
+        &status.to_be_bytes(),
+        &length.to_be_bytes(),
+        token,
+    ]
+    .concat()
+}
+
+/// Checks everything that a server has sent to a peer without valid credentials, and returns the first token.
+pub fn check_intrusion(server: usize, sent: &[u8]) -> Result<Option<&[u8]>, Violation> {
+    let (mut bytes, mut first) = (Bytes(sent), None);
+    while let (Ok(magic), Ok(status)) = (bytes.take(MAGIC.len()), bytes.int()) {
+        if magic != MAGIC || status == SUCCESS {
+            let seen = format!("{} accepted an intruder", server_name(server));
+            return Err(Violation::safety(RULE, seen).server(server));
+        }
+        let Ok(token) = bytes.buffer() else { break };
+        first = first.or(token.filter(|_| status == GOES_ON));
+    }
+    Ok(first)
+}
+
+/// Accepted connections that begin without authentication. A server must close them at once.
+#[derive(Clone, Debug, Default)]
+pub struct Unauthenticated {
+    begun: SortedSet<ConnNumber>,
+    due: Vec<ConnNumber>,
+}
+
+impl Unauthenticated {
+    /// A server reads bytes from a peer that connected to it.
+    pub fn read(&mut self, conn: ConnNumber, bytes: &[u8]) {
+        if !bytes.is_empty() && self.begun.insert(conn) && bytes[0] != MAGIC[0] {
+            self.due.push(conn);
+        }
+    }
+
+    /// The server's step is over.
+    pub fn check_closed(
+        &mut self,
+        server: usize,
+        is_open: impl Fn(ConnNumber) -> bool,
+    ) -> Result<(), Violation> {
+        if !self.due.drain(..).any(is_open) {
+            return Ok(());
+        }
+        let name = server_name(server);
+        let seen = format!("{name} keeps a connection that began without authentication");
+        Err(Violation::safety(RULE, seen).server(server))
+    }
+}

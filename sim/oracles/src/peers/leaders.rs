@@ -1,0 +1,192 @@
+//! Rules for leaders: which server may lead, and when the leader may propose.
+
+use super::{Sending, name, violation};
+use crate::collections::{SortedMap, SortedSet};
+use crate::durability::Durability;
+use crate::image::DurableStanding;
+use crate::quorum_model::{Servers, all_agree, bit};
+use crate::violation::Violation;
+use sim_script::names::{server_name, zxid_name};
+
+/// What leaders were given, by leader and epoch.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Leaders {
+    /// The servers whose promise of the epoch counts for this leader.
+    supporters: SortedMap<(usize, u32), SortedSet<usize>>,
+    /// Who acknowledged its announcement.
+    followers: SortedMap<(usize, u32), SortedSet<usize>>,
+    /// By epoch: the server that announced itself as leader, and the number of its start.
+    announced: SortedMap<u32, (usize, usize)>,
+    /// The last epoch in which each leader was seen to be allowed to propose.
+    proposing: SortedMap<usize, u32>,
+}
+
+impl Leaders {
+    pub(super) fn supported(&mut self, leader: usize, epoch: u32, by: usize) {
+        self.supporters
+            .entry((leader, epoch))
+            .or_default()
+            .insert(by);
+    }
+
+    pub(super) fn acknowledged(&mut self, leader: usize, epoch: Option<u32>, by: usize) {
+        if let Some(epoch) = epoch {
+            self.followers
+                .entry((leader, epoch))
+                .or_default()
+                .insert(by);
+        }
+    }
+
+    /// Whether another server announced the epoch to its followers.
+    pub(super) fn is_led_by_another(&self, epoch: u32, server: usize) -> bool {
+        let announced = self.announced.get(&epoch);
+        announced.is_some_and(|(leader, _)| *leader != server)
+    }
+
+    /// A leader announces an epoch.
+    pub(super) fn announces(
+        &mut self,
+        epoch: u32,
+        sending: &Sending<'_>,
+        disks: &Durability,
+    ) -> Result<(), Violation> {
+        let is_first = !self.announced.contains_key(&epoch);
+        self.epochs_have_one_leader(epoch, sending)?;
+        // Later, other members may decide than those that promised.
+        if is_first || !disks.quorums.has_changed() {
+            self.leaders_are_promised(epoch, sending, disks)?;
+        }
+        Ok(())
+    }
+
+    /// An epoch is announced by a single start of a single server.
+    fn epochs_have_one_leader(
+        &mut self,
+        epoch: u32,
+        sending: &Sending<'_>,
+    ) -> Result<(), Violation> {
+        let own = (sending.from, sending.incarnation);
+        let first = *self.announced.entry(epoch).or_insert(own);
+        if first == own {
+            return Ok(());
+        }
+        let seen = format!(
+            "{} announces epoch {epoch} in its {}th start, which {} announced in its {}th",
+            name(sending),
+            own.1,
+            server_name(first.0),
+            first.1
+        );
+        let rule = "S4 one leader: an epoch is announced by one leader in one of its starts";
+        Err(violation(rule, seen, sending).server(first.0))
+    }
+
+    /// A leader announces an epoch once a quorum has promised the epoch to this leader, durably. A leader that founds
+    /// an ensemble needs the promises of all servers, or of a quorum of servers that are marked as new.
+    fn leaders_are_promised(
+        &self,
+        epoch: u32,
+        sending: &Sending<'_>,
+        disks: &Durability,
+    ) -> Result<(), Violation> {
+        let promised = |server: usize| {
+            let promise = disks.holding(server).image.promise;
+            promise.is_some_and(|promise| promise.accepted >= epoch)
+        };
+        let none = SortedSet::new();
+        let supporters = self.supporters.get(&(sending.from, epoch)).unwrap_or(&none);
+        let all = supporters.iter().copied().chain([sending.from]);
+        let set: Servers = all
+            .filter(|server| promised(*server) || disks.is_excused(*server))
+            .fold(0, |set, server| set | bit(server));
+        let standing = disks.holding(sending.from).image.promise;
+        let founds = standing.is_some_and(|it| it.standing == DurableStanding::Fresh);
+        let (is_enough, rule) = if founds {
+            let rule = "S5 founding: an ensemble is founded by all of its servers, or a quorum of marked ones";
+            (disks.may_found(sending.from, set), rule)
+        } else {
+            let rule = "S5 promises: a leader announces an epoch that a quorum has promised to it";
+            let rules = disks.quorums.rules_of(sending.from);
+            (all_agree(&rules, set), rule)
+        };
+        if is_enough {
+            return Ok(());
+        }
+        let seen = format!(
+            "{} announces epoch {epoch}, which {} servers have promised to it",
+            name(sending),
+            set.count_ones()
+        );
+        Err(violation(rule, seen, sending))
+    }
+
+    /// A leader proposes a transaction of its own epoch.
+    pub(super) fn proposes(
+        &mut self,
+        epoch: u32,
+        zxid: u64,
+        sending: &Sending<'_>,
+        disks: &Durability,
+    ) -> Result<(), Violation> {
+        // After `refound`, the record that names the new members follows the marker at once. It is no transaction.
+        let names_new_members = disks.quorums.is_refounded && zxid == u64::from(epoch) << 32 | 1;
+        if names_new_members || self.proposing.get(&sending.from) == Some(&epoch) {
+            return Ok(());
+        }
+        self.proposing.insert(sending.from, epoch);
+        self.epochs_are_established_first(epoch, zxid, sending, disks)?;
+        earlier_epochs_are_delivered_first(epoch, zxid, sending)
+    }
+
+    /// No transaction is proposed before a quorum has the epoch's marker.
+    fn epochs_are_established_first(
+        &self,
+        epoch: u32,
+        zxid: u64,
+        sending: &Sending<'_>,
+        disks: &Durability,
+    ) -> Result<(), Violation> {
+        let none = SortedSet::new();
+        let followers = self.followers.get(&(sending.from, epoch)).unwrap_or(&none);
+        let followers: Servers = followers.iter().fold(0, |set, server| set | bit(*server));
+        let marker = u64::from(epoch) << 32;
+        let holding = disks.holding(sending.from);
+        let has_marker = holding.image.has(marker) || disks.is_excused(sending.from);
+        let own = if has_marker { bit(sending.from) } else { 0 };
+        // Members that this very epoch proposes had no say in its beginning.
+        let mut known = disks.quorums.known(sending.from);
+        known.pending = known.pending.filter(|version| *version < marker);
+        if all_agree(&disks.quorums.rules_known(known), followers | own) {
+            return Ok(());
+        }
+        let seen = format!(
+            "{} proposes {}, and {} followers have acknowledged epoch {epoch}",
+            name(sending),
+            zxid_name(zxid),
+            followers.count_ones()
+        );
+        let rule = "S7 early proposal: nothing is proposed before its epoch is established";
+        Err(violation(rule, seen, sending).at(zxid))
+    }
+}
+
+/// A leader proposes only when it has applied everything up to the beginning of its epoch.
+fn earlier_epochs_are_delivered_first(
+    epoch: u32,
+    zxid: u64,
+    sending: &Sending<'_>,
+) -> Result<(), Violation> {
+    let applied = (sending.applied)();
+    if applied >= u64::from(epoch) << 32 {
+        return Ok(());
+    }
+    let seen = format!(
+        "{} proposes {}, having applied {}",
+        name(sending),
+        zxid_name(zxid),
+        zxid_name(applied)
+    );
+    let rule = "S29 primary integrity: a leader has applied all of earlier epochs when it proposes";
+    Err(violation(rule, seen, sending).at(zxid).at(applied))
+}

@@ -1,0 +1,202 @@
+//! The correct reply to a read, in the state that its zxid names.
+
+mod lists;
+
+use crate::acl::{Acl, Caller, perms};
+use crate::asked::Asked;
+use crate::bytes::{Bytes, Malformed};
+use crate::collections;
+use crate::evidence::{FEATURES, KEEPER_FLAGS};
+use crate::model::{CONFIG, Node, code, is_valid_path};
+use crate::timeline::Timeline;
+use crate::wire::{Request, stat};
+
+/// Who reads, and in which state.
+#[derive(Clone, Copy)]
+pub struct Reader<'t> {
+    pub timeline: &'t Timeline,
+    pub session: i64,
+    pub caller: &'t Caller,
+    pub stamp: u64,
+}
+
+/// The data of a path that announces extensions, and is no node.
+pub fn announcement(request: &Request) -> Option<&'static [u8]> {
+    let Request::GetData { path, .. } = request else {
+        return None;
+    };
+    match path.as_str() {
+        FEATURES => Some(b"children-pages\n"),
+        KEEPER_FLAGS => Some(b"\xff\xfe"),
+        _ => None,
+    }
+}
+
+impl<'t> Reader<'t> {
+    /// Whether a reply has the right error, or the right contents.
+    pub fn is_right(&self, request: &Request, error: i32, body: &[u8]) -> Result<bool, Malformed> {
+        let bytes = &mut Bytes(body);
+        if let Some(data) = announcement(request) {
+            return Ok(error == 0 && bytes.buffer()? == Some(data));
+        }
+        let is_checked_elsewhere = matches!(request, Request::Sync | Request::Other(_))
+            || matches!(request, Request::Asked(asked) if matches!(**asked, Asked::Watches { .. }));
+        match self.outcome(request) {
+            _ if is_checked_elsewhere => Ok(true),
+            Err(code) => Ok(error == code),
+            Ok(()) => Ok(error == 0 && self.shows(request, bytes)?),
+        }
+    }
+
+    /// The error that a read must get.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "other reads cannot fail")]
+    pub fn outcome(&self, request: &Request) -> Result<(), i32> {
+        match request {
+            Request::Exists { path, .. }
+            | Request::GetData { path, .. }
+            | Request::GetChildren { path, .. } => self.may(perms::READ, path),
+            Request::AddWatch { path, .. } if !is_valid_path(path) => Err(code::BAD_ARGUMENTS),
+            Request::Asked(asked) => match &**asked {
+                Asked::Acl { path } => self.may(perms::READ | perms::ADMIN, path),
+                Asked::Descendants { path }
+                | Asked::Page { path, .. }
+                | Asked::Subtree { path, .. } => self.may(perms::READ, path),
+                Asked::Guard(guard) => guard.check(self.node(&guard.path), self.caller),
+                Asked::List(list) => self.may_list(list),
+                Asked::Many(parts)
+                    if !self.caller.knows_keeper && !parts.iter().all(is_apaches) =>
+                {
+                    Err(code::MARSHALLING)
+                }
+                _ => Ok(()),
+            },
+            _ => Ok(()),
+        }
+    }
+
+    fn node(&self, path: &str) -> Option<&'t Node> {
+        self.timeline.node_at(path, self.stamp)
+    }
+
+    fn existing(&self, path: &str) -> &'t Node {
+        self.node(path).expect("a read of a missing node fails")
+    }
+
+    fn may(&self, perms: i32, path: &str) -> Result<(), i32> {
+        let node = self.node(path).ok_or(code::NO_NODE)?;
+        node.allows(perms, self.caller)
+    }
+
+    /// Checks the body of a read that succeeds.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "other reads show nothing")]
+    fn shows(&self, request: &Request, bytes: &mut Bytes<'_>) -> Result<bool, Malformed> {
+        Ok(match request {
+            Request::Exists { path, .. } => stat(bytes)? == self.existing(path).stat(),
+            Request::GetData { path, .. } if path == CONFIG => self.members_are_right(bytes)?,
+            Request::GetData { path, .. } => {
+                let usage = self.timeline.last.usage_node(path, self.stamp);
+                let node = usage.as_ref().unwrap_or_else(|| self.existing(path));
+                bytes.buffer()? == node.data.as_deref() && stat(bytes)? == node.stat()
+            }
+            Request::GetChildren {
+                path, with_stat, ..
+            } => {
+                self.names_are_right(path, bytes)?
+                    && (!with_stat || stat(bytes)? == self.existing(path).stat())
+            }
+            Request::Asked(asked) => self.shows_asked(asked, bytes)?,
+            _ => true,
+        })
+    }
+
+    fn shows_asked(&self, asked: &Asked, bytes: &mut Bytes<'_>) -> Result<bool, Malformed> {
+        Ok(match asked {
+            Asked::Acl { path } => {
+                let node = self.existing(path);
+                Acl::read(bytes)?.entries() == node.acl.shown_to(self.caller)
+                    && stat(bytes)? == node.stat()
+            }
+            Asked::Ephemerals { prefix } => {
+                let all = self.timeline.below("/", self.stamp);
+                let owned = all.filter(|(path, node)| {
+                    node.owner == self.session && path.starts_with(prefix.as_str())
+                });
+                is_same_set(bytes.words()?, owned.map(|(path, _)| path).collect())
+            }
+            Asked::Descendants { path } => {
+                usize::try_from(bytes.int()?) == Ok(self.timeline.below(path, self.stamp).count())
+            }
+            Asked::WhoAmI => {
+                let shown = bytes.list(|info| Ok((info.word()?, info.word()?)))?;
+                let own = self.caller.ids.iter();
+                is_same_set(
+                    shown,
+                    own.map(|id| (id.scheme.as_str(), id.user())).collect(),
+                )
+            }
+            Asked::Many(parts) => self.many_are_right(parts, bytes)?,
+            Asked::Page {
+                path,
+                names_max,
+                before,
+            } => self.page_is_right(path, (*names_max, *before), bytes)?,
+            Asked::List(list) => self.list_is_right(list, bytes)?,
+            Asked::Subtree { path, paths_max } => self.subtree_is_right(path, *paths_max, bytes)?,
+            Asked::Guard(_) | Asked::Watches { .. } => true,
+        })
+    }
+
+    fn many_are_right(&self, parts: &[Request], bytes: &mut Bytes<'_>) -> Result<bool, Malformed> {
+        for part in parts {
+            let header = (bytes.int()?, bytes.byte()?, bytes.int()?);
+            let opcode = result_opcode(part);
+            let is_right = match self.outcome(part) {
+                Ok(()) => header == (opcode, 0, 0) && self.shows(part, bytes)?,
+                Err(code) if self.caller.knows_keeper => {
+                    let is_recursive = opcode == 8 && part.is_of_keeper();
+                    header == (if is_recursive { 507 } else { opcode }, 0, code)
+                }
+                Err(code) => header == (-1, 0, code) && bytes.int()? == code,
+            };
+            if !is_right {
+                return Ok(false);
+            }
+        }
+        Ok(bytes.int()? == -1 && bytes.byte()? == 1)
+    }
+
+    /// Until the log names members, each server shows those of its own config file.
+    fn members_are_right(&self, bytes: &mut Bytes<'_>) -> Result<bool, Malformed> {
+        let Some(node) = self.node(CONFIG).filter(|node| node.mzxid != 0) else {
+            return Ok(true);
+        };
+        let data_is_right = bytes.buffer()? == node.data.as_deref();
+        let shown = stat(bytes)?;
+        Ok(data_is_right && (shown.mzxid, shown.mtime) == (node.mzxid, node.mtime))
+    }
+}
+
+/// Whether Apache accepts this part in a multi-read.
+fn is_apaches(part: &Request) -> bool {
+    matches!(result_opcode(part), 4 | 8) && !part.is_of_keeper()
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "others are no parts")]
+fn result_opcode(part: &Request) -> i32 {
+    match part {
+        Request::Exists { .. } => 3,
+        Request::GetData { .. } => 4,
+        Request::GetChildren { with_stat, .. } if *with_stat => 12,
+        Request::Asked(asked) => match &**asked {
+            Asked::List(list) => list.details.map_or(12, |_| 506),
+            _ => 8,
+        },
+        _ => 8,
+    }
+}
+
+fn is_same_set<T: Ord>(mut one: Vec<T>, mut other: Vec<T>) -> bool {
+    collections::sort(&mut one);
+    collections::sort(&mut other);
+    one == other
+}

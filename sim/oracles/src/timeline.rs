@@ -1,0 +1,358 @@
+//! The history of the tree according to the ledger: the nodes at any zxid, and the correct answers to writes.
+
+mod below;
+
+use crate::acl::{Acl, Caller, perms};
+use crate::history::Writes;
+use crate::ledger::{Committed, Ledger};
+use crate::memory::DataLimits;
+use crate::model::{Answer, Effect, Impossible, Model, Node, QUOTAS, Writer, split};
+use crate::txn::{Change, Entry};
+use crate::violation::Violation;
+use crate::wire::Request;
+use crate::{memory, txn};
+use sim_script::names::zxid_name;
+use sim_script::settings::Locality;
+use std::ops::RangeInclusive;
+use std::slice;
+use zk_types::{Record, RecordBody};
+
+/// A committed transaction, and its effects.
+#[derive(Clone, Debug)]
+pub struct Moment {
+    pub zxid: u64,
+    /// `None` for epoch markers, and for configurations that are known.
+    pub entry: Option<Entry>,
+    /// What its requester had to be answered, when a request of a client is behind it.
+    pub answer: Option<Answer>,
+    pub effects: Vec<Effect>,
+}
+
+/// The whole history.
+#[derive(Clone, Debug)]
+pub struct Timeline {
+    pub moments: Vec<Moment>,
+    /// By epoch: its first zxid, and where that stands; zxids of an epoch have no gaps.
+    epochs: Vec<(u64, usize)>,
+    pub last: Model,
+    /// Where the counters of the root began.
+    pub root_age: i32,
+    pub locality: Locality,
+    pub data_limits: Option<DataLimits>,
+    /// As in Apache, a leader takes quotas from its applied state. After a quota changes, enforcement is exact again when
+    /// the leader has applied the change, and the writes that it prepared meanwhile.
+    quota_changes: Vec<RangeInclusive<u64>>,
+}
+
+/// Codes by which a request is turned away without looking at the tree: the session is closing,
+/// has moved, or the request waited too long.
+const REFUSALS: [i32; 4] = [-112, -118, -127, -12];
+
+/// A history under construction: transactions are compared with the requests behind them.
+pub struct Telling<'l> {
+    pub timeline: Timeline,
+    ledger: &'l Ledger,
+    rest: slice::Iter<'l, Committed>,
+    writes: &'l Writes<'l>,
+}
+
+impl<'l> Telling<'l> {
+    /// A history of which nothing is told yet.
+    pub fn new(ledger: &'l Ledger, writes: &'l Writes<'l>, locality: Locality) -> Self {
+        Telling {
+            timeline: Timeline {
+                moments: Vec::with_capacity(ledger.entries().len()),
+                epochs: Vec::new(),
+                last: Model::new(ledger.root_age),
+                root_age: ledger.root_age,
+                locality,
+                data_limits: ledger.data_limits,
+                quota_changes: Vec::new(),
+            },
+            ledger,
+            rest: ledger.entries().iter(),
+            writes,
+        }
+    }
+
+    /// Tells everything through `zxid`.
+    pub fn reach(&mut self, zxid: u64) -> Result<(), Violation> {
+        let is_next = |next: &Committed| next.record.zxid.0 <= zxid;
+        while let Some(next) = self.rest.as_slice().first().filter(|next| is_next(next)) {
+            self.rest.next();
+            self.timeline.add(&next.record, self.ledger, self.writes)?;
+        }
+        Ok(())
+    }
+
+    /// Tells the rest.
+    pub fn end(mut self) -> Result<Timeline, Violation> {
+        for next in self.rest {
+            self.timeline.add(&next.record, self.ledger, self.writes)?;
+        }
+        Ok(self.timeline)
+    }
+}
+
+impl Timeline {
+    fn add(
+        &mut self,
+        record: &Record,
+        ledger: &Ledger,
+        writes: &Writes<'_>,
+    ) -> Result<(), Violation> {
+        let zxid = record.zxid.0;
+        let moment = match &record.body {
+            RecordBody::Txn(payload) => {
+                let entry = txn::read(payload).map_err(|_| {
+                    let seen = format!("{} is unreadable", zxid_name(zxid));
+                    Violation::safety("S25 readable: every transaction can be read", seen).at(zxid)
+                })?;
+                self.take(zxid, entry, writes)?
+            }
+            RecordBody::Marker => Moment {
+                zxid,
+                entry: None,
+                answer: None,
+                effects: Vec::new(),
+            },
+            RecordBody::Config(body) => {
+                let entry = txn::members(zxid, body);
+                let effects = entry.as_ref().map(|Entry { time, change, .. }| {
+                    let applied = self.last.apply(0, zxid, *time, change);
+                    applied.expect("the node is always there")
+                });
+                Moment {
+                    zxid,
+                    entry,
+                    answer: None,
+                    effects: effects.unwrap_or_default(),
+                }
+            }
+        };
+        if moment.effects.iter().any(|it| it.path.starts_with(QUOTAS)) {
+            let until = ledger.last_prepared_before(ledger.last_prepared_before(zxid));
+            self.quota_changes.push(zxid..=until);
+        }
+        if zxid == ledger.cutover {
+            // The new ensemble starts without the cutover znode, and tells no watcher.
+            let path = "/zookeeper/vivarium-migration".into();
+            let deleted = self.last.apply(0, zxid, 0, &Change::Delete { path });
+            deleted.expect("the cutover wrote the znode");
+        }
+        let last = self.epochs.last();
+        if last.is_none_or(|last| last.0 >> 32 != zxid >> 32) {
+            self.epochs.push((zxid, self.moments.len()));
+        }
+        self.moments.push(moment);
+        Ok(())
+    }
+
+    /// The node at `path` after everything through `zxid`.
+    pub fn node_at(&self, path: &str, zxid: u64) -> Option<&Node> {
+        self.last.node_at(path, zxid)
+    }
+
+    /// Whether some clients may not read a node at this transaction, and so miss its events.
+    pub fn is_hidden(&self, path: &str, zxid: u64) -> bool {
+        let hides = |acl: &Acl| !acl.allows(perms::READ, &Caller::default());
+        let is_hidden = |effect: &Effect| {
+            let is_child = split(&effect.path).is_some_and(|(parent, _)| parent == path);
+            effect.path == path && hides(&effect.acl)
+                || is_child && effect.parent_acl.as_ref().is_some_and(hides)
+        };
+        let moment = self.find(zxid).map(|index| &self.moments[index]);
+        moment.is_some_and(|moment| moment.effects.iter().any(is_hidden))
+            || self
+                .node_at(path, zxid)
+                .is_some_and(|node| hides(&node.acl))
+    }
+
+    /// Whether a leader may still go by an older quota at this zxid.
+    pub fn are_quotas_changing(&self, zxid: u64) -> bool {
+        self.quota_changes.iter().any(|span| span.contains(&zxid))
+    }
+
+    /// The index of `zxid`, if it was committed.
+    pub fn find(&self, zxid: u64) -> Option<usize> {
+        let epoch = self.epochs.partition_point(|(first, _)| *first <= zxid);
+        let (first, start) = *self.epochs[..epoch].last()?;
+        let index = start + usize::try_from(zxid - first).ok()?;
+        (self.moments.get(index)?.zxid == zxid).then_some(index)
+    }
+
+    /// How many moments there are through `zxid`.
+    fn count_through(&self, zxid: u64) -> usize {
+        match self.find(zxid) {
+            Some(index) => index + 1,
+            None => self.moments.partition_point(|moment| moment.zxid <= zxid),
+        }
+    }
+
+    /// The moments after `after`, through `upto`.
+    pub fn between(&self, after: u64, upto: u64) -> &[Moment] {
+        let from = self.count_through(after);
+        let to = self.count_through(upto);
+        &self.moments[from..to.max(from)]
+    }
+
+    fn take(&mut self, zxid: u64, entry: Entry, writes: &Writes<'_>) -> Result<Moment, Violation> {
+        let violation = |rule, seen| Violation::history(rule, seen).at(zxid);
+        if entry.zxid != zxid {
+            let seen = format!("{} says it is {}", zxid_name(zxid), zxid_name(entry.zxid));
+            return Err(violation(
+                "S8 own zxid: a transaction knows its place",
+                seen,
+            ));
+        }
+        let answer = self.judge(&entry, writes)?;
+        // The eviction of a local session ends a session that the log never opened.
+        let evicts_local = self.locality != Locality::Global
+            && matches!(&entry.change, Change::CloseSession { paths } if paths.is_empty())
+            && !self.last.sessions.contains_key(&entry.session);
+        let change = if evicts_local {
+            &Change::Check
+        } else {
+            &entry.change
+        };
+        let effects = self
+            .last
+            .apply(entry.session, zxid, entry.time, change)
+            .map_err(|Impossible(what)| {
+                let seen = format!("{}: {what}", zxid_name(zxid));
+                violation(
+                    "S38 follows: every transaction follows from the state before it",
+                    seen,
+                )
+            })?;
+        if let Some(limits) = self.data_limits {
+            let bytes = |state| memory::bytes_at(&self.last, state);
+            limits.check_growth(&self.last, zxid, (bytes(zxid - 1), bytes(zxid)))?;
+        }
+        Ok(Moment {
+            zxid,
+            entry: Some(entry),
+            answer,
+            effects,
+        })
+    }
+
+    /// Compares a transaction with the request behind it, and returns the correct answer to the request.
+    fn judge(&self, entry: &Entry, writes: &Writes<'_>) -> Result<Option<Answer>, Violation> {
+        match &entry.change {
+            _ if entry.is_restore() => return Ok(None),
+            Change::CreateSession { .. } | Change::Reap { .. } | Change::Members { .. } => {
+                return Ok(None);
+            }
+            Change::CloseSession { .. } => return Ok(Some(Answer::Void)),
+            Change::Create(_)
+            | Change::Delete { .. }
+            | Change::SetData { .. }
+            | Change::SetAcl { .. }
+            | Change::Check
+            | Change::Multi(_) => self.judge_session(entry)?,
+            Change::Error(_) => {}
+        }
+        let zxid = entry.zxid;
+        let requests = writes.of(entry.session, entry.cxid);
+        if requests.is_empty() {
+            // Only a server itself gives up closing a session that is closed already.
+            if matches!(entry.change, Change::Error(_)) {
+                return Ok(None);
+            }
+            let seen = format!(
+                "{} is of session {:#x}, request {}, which nobody sent",
+                zxid_name(zxid),
+                entry.session,
+                entry.cxid
+            );
+            return Err(
+                Violation::history("H7 asked: every transaction was asked for", seen).at(zxid),
+            );
+        }
+        if let Some(code) = failure(&entry.change).filter(|code| REFUSALS.contains(code)) {
+            return Ok(Some(Answer::Error(code)));
+        }
+        let mut expected = None;
+        for (_, request, caller) in requests {
+            if matches!(request, Request::CloseSession) {
+                return Ok(None);
+            }
+            let mut writer = Writer::new(entry.session, caller, zxid, entry.time);
+            writer.has_quotas &= !self.are_quotas_changing(zxid);
+            let (change, answer) = self.last.expect(writer, request);
+            if is_same(&change, &entry.change) {
+                return Ok(Some(answer));
+            }
+            expected = Some((request, change));
+        }
+        let (request, change) = expected.expect("there was a request");
+        let seen = format!(
+            "{}: {} became {:?}, and had to become {change:?}",
+            zxid_name(zxid),
+            request.words(),
+            entry.change
+        );
+        Err(Violation::history(
+            "H1 effect: a write does what a single server would do",
+            seen,
+        )
+        .at(zxid))
+    }
+
+    fn judge_session(&self, entry: &Entry) -> Result<(), Violation> {
+        if self.last.sessions.contains_key(&entry.session) {
+            return Ok(());
+        }
+        let opened_by = entry.session.cast_unsigned() >> 56;
+        let is_local = self.locality != Locality::Global
+            && opened_by == entry.origin
+            && !self.last.closed.contains(&entry.session);
+        if is_local {
+            return Ok(());
+        }
+        let state = if self.last.closed.contains(&entry.session) {
+            "closed"
+        } else {
+            "unknown"
+        };
+        let seen = format!(
+            "{} is of session {:#x}, which is {state}",
+            zxid_name(entry.zxid),
+            entry.session
+        );
+        Err(Violation::history(
+            "E7 after the end: nothing is written after a session's end",
+            seen,
+        )
+        .at(entry.zxid))
+    }
+}
+
+/// The code a transaction failed with.
+fn failure(change: &Change) -> Option<i32> {
+    match change {
+        Change::Error(code) => Some(*code),
+        Change::Multi(parts) => parts
+            .iter()
+            .filter_map(failure)
+            .find(|code| *code != 0 && *code != crate::model::code::LATER_OPERATION),
+        Change::CreateSession { .. }
+        | Change::CloseSession { .. }
+        | Change::Create(_)
+        | Change::Delete { .. }
+        | Change::Reap { .. }
+        | Change::SetData { .. }
+        | Change::SetAcl { .. }
+        | Change::Members { .. }
+        | Change::Check => None,
+    }
+}
+
+/// Whether two transactions are one; a failed multi may be logged by its parts or as one failure.
+fn is_same(one: &Change, other: &Change) -> bool {
+    match (failure(one), failure(other)) {
+        (None, None) => one == other,
+        (one, other) => one == other,
+    }
+}

@@ -1,0 +1,218 @@
+//! Transactions as they stand in records, read by the oracles' own reader.
+//!
+//! Source: `operations.md` §5.2; sixteen bytes of origin stand before the header.
+
+use crate::acl::Acl;
+use crate::bytes::{Bytes, Malformed};
+use smol_str::SmolStr;
+use std::rc::Rc;
+
+/// The contents of a record, for the oracles.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Entry {
+    /// The server that the request came to.
+    pub origin: u64,
+    pub session: i64,
+    pub cxid: i32,
+    pub zxid: u64,
+    pub time: i64,
+    pub change: Change,
+}
+
+impl Entry {
+    /// Whether an operator's restore made the transaction, and no client's request.
+    pub fn is_restore(&self) -> bool {
+        self.session == 0 && matches!(self.change, Change::Multi(_))
+    }
+}
+
+/// What a transaction changes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Change {
+    CreateSession {
+        timeout_ms: i32,
+    },
+    CloseSession {
+        paths: Vec<SmolStr>,
+    },
+    Create(Created),
+    Delete {
+        path: SmolStr,
+    },
+    SetData {
+        path: SmolStr,
+        data: Option<Rc<[u8]>>,
+        version: i32,
+    },
+    SetAcl {
+        path: SmolStr,
+        acl: Acl,
+        version: i32,
+    },
+    /// The members of the ensemble are others: `/zookeeper/config` shows them.
+    Members {
+        data: Rc<[u8]>,
+    },
+    /// A node went by itself.
+    Reap {
+        path: SmolStr,
+    },
+    /// A write that succeeds without a change.
+    Check,
+    /// A multi, or a recursive deletion.
+    Multi(Vec<Change>),
+    Error(i32),
+}
+
+/// A creation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Created {
+    pub path: SmolStr,
+    pub data: Option<Rc<[u8]>>,
+    pub acl: Acl,
+    /// The owning session, 0 for none.
+    pub owner: i64,
+    pub parent_cversion: i32,
+    pub mortality: Mortality,
+}
+
+/// When a node goes by itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub enum Mortality {
+    #[default]
+    Never,
+    /// When it has no children any more.
+    Emptied,
+    /// When it has no children and was not changed for so many milliseconds.
+    After(i64),
+}
+
+/// Reads the payload of a transaction's record.
+pub fn read(payload: &[u8]) -> Result<Entry, Malformed> {
+    let mut bytes = Bytes(payload);
+    let entry = entry(&mut bytes)?;
+    if bytes.is_empty() {
+        Ok(entry)
+    } else {
+        Err(Malformed)
+    }
+}
+
+/// The members that a configuration record names for the first time; none where it repeats them.
+pub fn members(zxid: u64, body: &[u8]) -> Option<Entry> {
+    let mut bytes = Bytes(body);
+    let text = bytes.word().ok()?;
+    let (_, version) = text.rsplit_once("version=")?;
+    let time = match bytes.0.len() {
+        MEMBERS_ORIGIN_BYTES => Bytes(&bytes.0[16..]).long().ok()?,
+        _ => 0,
+    };
+    let is_first = u64::from_str_radix(version, 16) == Ok(zxid);
+    is_first.then(|| Entry {
+        origin: 0,
+        session: 0,
+        cxid: 0,
+        zxid,
+        time,
+        change: Change::Members {
+            data: text.as_bytes().into(),
+        },
+    })
+}
+
+/// Where a client asked for the members: its server, its request, and the time.
+const MEMBERS_ORIGIN_BYTES: usize = 24;
+
+/// How many bytes of a payload are the transaction; Apache's logs have a digest behind it.
+pub fn length(payload: &[u8]) -> Result<usize, Malformed> {
+    let mut bytes = Bytes(payload);
+    entry(&mut bytes)?;
+    Ok(payload.len() - bytes.0.len())
+}
+
+fn entry(bytes: &mut Bytes<'_>) -> Result<Entry, Malformed> {
+    let origin = bytes.long()?.cast_unsigned();
+    bytes.take(8)?;
+    let session = bytes.long()?;
+    let cxid = bytes.int()?;
+    let zxid = bytes.long()?.cast_unsigned();
+    let time = bytes.long()?;
+    let kind = bytes.int()?;
+    Ok(Entry {
+        origin,
+        session,
+        cxid,
+        zxid,
+        time,
+        change: change(session, kind, bytes)?,
+    })
+}
+
+fn change(session: i64, kind: i32, bytes: &mut Bytes<'_>) -> Result<Change, Malformed> {
+    Ok(match kind {
+        -10 => Change::CreateSession {
+            timeout_ms: bytes.int()?,
+        },
+        -11 => Change::CloseSession {
+            paths: bytes.texts()?,
+        },
+        1 | 15 | 19 | 21 => {
+            let path = bytes.text()?;
+            let data = bytes.buffer()?.map(Rc::from);
+            let acl = Acl::read(bytes)?;
+            let ephemeral = if kind < 16 { bytes.byte()? != 0 } else { false };
+            let parent_cversion = bytes.int()?;
+            let mortality = match kind {
+                19 => Mortality::Emptied,
+                21 => Mortality::After(bytes.long()?),
+                _ => Mortality::Never,
+            };
+            let owner = if ephemeral { session } else { 0 };
+            Change::Create(Created {
+                path,
+                data,
+                acl,
+                owner,
+                parent_cversion,
+                mortality,
+            })
+        }
+        2 => Change::Delete {
+            path: bytes.text()?,
+        },
+        20 => Change::Reap {
+            path: bytes.text()?,
+        },
+        5 | 16 => Change::SetData {
+            path: bytes.text()?,
+            data: bytes.buffer()?.map(Rc::from),
+            version: bytes.int()?,
+        },
+        7 => Change::SetAcl {
+            path: bytes.text()?,
+            acl: Acl::read(bytes)?,
+            version: bytes.int()?,
+        },
+        13 | 501 | 504 => {
+            bytes.text()?;
+            bytes.int()?;
+            Change::Check
+        }
+        14 => Change::Multi(bytes.list(|part| {
+            let kind = part.int()?;
+            let record = part.buffer()?.ok_or(Malformed)?;
+            change(session, kind, &mut Bytes(record))
+        })?),
+        502 => match bytes.int()? {
+            0 => bytes.text().map(|_| Change::Check)?,
+            kind => change(session, kind, bytes)?,
+        },
+        503 => Change::Multi(bytes.list(|paths| change(session, 2, paths))?),
+        505 => match (bytes.text()?, bytes.byte()?) {
+            (_, 0) => Change::Check,
+            (path, _) => Change::Delete { path },
+        },
+        -1 => Change::Error(bytes.int()?),
+        _ => return Err(Malformed),
+    })
+}

@@ -1,0 +1,141 @@
+//! A rule that was broken, with what a reader needs to see why.
+
+use crate::collections;
+use sim_script::names::{client_name, server_name};
+use sim_script::scenario::Verdict;
+use std::cmp::Ordering;
+
+/// A rule that was broken.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Violation {
+    pub verdict: Verdict,
+    /// The rule, as a sentence; before a colon its short name, which begins with its number in
+    /// `sim/oracles.md`.
+    pub rule: &'static str,
+    /// What was seen instead.
+    pub seen: String,
+    /// The servers and clients concerned, as the story names them: `s1`, `c2`.
+    pub who: Vec<String>,
+    /// The roles of those servers in the protocol at that time, as far as known.
+    pub roles: Vec<&'static str>,
+    /// Which transactions it concerns.
+    pub zxids: Vec<u64>,
+}
+
+impl Violation {
+    pub fn safety(rule: &'static str, seen: String) -> Self {
+        Violation {
+            verdict: Verdict::Safety,
+            rule,
+            seen,
+            who: Vec::new(),
+            roles: Vec::new(),
+            zxids: Vec::new(),
+        }
+    }
+
+    pub fn history(rule: &'static str, seen: String) -> Self {
+        Violation {
+            verdict: Verdict::History,
+            ..Violation::safety(rule, seen)
+        }
+    }
+
+    pub fn liveness(rule: &'static str, seen: String) -> Self {
+        Violation {
+            verdict: Verdict::Liveness,
+            ..Violation::safety(rule, seen)
+        }
+    }
+
+    pub fn resource(rule: &'static str, seen: String) -> Self {
+        Violation {
+            verdict: Verdict::Resource,
+            ..Violation::safety(rule, seen)
+        }
+    }
+
+    pub fn server(mut self, server: usize) -> Self {
+        self.who.push(server_name(server));
+        self
+    }
+
+    pub fn client(mut self, client: usize) -> Self {
+        self.who.push(client_name(client));
+        self
+    }
+
+    pub fn at(mut self, zxid: u64) -> Self {
+        self.zxids.push(zxid);
+        self
+    }
+
+    /// The short name of the rule; the whole sentence where it has none.
+    pub fn short(&self) -> &'static str {
+        self.rule.split(':').next().unwrap_or(self.rule)
+    }
+
+    /// The signature that failures with the same cause share, whatever their seed: the rule, the roles of the servers
+    /// and clients concerned, and the order of the transactions concerned.
+    pub fn signature(&self) -> String {
+        let mut roles: Vec<&str> = if self.roles.is_empty() {
+            let kind = |who: &String| {
+                if who.starts_with('c') {
+                    "client"
+                } else {
+                    "server"
+                }
+            };
+            self.who.iter().map(kind).collect()
+        } else {
+            self.roles.clone()
+        };
+        collections::sort(&mut roles);
+        let relations: Vec<&str> = self.zxids.windows(2).map(relation).collect();
+        format!(
+            "{} / {} / {}",
+            self.short(),
+            roles.join(" "),
+            relations.join(" ")
+        )
+    }
+}
+
+/// The order of two zxids, in words.
+fn relation(pair: &[u64]) -> &'static str {
+    let (first, second) = (pair[0], pair[1]);
+    match (first >> 32).cmp(&(second >> 32)) {
+        Ordering::Less => "earlier epoch",
+        Ordering::Greater => "later epoch",
+        Ordering::Equal => match first.cmp(&second) {
+            Ordering::Less => "before",
+            Ordering::Equal => "same",
+            Ordering::Greater => "after",
+        },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sim_script::names::zxid_name;
+
+    #[test]
+    fn failures_of_one_cause_share_a_signature_whoever_they_hit() {
+        let violation = |server, zxid| {
+            Violation::safety("S22 survival: nothing is lost", "seen".to_owned())
+                .server(server)
+                .at(zxid)
+                .at(zxid + 1)
+        };
+        let signature = violation(0, 0x1_0000_0002).signature();
+        assert_eq!(signature, "S22 survival / server / before");
+        assert_eq!(violation(2, 0x7_0000_0009).signature(), signature);
+        assert_ne!(violation(0, 0x1_ffff_ffff).signature(), signature);
+    }
+
+    #[test]
+    fn zxids_are_named_by_epoch_and_counter() {
+        assert_eq!(zxid_name(0x2_0000_0005), "2.5");
+    }
+}

@@ -1,0 +1,523 @@
+//! Watch events, connection by connection: an event comes exactly once, in order, and before any reply that shows its
+//! change.
+
+use crate::acl::{Acl, Caller, perms};
+use crate::asked::Asked;
+use crate::collections::SortedMap;
+use crate::model::{Effect, EffectKind, code, split};
+use crate::reads::Reader;
+use crate::timeline::Timeline;
+use crate::violation::Violation;
+use crate::wire::{FrameKind, Request, SetWatches, Tap};
+use sim_script::names::{server_name, zxid_name};
+use smol_str::SmolStr;
+use std::collections::VecDeque;
+
+const CREATED: i32 = 1;
+const DELETED: i32 = 2;
+const CHANGED: i32 = 3;
+const CHILDREN: i32 = 4;
+
+/// The error code of a server that does not find the watch.
+const NO_WATCHER: i32 = -121;
+
+/// A server reports this znode as deleted if it cannot replay every event for persistent watches.
+const GAP_PATH: &str = "/zookeeper/vivarium-watch-gap";
+
+/// Whether a connection was still up, and quiet, when the world ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AtEnd {
+    Open,
+    Gone,
+}
+
+/// Checks the events of one connection; gives how many watches wait on it at last.
+pub fn judge(timeline: &Timeline, tap: &Tap, at_end: AtEnd) -> Result<usize, Violation> {
+    let mut connection = Connection::new(timeline, tap, tap.logins.caller(0));
+    let mut waiting = VecDeque::new();
+    for (index, frame) in tap.frames.iter().enumerate() {
+        match &frame.what {
+            FrameKind::Request { request, .. } => waiting.push_back((index, request)),
+            FrameKind::Reply { zxid, error, .. } => {
+                let Some((sent, request)) = waiting.pop_front() else {
+                    continue;
+                };
+                connection.caller = tap.logins.caller(sent);
+                if *zxid > 0 {
+                    connection.reply(request, zxid.cast_unsigned(), *error)?;
+                }
+            }
+            FrameKind::Event { kind, path, zxid } => {
+                let may_replay = matches!(waiting.front(), Some((_, Request::SetWatches(_))));
+                connection.event(*kind, path, *zxid, may_replay)?;
+            }
+            FrameKind::Connect { .. } | FrameKind::Connected { .. } => {}
+        }
+    }
+    if at_end == AtEnd::Open {
+        let last = timeline.moments.last().map_or(0, |moment| moment.zxid);
+        connection.advance(last);
+        connection.nothing_is_owed("the end")?;
+    }
+    Ok(connection.watches.values().map(Waits::count).sum())
+}
+
+/// A server has exactly the watches that wait on its open connections: the watches of a closed connection are gone.
+pub fn none_is_left_over(
+    server: usize,
+    (watches, watchers): (usize, usize),
+    waiting: &[usize],
+) -> Result<(), Violation> {
+    let watching = waiting.iter().filter(|count| **count > 0).count();
+    let all: usize = waiting.iter().sum();
+    if (watches, watchers) == (all, watching) {
+        return Ok(());
+    }
+    let seen = format!(
+        "{} has {watches} watches of {watchers} connections, and {all} wait on {watching}",
+        server_name(server)
+    );
+    let rule = "W9 left over: a server has the watches of its open connections, and no others";
+    Err(Violation::history(rule, seen).server(server))
+}
+
+/// What waits on one path.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Waits {
+    data: bool,
+    child: bool,
+    persistent: bool,
+    recursive: bool,
+}
+
+impl Waits {
+    /// As operators are told it: a recursive watch is one of data, a persistent one counts twice.
+    fn count(&self) -> usize {
+        let of_data = self.data || self.persistent || self.recursive;
+        usize::from(of_data) + usize::from(self.child || self.persistent)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Owed {
+    kind: i32,
+    path: String,
+    zxid: u64,
+}
+
+struct Connection<'t> {
+    timeline: &'t Timeline,
+    tap: &'t Tap,
+    /// The sender of the last answered request. Clients authenticate before they set watches.
+    caller: &'t Caller,
+    watches: SortedMap<String, Waits>,
+    /// Changes through here have become events.
+    position: u64,
+    owed: VecDeque<Owed>,
+    /// Events made up for watches that were set again.
+    caught_up: Vec<(i32, SmolStr)>,
+    /// Past events that came before the reply to a `setWatches`.
+    replayed: Vec<Owed>,
+}
+
+impl<'t> Connection<'t> {
+    fn new(timeline: &'t Timeline, tap: &'t Tap, caller: &'t Caller) -> Self {
+        Connection {
+            timeline,
+            tap,
+            caller,
+            watches: SortedMap::new(),
+            position: 0,
+            owed: VecDeque::new(),
+            caught_up: Vec::new(),
+            replayed: Vec::new(),
+        }
+    }
+
+    fn event(
+        &mut self,
+        kind: i32,
+        path: &str,
+        zxid: i64,
+        may_replay: bool,
+    ) -> Result<(), Violation> {
+        if zxid == -1 {
+            self.caught_up.push((kind, path.into()));
+            return Ok(());
+        }
+        let zxid = zxid.cast_unsigned();
+        self.advance(zxid);
+        let event = Owed {
+            kind,
+            path: path.to_owned(),
+            zxid,
+        };
+        match self.owed.pop_front() {
+            Some(owed) if owed == event => Ok(()),
+            None if may_replay => {
+                self.replayed.push(event);
+                Ok(())
+            }
+            owed => {
+                let seen = match owed {
+                    Some(owed) => format!("{} came before {}", words(&event), words(&owed)),
+                    None => format!("{} was not owed", words(&event)),
+                };
+                Err(self.violation(
+                    "W2 once: an event fires once, in order, and only for a watch",
+                    seen,
+                    zxid,
+                ))
+            }
+        }
+    }
+
+    fn reply(&mut self, request: &Request, zxid: u64, error: i32) -> Result<(), Violation> {
+        self.advance(zxid);
+        self.nothing_is_owed(&request.words())?;
+        if let Request::SetWatches(set) = request {
+            return self.set_again(set, zxid);
+        }
+        if error != code::THROTTLED {
+            self.register(request, zxid, error)?;
+        }
+        if let Some((kind, path)) = self.caught_up.first() {
+            let seen = format!("event {kind} on {path} belongs to no setWatches");
+            return Err(self.violation(
+                "W3 nothing else: an event fires only for a watch",
+                seen,
+                zxid,
+            ));
+        }
+        Ok(())
+    }
+
+    /// Adds and removes the watches that an answered request names.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "others have no watches")]
+    fn register(&mut self, request: &Request, zxid: u64, error: i32) -> Result<(), Violation> {
+        match request {
+            Request::Exists { path, watch: true } if error == 0 || error == code::NO_NODE => {
+                self.wait(path, zxid)?.data = true;
+            }
+            Request::GetData { path, watch: true } if error == 0 => {
+                self.wait(path, zxid)?.data = true;
+            }
+            Request::GetChildren {
+                path, watch: true, ..
+            } if error == 0 => {
+                self.wait(path, zxid)?.child = true;
+            }
+            Request::AddWatch { path, recursive } if error == 0 => {
+                let waits = self.wait(path, zxid)?;
+                waits.recursive |= recursive;
+                waits.persistent |= !recursive;
+            }
+            Request::Asked(asked) => match &**asked {
+                Asked::Watches {
+                    path,
+                    kind,
+                    is_removal,
+                } => self.asked(path, *kind, *is_removal, (error, zxid))?,
+                Asked::List(list) if list.watch && error == 0 => {
+                    self.wait(&list.path, zxid)?.child = true;
+                }
+                Asked::Many(parts) if self.caller.knows_keeper && error == 0 => {
+                    let reader = Reader {
+                        timeline: self.timeline,
+                        session: self.tap.session.unwrap_or_default(),
+                        caller: self.caller,
+                        stamp: zxid,
+                    };
+                    for part in parts {
+                        self.register(part, zxid, reader.outcome(part).err().unwrap_or(0))?;
+                    }
+                }
+                _ => {}
+            },
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Persistent watches get every event that they missed, or the most recent ones and a report of the gap. Returns
+    /// those events, and whether the server claimed that they are complete.
+    fn check_replay(
+        &mut self,
+        set: &SetWatches,
+        zxid: u64,
+    ) -> Result<(Vec<Owed>, bool), Violation> {
+        let mut stayed = Connection::new(self.timeline, self.tap, self.caller);
+        stayed.position = set.relative;
+        for path in &set.persistent {
+            stayed.wait(path, set.relative)?.persistent = true;
+        }
+        for path in &set.recursive {
+            stayed.wait(path, set.relative)?.recursive = true;
+        }
+        stayed.advance(zxid);
+        let missed = Vec::from(stayed.owed);
+        let replayed = std::mem::take(&mut self.replayed);
+        let is_complete = !stayed.watches.is_empty()
+            && set.data.iter().any(|path| path == GAP_PATH)
+            && !self.caught_up.contains(&(DELETED, GAP_PATH.into()));
+        if missed.ends_with(&replayed) && (!is_complete || missed.len() == replayed.len()) {
+            return Ok((replayed, is_complete));
+        }
+        let list = |events: &[Owed]| events.iter().map(words).collect::<Vec<_>>().join(", ");
+        let seen = format!(
+            "setWatches since {} replayed [{}] of [{}]",
+            zxid_name(set.relative),
+            list(&replayed),
+            list(&missed)
+        );
+        let rule =
+            "W11 replay: a resumed persistent watch gets every missed event in order, or a gap";
+        Err(self.violation(rule, seen, zxid))
+    }
+
+    /// Watches set again fire for what changed since, or wait again.
+    fn set_again(&mut self, set: &SetWatches, zxid: u64) -> Result<(), Violation> {
+        let (replayed, is_complete) = self.check_replay(set, zxid)?;
+        let has_fired = |path: &str, kinds: &[i32]| {
+            let fires = |event: &Owed| event.path == path && kinds.contains(&event.kind);
+            replayed.iter().any(fires) || (is_complete && path == GAP_PATH)
+        };
+        let data_waits = |path: &&SmolStr| !has_fired(path, &[CREATED, DELETED, CHANGED]);
+        let child_waits = |path: &&SmolStr| !has_fired(path, &[DELETED, CHILDREN]);
+        let mut expected = Vec::new();
+        let mut waiting = Vec::new();
+        for path in set.data.iter().filter(data_waits) {
+            match self.timeline.node_at(path, zxid) {
+                None => expected.push((DELETED, path.clone())),
+                Some(node) if node.mzxid > set.relative => {
+                    expected.push((CHANGED, path.clone()));
+                }
+                Some(_) => waiting.push((
+                    path,
+                    Waits {
+                        data: true,
+                        ..Waits::default()
+                    },
+                )),
+            }
+        }
+        for path in set.exist.iter().filter(data_waits) {
+            match self.timeline.node_at(path, zxid) {
+                Some(_) => expected.push((CREATED, path.clone())),
+                None => waiting.push((
+                    path,
+                    Waits {
+                        data: true,
+                        ..Waits::default()
+                    },
+                )),
+            }
+        }
+        for path in set.child.iter().filter(child_waits) {
+            match self.timeline.node_at(path, zxid) {
+                None => expected.push((DELETED, path.clone())),
+                Some(node) if node.pzxid > set.relative => {
+                    expected.push((CHILDREN, path.clone()));
+                }
+                Some(_) => waiting.push((
+                    path,
+                    Waits {
+                        child: true,
+                        ..Waits::default()
+                    },
+                )),
+            }
+        }
+        let persistent = Waits {
+            persistent: true,
+            ..Waits::default()
+        };
+        let recursive = Waits {
+            recursive: true,
+            ..Waits::default()
+        };
+        waiting.extend(set.persistent.iter().map(|path| (path, persistent)));
+        waiting.extend(set.recursive.iter().map(|path| (path, recursive)));
+        let may_read = |(_, path): &(i32, SmolStr)| {
+            let node = self.timeline.node_at(path, zxid);
+            node.is_none_or(|node| node.acl.allows(perms::READ, self.caller))
+        };
+        expected.retain(may_read);
+        if self.caught_up != expected {
+            let seen = format!(
+                "setWatches since {} at {} fired {:?}, and had to fire {expected:?}",
+                zxid_name(set.relative),
+                zxid_name(zxid),
+                self.caught_up
+            );
+            let rule = "W5 set again: watches set again fire for what changed meanwhile, and wait otherwise";
+            return Err(self.violation(rule, seen, zxid));
+        }
+        self.caught_up.clear();
+        for (path, added) in waiting {
+            let waits = self.wait(path, zxid)?;
+            waits.data |= added.data;
+            waits.child |= added.child;
+            waits.persistent |= added.persistent;
+            waits.recursive |= added.recursive;
+        }
+        Ok(())
+    }
+
+    /// Watches are known or not, and removed where that was asked.
+    fn asked(
+        &mut self,
+        path: &str,
+        kind: i32,
+        is_removal: bool,
+        (error, zxid): (i32, u64),
+    ) -> Result<(), Violation> {
+        let mut waits = self.watches.get(path).copied().unwrap_or_default();
+        let before = waits;
+        match kind {
+            1 => waits.child = false,
+            2 => waits.data = false,
+            4 => waits.persistent = false,
+            5 => waits.recursive = false,
+            _ => waits = Waits::default(),
+        }
+        let expected = if waits == before { NO_WATCHER } else { 0 };
+        if error != expected {
+            let seen = format!(
+                "watches of kind {kind} on {path}, where {before:?} wait, were answered {error}"
+            );
+            let rule = "W3 nothing else: a server knows the watches that wait, and no others";
+            return Err(self.violation(rule, seen, zxid));
+        }
+        if is_removal {
+            self.watches.insert(path.to_owned(), waits);
+        }
+        Ok(())
+    }
+
+    fn wait(&mut self, path: &str, zxid: u64) -> Result<&mut Waits, Violation> {
+        if zxid < self.position {
+            let seen = format!(
+                "a watch on {path} is set at {}, after events through {}",
+                zxid_name(zxid),
+                zxid_name(self.position)
+            );
+            return Err(self.violation(
+                "W10 one step: a read and its watch are one step",
+                seen,
+                zxid,
+            ));
+        }
+        Ok(self.watches.entry(path.to_owned()).or_default())
+    }
+
+    fn nothing_is_owed(&self, before: &str) -> Result<(), Violation> {
+        match self.owed.front() {
+            None => Ok(()),
+            Some(owed) => {
+                let seen = format!("{} had not come by the reply to {before}", words(owed));
+                let rule =
+                    "W1 before its change: an event comes before any reply that shows its change";
+                Err(self.violation(rule, seen, owed.zxid))
+            }
+        }
+    }
+
+    /// Turns the changes through `zxid` into events that the server owes this connection.
+    fn advance(&mut self, zxid: u64) {
+        if zxid <= self.position {
+            return;
+        }
+        let timeline = self.timeline;
+        if !self.watches.is_empty() {
+            for moment in timeline.between(self.position, zxid) {
+                for effect in &moment.effects {
+                    self.trigger(effect, moment.zxid);
+                }
+            }
+        }
+        self.position = zxid;
+    }
+
+    fn trigger(&mut self, effect: &Effect, zxid: u64) {
+        let (path, acl) = (effect.path.as_str(), &effect.acl);
+        let kind = match effect.kind {
+            EffectKind::Changed => CHANGED,
+            EffectKind::Created => CREATED,
+            EffectKind::Deleted => DELETED,
+        };
+        let mut is_told = self.data_trigger(path);
+        if kind == DELETED {
+            is_told |= self.child_trigger(path);
+        }
+        if is_told {
+            self.owe((path, acl), kind, zxid);
+        }
+        if let (Some((parent, _)), Some(acl)) = (split(path), &effect.parent_acl)
+            && self.child_trigger(parent)
+        {
+            self.owe((parent, acl), CHILDREN, zxid);
+        }
+    }
+
+    /// Uses up the data watch on a path, and says whether any watch fires.
+    fn data_trigger(&mut self, path: &str) -> bool {
+        let here = self.watches.get(path).copied().unwrap_or_default();
+        let told = here.data || here.persistent || here.recursive || self.is_watched_above(path);
+        if let Some(waits) = self.watches.get_mut(path) {
+            waits.data = false;
+        }
+        told
+    }
+
+    /// The same for the child watch.
+    fn child_trigger(&mut self, path: &str) -> bool {
+        let waits = self.watches.get_mut(path);
+        waits.is_some_and(|waits| std::mem::take(&mut waits.child) || waits.persistent)
+    }
+
+    fn is_watched_above(&self, path: &str) -> bool {
+        let mut at = path;
+        while let Some((parent, _)) = split(at) {
+            if self
+                .watches
+                .get(parent)
+                .is_some_and(|waits| waits.recursive)
+            {
+                return true;
+            }
+            at = parent;
+        }
+        false
+    }
+
+    /// A client that may not read a node is told nothing, but the watch is gone all the same.
+    fn owe(&mut self, (path, acl): (&str, &Acl), kind: i32, zxid: u64) {
+        if !acl.allows(perms::READ, self.caller) {
+            return;
+        }
+        self.owed.push_back(Owed {
+            kind,
+            path: path.to_owned(),
+            zxid,
+        });
+    }
+
+    fn violation(&self, rule: &'static str, seen: String, zxid: u64) -> Violation {
+        Violation::history(rule, seen)
+            .client(self.tap.client)
+            .server(self.tap.server)
+            .at(zxid)
+    }
+}
+
+fn words(owed: &Owed) -> String {
+    let kind = match owed.kind {
+        CREATED => "NodeCreated",
+        DELETED => "NodeDeleted",
+        CHANGED => "NodeDataChanged",
+        CHILDREN => "NodeChildrenChanged",
+        _ => "an unknown event",
+    };
+    format!("{kind} on {} of {}", owed.path, zxid_name(owed.zxid))
+}

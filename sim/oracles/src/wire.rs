@@ -1,0 +1,358 @@
+//! What travels between a client and a server, read off the wire by the oracles' own reader.
+
+mod requests;
+
+pub use self::requests::{Request, SetWatches, parts, request};
+use crate::bytes::{Bytes, Malformed};
+use crate::login::Logins;
+use sim_core::internal::{ConnNumber, Micros};
+use smol_str::SmolStr;
+use std::collections::VecDeque;
+use std::rc::Rc;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// A frame in either direction, and its place in the order of events.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Frame {
+    pub order: u64,
+    pub time: Micros,
+    pub what: FrameKind,
+}
+
+/// What a frame is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FrameKind {
+    /// The client's first.
+    Connect {
+        last_seen: u64,
+        timeout_ms: i32,
+        session: i64,
+        /// A hash of it.
+        password: u64,
+    },
+    /// The server's first; session 0 is a refusal.
+    Connected {
+        session: i64,
+        timeout_ms: i32,
+        /// A hash of it.
+        password: u64,
+        /// The server has no quorum and says so.
+        read_only: bool,
+    },
+    Request {
+        xid: i32,
+        request: Request,
+    },
+    Reply {
+        xid: i32,
+        zxid: i64,
+        error: i32,
+        body: Rc<[u8]>,
+    },
+    Event {
+        kind: i32,
+        path: SmolStr,
+        zxid: i64,
+    },
+}
+
+impl FrameKind {
+    /// A request, with its number.
+    pub fn request(&self) -> Option<(i32, &Request)> {
+        if let FrameKind::Request { xid, request } = self {
+            Some((*xid, request))
+        } else {
+            None
+        }
+    }
+}
+
+/// The frames of one connection.
+#[derive(Clone, Debug, Default)]
+pub struct Tap {
+    /// The connection's number on the network; `None` for clients without manners.
+    pub conn: Option<ConnNumber>,
+    /// Which client.
+    pub client: usize,
+    /// Which server.
+    pub server: usize,
+    /// Whether the client uses one connection at a time, as it should.
+    pub is_well_behaved: bool,
+    /// Frames in the order in which the client sent and received them.
+    pub frames: Vec<Frame>,
+    /// The session, once granted.
+    pub session: Option<i64>,
+    /// Whether the server had no quorum, and said so.
+    pub read_only: bool,
+    /// Stamps of received answers that the client's user has not seen yet.
+    pub unclaimed: VecDeque<i64>,
+    pub logins: Logins,
+    /// The frames of the requests without a reply.
+    under_way: VecDeque<usize>,
+    up: Stream,
+    down: Stream,
+}
+
+/// A request and its reply.
+#[derive(Clone, Copy, Debug)]
+pub struct Exchange<'t> {
+    /// The index of the request among the frames.
+    pub frame: usize,
+    pub xid: i32,
+    pub request: &'t Request,
+    pub error: i32,
+    pub body: &'t [u8],
+}
+
+#[derive(Clone, Debug, Default)]
+struct Stream {
+    bytes: Vec<u8>,
+    frames: u64,
+}
+
+impl Tap {
+    pub fn new(client: usize, server: usize) -> Self {
+        Tap {
+            client,
+            server,
+            is_well_behaved: true,
+            ..Tap::default()
+        }
+    }
+
+    pub fn without_manners(client: usize, server: usize) -> Self {
+        Tap {
+            client,
+            server,
+            ..Tap::default()
+        }
+    }
+
+    /// Whether every request has its reply.
+    pub fn is_idle(&self) -> bool {
+        self.under_way.is_empty()
+    }
+
+    /// The requests, each with its index among the frames and its xid.
+    pub fn requests(&self) -> impl Iterator<Item = (usize, (i32, &Request))> {
+        let frames = self.frames.iter().enumerate();
+        frames.filter_map(|(index, frame)| Some((index, frame.what.request()?)))
+    }
+
+    /// The requests that were answered, with their replies.
+    pub fn exchanges(&self) -> impl Iterator<Item = Exchange<'_>> {
+        let mut requests = self.requests();
+        self.frames.iter().filter_map(move |frame| {
+            let FrameKind::Reply { error, body, .. } = &frame.what else {
+                return None;
+            };
+            let (frame, (xid, request)) = requests.next()?;
+            Some(Exchange {
+                frame,
+                xid,
+                request,
+                error: *error,
+                body,
+            })
+        })
+    }
+
+    /// Bytes that the client sent.
+    pub fn up(&mut self, (order, time): (u64, Micros), bytes: &[u8]) -> Result<(), Malformed> {
+        let mut stream = std::mem::take(&mut self.up);
+        let read = stream.each_frame(bytes, |index, frame| {
+            let what = if index == 0 {
+                connect(frame)?
+            } else {
+                request_frame(frame)?
+            };
+            if let FrameKind::Request { request, .. } = &what {
+                self.under_way.push_back(self.frames.len());
+                self.logins.sent(self.frames.len(), request);
+            }
+            self.frames.push(Frame { order, time, what });
+            Ok(())
+        });
+        self.up = stream;
+        read
+    }
+
+    /// Bytes that the client received.
+    pub fn down(&mut self, (order, time): (u64, Micros), bytes: &[u8]) -> Result<(), Malformed> {
+        let mut stream = std::mem::take(&mut self.down);
+        let read = stream.each_frame(bytes, |index, frame| {
+            let what = if index == 0 {
+                connected(frame)?
+            } else {
+                reply_frame(frame)?
+            };
+            match &what {
+                FrameKind::Connected {
+                    session, read_only, ..
+                } => {
+                    self.read_only = *read_only;
+                    self.session = (*session != 0).then_some(*session);
+                }
+                FrameKind::Reply {
+                    zxid, error, body, ..
+                } => {
+                    // A trace's tap does not keep its frames.
+                    let sent = self
+                        .under_way
+                        .pop_front()
+                        .and_then(|at| self.frames.get(at));
+                    if let Some((_, request)) = sent.and_then(|frame| frame.what.request()) {
+                        if request.is_of_user() {
+                            self.unclaimed.push_back(*zxid);
+                        }
+                        if *error == 0 {
+                            self.logins.answered(self.frames.len(), request, body);
+                        }
+                    }
+                }
+                FrameKind::Connect { .. } | FrameKind::Request { .. } | FrameKind::Event { .. } => {
+                }
+            }
+            self.frames.push(Frame { order, time, what });
+            Ok(())
+        });
+        self.down = stream;
+        read
+    }
+}
+
+impl Stream {
+    /// Hands on the frames that are complete now, with their numbers.
+    fn each_frame(
+        &mut self,
+        fresh: &[u8],
+        mut each: impl FnMut(u64, &[u8]) -> Result<(), Malformed>,
+    ) -> Result<(), Malformed> {
+        let mut held = std::mem::take(&mut self.bytes);
+        let mut rest = if held.is_empty() {
+            fresh
+        } else {
+            held.extend_from_slice(fresh);
+            &held
+        };
+        while let Ok(length) = Bytes(rest).int() {
+            let length = usize::try_from(length).map_err(|_| Malformed)?;
+            let Some(frame) = rest[4..].get(..length) else {
+                break;
+            };
+            each(self.frames, frame)?;
+            self.frames += 1;
+            rest = &rest[4 + length..];
+        }
+        self.bytes = rest.to_vec();
+        Ok(())
+    }
+}
+
+fn connect(frame: &[u8]) -> Result<FrameKind, Malformed> {
+    let mut bytes = Bytes(frame);
+    bytes.int()?;
+    Ok(FrameKind::Connect {
+        last_seen: bytes.long()?.cast_unsigned(),
+        timeout_ms: bytes.int()?,
+        session: bytes.long()?,
+        password: xxh3_64(bytes.buffer()?.unwrap_or_default()),
+    })
+}
+
+fn connected(frame: &[u8]) -> Result<FrameKind, Malformed> {
+    let mut bytes = Bytes(frame);
+    bytes.int()?;
+    let timeout_ms = bytes.int()?;
+    let session = bytes.long()?;
+    Ok(FrameKind::Connected {
+        timeout_ms,
+        session,
+        password: xxh3_64(bytes.buffer()?.unwrap_or_default()),
+        read_only: !bytes.is_empty() && bytes.byte()? != 0,
+    })
+}
+
+fn request_frame(frame: &[u8]) -> Result<FrameKind, Malformed> {
+    let mut bytes = Bytes(frame);
+    let xid = bytes.int()?;
+    let code = bytes.int()?;
+    Ok(FrameKind::Request {
+        xid,
+        request: request(code, &mut bytes)?,
+    })
+}
+
+fn reply_frame(frame: &[u8]) -> Result<FrameKind, Malformed> {
+    let mut bytes = Bytes(frame);
+    let xid = bytes.int()?;
+    let zxid = bytes.long()?;
+    let error = bytes.int()?;
+    if xid == -1 {
+        let kind = bytes.int()?;
+        bytes.int()?;
+        return Ok(FrameKind::Event {
+            kind,
+            path: bytes.text()?,
+            zxid,
+        });
+    }
+    Ok(FrameKind::Reply {
+        xid,
+        zxid,
+        error,
+        body: Rc::from(bytes.0),
+    })
+}
+
+/// A node's metadata on the wire.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WireStat {
+    pub czxid: u64,
+    pub mzxid: u64,
+    pub ctime: i64,
+    pub mtime: i64,
+    pub version: i32,
+    pub cversion: i32,
+    pub aversion: i32,
+    pub owner: i64,
+    pub data_length: i32,
+    pub children: i32,
+    pub pzxid: u64,
+}
+
+impl WireStat {
+    /// All fields as numbers, in the order of the wire.
+    pub fn fields(&self) -> [i64; 11] {
+        [
+            self.czxid.cast_signed(),
+            self.mzxid.cast_signed(),
+            self.ctime,
+            self.mtime,
+            self.version.into(),
+            self.cversion.into(),
+            self.aversion.into(),
+            self.owner,
+            self.data_length.into(),
+            self.children.into(),
+            self.pzxid.cast_signed(),
+        ]
+    }
+}
+
+/// Reads a node's metadata.
+pub fn stat(bytes: &mut Bytes<'_>) -> Result<WireStat, Malformed> {
+    Ok(WireStat {
+        czxid: bytes.long()?.cast_unsigned(),
+        mzxid: bytes.long()?.cast_unsigned(),
+        ctime: bytes.long()?,
+        mtime: bytes.long()?,
+        version: bytes.int()?,
+        cversion: bytes.int()?,
+        aversion: bytes.int()?,
+        owner: bytes.long()?,
+        data_length: bytes.int()?,
+        children: bytes.int()?,
+        pzxid: bytes.long()?.cast_unsigned(),
+    })
+}

@@ -1,0 +1,296 @@
+//! The requests of clients, decoded from their frames.
+
+use crate::acl::Acl;
+use crate::asked::Asked;
+use crate::bytes::{Bytes, Malformed};
+use crate::keeper::KeeperWrite;
+use crate::login::Login;
+use crate::model::CONFIG;
+use smol_str::SmolStr;
+use std::rc::Rc;
+
+/// A client's request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Request {
+    Create {
+        path: SmolStr,
+        data: Option<Rc<[u8]>>,
+        acl: Acl,
+        flags: i32,
+        with_stat: bool,
+        /// Whether an existing node is a success, as ClickHouse Keeper offers.
+        may_exist: bool,
+        /// Of a node that goes by itself.
+        ttl_ms: i64,
+    },
+    Delete {
+        path: SmolStr,
+        version: i32,
+    },
+    SetData {
+        path: SmolStr,
+        data: Option<Rc<[u8]>>,
+        version: i32,
+    },
+    Check {
+        path: SmolStr,
+        version: i32,
+    },
+    SetAcl {
+        path: SmolStr,
+        acl: Acl,
+        version: i32,
+    },
+    Multi(Vec<Request>),
+    Keeper(Box<KeeperWrite>),
+    Exists {
+        path: SmolStr,
+        watch: bool,
+    },
+    GetData {
+        path: SmolStr,
+        watch: bool,
+    },
+    GetChildren {
+        path: SmolStr,
+        watch: bool,
+        with_stat: bool,
+    },
+    Sync,
+    Ping,
+    SetWatches(Box<SetWatches>),
+    AddWatch {
+        path: SmolStr,
+        recursive: bool,
+    },
+    CloseSession,
+    Asked(Box<Asked>),
+    Login(Box<Login>),
+    /// Something the oracles do not judge.
+    Other(i32),
+}
+
+/// Watches set again on a new connection.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SetWatches {
+    pub relative: u64,
+    pub data: Vec<SmolStr>,
+    pub exist: Vec<SmolStr>,
+    pub child: Vec<SmolStr>,
+    pub persistent: Vec<SmolStr>,
+    pub recursive: Vec<SmolStr>,
+}
+
+impl Request {
+    /// Whether it goes through the log.
+    pub fn is_write(&self) -> bool {
+        match self {
+            Request::Create { .. }
+            | Request::Delete { .. }
+            | Request::SetData { .. }
+            | Request::SetAcl { .. }
+            | Request::Check { .. }
+            | Request::Multi(_)
+            | Request::Keeper(_)
+            | Request::CloseSession => true,
+            Request::Exists { .. }
+            | Request::GetData { .. }
+            | Request::GetChildren { .. }
+            | Request::Sync
+            | Request::Ping
+            | Request::SetWatches(_)
+            | Request::AddWatch { .. }
+            | Request::Asked(_)
+            | Request::Login(_)
+            | Request::Other(_) => false,
+        }
+    }
+
+    /// Whether only ClickHouse Keeper has the request's opcode.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "Apache has all others")]
+    pub fn is_of_keeper(&self) -> bool {
+        match self {
+            Request::Create { may_exist, .. } => *may_exist,
+            Request::Keeper(_) => true,
+            Request::Asked(asked) => {
+                matches!(
+                    **asked,
+                    Asked::Guard(_) | Asked::List(_) | Asked::Subtree { .. }
+                )
+            }
+            _ => false,
+        }
+    }
+
+    /// Whether a user asked for it, and not the client's own machinery.
+    pub fn is_of_user(&self) -> bool {
+        match self {
+            Request::Ping | Request::SetWatches(_) | Request::CloseSession | Request::Login(_) => {
+                false
+            }
+            Request::GetData { path, .. } if path == CONFIG => false,
+            Request::Create { .. }
+            | Request::Delete { .. }
+            | Request::SetData { .. }
+            | Request::Check { .. }
+            | Request::Multi(_)
+            | Request::Exists { .. }
+            | Request::GetData { .. }
+            | Request::GetChildren { .. }
+            | Request::Sync
+            | Request::AddWatch { .. }
+            | Request::SetAcl { .. }
+            | Request::Asked(_)
+            | Request::Keeper(_)
+            | Request::Other(_) => true,
+        }
+    }
+
+    /// The kind of the request and its path, for a story.
+    pub fn words(&self) -> String {
+        match self {
+            Request::Create { path, flags, .. } => format!("create {path} flags {flags}"),
+            Request::Delete { path, version } => format!("delete {path} version {version}"),
+            Request::SetData { path, version, .. } => format!("setData {path} version {version}"),
+            Request::Check { path, version } => format!("check {path} version {version}"),
+            Request::Multi(parts) => {
+                let parts: Vec<String> = parts.iter().map(Request::words).collect();
+                format!("multi [{}]", parts.join(", "))
+            }
+            Request::Exists { path, watch } => format!("exists {path}{}", watching(*watch)),
+            Request::GetData { path, watch } => format!("getData {path}{}", watching(*watch)),
+            Request::GetChildren { path, watch, .. } => {
+                format!("getChildren {path}{}", watching(*watch))
+            }
+            Request::Sync => "sync".to_owned(),
+            Request::Ping => "ping".to_owned(),
+            Request::SetWatches(_) => "setWatches".to_owned(),
+            Request::AddWatch { path, .. } => format!("addWatch {path}"),
+            Request::CloseSession => "closeSession".to_owned(),
+            Request::SetAcl { path, acl, .. } => format!("setACL {path} to {acl:?}"),
+            Request::Keeper(write) => write.words(),
+            Request::Login(login) => match &**login {
+                Login::Packet { scheme, .. } => format!("addauth {scheme}"),
+                Login::Sasl(token) => format!("SASL token \"{}\"", token.escape_ascii()),
+            },
+            Request::Asked(asked) => asked.words(),
+            Request::Other(code) => format!("opcode {code}"),
+        }
+    }
+}
+
+fn watching(watch: bool) -> &'static str {
+    if watch { " watching" } else { "" }
+}
+
+pub fn request(code: i32, bytes: &mut Bytes<'_>) -> Result<Request, Malformed> {
+    Ok(match code {
+        1 | 15 | 19 | 21 | 502 => Request::Create {
+            path: bytes.text()?,
+            data: bytes.buffer()?.map(Rc::from),
+            acl: Acl::read(bytes)?,
+            flags: bytes.int()?,
+            with_stat: code != 1 && code != 502,
+            may_exist: code == 502,
+            ttl_ms: if code == 21 { bytes.long()? } else { -1 },
+        },
+        2 => Request::Delete {
+            path: bytes.text()?,
+            version: bytes.int()?,
+        },
+        3 => Request::Exists {
+            path: bytes.text()?,
+            watch: bytes.byte()? != 0,
+        },
+        4 => Request::GetData {
+            path: bytes.text()?,
+            watch: bytes.byte()? != 0,
+        },
+        5 => Request::SetData {
+            path: bytes.text()?,
+            data: bytes.buffer()?.map(Rc::from),
+            version: bytes.int()?,
+        },
+        7 => Request::SetAcl {
+            path: bytes.text()?,
+            acl: Acl::read(bytes)?,
+            version: bytes.int()?,
+        },
+        8 | 12 => Request::GetChildren {
+            path: bytes.text()?,
+            watch: bytes.byte()? != 0,
+            with_stat: code == 12,
+        },
+        9 => Request::Sync,
+        11 => Request::Ping,
+        13 => Request::Check {
+            path: bytes.text()?,
+            version: bytes.int()?,
+        },
+        14 => Request::Multi(parts(bytes, write)?),
+        100 => {
+            bytes.int()?;
+            Request::Login(Box::new(Login::Packet {
+                scheme: bytes.text()?,
+                auth: bytes.buffer()?.unwrap_or_default().to_vec(),
+            }))
+        }
+        102 => {
+            let token = bytes.buffer()?.ok_or(Malformed)?;
+            Request::Login(Box::new(Login::Sasl(token.to_vec())))
+        }
+        503 | 505 => write(code, bytes)?,
+        101 | 105 => {
+            let relative = bytes.long()?.cast_unsigned();
+            let mut list = |wanted: bool| {
+                if wanted {
+                    bytes.texts()
+                } else {
+                    Ok(Vec::new())
+                }
+            };
+            Request::SetWatches(Box::new(SetWatches {
+                relative,
+                data: list(true)?,
+                exist: list(true)?,
+                child: list(true)?,
+                persistent: list(code == 105)?,
+                recursive: list(code == 105)?,
+            }))
+        }
+        106 => Request::AddWatch {
+            path: bytes.text()?,
+            recursive: bytes.int()? == 1,
+        },
+        -11 => Request::CloseSession,
+        _ => match Asked::read(code, bytes)? {
+            Some(asked) => Request::Asked(Box::new(asked)),
+            None => Request::Other(code),
+        },
+    })
+}
+
+/// Reads a part of a multi.
+fn write(code: i32, bytes: &mut Bytes<'_>) -> Result<Request, Malformed> {
+    match code {
+        501 | 503..=505 => Ok(Request::Keeper(Box::new(KeeperWrite::read(code, bytes)?))),
+        _ => request(code, bytes),
+    }
+}
+
+/// Reads the parts of a multi or of a multi-read.
+pub fn parts(
+    bytes: &mut Bytes<'_>,
+    part: fn(i32, &mut Bytes<'_>) -> Result<Request, Malformed>,
+) -> Result<Vec<Request>, Malformed> {
+    let mut parts = Vec::new();
+    loop {
+        let code = bytes.int()?;
+        let done = bytes.byte()? != 0;
+        bytes.int()?;
+        if done {
+            return Ok(parts);
+        }
+        parts.push(part(code, bytes)?);
+    }
+}

@@ -1,0 +1,14 @@
+//! A simulated run as plain data: settings, profiles, operations, faults and scenario files.
+
+#![forbid(unsafe_code)]
+#![allow(missing_docs, reason = "only the simulator uses this crate")]
+
+pub mod draws;
+pub mod fault;
+pub mod members;
+pub mod names;
+pub mod options;
+pub mod policy;
+pub mod scenario;
+pub mod script;
+pub mod settings;

@@ -1,0 +1,94 @@
+//! The member lists of a run.
+
+use crate::fault::Seat;
+use crate::settings::Settings;
+use std::net::{IpAddr, Ipv4Addr};
+use zk_types::PeerRole;
+use zk_types::{Membership, ServerId};
+
+/// The address of a machine.
+pub fn address(node: usize) -> IpAddr {
+    let low = u8::try_from(node + 1).expect("few machines");
+    IpAddr::V4(Ipv4Addr::new(10, 0, 0, low))
+}
+
+pub fn id(server: usize) -> ServerId {
+    ServerId(u64::try_from(server + 1).expect("few servers"))
+}
+
+/// The text behind `server.N=`.
+fn line(server: usize, role: PeerRole) -> String {
+    format!("{}:2888:3888:{role};0.0.0.0:2181", address(server))
+}
+
+/// The members of the configuration files.
+pub fn listed(settings: &Settings) -> Membership {
+    let seat = |server: usize| match settings.weights.get(server) {
+        _ if server >= settings.voters() => Seat::Observes,
+        Some(weight) => Seat::Votes(*weight),
+        None => Seat::Votes(1),
+    };
+    let seats: Vec<Seat> = (0..settings.servers).map(seat).collect();
+    Membership::parse(&grouped_lines(&seats, settings.groups)).expect("the lines are well formed")
+}
+
+/// The members that sit so.
+pub fn members_of(seats: &[Seat]) -> Membership {
+    Membership::parse(&lines_of(seats)).expect("the lines are well formed")
+}
+
+/// What the first configuration files list; nothing for a server that stands alone.
+pub fn members(settings: &Settings) -> Membership {
+    if settings.servers == 1 {
+        Membership::default()
+    } else {
+        listed(settings)
+    }
+}
+
+/// These members, with all other servers as observers.
+pub fn with_others(members: &Membership, servers: usize) -> Membership {
+    let others = (0..servers).filter(|server| members.get(id(*server)).is_none());
+    let line = |server| {
+        format!(
+            "server.{}={}\n",
+            id(server),
+            line(server, PeerRole::Observer)
+        )
+    };
+    let others: String = others.map(line).collect();
+    Membership::parse(&format!("{others}{members}")).expect("the lines are well formed")
+}
+
+/// The lines of a list of members; servers with other weights than 1 are one group.
+pub fn lines_of(seats: &[Seat]) -> String {
+    grouped_lines(seats, 1)
+}
+
+/// The same, with the voters dealt out to `groups` groups.
+fn grouped_lines(seats: &[Seat], groups: usize) -> String {
+    let mut text = String::new();
+    let mut voters = Vec::new();
+    for (server, seat) in seats.iter().enumerate() {
+        let role = match seat {
+            Seat::Out => continue,
+            Seat::Observes => PeerRole::Observer,
+            Seat::Votes(weight) => {
+                voters.push((id(server), *weight));
+                PeerRole::Participant
+            }
+        };
+        text.push_str(&format!("server.{}={}\n", id(server), line(server, role)));
+    }
+    if groups > 1 || voters.iter().any(|(_, weight)| *weight != 1) {
+        for group in 0..groups.min(voters.len()) {
+            let members = voters.iter().skip(group).step_by(groups);
+            let ids: Vec<String> = members.map(|(id, _)| id.to_string()).collect();
+            text.push_str(&format!("group.{}={}\n", group + 1, ids.join(":")));
+        }
+        for (id, weight) in voters {
+            text.push_str(&format!("weight.{id}={weight}\n"));
+        }
+    }
+    text
+}

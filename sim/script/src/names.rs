@@ -1,0 +1,102 @@
+//! Names of machines and connections that stay the same when others are left out of a run.
+
+use core::fmt;
+use serde::{Deserialize, Serialize};
+use sim_core::internal::Port;
+
+/// A machine by a name that stays when another one is left out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Machine {
+    /// A server, from 0.
+    Server(usize),
+    /// A client, from 0.
+    Client(usize),
+    /// The one who sends nonsense.
+    Hostile,
+    /// The one without manners.
+    Rude,
+    /// A server of the Apache ensemble in a migration, from 0.
+    Apache(usize),
+    /// Where the operator runs commands.
+    Operator,
+}
+
+impl Machine {
+    /// The index of the server, for a server.
+    pub fn server(self) -> Option<usize> {
+        match self {
+            Machine::Server(server) => Some(server),
+            Machine::Client(_)
+            | Machine::Hostile
+            | Machine::Rude
+            | Machine::Apache(_)
+            | Machine::Operator => None,
+        }
+    }
+
+    /// Its name in twelve bits.
+    pub fn code(self) -> u64 {
+        let number = |index: usize| u64::try_from(index).expect("few machines");
+        match self {
+            Machine::Server(index) => number(index),
+            Machine::Client(index) => 0x100 + number(index),
+            Machine::Hostile => 0xe00,
+            Machine::Rude => 0xe01,
+            Machine::Operator => 0xe02,
+            Machine::Apache(index) => 0x200 + number(index),
+        }
+    }
+}
+
+impl fmt::Display for Machine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Machine::Server(index) => write!(f, "s{}", index + 1),
+            Machine::Client(index) => write!(f, "c{}", index + 1),
+            Machine::Hostile => f.write_str("hostile"),
+            Machine::Rude => f.write_str("rude"),
+            Machine::Operator => f.write_str("operator"),
+            Machine::Apache(index) => write!(f, "apache{}", index + 1),
+        }
+    }
+}
+
+/// A connection by a name that stays when others are left out: the `nth` that `from` dialled to
+/// that port of `to`, from 0.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct ConnName {
+    /// Who dialled.
+    pub from: Machine,
+    /// Who was dialled.
+    pub to: Machine,
+    /// Where.
+    pub port: Port,
+    /// The number of earlier connections with the same ends.
+    pub nth: u32,
+}
+
+impl fmt::Display for ConnName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let port = match self.port {
+            Port::Election => "election",
+            Port::Quorum => "quorum",
+            Port::Client => "client",
+        };
+        write!(f, "{}->{}:{port}#{}", self.from, self.to, self.nth)
+    }
+}
+
+/// A server as stories name it: by its id.
+pub fn server_name(server: usize) -> String {
+    format!("s{}", server + 1)
+}
+
+/// A client as stories name it.
+pub fn client_name(client: usize) -> String {
+    format!("c{}", client + 1)
+}
+
+/// A zxid as stories name it: epoch, dot, counter.
+pub fn zxid_name(zxid: u64) -> String {
+    format!("{}.{}", zxid >> 32, zxid & 0xffff_ffff)
+}

@@ -1,0 +1,554 @@
+//! The settings of a seed's world: sizes, limits, and kinds of faults.
+
+mod apart;
+mod calm;
+pub mod deployment;
+mod disk_faults;
+mod fault;
+mod integrity;
+mod memory;
+pub mod migration;
+mod mishaps;
+pub mod operator;
+pub mod recipes;
+pub mod security;
+mod words;
+
+use self::apart::{
+    Apart, groups, holding, late_and_marked, locality, masters, member_lists, minority, net_knobs,
+    observers, peer_proofs, roaming, root_age, volume, weights,
+};
+use self::deployment::Deployment;
+pub use self::disk_faults::DiskFault;
+pub use self::fault::FaultKind;
+use self::migration::Setup;
+use self::recipes::Recipes;
+use self::security::PeerAuth;
+pub use self::security::Throttles;
+use crate::draws::Stream;
+use crate::fault::mishap::MishapKind;
+use crate::options::Profile;
+use crate::policy::Policy;
+use serde::{Deserialize, Serialize};
+use sim_core::internal::{Micros, NetKnobs, Rng, Volume};
+
+/// What clients do with the members in `/zookeeper/config`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum MemberLists {
+    /// They do not read the node.
+    #[default]
+    Ignored,
+    /// Clients watch the node, and prefer the members to other servers.
+    Followed,
+}
+
+/// What servers without a quorum do.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
+)]
+#[serde(rename_all = "kebab-case")]
+pub enum Minority {
+    /// They serve nobody.
+    #[default]
+    Silent,
+    /// The servers serve clients that only read, and clients accept such servers.
+    Readable,
+}
+
+/// Which servers have a feature that older versions lack, such as holding connections through a change of leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Rollout {
+    /// None do.
+    #[default]
+    Nowhere,
+    /// All but every third server, which behaves like an older version.
+    Mixed,
+    /// All do.
+    Everywhere,
+}
+
+impl Rollout {
+    pub fn is_on_at(self, server: usize) -> bool {
+        match self {
+            Rollout::Nowhere => false,
+            Rollout::Mixed => server % 3 != 2,
+            Rollout::Everywhere => true,
+        }
+    }
+}
+
+/// The draws of a seed before its world begins.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Settings {
+    pub servers: usize,
+    /// The number of observers; the last servers are the observers.
+    pub observers: usize,
+    /// Whether followers may feed observers.
+    pub masters: bool,
+    #[serde(default)]
+    pub peer_proofs: PeerAuth,
+    /// The weights of the voters' votes; empty where a majority decides.
+    pub weights: Vec<u32>,
+    /// The number of groups of voters in the first config files.
+    pub groups: usize,
+    /// Whether members may change while the servers run.
+    pub reconfigures: bool,
+    pub deployment: Deployment,
+    /// How many servers, the first ones, have disks that are marked as new.
+    pub marked: usize,
+    /// How many servers, the last ones, start when the others may have an ensemble.
+    pub late: usize,
+    pub clients: usize,
+    /// After how many of a million requests a program gives its client other servers.
+    pub roaming: u32,
+    pub member_lists: MemberLists,
+    pub tick: Micros,
+    pub init_limit: u32,
+    pub sync_limit: u32,
+    /// `None` without heartbeats.
+    pub failover_timeout: Option<Micros>,
+    /// Whether servers apply committed records before their own disks have them.
+    pub applies_ahead: bool,
+    pub segment_bytes: u64,
+    pub snapshot_txns: u32,
+    pub snapshot_nodes_per_txn: u32,
+    pub snapshot_log_bytes: u64,
+    pub snapshots_kept: u32,
+    pub window_bytes_max: usize,
+    pub backlog_bytes_max: usize,
+    pub chunk_bytes: u32,
+    pub counter_max: u32,
+    pub outstanding_max: u32,
+    pub frame_bytes_max: usize,
+    /// The memory limit of each server; empty without limits.
+    pub memory_limits: Vec<u64>,
+    pub session_timeout: (Micros, Micros),
+    pub locality: Locality,
+    pub minority: Minority,
+    pub holding: Rollout,
+    /// One bit for each server that shares its status. The others act like an earlier release.
+    pub sharing: u16,
+    /// Whether somebody runs `top` and evicts sessions.
+    pub is_watched: bool,
+    pub linearizable_reads: bool,
+    /// Which servers compare digests.
+    pub digests: Rollout,
+    /// `None` without scrubbing.
+    pub scrub_interval: Option<Micros>,
+    pub net: NetKnobs,
+    pub disk: DiskKnobs,
+    /// Most by which a monotonic clock is off, in parts per million.
+    pub drift_ppm: u64,
+    /// Most inputs that a server takes before it ends a batch.
+    pub batch_max: u64,
+    /// Microseconds of computing per input.
+    pub input_cost: (Micros, Micros),
+    /// How long faults go on.
+    pub safety: Micros,
+    /// The kinds of faults, with their weights.
+    pub faults: Vec<(FaultKind, u32)>,
+    /// Mean time between two of them, or between two showers of them.
+    pub fault_interval: Micros,
+    /// How many strike at least, where any do.
+    pub faults_least: u64,
+    /// How many operations clients have answered at least.
+    pub ops_least: u64,
+    /// Mean time between two operations of a client.
+    pub think: Micros,
+    /// Operations a client has under way at most.
+    pub depth: usize,
+    /// Operations that each client sends just before a fault.
+    pub burst: usize,
+    pub work: WorkWeights,
+    /// Whether servers answer only clients with a proven identity.
+    pub demands_proof: bool,
+    /// The security settings; see [`Settings::policy`].
+    pub policy: Policy,
+    /// Whether clients authenticate even if that is not required.
+    pub has_logins: bool,
+    /// Whether some clients have a chroot.
+    pub has_chroots: bool,
+    /// The mean time between two launches of probes; `None` without probes.
+    pub probes: Option<Micros>,
+    pub throttles: Throttles,
+    /// Requests under way above which further ones wait, 0 for no limit.
+    pub requests_max: usize,
+    /// Sessions that may be opened at once, and again with each tick; 0 for no limit.
+    pub connects_max: u64,
+    /// Of a hundred faults, how many come right behind another one.
+    pub together: u32,
+    /// The mean time between two suggestions of the adversary that tells servers whom to follow; `None` without an
+    /// adversary.
+    pub adversary: Option<Micros>,
+    /// Whether a test or a scenario chooses the faults.
+    pub by_hand: bool,
+    /// Whether faults have no budget.
+    #[serde(default)]
+    pub beyond: bool,
+    /// The Apache ensemble that the servers migrate from.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub migration: Option<Setup>,
+}
+
+/// How fast a disk is, in microseconds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DiskKnobs {
+    pub sync: (Micros, Micros),
+    pub other: (Micros, Micros),
+    /// Whether power loss may leave part of a sector.
+    pub torn: bool,
+    #[serde(default)]
+    pub volume: Volume,
+}
+
+/// How often clients do what.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WorkWeights {
+    pub create: u32,
+    pub delete: u32,
+    pub set: u32,
+    pub sequential: u32,
+    pub ephemeral: u32,
+    pub multi: u32,
+    pub read: u32,
+    pub watch: u32,
+    pub sync: u32,
+    /// Give the session up and open another.
+    pub close: u32,
+    /// The number of hot paths, which all clients write to.
+    pub paths: usize,
+    /// Of twenty values, how many are long.
+    pub long: u64,
+    pub recipes: Recipes,
+    /// Where the counters of the root begin. If not at zero, they overflow soon, and clients write the root.
+    #[serde(default)]
+    pub root_age: i32,
+}
+
+impl Settings {
+    pub fn shares_status(&self, server: usize) -> bool {
+        self.sharing >> server & 1 == 1
+    }
+
+    /// Draws the world of a seed.
+    pub fn draw(seed: u64, profile: Profile) -> Self {
+        if profile == Profile::Migration {
+            return migration::settings(seed);
+        }
+        let rng = &mut Rng::new(seed, Stream::Swarm, 0);
+        let lite = matches!(
+            profile,
+            Profile::Lite | Profile::Operator | Profile::Recipes
+        );
+        let servers = match (lite, rng.below(100)) {
+            _ if profile == Profile::Operator => crate::settings::operator::servers(seed),
+            (true, 0..12) => 1,
+            (true, 12..24) => 2,
+            (true, _) | (false, 0..45) => 3,
+            (false, 45..55) => 4,
+            (false, 55..80) => 5,
+            (false, 80..88) => 6,
+            (false, _) => 7,
+        };
+        let tick_ms = rng.log_uniform(50, if lite { 2_000 } else { 10_000 });
+        let tick = mishaps::longest_tick(seed).unwrap_or(tick_ms * 1_000);
+        let small = rng.percent(60);
+        let timeout_min = tick * rng.range(2, 4);
+        let timeout_max = timeout_min.max(tick * rng.range(8, 20));
+        let safety = tick * rng.range(30, 100);
+        let safety = if lite {
+            safety.clamp(25_000_000, 120_000_000) / 3
+        } else {
+            safety.clamp(240_000_000, 300_000_000)
+        };
+        let clients = if lite { 2 } else { rng.range(2, 6) };
+        // Of all clients together.
+        let ops = if lite {
+            rng.range(100, 500)
+        } else {
+            rng.range(1_250, 2_000)
+        };
+        let think = safety * clients / ops;
+        let faults_wanted = rng.log_uniform(if lite { 6 } else { 30 }, if lite { 40 } else { 90 });
+        let fault_interval = (safety / faults_wanted).max(200_000);
+        // An ensemble needs a few ticks to become one; faults come in showers where they would
+        // otherwise never leave it so much.
+        let shower = (tick * 4).min(safety / 8).div_ceil(fault_interval).min(10);
+        let mut settings = Settings {
+            servers,
+            observers: observers(seed, servers),
+            masters: false,
+            peer_proofs: peer_proofs(seed),
+            weights: Vec::new(),
+            groups: 1,
+            reconfigures: false,
+            deployment: Deployment::default(),
+            marked: 0,
+            late: 0,
+            clients: usize::try_from(clients).expect("few"),
+            roaming: roaming(seed, servers),
+            member_lists: MemberLists::Ignored,
+            tick,
+            init_limit: u32::try_from(rng.range(5, 10)).expect("small"),
+            sync_limit: u32::try_from(rng.range(2, 6)).expect("small"),
+            failover_timeout: None,
+            applies_ahead: mishaps::applies_ahead(seed),
+            segment_bytes: if small {
+                4_096
+            } else {
+                rng.log_uniform(4_096, 262_144)
+            },
+            snapshot_txns: u32::try_from(rng.log_uniform(if small { 4 } else { 40 }, 2_000))
+                .expect("small"),
+            snapshot_nodes_per_txn: mishaps::snapshot_nodes_per_txn(seed),
+            snapshot_log_bytes: if rng.percent(30) {
+                rng.log_uniform(2_048, 65_536)
+            } else {
+                0
+            },
+            snapshots_kept: u32::try_from(rng.range(1, 3)).expect("small"),
+            window_bytes_max: usize::try_from(rng.log_uniform(256, 1 << 20)).expect("small"),
+            backlog_bytes_max: mishaps::backlog(seed),
+            chunk_bytes: u32::try_from(rng.log_uniform(64, 65_536)).expect("small"),
+            counter_max: if rng.percent(25) {
+                u32::try_from(rng.log_uniform(10, 400)).expect("small")
+            } else {
+                u32::MAX - 65_536
+            },
+            outstanding_max: u32::try_from(rng.log_uniform(2, 1_000)).expect("small"),
+            frame_bytes_max: 1_048_575,
+            memory_limits: Vec::new(),
+            session_timeout: (timeout_min, timeout_max),
+            locality: locality(seed, servers),
+            minority: minority(seed, servers),
+            holding: holding(seed),
+            sharing: apart::sharing(seed),
+            is_watched: apart::is_watched(seed, profile),
+            linearizable_reads: apart::linearizable_reads(seed, servers),
+            digests: integrity::digests(seed),
+            scrub_interval: None,
+            net: net_knobs(rng, seed, profile, tick),
+            disk: DiskKnobs {
+                sync: spread(rng, 100, 8_000),
+                other: spread(rng, 5, 200),
+                torn: rng.percent(40),
+                volume: volume(seed),
+            },
+            drift_ppm: if rng.percent(50) {
+                rng.log_uniform(10, 20_000)
+            } else {
+                0
+            },
+            batch_max: rng.log_uniform(1, 64),
+            input_cost: spread(rng, 2, 100),
+            safety,
+            faults: fault::draw(rng, profile, servers),
+            fault_interval: fault_interval * shower,
+            faults_least: if lite { 0 } else { 24 },
+            ops_least: if lite { 0 } else { 1_000 },
+            think: think.max(4_000),
+            depth: usize::try_from(rng.range(1, 6)).expect("small"),
+            burst: 0,
+            work: work(rng, seed),
+            demands_proof: rng.percent(10),
+            policy: Policy::default(),
+            has_logins: false,
+            has_chroots: false,
+            probes: None,
+            throttles: Throttles::default(),
+            requests_max: if rng.percent(20) {
+                usize::try_from(rng.log_uniform(1, 50)).expect("small")
+            } else {
+                0
+            },
+            connects_max: if rng.percent(15) {
+                rng.log_uniform(1, 16)
+            } else {
+                0
+            },
+            together: u32::try_from(rng.range(0, 40).max(100 - 100 / shower)).expect("small"),
+            adversary: (profile != Profile::Quiet && rng.percent(50))
+                .then(|| rng.log_uniform((tick / 4).max(20_000), tick * 8)),
+            by_hand: false,
+            beyond: profile == Profile::Beyond,
+            migration: None,
+        };
+        settings.add_mishaps(seed);
+        settings.add_heartbeats(seed);
+        settings.go_to_extremes(seed, profile);
+        disk_faults::add(seed, servers, &mut settings.faults);
+        if settings.beyond {
+            disk_faults::add_beyond(seed, &mut settings.faults);
+        }
+        if profile == Profile::Recipes {
+            settings.follow_recipes(rng);
+        }
+        if !settings.beyond {
+            settings.weights = weights(seed, settings.voters());
+            (settings.late, settings.marked) = late_and_marked(seed, servers);
+        }
+        let changes = FaultKind::Mishap(MishapKind::Members);
+        if settings.beyond {
+            settings.faults.retain(|(fault, _)| *fault != changes);
+        }
+        settings.reconfigures = settings.faults.iter().any(|(fault, _)| *fault == changes);
+        if profile == Profile::Operator {
+            settings.hand_to_operator(seed);
+        }
+        settings.masters = masters(seed) && (settings.observers > 0 || settings.reconfigures);
+        settings.member_lists = member_lists(seed, settings.reconfigures);
+        if settings.reconfigures && settings.peer_proofs == PeerAuth::Ticket {
+            // A ticket has the host of a member, and here servers that have left must still follow.
+            settings.peer_proofs = PeerAuth::Password;
+        }
+        let is_general = [Profile::Swarm, Profile::Lite, Profile::Hostile].contains(&profile);
+        if is_general {
+            settings.groups = groups(seed, settings.voters());
+            settings.add_throttles(seed);
+            settings.add_bursts(seed);
+            settings.add_memory_limits(seed);
+            settings.add_deployment(seed);
+        }
+        if is_general || [Profile::Quiet, Profile::Beyond].contains(&profile) {
+            settings.add_security(seed, profile);
+        }
+        settings.add_integrity(seed, is_general);
+        if settings.demands_proof {
+            // They prove nothing, and nothing would come of their bad manners.
+            settings
+                .faults
+                .retain(|(fault, _)| *fault != FaultKind::Rudeness);
+        }
+        settings
+    }
+
+    /// In some runs faults meet many requests in flight, and sessions are long enough to be held through an election.
+    fn add_bursts(&mut self, seed: u64) {
+        let rng = &mut Apart::Bursts.rng(seed);
+        if self.holding != Rollout::Nowhere && !self.faults.is_empty() && rng.percent(35) {
+            self.burst = 4 + rng.index(12);
+            self.session_timeout.0 = self.session_timeout.1;
+        }
+    }
+
+    /// Some clients that ask often and need sessions of the whole ensemble.
+    fn follow_recipes(&mut self, rng: &mut Rng) {
+        let clients = rng.range(2, 5);
+        self.clients = usize::try_from(clients).expect("few");
+        self.think = (self.safety * clients / rng.range(300, 1_500)).max(4_000);
+        self.locality = Locality::Global;
+        self.minority = Minority::Silent;
+        self.work.close = 0;
+        self.work.root_age = 0;
+        // Rude clients take over the sessions of other clients.
+        let is_wanted =
+            |fault: FaultKind| fault != FaultKind::Rudeness && fault != FaultKind::ClientPause;
+        self.faults.retain(|(fault, _)| is_wanted(*fault));
+        // The mistakes of recipes show when a session ends without its client. So sessions are short, and clients stand
+        // still for longer.
+        self.session_timeout.1 = self.session_timeout.0;
+        let weights = self.faults.iter().map(|(_, weight)| *weight);
+        self.faults
+            .push((FaultKind::ClientPause, weights.max().unwrap_or(1) * 2));
+    }
+
+    /// How many servers there are.
+    pub fn servers(&self) -> usize {
+        self.servers
+    }
+
+    /// How many servers vote; the observers come behind them.
+    pub fn voters(&self) -> usize {
+        self.servers - self.observers.min(self.servers - 1)
+    }
+
+    /// Whether nothing is broken on purpose, and no limit makes a client wait.
+    pub fn is_calm(&self) -> bool {
+        let is_unbroken = self.faults.is_empty() && self.adversary.is_none() && !self.by_hand;
+        let is_unthrottled = self.requests_max == 0
+            && self.connects_max == 0
+            && self.throttles == Throttles::default();
+        // A full epoch ends, and the next one may come later than a short session.
+        is_unbroken && is_unthrottled && self.counter_max > 1_000_000
+    }
+}
+
+fn rate(rng: &mut Rng, low: u64, high: u64) -> u32 {
+    u32::try_from(rng.log_uniform(low, high)).expect("rates are below a million")
+}
+
+/// A range around a typical value.
+fn spread(rng: &mut Rng, low: u64, high: u64) -> (Micros, Micros) {
+    let typical = rng.log_uniform(low, high);
+    (typical / 2 + 1, typical * 2)
+}
+
+fn work(rng: &mut Rng, seed: u64) -> WorkWeights {
+    let mut weight = |most: u64| u32::try_from(rng.range(0, most)).expect("small");
+    WorkWeights {
+        create: 1 + weight(20),
+        delete: weight(15),
+        set: 1 + weight(20),
+        sequential: weight(10),
+        ephemeral: weight(12),
+        multi: weight(10),
+        read: 1 + weight(20),
+        watch: weight(20),
+        sync: weight(6),
+        close: weight(2),
+        paths: 2 + usize::try_from(weight(10)).expect("small"),
+        long: 1 + u64::from(weight(12).saturating_sub(6)),
+        recipes: Recipes::draw(&mut Apart::Recipes.rng(seed)),
+        root_age: root_age(seed),
+    }
+}
+
+/// Who knows a session.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
+)]
+#[serde(rename_all = "kebab-case")]
+pub enum Locality {
+    /// Every server.
+    #[default]
+    Global,
+    /// The server that opened the session, until the session ends.
+    Local,
+    /// The server that opened it, until the session wants an ephemeral node.
+    UntilEphemeral,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn some_seeds_know_no_faults_and_all_sizes_occur() {
+        let drawn: Vec<Settings> = (0..400)
+            .map(|seed| Settings::draw(seed, Profile::Swarm))
+            .collect();
+        let calm = drawn
+            .iter()
+            .filter(|settings| settings.faults.is_empty())
+            .count();
+        assert!((20..100).contains(&calm), "{calm}");
+        for servers in 3..=7 {
+            assert!(drawn.iter().any(|settings| settings.servers == servers));
+        }
+        let lite = |seed| Settings::draw(seed, Profile::Lite).servers;
+        for servers in 1..=3 {
+            assert!((0..400).any(|seed| lite(seed) == servers));
+        }
+        assert!(drawn.iter().any(|settings| settings.observers == 2));
+        assert!(drawn.iter().any(|settings| settings.masters));
+        for proofs in [PeerAuth::Password, PeerAuth::Ticket] {
+            assert!(drawn.iter().any(|settings| settings.peer_proofs == proofs));
+        }
+        for locality in [Locality::Local, Locality::UntilEphemeral] {
+            assert!(drawn.iter().any(|settings| settings.locality == locality));
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! The addresses and config files of a run.
+
+use super::{FaultKind, MemberLists, Settings};
+use crate::draws::Stream;
+use crate::fault::mishap::MishapKind;
+use crate::settings::security::PeerAuth;
+use serde::{Deserialize, Serialize};
+use sim_core::internal::Rng;
+
+/// The entities of the two streams of draws.
+const KNOBS: u64 = 0xde9;
+
+/// How the servers of a run are deployed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Deployment {
+    pub layout: Layout,
+    /// Whether servers can rewrite their config files.
+    pub is_writable: bool,
+}
+
+/// The addresses in the config files, and what happens to them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Layout {
+    /// One IP address for each server.
+    #[default]
+    Plain,
+    /// Host names, one of which stops resolving.
+    Names,
+    /// Two addresses for each server, and the first network is down.
+    TwoNetworks,
+    /// A firewall closes the quorum ports to observers.
+    Firewall,
+    /// Each server has `0.0.0.0` in its own line.
+    Wildcards,
+    /// Reconfigurations give the first server other ports.
+    MovingPorts,
+    /// All volumes are copied and started at other addresses.
+    Copy,
+    /// One volume is started at another address, and the other servers' files are corrected later.
+    Move,
+}
+
+impl Settings {
+    /// Draws the deployment. A run with a special layout has no other reconfigurations: an operator who moves addresses
+    /// and members at once can leave a stopped server with no way to find the rest.
+    pub fn add_deployment(&mut self, seed: u64) {
+        use Layout::{Copy, Firewall, Move, MovingPorts, Names, TwoNetworks, Wildcards};
+        let rng = &mut Rng::new(seed, Stream::Swarm, KNOBS);
+        self.deployment.is_writable = rng.percent(60);
+        let is_other =
+            |(fault, _): &(FaultKind, u32)| *fault != FaultKind::Mishap(MishapKind::Members);
+        let is_majority = self.voters() >= 3 && self.weights.is_empty() && self.groups == 1;
+        if !is_majority || !self.faults.iter().any(is_other) || !rng.percent(25) {
+            return;
+        }
+        let layout = rng.pick(&[
+            Names,
+            TwoNetworks,
+            Firewall,
+            Wildcards,
+            MovingPorts,
+            Copy,
+            Copy,
+            Move,
+        ]);
+        self.deployment.layout = if layout == Firewall && self.observers == 0 {
+            Names
+        } else {
+            layout
+        };
+        self.faults.retain(is_other);
+        self.reconfigures = matches!(layout, Wildcards | MovingPorts)
+            || (matches!(layout, Copy | Move) && rng.percent(70));
+        self.masters = self.observers > 0 && (self.masters || layout == Firewall);
+        self.member_lists = MemberLists::Ignored;
+        if self.peer_proofs == PeerAuth::Ticket {
+            // Tickets name the addresses of the first site.
+            self.peer_proofs = PeerAuth::Password;
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! Settings with a separate stream of draws, so that they shift no other draw: further kinds of faults, and limits at
+//! their smallest or largest values.
+
+use super::{FaultKind, Settings};
+use crate::fault::mishap::MishapKind;
+use crate::options::Profile;
+use crate::settings::apart::Apart;
+use sim_core::internal::Micros;
+
+/// The longest tick, in a few worlds: a world has time for only a few such ticks, and sessions last for much of the
+/// world.
+pub(super) fn longest_tick(seed: u64) -> Option<Micros> {
+    let rng = &mut Apart::LongestTick.rng(seed);
+    rng.percent(3).then_some(10_000_000)
+}
+
+/// How many unacknowledged bytes a leader sends to a learner. In some worlds the limit is so low that a learner waits
+/// in the middle of its synchronisation, while clients go on.
+pub(super) fn backlog(seed: u64) -> usize {
+    let rng = &mut Apart::Backlog.rng(seed);
+    if rng.percent(50) {
+        usize::try_from(rng.log_uniform(128, 16_384)).expect("small")
+    } else {
+        16 << 20
+    }
+}
+
+/// In a few runs servers wait for their own disks, as those of earlier releases do.
+pub(super) fn applies_ahead(seed: u64) -> bool {
+    Apart::AppliesAhead.rng(seed).percent(90)
+}
+
+/// For how many nodes a snapshot waits for a transaction: the number is low, so that small trees are affected too.
+pub(super) fn snapshot_nodes_per_txn(seed: u64) -> u32 {
+    let rng = &mut Apart::LargeTrees.rng(seed);
+    [0, 2, 3, 8][rng.index(4)]
+}
+
+impl Settings {
+    /// Adds a random subset of mishaps where there are faults.
+    pub(super) fn add_mishaps(&mut self, seed: u64) {
+        let rng = &mut Apart::Mishaps.rng(seed);
+        let share = u32::try_from(rng.range(0, 60)).expect("small");
+        if self.faults.is_empty() {
+            return;
+        }
+        for kind in MishapKind::ALL {
+            if rng.percent(share) && kind.makes_sense(self.servers, self.demands_proof) {
+                let fault = FaultKind::Mishap(kind);
+                self.faults.push((fault, fault.weight()));
+            }
+        }
+    }
+
+    /// Heartbeats multiply the events of a run, so only some runs have them. Their sync limit is longer, or it would
+    /// notice most silences first.
+    pub(super) fn add_heartbeats(&mut self, seed: u64) {
+        let rng = &mut Apart::Failover.rng(seed);
+        let tick_ms = self.tick / 1_000;
+        let timeout_ms = rng.range(tick_ms * 5 / 4, tick_ms * 2 - 1);
+        if rng.percent(30) {
+            self.failover_timeout = Some(timeout_ms * 1_000);
+            self.sync_limit += 3;
+        }
+    }
+
+    /// Makes some limits extreme.
+    pub(super) fn go_to_extremes(&mut self, seed: u64, profile: Profile) {
+        let rng = &mut Apart::Extremes.rng(seed);
+        if profile == Profile::Quiet || rng.percent(70) {
+            return;
+        }
+        if rng.percent(30) {
+            self.snapshot_txns = 3;
+        }
+        if rng.percent(30) {
+            self.segment_bytes = 4_096;
+        }
+        if rng.percent(30) {
+            self.batch_max = 1;
+        }
+        if rng.percent(30) {
+            self.outstanding_max = 2;
+            self.window_bytes_max = 256;
+        }
+        if rng.percent(30) {
+            self.net.socket_bytes = 256;
+        }
+    }
+}

@@ -1,0 +1,30 @@
+//! How a run of the profile `operator` differs from one of `lite`.
+
+use super::{FaultKind, Settings};
+use crate::draws::Stream;
+use crate::fault::mishap::MishapKind;
+use sim_core::internal::Rng;
+
+/// The number of servers: mostly enough to replace one.
+pub fn servers(seed: u64) -> usize {
+    match Rng::new(seed, Stream::Operator, 1).below(100) {
+        0..4 => 1,
+        4..10 => 2,
+        10..55 => 3,
+        55..88 => 4,
+        _ => 5,
+    }
+}
+
+impl Settings {
+    /// Leaves reconfigurations to the operator. In a few runs they are disabled.
+    pub fn hand_to_operator(&mut self, seed: u64) {
+        let by_nemesis = FaultKind::Mishap(MishapKind::Members);
+        self.faults.retain(|(fault, _)| *fault != by_nemesis);
+        let rng = &mut Rng::new(seed, Stream::Operator, 2);
+        self.reconfigures = rng.percent(95);
+        self.deployment.is_writable = rng.percent(60);
+        // The operator's actions are faults too.
+        self.by_hand = true;
+    }
+}

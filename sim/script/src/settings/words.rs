@@ -1,0 +1,60 @@
+//! A short description of a run's settings.
+
+use super::{Locality, MemberLists, Minority, Settings};
+use crate::settings::migration::Setup;
+use crate::settings::security::PeerAuth;
+
+impl Settings {
+    /// The size of the run, and the features that it has turned on.
+    pub fn words(&self) -> String {
+        let mut parts = vec![count(self.servers - self.observers, "voter")];
+        if self.observers > 0 {
+            parts.push(count(self.observers, "observer"));
+        }
+        parts.push(count(self.clients, "client"));
+        parts.push(format!("{} ms ticks", self.tick / 1_000));
+        parts.push(match self.faults.len() {
+            0 => "no faults".to_owned(),
+            kinds => format!("{} of fault", count(kinds, "kind")),
+        });
+        parts.extend(self.migration.map(Setup::words));
+        let features: Vec<&str> = self.features().collect();
+        match features[..] {
+            [] => parts.join(", "),
+            _ => format!("{}; with {}", parts.join(", "), features.join(", ")),
+        }
+    }
+
+    fn features(&self) -> impl Iterator<Item = &'static str> {
+        let is_throttled = self.requests_max > 0 || self.connects_max > 0;
+        let has_peer_auth = self.peer_proofs != PeerAuth::Nothing;
+        let follows_members = self.member_lists == MemberLists::Followed;
+        let features = [
+            (self.failover_timeout.is_some(), "heartbeats"),
+            (self.scrub_interval.is_some(), "scrubbing"),
+            (self.masters, "observer masters"),
+            (!self.weights.is_empty(), "weights"),
+            (self.groups > 1, "groups"),
+            (self.reconfigures, "reconfiguration"),
+            (self.late > 0, "late servers"),
+            (self.locality != Locality::Global, "local sessions"),
+            (self.minority == Minority::Readable, "read-only mode"),
+            (has_peer_auth, "peer authentication"),
+            (self.demands_proof, "required authentication"),
+            (self.probes.is_some(), "security probes"),
+            (self.linearizable_reads, "linearizable reads"),
+            (self.has_chroots, "chroots"),
+            (is_throttled, "throttles"),
+            (!self.memory_limits.is_empty(), "a memory limit"),
+            (self.disk.volume.bytes.is_some(), "small volumes"),
+            (self.work.root_age != 0, "counters near overflow"),
+            (self.roaming > 0 || follows_members, "changing server lists"),
+        ];
+        let features = features.into_iter();
+        features.filter_map(|(is_on, name)| is_on.then_some(name))
+    }
+}
+
+fn count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}

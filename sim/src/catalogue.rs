@@ -1,0 +1,118 @@
+//! Kinds of faults and rules of the oracles, parsed from the tables of `sim/faults.md` and
+//! `sim/oracles.md`.
+
+const FAULTS: &str = include_str!("../faults.md");
+const RULES: &str = include_str!("../oracles.md");
+
+/// A kind of fault.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CatalogueEntry {
+    /// The fault's number in the catalogue.
+    pub number: u32,
+    /// The heading of its table: network, disks, processes.
+    pub family: &'static str,
+    /// What happens, in words.
+    pub name: &'static str,
+    /// Counters of a report that rise when the fault happens.
+    pub counters: Vec<&'static str>,
+    /// Tests and scenario files in which the fault happens by itself.
+    pub scenarios: Vec<&'static str>,
+    /// The reaction that servers must show.
+    pub reaction: &'static str,
+}
+
+/// The rules of one table.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RuleFamily {
+    /// The heading of the table.
+    pub name: &'static str,
+    /// Numbers of the rules with a checking function.
+    pub rules: Vec<&'static str>,
+}
+
+/// All kinds of faults.
+pub fn catalogue() -> Vec<CatalogueEntry> {
+    rows(FAULTS).filter_map(fault).collect()
+}
+
+/// All checked rules, by table.
+pub fn rules() -> Vec<RuleFamily> {
+    let mut families: Vec<RuleFamily> = Vec::new();
+    for (name, cells) in rows(RULES) {
+        let [rule, _, checked_by, ..] = cells[..] else {
+            continue;
+        };
+        if !checked_by.contains("crate::") {
+            continue;
+        }
+        match families.last_mut().filter(|family| family.name == name) {
+            Some(family) => family.rules.push(rule),
+            None => families.push(RuleFamily {
+                name,
+                rules: vec![rule],
+            }),
+        }
+    }
+    families
+}
+
+/// The rows of the tables, with the tables' headings.
+fn rows(page: &'static str) -> impl Iterator<Item = (&'static str, Vec<&'static str>)> {
+    let mut heading = "";
+    page.lines().filter_map(move |line| {
+        heading = line.strip_prefix("## ").unwrap_or(heading);
+        let cells = line.strip_prefix('|')?.strip_suffix('|')?;
+        Some((heading, cells.split('|').map(str::trim).collect()))
+    })
+}
+
+fn fault((family, cells): (&'static str, Vec<&'static str>)) -> Option<CatalogueEntry> {
+    let [number, name, counters, scenarios, reaction] = cells[..] else {
+        return None;
+    };
+    Some(CatalogueEntry {
+        number: number.parse().ok()?,
+        family,
+        name,
+        counters: quoted(counters),
+        scenarios: quoted(scenarios),
+        reaction,
+    })
+}
+
+fn quoted(cell: &'static str) -> Vec<&'static str> {
+    cell.split('`').skip(1).step_by(2).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sim_script::fault::mishap::MishapKind;
+    use sim_script::settings::{DiskFault, FaultKind};
+
+    #[test]
+    fn whatever_a_seed_may_draw_is_in_the_catalogue() {
+        let counters: Vec<&str> = catalogue()
+            .into_iter()
+            .flat_map(|kind| kind.counters)
+            .collect();
+        let mishaps = MishapKind::ALL.into_iter().map(FaultKind::Mishap);
+        let of_disks = DiskFault::ALL.into_iter().map(FaultKind::Disk);
+        for fault in FaultKind::ALL.into_iter().chain(mishaps).chain(of_disks) {
+            let name = fault.name();
+            assert!(counters.contains(&name), "sim/faults.md misses {name:?}");
+        }
+    }
+
+    #[test]
+    fn rules_are_listed_by_their_headings() {
+        let families = rules();
+        let safety = families.iter().find(|family| family.name == "Safety");
+        assert!(safety.expect("there is one").rules.contains(&"S22"));
+        assert!(
+            families
+                .iter()
+                .all(|family| !family.rules.contains(&"rule"))
+        );
+    }
+}

@@ -1,0 +1,133 @@
+//! Judging what real servers did, by the oracles of simulated worlds.
+
+use super::{Conversation, Evidence, Speaker};
+use crate::real::logs::committed;
+use sim_core::internal::Micros;
+use sim_oracles::collections::{SortedMap, SortedSet};
+use sim_oracles::history::Writes;
+use sim_oracles::history::search::both_agree;
+use sim_oracles::ledger::Ledger;
+use sim_oracles::sessions::Term;
+use sim_oracles::violation::Violation;
+use sim_oracles::watches::AtEnd;
+use sim_oracles::wire::{FrameKind, Tap};
+use sim_oracles::{history, sessions, watches};
+use sim_script::names::{client_name, server_name};
+use sim_script::scenario::Verdict;
+use sim_script::settings::Locality;
+
+/// A clock that shows a second in a second.
+const RIGHT_RATE: u64 = 1_000_000;
+
+/// What the oracles say.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Finding {
+    /// The outcome.
+    pub verdict: Verdict,
+    /// The rule that was broken, as a sentence, and what was seen; `None` when nothing was.
+    pub violation: Option<(String, String)>,
+    /// Requests that were answered.
+    pub answers: u64,
+    /// Watch events that came.
+    pub events: u64,
+    /// Transactions that were committed.
+    pub txns: u64,
+}
+
+/// Compares the answers that clients saw with the servers' logs.
+pub fn judge(evidence: &Evidence) -> Finding {
+    let mut finding = Finding {
+        verdict: Verdict::Pass,
+        violation: None,
+        answers: 0,
+        events: 0,
+        txns: 0,
+    };
+    if let Err(violation) = hold(evidence, &mut finding) {
+        finding.verdict = violation.verdict;
+        finding.violation = Some((violation.rule.to_owned(), violation.seen));
+    }
+    finding
+}
+
+fn hold(evidence: &Evidence, finding: &mut Finding) -> Result<(), Violation> {
+    let taps: Vec<Tap> = evidence
+        .conversations
+        .iter()
+        .map(tap)
+        .collect::<Result<_, _>>()?;
+    for frame in taps.iter().flat_map(|tap| &tap.frames) {
+        finding.answers += u64::from(matches!(frame.what, FrameKind::Reply { .. }));
+        finding.events += u64::from(matches!(frame.what, FrameKind::Event { .. }));
+    }
+    let ledger = Ledger::of(committed(evidence.target, &evidence.logs)?);
+    finding.txns = ledger.entries().len() as u64;
+    let writes = Writes::collect(&taps);
+    let timeline = history::judge(&ledger, &taps, &writes, Locality::Global)?;
+    both_agree(&timeline, &taps)?;
+    let terms = terms(evidence);
+    let any_timeout = (0, i32::MAX);
+    sessions::judge_expiry(
+        &timeline,
+        &taps,
+        (&writes, &SortedSet::new()),
+        (&terms, any_timeout),
+        |zxid| {
+            let index = timeline.find(zxid)?;
+            let entry = timeline.moments[index].entry.as_ref()?;
+            // The log has the time in whole milliseconds.
+            let since = entry.time + 1 - evidence.began_ms;
+            Some(Micros::try_from(since).unwrap_or(0) * 1_000)
+        },
+    )?;
+    let never = vec![0; evidence.logs.len()];
+    let end = (evidence.ended, evidence.tick);
+    sessions::judge_silence(&timeline, &taps, (&terms, &never), end)?;
+    for (conversation, tap) in evidence.conversations.iter().zip(&taps) {
+        let at_end = if conversation.is_open {
+            AtEnd::Open
+        } else {
+            AtEnd::Gone
+        };
+        watches::judge(&timeline, tap, at_end)?;
+    }
+    Ok(())
+}
+
+fn tap(conversation: &Conversation) -> Result<Tap, Violation> {
+    let mut tap = Tap::new(conversation.client, conversation.server);
+    for piece in &conversation.pieces {
+        let when = (piece.order, piece.time);
+        let (read, who, rule) = match piece.from {
+            Speaker::Client => (
+                tap.up(when, &piece.bytes.0),
+                client_name(conversation.client),
+                "clients send well-formed frames",
+            ),
+            Speaker::Server => (
+                tap.down(when, &piece.bytes.0),
+                server_name(conversation.server),
+                "servers send well-formed frames",
+            ),
+        };
+        if read.is_err() {
+            let seen = format!("{who} sends bytes that are no frame");
+            return Err(Violation::history(rule, seen)
+                .client(conversation.client)
+                .server(conversation.server));
+        }
+    }
+    Ok(tap)
+}
+
+fn terms(evidence: &Evidence) -> SortedMap<u32, Term> {
+    let terms = evidence.reigns.iter().map(|led| {
+        let term = Term {
+            server: led.server,
+            since: led.since,
+            clock_rate: RIGHT_RATE,
+        };
+        (led.epoch, term)
+    });
+    terms.collect()
+}

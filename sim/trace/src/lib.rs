@@ -1,0 +1,12 @@
+//! The trace of a simulated run, its diagrams and the debugger.
+
+#![forbid(unsafe_code)]
+#![allow(missing_docs, reason = "only the simulator uses this crate")]
+
+pub mod hash;
+pub mod notes;
+pub mod replay;
+pub mod shared_list;
+pub mod story;
+pub mod trace;
+pub mod view;

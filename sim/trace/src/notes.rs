@@ -1,0 +1,79 @@
+//! Notes about a run: the few events from which a story is made, and all events if the run is recorded.
+
+use crate::trace::{Kind, Recorder};
+use sim_core::internal::Micros;
+use sim_script::options::Tracing;
+
+/// Notes kept for a story; older ones are forgotten.
+const NOTES_MAX: usize = 20_000;
+
+/// One line of what happened.
+#[derive(Clone, Debug)]
+pub struct Note {
+    pub time: Micros,
+    /// The server, client or fault concerned, as stories name it.
+    pub who: String,
+    pub what: String,
+}
+
+/// The notes so far.
+#[derive(Clone, Debug)]
+pub struct Notes {
+    kept: Vec<Note>,
+    /// Writes everything down, if that was asked for.
+    pub recorder: Option<Box<Recorder>>,
+}
+
+impl Notes {
+    pub fn new(trace: Tracing, servers: usize, clients: usize) -> Self {
+        Notes {
+            kept: Vec::new(),
+            recorder: match trace {
+                Tracing::Off => None,
+                Tracing::Full => Some(Box::new(Recorder::new(servers, clients))),
+            },
+        }
+    }
+
+    /// Keeps something for the story.
+    pub fn add(&mut self, time: Micros, who: String, what: String) {
+        let kind = if who == "fault" {
+            Kind::Fault
+        } else {
+            Kind::Note
+        };
+        self.tell(kind, time, who, what);
+    }
+
+    /// Keeps something of a kind for the story.
+    pub fn tell(&mut self, kind: Kind, time: Micros, who: String, what: String) {
+        self.record(|recorder| recorder.tell(kind, &who, &what));
+        if self.kept.len() == NOTES_MAX {
+            self.kept.drain(..NOTES_MAX / 2);
+        }
+        self.kept.push(Note { time, who, what });
+    }
+
+    /// Shows an event to the recorder, if the run is recorded.
+    pub fn record(&mut self, show: impl FnOnce(&mut Recorder)) {
+        if let Some(recorder) = &mut self.recorder {
+            show(recorder);
+        }
+    }
+
+    /// The kept notes, a line per note.
+    pub fn lines(&self) -> Vec<String> {
+        let line = |note: &Note| format!("{} {} {}", clock(note.time), note.who, note.what);
+        self.kept.iter().map(line).collect()
+    }
+
+    /// The kept notes, oldest first.
+    pub fn kept(&self) -> &[Note] {
+        &self.kept
+    }
+}
+
+/// A time as stories tell it: seconds with six digits.
+pub fn clock(time: Micros) -> String {
+    format!("{:>4}.{:06}", time / 1_000_000, time % 1_000_000)
+}

@@ -1,0 +1,70 @@
+//! A failure in at most a dozen lines.
+
+use crate::notes::{Note, Notes, clock};
+use sim_oracles::violation::Violation;
+use sim_script::names::zxid_name;
+use sim_script::options::{Options, Profile};
+
+/// Events that a story tells.
+const EVENTS_MAX: usize = 6;
+
+/// Tells a failure: the broken rule, the observation, the events before, and the command that repeats the run.
+pub fn tell(options: &Options, drawn: &str, violation: &Violation, notes: &Notes) -> Vec<String> {
+    let mut story = vec![
+        format!("seed {} ({}): {drawn}", options.seed, options.profile),
+        format!("rule: {}", violation.rule),
+        format!("seen: {}", violation.seen),
+    ];
+    if !violation.zxids.is_empty() {
+        let zxids: Vec<String> = violation
+            .zxids
+            .iter()
+            .map(|zxid| zxid_name(*zxid))
+            .collect();
+        story.push(format!(
+            "about: {} {}",
+            violation.who.join(" "),
+            zxids.join(" ")
+        ));
+    }
+    for note in relevant(violation, notes.kept()) {
+        story.push(format!("{}  {} {}", clock(note.time), note.who, note.what));
+    }
+    story.push(command(options));
+    story
+}
+
+/// What repeats a run.
+pub fn command(options: &Options) -> String {
+    let profile = match options.profile {
+        Profile::Swarm => String::new(),
+        Profile::Quiet
+        | Profile::Lite
+        | Profile::Hostile
+        | Profile::Beyond
+        | Profile::Recipes
+        | Profile::Migration
+        | Profile::Operator => {
+            format!(" --profile {}", options.profile)
+        }
+    };
+    format!("cargo xtask simulate --seed {}{profile}", options.seed)
+}
+
+/// The last notes about faults, and about the servers and clients concerned, in order.
+fn relevant<'n>(violation: &Violation, notes: &'n [Note]) -> Vec<&'n Note> {
+    let concerns = |note: &&Note| {
+        violation.who.is_empty()
+            || note.who == "fault"
+            || note.who == "all"
+            || violation.who.contains(&note.who)
+    };
+    let mut last: Vec<&Note> = notes
+        .iter()
+        .rev()
+        .filter(concerns)
+        .take(EVENTS_MAX)
+        .collect();
+    last.reverse();
+    last
+}

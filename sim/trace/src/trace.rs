@@ -1,0 +1,343 @@
+//! The events of a run, with their causes. Events are kept only on request: a failing seed is run again and recorded.
+
+mod cone;
+mod finish;
+mod frames;
+mod recorder;
+mod state;
+mod text;
+mod wires;
+
+pub use self::recorder::Recorder;
+pub use self::state::{ClientState, ServerState, State};
+use serde::{Deserialize, Serialize};
+use sim_script::names::zxid_name;
+
+/// Number of an event of a [`Trace`]: its place in it.
+pub type EventId = u32;
+
+/// A column of a picture: a server, a client, or the world around them.
+pub type LaneId = u16;
+
+/// All events of a run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Trace {
+    /// The identity of the run, and the result.
+    pub header: Header,
+    /// Servers first, then clients, then the world.
+    pub lanes: Vec<Lane>,
+    /// The events in the order of time.
+    pub events: Vec<TraceEvent>,
+    /// Stretches of time in which a server was not itself.
+    pub bands: Vec<Band>,
+    /// The event in which the rule was broken.
+    pub violation: Option<EventId>,
+    /// Number of the first event in `events`; above 0 in an excerpt.
+    pub first: EventId,
+}
+
+/// The identity of a run, and the result.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Header {
+    /// The seed.
+    pub seed: u64,
+    /// The profile's name.
+    pub profile: String,
+    /// The seed's draws, in one line.
+    pub drawn: String,
+    /// The outcome, in one word.
+    pub verdict: String,
+    /// The rule that was broken.
+    pub rule: Option<String>,
+    /// The observation that broke the rule.
+    pub seen: String,
+    /// The revision of the sources, if known.
+    pub commit: String,
+    /// What repeats the run.
+    pub command: String,
+    /// The lines of the story.
+    pub story: Vec<String>,
+}
+
+/// A server, a client, or the world.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lane {
+    /// `s1`, `c1` or `world`.
+    pub name: String,
+    /// The kind of the lane.
+    pub kind: LaneKind,
+}
+
+/// What a lane is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum LaneKind {
+    /// A server.
+    Server,
+    /// A client.
+    Client,
+    /// The world around servers and clients.
+    World,
+}
+
+/// One event.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TraceEvent {
+    /// True time, in microseconds since the world began.
+    pub time: u64,
+    /// The number of the world's step.
+    pub step: u64,
+    /// Where.
+    pub lane: LaneId,
+    /// What, in a word.
+    pub kind: Kind,
+    /// What, in words.
+    pub words: String,
+    /// The other end of a message.
+    pub peer: Option<LaneId>,
+    /// The first and the last transaction concerned.
+    pub zxids: Option<(u64, u64)>,
+    /// The session that it concerns.
+    pub session: Option<i64>,
+    /// The node that it concerns.
+    pub path: Option<String>,
+    /// The state of its lane afterwards, where that differs from before.
+    pub state: Option<State>,
+    /// The earlier events that caused the event.
+    pub causes: Vec<EventId>,
+}
+
+/// What an event is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Kind {
+    /// A message leaves.
+    Sent,
+    /// A message is read.
+    Received,
+    /// A message that was sent will not be read.
+    Dropped,
+    /// A connection is gone.
+    Lost,
+    /// A disk has done something.
+    Disk,
+    /// Records or a promise are on the disk for certain.
+    Durable,
+    /// The log in memory has grown or was cut.
+    Logged,
+    /// A server knows that more is committed.
+    Committed,
+    /// A server has applied a transaction.
+    Applied,
+    /// A server is something else now.
+    Became,
+    /// A server or its machine dies.
+    Crash,
+    /// A server starts.
+    Start,
+    /// A process stands still.
+    Pause,
+    /// A paused machine goes on.
+    Resume,
+    /// A machine is cut off from others.
+    Cut,
+    /// A machine is no longer cut off.
+    Mended,
+    /// Something was broken on purpose, or taken back.
+    Fault,
+    /// A client asks for something.
+    Invoked,
+    /// A client receives the result of a request.
+    Settled,
+    /// A client is told that a watch fired.
+    Watch,
+    /// A client's session or connection is something else now.
+    Session,
+    /// Something else worth telling.
+    Note,
+    /// A rule was broken.
+    Violation,
+}
+
+impl Kind {
+    /// All kinds, in the order of their numbers.
+    pub const ALL: [Kind; 23] = [
+        Kind::Sent,
+        Kind::Received,
+        Kind::Dropped,
+        Kind::Lost,
+        Kind::Disk,
+        Kind::Durable,
+        Kind::Logged,
+        Kind::Committed,
+        Kind::Applied,
+        Kind::Became,
+        Kind::Crash,
+        Kind::Start,
+        Kind::Pause,
+        Kind::Resume,
+        Kind::Cut,
+        Kind::Mended,
+        Kind::Fault,
+        Kind::Invoked,
+        Kind::Settled,
+        Kind::Watch,
+        Kind::Session,
+        Kind::Note,
+        Kind::Violation,
+    ];
+
+    /// The kind's name in texts.
+    pub fn name(self) -> &'static str {
+        match self {
+            Kind::Sent => "sent",
+            Kind::Received => "received",
+            Kind::Dropped => "dropped",
+            Kind::Lost => "lost",
+            Kind::Disk => "disk",
+            Kind::Durable => "durable",
+            Kind::Logged => "logged",
+            Kind::Committed => "committed",
+            Kind::Applied => "applied",
+            Kind::Became => "became",
+            Kind::Crash => "crashed",
+            Kind::Start => "started",
+            Kind::Pause => "paused",
+            Kind::Resume => "resumed",
+            Kind::Cut => "cut",
+            Kind::Mended => "mended",
+            Kind::Fault => "fault",
+            Kind::Invoked => "invoked",
+            Kind::Settled => "settled",
+            Kind::Watch => "watch",
+            Kind::Session => "session",
+            Kind::Note => "note",
+            Kind::Violation => "broken",
+        }
+    }
+
+    /// Whether the event changes the state of its lane, and is not traffic.
+    pub fn is_transition(self) -> bool {
+        match self {
+            Kind::Sent | Kind::Received | Kind::Disk => false,
+            Kind::Dropped
+            | Kind::Lost
+            | Kind::Durable
+            | Kind::Logged
+            | Kind::Committed
+            | Kind::Applied
+            | Kind::Became
+            | Kind::Crash
+            | Kind::Start
+            | Kind::Pause
+            | Kind::Resume
+            | Kind::Cut
+            | Kind::Mended
+            | Kind::Fault
+            | Kind::Invoked
+            | Kind::Settled
+            | Kind::Watch
+            | Kind::Session
+            | Kind::Note
+            | Kind::Violation => true,
+        }
+    }
+}
+
+impl TraceEvent {
+    /// Whether the event concerns a transaction.
+    pub fn concerns(&self, zxid: u64) -> bool {
+        self.zxids
+            .is_some_and(|(first, last)| first <= zxid && zxid <= last)
+    }
+
+    /// Whether the event belongs to a heartbeat: a ping or a pong, sent, received or dropped.
+    pub fn is_heartbeat(&self) -> bool {
+        let is_traffic = matches!(self.kind, Kind::Sent | Kind::Received | Kind::Dropped);
+        is_traffic && (self.words.starts_with("ping") || self.words.starts_with("pong"))
+    }
+
+    /// The transactions concerned, as texts name them.
+    pub fn zxid_words(&self) -> Option<String> {
+        let (first, last) = self.zxids?;
+        Some(if first == last {
+            zxid_name(last)
+        } else {
+            format!("{}..{}", zxid_name(first), zxid_name(last))
+        })
+    }
+}
+
+/// A stretch of time in which a server was not itself.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Band {
+    /// The lane of the server.
+    pub lane: LaneId,
+    /// The event at the beginning.
+    pub from: EventId,
+    /// The event at the end; `None` for a band that did not end.
+    pub to: Option<EventId>,
+    /// [`Kind::Crash`], [`Kind::Pause`] or [`Kind::Cut`].
+    pub kind: Kind,
+}
+
+impl Trace {
+    /// The event of a number.
+    pub fn event(&self, id: EventId) -> Option<&TraceEvent> {
+        let index = id.checked_sub(self.first)?;
+        self.events.get(usize::try_from(index).ok()?)
+    }
+
+    /// Every event with its number.
+    pub fn numbered(&self) -> impl DoubleEndedIterator<Item = (EventId, &TraceEvent)> {
+        let first = self.first;
+        (0u32..)
+            .map(move |at| at + first)
+            .zip(&self.events)
+            .collect::<Vec<_>>()
+            .into_iter()
+    }
+
+    /// The number after that of the last event.
+    pub fn end(&self) -> EventId {
+        self.first + u32::try_from(self.events.len()).expect("fewer than 2^32 events")
+    }
+
+    /// The lane of a name.
+    pub fn lane(&self, name: &str) -> Option<LaneId> {
+        let index = self.lanes.iter().position(|lane| lane.name == name)?;
+        LaneId::try_from(index).ok()
+    }
+
+    /// The state of a lane after an event, and the event since which it is so.
+    pub fn state_at(&self, lane: LaneId, id: EventId) -> Option<(EventId, &State)> {
+        let end = usize::try_from((id + 1).saturating_sub(self.first)).ok()?;
+        let known = &self.events[..end.min(self.events.len())];
+        let found = known
+            .iter()
+            .rposition(|event| event.lane == lane && event.state.is_some())?;
+        let id = self.first + u32::try_from(found).expect("fewer than 2^32 events");
+        Some((id, known[found].state.as_ref().expect("it was just seen")))
+    }
+
+    /// The state of a lane before an event.
+    pub fn state_before(&self, lane: LaneId, id: EventId) -> Option<(EventId, &State)> {
+        self.state_at(lane, id.checked_sub(1)?)
+    }
+
+    /// The bytes of the chronicle in a file.
+    pub fn to_bytes(&self) -> Vec<u8> {
+        postcard::to_allocvec(self).expect("memory takes all")
+    }
+
+    /// Reads what [`Trace::to_bytes`] wrote.
+    ///
+    /// # Errors
+    /// [`InvalidTrace`] when the bytes are something else.
+    pub fn from_bytes(bytes: &[u8]) -> Result<Trace, InvalidTrace> {
+        postcard::from_bytes(bytes).map_err(|_| InvalidTrace)
+    }
+}
+
+/// Bytes that are no [`Trace`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("this file is no trace, or one of another version")]
+pub struct InvalidTrace;

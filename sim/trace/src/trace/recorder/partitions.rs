@@ -1,0 +1,73 @@
+//! Records which machines a server cannot hear or reach.
+
+use super::{Recorder, port_name};
+use crate::trace::Kind;
+use sim_core::internal::{Node, Port};
+use sim_oracles::collections::SortedMap;
+
+impl Recorder {
+    /// Partitions may have changed: updates the machines that servers cannot hear or reach.
+    pub fn cuts(&mut self, is_blocked: impl Fn(Node, Node, Port) -> bool) {
+        for server in 0..self.servers {
+            let words = self.cut_words(server, &is_blocked);
+            if words == self.cuts[server] {
+                continue;
+            }
+            let lane = self.lane_of(server);
+            let (kind, told) = if words.is_empty() {
+                (Kind::Mended, "hears and reaches everybody".to_owned())
+            } else {
+                (Kind::Cut, words.clone())
+            };
+            let id = self.push(lane, kind, told);
+            self.add_cause(id, self.latest_of(self.world(), Kind::Fault));
+            self.cuts[server] = words;
+        }
+    }
+
+    fn cut_words(&self, server: usize, is_blocked: &impl Fn(Node, Node, Port) -> bool) -> String {
+        let nodes = usize::from(self.world());
+        let others = |from_here: bool| {
+            let mut names: SortedMap<Vec<&str>, Vec<&str>> = SortedMap::new();
+            for other in (0..nodes).filter(|other| *other != server) {
+                let (from, to) = if from_here {
+                    (server, other)
+                } else {
+                    (other, server)
+                };
+                let ports: Vec<&str> = Port::ALL
+                    .into_iter()
+                    .filter(|port| is_blocked(from, to, *port))
+                    .map(port_name)
+                    .collect();
+                let name = self.trace.lanes[other].name.as_str();
+                names.entry(ports).or_default().push(name);
+            }
+            names.remove(&Vec::new());
+            names
+        };
+        let words = |names: &SortedMap<Vec<&str>, Vec<&str>>| {
+            let each = names.iter().map(|(ports, names)| {
+                let all = ports.len() == Port::ALL.len();
+                let ports = ports.join("+");
+                let on = if all {
+                    String::new()
+                } else {
+                    format!(" ({ports})")
+                };
+                format!("{}{on}", names.join(" "))
+            });
+            each.collect::<Vec<_>>().join(", ")
+        };
+        let (to, from) = (others(true), others(false));
+        match (to.is_empty(), from.is_empty()) {
+            (true, true) => String::new(),
+            _ if to == from => format!("is cut off from {}", words(&to)),
+            (false, true) => format!("cannot reach {}", words(&to)),
+            (true, false) => format!("cannot hear {}", words(&from)),
+            (false, false) => format!("cannot reach {}; cannot hear {}", words(&to), words(&from)),
+        }
+    }
+
+    // Clients.
+}

@@ -1,0 +1,221 @@
+//! A ladder for terminals: a column per server, and a line per transition.
+
+use crate::notes::clock;
+use crate::trace::{EventId, Kind, LaneId, LaneKind, ServerState, State, Trace, TraceEvent};
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+
+/// Whether colours are wanted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Paint {
+    /// Escape codes of terminals.
+    Colours,
+    /// Text alone.
+    Plain,
+}
+
+/// The part of a run that a ladder shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Ladder {
+    /// Columns of the terminal.
+    pub width: usize,
+    /// Lines at most; of more the last.
+    pub lines: usize,
+    /// Whether only what the broken rule came from is shown, messages too.
+    pub only_causes: bool,
+    /// Colours or none.
+    pub paint: Paint,
+}
+
+/// Width of number, time and mark before the columns.
+const GUTTER: usize = 22;
+const CELL_MIN: usize = 4;
+const CELL_MAX: usize = 8;
+
+/// Draws a ladder.
+pub fn ladder(trace: &Trace, options: &Ladder) -> String {
+    let cone = trace.violation_cone();
+    let rungs = rungs(trace, &cone, options);
+    let servers: Vec<LaneId> = (0u16..)
+        .zip(&trace.lanes)
+        .filter(|(_, lane)| lane.kind == LaneKind::Server)
+        .map(|(number, _)| number)
+        .collect();
+    let cell = cell_width(options.width, servers.len());
+    let mut text = String::new();
+    write_head(&mut text, trace, &servers, cell, options);
+    let mut glyphs = vec![Glyph::Down; servers.len()];
+    let mut from = trace.first;
+    for id in rungs {
+        follow(trace, &servers, from..id + 1, &mut glyphs);
+        from = id + 1;
+        let is_cause = cone.contains(&id);
+        let event = trace.event(id).expect("rungs are events");
+        let mut line = format!("{} #{id:<6} ", clock(event.time));
+        line.push(if is_cause { '*' } else { ' ' });
+        for (column, server) in servers.iter().enumerate() {
+            let mark = if *server == event.lane {
+                mark_of(event)
+            } else {
+                glyphs[column].text()
+            };
+            write!(line, " {}", fitted(mark, cell)).expect("a string takes all");
+        }
+        let told = told(trace, id, event);
+        let room = options.width.saturating_sub(line.chars().count() + 2);
+        write!(line, "  {}", shortened(&told, room.max(24))).expect("a string takes all");
+        text.push_str(&painted(line.trim_end(), event, is_cause, options.paint));
+        text.push('\n');
+    }
+    text
+}
+
+fn rungs(trace: &Trace, cone: &BTreeSet<EventId>, options: &Ladder) -> Vec<EventId> {
+    let is_rung = |(id, event): &(EventId, &TraceEvent)| {
+        let is_cause = cone.contains(id);
+        if options.only_causes {
+            return is_cause && !event.is_heartbeat() && event.kind != Kind::Disk;
+        }
+        let of_server = trace.lanes[usize::from(event.lane)].kind != LaneKind::Client;
+        (event.kind.is_transition() && of_server && event.kind != Kind::Dropped)
+            || (is_cause && event.kind != Kind::Disk)
+    };
+    let mut rungs: Vec<EventId> = trace
+        .numbered()
+        .rev()
+        .filter(is_rung)
+        .take(options.lines)
+        .map(|(id, _)| id)
+        .collect();
+    rungs.reverse();
+    rungs
+}
+
+fn cell_width(width: usize, servers: usize) -> usize {
+    let half = width.saturating_sub(GUTTER) / 2;
+    (half / servers.max(1))
+        .saturating_sub(1)
+        .clamp(CELL_MIN, CELL_MAX)
+}
+
+fn write_head(text: &mut String, trace: &Trace, servers: &[LaneId], cell: usize, options: &Ladder) {
+    let mut head = " ".repeat(GUTTER - 1);
+    for server in servers {
+        write!(head, " {}", fitted(trace.name(*server), cell)).expect("a string takes all");
+    }
+    head.push_str("  what, and what the server is then");
+    text.push_str(&shortened(&head, options.width));
+    text.push('\n');
+}
+
+/// The state of a server, in its column beside the events of other lanes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Glyph {
+    Down,
+    Paused,
+    Looking,
+    Joining,
+    Leading,
+    Following,
+}
+
+impl Glyph {
+    fn of(state: &ServerState) -> Self {
+        match (state.is_up, state.is_paused, state.role.as_str()) {
+            (false, _, _) => Glyph::Down,
+            (true, true, _) => Glyph::Paused,
+            (true, false, "leading") => Glyph::Leading,
+            (true, false, "following") => Glyph::Following,
+            (true, false, "looking") => Glyph::Looking,
+            (true, false, _) => Glyph::Joining,
+        }
+    }
+
+    fn text(self) -> &'static str {
+        match self {
+            Glyph::Down => "·",
+            Glyph::Paused => "‖",
+            Glyph::Looking => "?",
+            Glyph::Joining => "┆",
+            Glyph::Leading => "║",
+            Glyph::Following => "│",
+        }
+    }
+}
+
+fn follow(trace: &Trace, servers: &[LaneId], ids: std::ops::Range<EventId>, glyphs: &mut [Glyph]) {
+    for event in ids.filter_map(|id| trace.event(id)) {
+        let column = servers.iter().position(|server| *server == event.lane);
+        if let (Some(column), Some(State::Server(state))) = (column, &event.state) {
+            glyphs[column] = Glyph::of(state);
+        }
+    }
+}
+
+fn mark_of(event: &TraceEvent) -> &'static str {
+    match event.kind {
+        Kind::Sent => "send",
+        Kind::Received => "read",
+        Kind::Dropped => "drop",
+        Kind::Lost => "lost",
+        Kind::Disk => "disk",
+        Kind::Durable => "durable",
+        Kind::Logged => "log",
+        Kind::Committed => "commit",
+        Kind::Applied => "apply",
+        Kind::Became => "role",
+        Kind::Crash => "DIES",
+        Kind::Start => "START",
+        Kind::Pause => "PAUSE",
+        Kind::Resume => "RESUME",
+        Kind::Cut => "CUT",
+        Kind::Mended => "HEALED",
+        Kind::Violation => "BROKEN",
+        Kind::Fault | Kind::Invoked | Kind::Settled | Kind::Watch | Kind::Session | Kind::Note => {
+            "note"
+        }
+    }
+}
+
+fn told(trace: &Trace, id: EventId, event: &TraceEvent) -> String {
+    let name = trace.name(event.lane);
+    let peer = event.peer.map_or_else(String::new, |peer| {
+        let way = if event.kind == Kind::Sent {
+            "to"
+        } else {
+            "from"
+        };
+        format!(" {way} {}", trace.name(peer))
+    });
+    let what = format!("{name} {}{peer}", event.words);
+    let state = match trace.state_at(event.lane, id) {
+        Some((at, state @ State::Server(_))) if at == id => format!(" [{}]", state.line()),
+        _ => String::new(),
+    };
+    what + &state
+}
+
+fn fitted(text: &str, width: usize) -> String {
+    format!("{:<width$}", shortened(text, width))
+}
+
+fn shortened(text: &str, width: usize) -> String {
+    if text.chars().count() <= width {
+        return text.to_owned();
+    }
+    let kept: String = text.chars().take(width.saturating_sub(1)).collect();
+    kept + "…"
+}
+
+fn painted(line: &str, event: &TraceEvent, is_cause: bool, paint: Paint) -> String {
+    let code = match (paint, event.kind) {
+        (Paint::Plain, _) => return line.to_owned(),
+        (Paint::Colours, Kind::Violation) => "1;31",
+        (Paint::Colours, Kind::Crash | Kind::Fault | Kind::Cut | Kind::Pause) => "31",
+        (Paint::Colours, Kind::Start | Kind::Mended | Kind::Resume) => "32",
+        (Paint::Colours, Kind::Became) => "35",
+        (Paint::Colours, _) if is_cause => "33",
+        (Paint::Colours, _) => return line.to_owned(),
+    };
+    format!("\u{1b}[{code}m{line}\u{1b}[0m")
+}
