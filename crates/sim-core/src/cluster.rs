@@ -21,7 +21,7 @@ use zab_node::{Input, RequestError, RequestId, Role, StateMachine};
 /// How long the cluster may take to recover once all faults have ended.
 const RECOVERY_MAX: Micros = 60 * SECOND;
 
-/// How often the cluster looks whether what it waits for has happened.
+/// How often the cluster checks a condition that it is waiting for.
 const POLL_INTERVAL: Micros = SECOND / 50;
 
 /// Simulated nodes that replicate the state machine `M`. They are numbered from 0.
@@ -55,7 +55,7 @@ pub struct Cluster<M: StateMachine> {
     removed: BTreeSet<usize>,
 }
 
-/// What became of a request to a [`Cluster`] whose replies are `R`.
+/// The outcome of a request to a [`Cluster`] whose replies are `R`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Outcome<R> {
@@ -211,7 +211,7 @@ impl<M: Checkable> Cluster<M> {
         &self.replies
     }
 
-    /// What has become of a request so far.
+    /// A request's outcome so far.
     pub fn outcome(&self, id: RequestId) -> &Outcome<M::Reply> {
         self.outcomes
             .get(&id)
@@ -310,17 +310,17 @@ impl<M: Checkable> Cluster<M> {
         }
     }
 
-    /// Panics with the story of the run if a check has failed.
+    /// Panics with the seed and the list of faults if a check has failed.
     fn require(&self, check: Check) {
-        let Err(mut story) = check else {
+        let Err(mut report) = check else {
             return;
         };
         let seconds = |at: Micros| Duration::from_micros(at).as_secs_f64();
         let (seed, now) = (self.seed, seconds(self.environment.now()));
-        let _ = write!(story, "\nSeed {seed} failed at {now:.3} s.");
+        let _ = write!(report, "\nSeed {seed} failed at {now:.3} s.");
         for (at, fault) in self.environment.faults() {
-            let _ = write!(story, "\n  {:.3} s: {fault}", seconds(*at));
+            let _ = write!(report, "\n  {:.3} s: {fault}", seconds(*at));
         }
-        panic!("{story}");
+        panic!("{report}");
     }
 }

@@ -153,7 +153,7 @@ impl SimDisk {
     /// When the operation fails; the disk keeps any partial effect.
     pub fn begin(&mut self, op: &DiskOp) -> Result<(), DiskError> {
         self.fail(op)?;
-        self.fit(op)?;
+        self.check_space(op)?;
         match op {
             DiskOp::Write {
                 file,
@@ -233,7 +233,7 @@ impl SimDisk {
             self.interrupt(op, rng);
         }
         self.names_after_power_loss(survival, rng);
-        self.collect();
+        self.free_unused_inodes();
         for inode in self.inodes.values_mut() {
             inode.power_lost(survival, rng, &mut self.counters);
         }
@@ -366,7 +366,7 @@ impl SimDisk {
     }
 
     /// Frees the inodes that no name refers to, now or after a crash.
-    fn collect(&mut self) {
+    fn free_unused_inodes(&mut self) {
         let mut used: BTreeSet<usize> = self.cached.values().copied().collect();
         used.extend(self.durable.values());
         used.extend(self.names_pending.iter().filter_map(NameChange::inode));

@@ -105,7 +105,7 @@ enum Waiting {
 
 enum Scheduled {
     Network(u64, NetEvent),
-    /// Void if the machine has started again since.
+    /// Ignored if the machine has restarted since.
     Process {
         machine: usize,
         start: u64,

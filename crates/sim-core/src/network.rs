@@ -10,7 +10,7 @@ mod path;
 mod types;
 
 use self::counters::Counters;
-use self::direction::{Broken, Direction, Waiting};
+use self::direction::{Cut, Direction, Waiting};
 pub use self::latency::LatencyModel;
 use self::nodes::{Interface, pair_index, path_index};
 use self::path::Path;
@@ -63,7 +63,7 @@ pub struct Network {
     interfaces: Vec<Interface>,
     /// By [`path_index`].
     paths: Vec<Path>,
-    /// By [`pair_index`] of the machine that resolves a name, and the machine that it means.
+    /// Indexed by [`pair_index`] of the resolving machine and the named machine.
     names: Vec<Resolution>,
     /// Whether random faults have been stopped.
     faults_stopped: bool,
@@ -409,7 +409,7 @@ impl Network {
         let has_left = open.ends[side.index()].state == EndState::Closed;
         let direction = &mut open.directions[side.index()];
         if direction.is_lost {
-            self.swallow(conn, side);
+            self.drop_silently(conn, side);
             return;
         }
         if path.blocked > 0 || receiver.state == EndState::Waiting {
@@ -427,7 +427,7 @@ impl Network {
         }
         let taken = direction.take(now, &self.knobs, &self.noise, &mut self.counters);
         self.counters.after_close += u64::from(has_left && !taken.is_empty());
-        let broken = direction.breaks();
+        let broken = direction.take_due_cut();
         let owed = direction.settle(&self.knobs);
         let reports_sent = open.key.port == Port::Client;
         let next = direction.next_due().map(|due| due.max(now));
@@ -444,7 +444,7 @@ impl Network {
         if owed > 0 && reports_sent {
             self.notify(conn, side, SocketIo::Sent(owed));
         }
-        if broken == Some(Broken::Connection) {
+        if broken == Some(Cut::Connection) {
             self.reset(conn);
         } else if ended {
             self.notify_closed(conn, side.other());

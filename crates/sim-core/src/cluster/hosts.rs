@@ -1,4 +1,4 @@
-//! The shell around the nodes: events of the environment in, outputs of the nodes out.
+//! Passes the environment's events to the nodes, and carries out their outputs.
 
 use super::oracle::{Check, Checkable, Observed};
 use super::{Cluster, Outcome, Request};
@@ -16,7 +16,7 @@ use zk_types::Standing;
 const QUORUM_PORT: u16 = 1;
 const ELECTION_PORT: u16 = 2;
 
-/// How often a completed disk task is followed by a snapshot that nothing else asked for, in a million.
+/// The chance, per million, of an extra snapshot after a disk task completes.
 const SNAPSHOT_CHANCE: u32 = 10_000;
 
 /// One machine, and its node while that runs.
@@ -52,7 +52,7 @@ impl<M: StateMachine> Host<M> {
         self.node.as_ref().and_then(Node::leader).is_some()
     }
 
-    /// Whether it serves, and its disk says that it remembers all that it has promised.
+    /// Whether it serves, and is durably recorded as a voter that has lost no data.
     pub(super) fn is_intact(&self) -> bool {
         let summary = self.node.as_ref().map(Node::summary);
         self.is_serving()

@@ -18,7 +18,7 @@ impl<M> Checkable for M where
 {
 }
 
-/// What a node runs: the user's machine, and a journal of what it applies.
+/// The state machine that a node runs: the user's, plus a journal of applied commands.
 pub(super) struct Observed<M: StateMachine> {
     pub(super) machine: M,
     /// How many commands it has applied.
@@ -69,7 +69,7 @@ impl<M: StateMachine> Snapshot for Observed<M> {
     }
 }
 
-/// A broken rule, as a message.
+/// The error describes the violation.
 pub(super) type Check = Result<(), String>;
 
 pub(super) type Invariant<M> = Box<dyn Fn(&M) -> bool>;

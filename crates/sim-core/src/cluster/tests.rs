@@ -39,7 +39,7 @@ proptest! {
         prop_assert!(all_different(cluster.replies()));
     }
 
-    /// Faults strike while commands, reads and membership changes are under way.
+    /// Injects faults while commands, reads and membership changes are in flight.
     #[test]
     fn nodes_survive_every_fault_while_the_members_change(
         seed: u64,

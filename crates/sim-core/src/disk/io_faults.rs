@@ -32,7 +32,7 @@ pub enum IoFault {
 
 impl IoFault {
     /// Whether the fault ends after one failed operation.
-    fn is_brief(self) -> bool {
+    fn is_one_shot(self) -> bool {
         match self {
             IoFault::WriteError
             | IoFault::ShortWrite
@@ -105,7 +105,7 @@ impl SimDisk {
             return Ok(());
         };
         self.counters.count(io_fault.name());
-        if io_fault.is_brief() {
+        if io_fault.is_one_shot() {
             self.io_fault = None;
         }
         Err(error)

@@ -123,30 +123,30 @@ impl SimDisk {
         }
         let lie = self.lie.take()?;
         let rng = &mut Rng::new(lie.key, FAULT_STREAM, 1);
-        let mut truth = self.clone();
+        let mut actual = self.clone();
         match (lie.kind, lie.phantom) {
             (LieKind::PhantomWrite, None) => return None,
             (LieKind::PhantomWrite, Some((number, offset, before))) => {
-                let inode = truth.inodes.get_mut(&number)?;
+                let inode = actual.inodes.get_mut(&number)?;
                 put(&mut inode.durable, offset, &before);
             }
-            (LieKind::LyingSync, _) => truth.mix_with(&lie.names, lie.contents, rng),
+            (LieKind::LyingSync, _) => actual.mix_with(&lie.names, lie.contents, rng),
             (LieKind::StaleImage | LieKind::OldBackup, _) => {
                 let inodes = lie.contents.into_iter();
-                truth.inodes = inodes
+                actual.inodes = inodes
                     .map(|(number, bytes)| (number, Inode::durable(bytes)))
                     .collect();
-                truth.durable = lie.names;
+                actual.durable = lie.names;
             }
         }
-        for inode in truth.inodes.values_mut() {
+        for inode in actual.inodes.values_mut() {
             *inode = Inode::durable(std::mem::take(&mut inode.durable));
         }
-        truth.cached = truth.durable.clone();
-        truth.collect();
-        truth.note_external_change();
-        truth.counters.count(lie.kind.name());
-        Some((truth, lie.kind))
+        actual.cached = actual.durable.clone();
+        actual.free_unused_inodes();
+        actual.note_external_change();
+        actual.counters.count(lie.kind.name());
+        Some((actual, lie.kind))
     }
 
     /// Randomly reverts names and sectors that changed since the lie began.

@@ -59,7 +59,7 @@ impl SimDisk {
             }
             !settles
         });
-        self.collect();
+        self.free_unused_inodes();
         self.durable_version += 1;
     }
 

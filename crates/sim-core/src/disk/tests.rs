@@ -314,15 +314,15 @@ fn a_lying_disk_shows_the_truth_only_after_a_power_loss() {
         assert!(disk.reveal_lie().is_none());
         disk.power_lost(&[], Survival::Lost, &mut rng(1));
         assert_eq!(disk.durable_file(&file("log.1")), Some(&[2; SECTOR][..]));
-        let mut truths = BTreeSet::new();
+        let mut first_bytes = BTreeSet::new();
         for seed in 0..20 {
             let mut disk = disk.clone();
             disk.lie.as_mut().unwrap().key = seed;
-            let (truth, event) = disk.reveal_lie().unwrap();
+            let (actual, event) = disk.reveal_lie().unwrap();
             assert_eq!(event, kind);
-            truths.insert(truth.durable_file(&file("log.1")).unwrap()[0]);
+            first_bytes.insert(actual.durable_file(&file("log.1")).unwrap()[0]);
         }
-        assert!(truths.contains(&1), "{kind:?}");
+        assert!(first_bytes.contains(&1), "{kind:?}");
     }
 }
 

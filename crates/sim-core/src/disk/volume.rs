@@ -16,7 +16,7 @@ pub struct Volume {
 }
 
 /// The free bytes of a volume without a limit.
-const AMPLE: u64 = 1 << 40;
+const UNLIMITED_FREE_BYTES: u64 = 1 << 40;
 
 impl SimDisk {
     /// An empty disk.
@@ -41,7 +41,7 @@ impl SimDisk {
 
     /// The other programs delete their files. A volume that has reported its free space keeps reporting it.
     pub fn unfill(&mut self) {
-        self.squeezed = Some(self.volume.bytes.unwrap_or(AMPLE));
+        self.squeezed = Some(self.volume.bytes.unwrap_or(UNLIMITED_FREE_BYTES));
     }
 
     /// The free bytes of a disk with a limit.
@@ -55,7 +55,7 @@ impl SimDisk {
         })
     }
 
-    /// The free space that a server is told about while an operation waits for space. As in the shells, a directory that
+    /// The free space reported to a server while an operation waits for space. As in the shells, a directory that
     /// rejects writes counts as full even if its volume is not, for example under a quota.
     pub fn free_space_while_full(&self, directory: Directory) -> FreeSpace {
         let free = self
@@ -67,7 +67,7 @@ impl SimDisk {
     /// The result of an allocation or a directory sync.
     pub(super) fn free_space(&self, directory: Directory) -> Vec<u8> {
         // As with real disks, a server knows both of its volumes before one of them fills.
-        let bytes = self.free_bytes().unwrap_or(AMPLE);
+        let bytes = self.free_bytes().unwrap_or(UNLIMITED_FREE_BYTES);
         FreeSpace::new(directory, self.volume_of(directory), bytes).to_bytes()
     }
 
@@ -82,7 +82,7 @@ impl SimDisk {
     }
 
     /// Fails an operation that needs more space than is free.
-    pub(super) fn fit(&mut self, op: &DiskOp) -> Result<(), DiskError> {
+    pub(super) fn check_space(&mut self, op: &DiskOp) -> Result<(), DiskError> {
         let Some(free) = self.free_bytes() else {
             return Ok(());
         };

@@ -129,13 +129,13 @@ impl Environment {
     fn partition(&mut self, one: usize, other: usize) {
         let pair = (one.min(other), one.max(other));
         if self.partitions.insert(pair) {
-            self.for_each_path(pair, Network::block);
+            self.for_each_path(pair.0, pair.1, Network::block);
         }
     }
 
     fn heal(&mut self) {
         for pair in std::mem::take(&mut self.partitions) {
-            self.for_each_path(pair, Network::unblock);
+            self.for_each_path(pair.0, pair.1, Network::unblock);
         }
         for machine in 0..self.machines.len() {
             self.resume_disk(machine);
@@ -153,7 +153,8 @@ impl Environment {
 
     fn for_each_path(
         &mut self,
-        (one, other): (usize, usize),
+        one: usize,
+        other: usize,
         change: fn(&mut Network, usize, usize, Port),
     ) {
         for port in Port::ALL {

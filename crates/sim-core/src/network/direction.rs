@@ -17,8 +17,8 @@ pub(super) struct Direction {
     pub(super) ending: Option<Micros>,
     /// What delivery is waiting for.
     pub(super) waiting: Waiting,
-    /// A fault that strikes after this many more bytes.
-    pub(super) cut_after: Option<(usize, Broken)>,
+    /// A cut that happens after this many more bytes.
+    pub(super) cut_after: Option<(usize, Cut)>,
     /// Whether all bytes are dropped silently.
     pub(super) is_lost: bool,
     /// Whether any bytes were dropped because of `is_lost`.
@@ -44,7 +44,7 @@ pub(super) enum Waiting {
 
 /// What a cut breaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Broken {
+pub(super) enum Cut {
     /// The connection; both ends are notified.
     Connection,
     /// Only this direction; neither end is notified.
@@ -131,9 +131,9 @@ impl Direction {
     }
 
     /// The cut that is due after the bytes delivered so far.
-    pub(super) fn breaks(&mut self) -> Option<Broken> {
+    pub(super) fn take_due_cut(&mut self) -> Option<Cut> {
         let (_, broken) = self.cut_after.take_if(|(left, _)| *left == 0)?;
-        self.is_lost |= broken == Broken::Direction;
+        self.is_lost |= broken == Cut::Direction;
         Some(broken)
     }
 

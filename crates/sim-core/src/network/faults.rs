@@ -1,6 +1,6 @@
 //! Network faults.
 
-use super::direction::Broken;
+use super::direction::Cut;
 use super::nodes::{pair_index, path_index};
 use super::{ConnNumber, Dials, EndState, Micros, Network, Node, Port, Resolution, Side, Waiting};
 use std::collections::BTreeMap;
@@ -105,15 +105,15 @@ impl Network {
 
     /// Resets a connection after `side` has delivered `bytes` more.
     pub fn cut_after(&mut self, conn: ConnNumber, side: Side, bytes: usize) {
-        self.cut(conn, side, (bytes, Broken::Connection));
+        self.cut(conn, side, (bytes, Cut::Connection));
     }
 
     /// Silently drops everything that `side` sends after `bytes` more.
     pub fn lose_after(&mut self, conn: ConnNumber, side: Side, bytes: usize) {
-        self.cut(conn, side, (bytes, Broken::Direction));
+        self.cut(conn, side, (bytes, Cut::Direction));
     }
 
-    fn cut(&mut self, conn: ConnNumber, side: Side, cut: (usize, Broken)) {
+    fn cut(&mut self, conn: ConnNumber, side: Side, cut: (usize, Cut)) {
         if let Some(open) = self.conns[conn].as_mut() {
             open.directions[side.index()].cut_after = Some(cut);
         }
@@ -139,7 +139,7 @@ impl Network {
     }
 
     /// Drops the bytes of a direction that is lost.
-    pub(super) fn swallow(&mut self, conn: ConnNumber, side: Side) {
+    pub(super) fn drop_silently(&mut self, conn: ConnNumber, side: Side) {
         let open = self.conns[conn].as_mut().expect("the connection is open");
         let direction = &mut open.directions[side.index()];
         direction.empty();

@@ -174,7 +174,7 @@ fn a_dial_to_a_dead_process_is_refused_and_one_to_a_dead_machine_hangs() {
 }
 
 #[test]
-fn a_socket_takes_no_more_than_it_holds() {
+fn a_send_is_limited_by_the_socket_buffer() {
     let (mut pair, conn) = Pair::connected(NetKnobs {
         socket_bytes: 10,
         ..knobs()

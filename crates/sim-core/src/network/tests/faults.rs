@@ -93,7 +93,7 @@ fn a_stalled_reader_receives_nothing() {
 }
 
 #[test]
-fn dials_are_refused_or_ignored_for_as_long_as_it_lasts() {
+fn dials_are_refused_or_ignored_until_the_fault_ends() {
     let mut pair = Pair::new(knobs());
     pair.net.dials(0, 1, Port::Client, Dials::Refused);
     pair.net.dial(0, 1, Port::Client);
