@@ -1,4 +1,4 @@
-//! The only place that reads the clocks of the machine.
+//! The only module that reads the system clocks.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use zk_types::{Instant, WallTime};

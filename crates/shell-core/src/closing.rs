@@ -143,9 +143,9 @@ mod tests {
         }
         assert_eq!(closing.connections.len(), CONNECTIONS_MAX);
         for client in &mut clients {
-            let mut heard = Vec::new();
-            client.read_to_end(&mut heard).unwrap();
-            assert_eq!(heard, [7; 3], "the answer was sent at once");
+            let mut received = Vec::new();
+            client.read_to_end(&mut received).unwrap();
+            assert_eq!(received, [7; 3], "the answer was sent at once");
         }
     }
 
@@ -161,8 +161,8 @@ mod tests {
         let (id, mut closing) = (SocketId::Client(ConnId(1)), Closing::default());
         closing.add(Instant::ZERO, id, connection);
         let reading = thread::spawn(move || {
-            let mut heard = Vec::new();
-            client.read_to_end(&mut heard).map(|_| heard)
+            let mut received = Vec::new();
+            client.read_to_end(&mut received).map(|_| received)
         });
         while closing.expire(Instant::ZERO).is_some() {
             closing.set_ready(Instant::ZERO, id, Readiness::new(true, true, false));

@@ -25,38 +25,38 @@ use zk_types::ServerId;
 /// One server to run.
 #[deprecated(note = "use `ServerSettings`")]
 pub struct ServerOptions {
-    /// What the replica is told. A [`replica::Facts::client_port`] of 0 becomes the real port.
+    /// The replica's configuration. A [`replica::Facts::client_port`] of 0 becomes the real port.
     pub config: replica::Config,
     /// Where clients connect; port 0 is any free one.
     pub client_address: SocketAddr,
     /// Listening addresses for other servers; `None` for a standalone server.
     pub peer_listen: Option<PeerListen>,
-    /// Where the other servers are.
+    /// The other servers' addresses.
     pub peers: BTreeMap<ServerId, PeerAddress>,
-    /// Where the files are.
+    /// The data directories.
     pub directories: DataDirectories,
     /// Connections that may wait to be accepted (`clientPortListenBacklog`).
     pub backlog: i32,
-    /// Where everything that happens to the replica is recorded; `None` for nowhere.
+    /// Where to record the replica's inputs, if anywhere.
     pub record: Option<RecordTo>,
     /// Receives the notices for the operator.
     pub notices: NoticeSink,
 }
 
 impl ServerOptions {
-    /// Calls `tell` with each new role of the server, before the notice of the change.
-    pub fn on_role(&mut self, mut tell: impl FnMut(Role) + Send + 'static) {
+    /// Calls `observer` with each new role of the server, before the notice of the change.
+    pub fn on_role(&mut self, mut observer: impl FnMut(Role) + Send + 'static) {
         let mut notices = mem::replace(&mut self.notices, Box::new(|_| {}));
         self.notices = Box::new(move |notice| {
             if let Notice::Event(Event::Role(role)) = &notice {
-                tell(*role);
+                observer(*role);
             }
             notices(notice);
         });
     }
 }
 
-/// Where another server is; the name is resolved for each dial.
+/// Another server's address. The name is resolved for each dial.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[deprecated(note = "the replica dials the addresses in its member list")]
 pub struct PeerAddress {
@@ -69,7 +69,7 @@ pub struct PeerAddress {
 }
 
 impl PeerAddress {
-    /// The port for one of the two purposes.
+    /// The quorum or election port's number.
     pub fn port(&self, port: PeerPort) -> u16 {
         match port {
             PeerPort::Election => self.election_port,
@@ -96,7 +96,8 @@ impl PeerOverrides {
     pub(crate) fn apply(
         &self,
         replica: &Replica,
-        (to, port): (ServerId, PeerPort),
+        to: ServerId,
+        port: PeerPort,
         address: &mut DialAddress,
     ) {
         if let Some(peer) = self.peers.get(&to)
@@ -118,15 +119,15 @@ pub type NoticeSink = Box<dyn FnMut(Notice) + Send>;
 #[derive(Debug)]
 #[deprecated(note = "use `ServerEvent`")]
 pub enum Notice {
-    /// Said by the replica.
+    /// An event from the replica.
     Event(Event),
-    /// Found on the disk at the start.
+    /// Recovery found something on the disk.
     Finding(wal::Finding),
-    /// A connection could not be accepted; the listener goes on.
+    /// A connection could not be accepted. The listener stays open.
     AcceptFailed(io::Error),
     /// Another server could not be reached.
     DialFailed {
-        /// Which.
+        /// The server.
         peer: ServerId,
         /// On which port.
         port: PeerPort,
@@ -135,9 +136,9 @@ pub enum Notice {
     },
     /// The connection of a server that read too slowly was closed.
     PeerTooSlow(LinkId),
-    /// Nothing is recorded, or nothing more, and why; the server goes on.
+    /// Recording stopped or never started, for this reason. The server keeps running.
     NotRecorded(String),
-    /// There is no space for a snapshot or for more log; said again as long as that is so.
+    /// There is no space for a snapshot or for the log. Repeated after every attempt.
     DiskFull(DiskError),
 }
 
@@ -146,14 +147,13 @@ pub enum Notice {
 #[non_exhaustive]
 #[deprecated(note = "use `ServerEvent`")]
 pub enum Report {
-    /// What the first release reports.
+    /// An event that already existed in the first release.
     Notice(Notice),
     /// A notice of the replica.
     Replica(replica::Notice),
-    /// Another process has a port that is meant for other servers. The server tries the port again,
-    /// and reports each failure.
+    /// A quorum or election port is in use. The server retries, and reports each failure.
     PortInUse(BindError),
-    /// A connection to a port with TLS was refused in its handshake.
+    /// A TLS handshake failed.
     NoHandshake {
         /// Which port.
         which: Listener,
@@ -162,8 +162,7 @@ pub enum Report {
         /// Why.
         error: io::Error,
     },
-    /// The files of certificates changed. New connections use them, or go on with the old ones because
-    /// of the error.
+    /// The certificate files changed. New connections use them, or keep using the old ones after an error.
     #[cfg(feature = "tls")]
     Certificates(Result<(), tls::TlsError>),
 }

@@ -12,7 +12,7 @@ pub fn count_descriptors(report: impl FnOnce(u64, u64) + Send + 'static) {
     match fs::metadata(DESCRIPTORS).map(|directory| directory.len()) {
         Ok(0) => {
             let counter = thread::Builder::new().name("descriptors".to_owned());
-            // Without a thread they are counted the next time.
+            // If no thread can be started, skip this count.
             let _ = counter.spawn(move || {
                 if let Ok(open) = fs::read_dir(DESCRIPTORS) {
                     report(open.count() as u64, limit);
@@ -42,7 +42,7 @@ mod tests {
 
     #[test]
     #[cfg(target_os = "linux")]
-    fn the_process_has_some_descriptors_and_what_is_opened_is_counted() {
+    fn newly_opened_descriptors_are_counted() {
         let count = || {
             let (counted, on_counted) = mpsc::channel();
             count_descriptors(move |open, limit| counted.send((open, limit)).unwrap());

@@ -1,4 +1,4 @@
-//! What a server reports to its operator.
+//! Events that a server reports to its operator.
 
 use crate::io::Listener;
 use crate::ports::BindError;

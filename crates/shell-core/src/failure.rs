@@ -1,4 +1,4 @@
-//! Why a server does not start, or stops by itself.
+//! Startup and runtime errors of a server.
 
 use crate::ports::BindError;
 use std::io;
@@ -22,9 +22,9 @@ pub enum SpawnError {
          other copy: restore that directory from a backup, or move it away to start empty"
     )]
     Damaged {
-        /// The directory of the log.
+        /// The log directory.
         directory: String,
-        /// What was found, in brackets; empty when it was found at an earlier start.
+        /// Recovery's findings, in parentheses. Empty if an earlier start found the damage.
         what: String,
     },
 }
@@ -35,7 +35,7 @@ pub enum ServerFailure {
     /// A file operation failed; the next start recovers from what is on the disk.
     #[error("{0}")]
     Disk(#[from] DiskError),
-    /// A bug: the message of the panic was printed when it happened.
+    /// The server panicked. The panic message has already been printed.
     #[error(
         "the server stopped because of a bug, to keep its data safe: start it again, and report \
          the message above"

@@ -65,7 +65,7 @@ pub trait Io {
     /// [`crate::ServerSettings::file_writer`].
     fn update_file(&mut self, _job: FileJob) {}
 
-    /// Appends a disk task to its lane.
+    /// Appends a disk task to its queue.
     fn push(&mut self, task: DiskTask);
 }
 

@@ -287,19 +287,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_port_in_use_is_known_at_once_and_said_so() {
+    fn binding_a_port_in_use_fails_with_a_clear_message() {
         let first =
             BoundPort::bind(Listener::Client, SocketAddr::from(([127, 0, 0, 1], 0))).unwrap();
         let address = first.address();
         let _listening = first.listen(1).unwrap();
         let refused = BoundPort::bind(Listener::Client, address).unwrap_err();
-        let sentence = refused.to_string();
-        assert!(sentence.contains("in use by another process"), "{sentence}");
+        let message = refused.to_string();
+        assert!(message.contains("in use by another process"), "{message}");
     }
 
     #[test]
-    fn an_address_that_the_machine_lacks_has_another_remedy_for_each_kind_of_port() {
-        let sentence = |which| {
+    fn the_advice_for_a_non_local_address_depends_on_the_kind_of_port() {
+        let message = |which| {
             let address = SocketAddr::from(([192, 0, 2, 1], 3888));
             let source = io::ErrorKind::AddrNotAvailable.into();
             let error = BindError {
@@ -309,8 +309,8 @@ mod tests {
             };
             error.to_string()
         };
-        assert!(sentence(Listener::Client).contains("none for all"));
-        let election = sentence(Listener::Peer(PeerPort::Election));
+        assert!(message(Listener::Client).contains("none for all"));
+        let election = message(Listener::Peer(PeerPort::Election));
         assert!(election.contains("quorumListenOnAllIPs"), "{election}");
     }
 

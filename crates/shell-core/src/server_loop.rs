@@ -51,7 +51,7 @@ pub struct ServerLoop<I: Io> {
     read_buffer: Vec<u8>,
     /// Sockets with unwritten bytes. Each is written once per batch.
     unflushed: Vec<SocketId>,
-    /// Sockets that ended in this batch. The replica is told after the batch's writes.
+    /// Sockets that ended in this batch. The replica is notified after the batch's writes.
     gone: Vec<SocketId>,
     clients_accepted: u64,
     peers_accepted: u64,
@@ -150,7 +150,7 @@ impl<I: Io> ServerLoop<I> {
         self.sockets.get_mut(&id)
     }
 
-    /// Closes all connections without telling the replica.
+    /// Closes all connections without notifying the replica.
     pub fn hang_up(&mut self) {
         self.sockets.clear();
     }
@@ -416,7 +416,7 @@ impl<I: Io> ServerLoop<I> {
             } => {
                 self.dialling.insert(link, (to, port));
                 self.overrides
-                    .apply(self.replica.replica(), (to, port), &mut address);
+                    .apply(self.replica.replica(), to, port, &mut address);
                 let (host, port) = (&address.host, address.port);
                 match address.fallback {
                     Some(fallback) => self.io.dial_seen(link, host, port, fallback),
@@ -432,8 +432,8 @@ impl<I: Io> ServerLoop<I> {
             Output::PeerClose { link } => {
                 self.dialling.remove(&link);
                 if let Some(mut connection) = self.sockets.remove(&SocketId::Peer(link)) {
-                    // A leader's last messages say what is committed. If the socket does not accept them at once,
-                    // the peer is slow or gone.
+                    // A leader's last messages carry commits. If the socket does not accept them at once, the peer is
+                    // slow or gone.
                     let _ = connection.flush();
                 }
             }

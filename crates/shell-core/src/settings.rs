@@ -31,7 +31,7 @@ pub struct ServerSettings {
     /// (`electionPortBindRetry`). `None`: the server starts at once, and retries until the port is
     /// free.
     pub election_port_tries: Option<u32>,
-    /// Listening addresses for the further addresses of a member that has several, in sorted order.
+    /// Additional listening addresses of a multi-address member, sorted.
     pub more_peer_listen: Vec<PeerListen>,
     /// Replaces the config file's addresses of other servers.
     #[deprecated(note = "the replica dials the addresses in its member list")]

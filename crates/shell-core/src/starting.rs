@@ -154,13 +154,13 @@ pub(crate) fn recover_replica(
 ) -> Result<Recovered, SpawnError> {
     let clock = Clock::start();
     let mut disk = FileDisk::new(directories.clone());
-    let is_alone = settings.config.members.is_empty();
+    let is_standalone = settings.config.members.is_empty();
     let recorder = recorder(record, report);
     let replica = Recorded::start(settings, &mut disk, clock.now(), clock.wall(), recorder);
     let replica = replica.map_err(|StartError::Recovery(error)| {
         StartError::Recovery(error.with_paths(&|file| disk.display(file)))
     })?;
-    check_findings(replica.replica(), is_alone, &disk, directories, report)?;
+    check_findings(replica.replica(), is_standalone, &disk, directories, report)?;
     Ok(Recovered {
         replica,
         clock,
@@ -185,7 +185,7 @@ fn recorder(to: Option<&RecordTo>, report: &mut dyn FnMut(ServerEvent)) -> Optio
 /// server could repair it.
 fn check_findings(
     replica: &Replica,
-    is_alone: bool,
+    is_standalone: bool,
     disk: &FileDisk,
     directories: &DataDirectories,
     report: &mut dyn FnMut(ServerEvent),
@@ -196,11 +196,11 @@ fn check_findings(
     for finding in &findings {
         report(ServerEvent::Finding(finding.clone()));
     }
-    let whole = match replica.summary().standing {
+    let is_intact = match replica.summary().standing {
         Standing::Fresh | Standing::Member => true,
         Standing::Damaged | Standing::Amnesiac => false,
     };
-    if whole || !is_alone {
+    if is_intact || !is_standalone {
         return Ok(());
     }
     let found: Vec<String> = findings.iter().map(ToString::to_string).collect();

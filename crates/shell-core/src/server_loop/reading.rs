@@ -36,7 +36,7 @@ impl<I: Io> ServerLoop<I> {
             let Some(connection) = self.sockets.get_mut(&id) else {
                 continue;
             };
-            // The end of a link is never put off: the loss of a leader starts an election.
+            // Never defer a peer's disconnect: the loss of a leader starts an election.
             if connection.is_ending() && matches!(id, SocketId::Client(_)) {
                 if endings_left == 0 {
                     self.unread.push(id);
