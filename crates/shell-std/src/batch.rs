@@ -1,9 +1,9 @@
-//! What an I/O thread hands to the loop at once.
+//! A batch of socket updates, which an I/O thread passes to the server loop.
 
 use shell_core::{Connection, Received, SocketId};
 use std::mem;
 
-/// Bytes of many clients, one after the other, and what happened to their sockets.
+/// The bytes received from many clients, concatenated, with an update for each socket.
 #[derive(Debug)]
 pub(crate) struct Batch {
     buffer: Vec<u8>,
@@ -69,22 +69,22 @@ impl Batch {
         &mut self,
         id: SocketId,
         from: &mut impl Connection,
-        other: &mut Unreported,
+        unreported: &mut Unreported,
     ) {
         let end = self.buffer.len().min(self.filled + READ_BYTES_MAX);
         let (received, ended) = match from.receive(&mut self.buffer[self.filled..end]) {
-            Received::Nothing => (0, other.is_broken),
-            Received::Bytes(length) => (length, other.is_broken),
+            Received::Nothing => (0, unreported.is_broken),
+            Received::Bytes(length) => (length, unreported.is_broken),
             Received::End | _ => (0, true),
         };
-        if received == 0 && !ended && other.sent < SENT_BYTES_REPORTED {
+        if received == 0 && !ended && unreported.sent < SENT_BYTES_REPORTED {
             return;
         }
         self.filled += received;
         self.updates.push(Update {
             id,
             received,
-            sent: mem::take(&mut other.sent),
+            sent: mem::take(&mut unreported.sent),
             ended,
         });
     }

@@ -1,9 +1,8 @@
-//! I/O threads: each owns the sockets of some clients, reads, encrypts and writes them, and leaves
-//! all decisions to the thread of the replica.
+//! I/O threads. Each reads, encrypts and writes some of the client sockets, and leaves request processing to the server
+//! thread.
 //!
-//! Both sides hand over batches. An I/O thread fills one [`Batch`] while the loop takes another. It
-//! reads nothing while the loop has both: a client that sends more than the server takes is stopped
-//! by its own socket.
+//! Each thread has two [`Batch`]es, and fills one while the loop processes the other. It stops reading while the loop
+//! has both, so TCP backpressure slows a client that sends too fast.
 
 mod worker;
 
@@ -28,20 +27,20 @@ pub(crate) struct IoThreads(Vec<IoThread>);
 
 #[derive(Debug)]
 struct IoThread {
-    orders: Queue<Order>,
+    commands: Queue<Command>,
     thread: JoinHandle<()>,
 }
 
-/// What the loop asks of an I/O thread.
+/// A command from the server loop to an I/O thread.
 #[derive(Debug)]
-pub(crate) enum Order {
+pub(crate) enum Command {
     Open(SocketId, Stream<TcpStream>),
     Send(SocketId, Vec<u8>),
     SetReading(SocketId, Reading),
-    /// Send what waits, then end the connection.
+    /// Send the buffered bytes, then close the connection.
     Close(SocketId),
     /// End the connection now.
-    Cut(SocketId),
+    Abort(SocketId),
     /// The loop is done with a batch.
     Reuse(Batch),
     Stop,
@@ -69,33 +68,33 @@ impl IoThreads {
     /// Gives a client's socket to one of the threads.
     pub(crate) fn open(&self, conn: ConnId, stream: Stream<TcpStream>) -> RemoteSocket {
         let number = usize::try_from(conn.0).expect("connection IDs fit into a usize");
-        let orders = self.0[number % self.0.len()].orders.clone();
+        let commands = self.0[number % self.0.len()].commands.clone();
         let id = SocketId::Client(conn);
-        orders.add(Order::Open(id, stream));
+        commands.add(Command::Open(id, stream));
         RemoteSocket {
             id,
-            orders,
+            commands,
             unsent: Vec::new(),
-            last_order: Order::Cut,
+            on_drop: Command::Abort,
         }
     }
 
     /// Gives a batch back to its thread.
     pub(crate) fn reuse(&self, number: usize, batch: Batch) {
-        self.0[number].orders.add(Order::Reuse(batch));
+        self.0[number].commands.add(Command::Reuse(batch));
     }
 
-    /// Wakes the threads that have orders.
+    /// Wakes the threads that have queued commands.
     pub(crate) fn wake(&self) {
         for thread in &self.0 {
-            thread.orders.notify();
+            thread.commands.notify();
         }
     }
 
     /// Cuts all connections, and ends the threads.
     pub(crate) fn stop(&mut self) {
         for thread in &self.0 {
-            thread.orders.send(Order::Stop);
+            thread.commands.send(Command::Stop);
         }
         for IoThread { thread, .. } in mem::take(&mut self.0) {
             if let Err(panic) = thread.join()
@@ -116,13 +115,13 @@ impl Drop for IoThreads {
 impl IoThread {
     fn start(number: usize, clock: Clock, to_loop: Inbox) -> io::Result<IoThread> {
         let poll = Poll::new()?;
-        let orders = Queue::new(Waker::new(poll.registry(), WAKER)?);
-        let worker = Worker::new(number, poll, clock, orders.clone(), to_loop);
+        let commands = Queue::new(Waker::new(poll.registry(), WAKER)?);
+        let worker = Worker::new(number, poll, clock, commands.clone(), to_loop);
         let name = format!("client i/o {number}");
         let thread = thread::Builder::new()
             .name(name)
             .spawn(move || worker.work())?;
-        Ok(IoThread { orders, thread })
+        Ok(IoThread { commands, thread })
     }
 }
 
@@ -130,11 +129,11 @@ impl IoThread {
 #[derive(Debug)]
 pub(crate) struct RemoteSocket {
     id: SocketId,
-    orders: Queue<Order>,
+    commands: Queue<Command>,
     /// Bytes since the last flush.
     unsent: Vec<u8>,
-    /// What the thread is told when this is dropped.
-    last_order: fn(SocketId) -> Order,
+    /// The command to send when this is dropped.
+    on_drop: fn(SocketId) -> Command,
 }
 
 impl RemoteSocket {
@@ -149,25 +148,25 @@ impl RemoteSocket {
     }
 
     pub(crate) fn set_reading(&self, reading: Reading) {
-        self.orders.add(Order::SetReading(self.id, reading));
+        self.commands.add(Command::SetReading(self.id, reading));
     }
 
-    /// Lets the thread send what waits, and end the connection.
+    /// Has the thread send the buffered bytes and close the connection.
     pub(crate) fn close(mut self) {
         self.hand_over();
-        self.last_order = Order::Close;
+        self.on_drop = Command::Close;
     }
 
     pub(crate) fn hand_over(&mut self) {
         if !self.unsent.is_empty() {
             let bytes = mem::take(&mut self.unsent);
-            self.orders.add(Order::Send(self.id, bytes));
+            self.commands.add(Command::Send(self.id, bytes));
         }
     }
 }
 
 impl Drop for RemoteSocket {
     fn drop(&mut self) {
-        self.orders.add((self.last_order)(self.id));
+        self.commands.add((self.on_drop)(self.id));
     }
 }

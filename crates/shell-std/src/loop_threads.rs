@@ -1,9 +1,9 @@
-//! The two threads of a server. One runs the loop. The other stands by: it writes the log, and takes
-//! the loop over when its thread is blocked.
+//! A server's two main threads. One runs the event loop. The other, the standby, writes the log, and takes over the
+//! loop if the first thread blocks.
 //!
-//! Two wake-ups of a sleeping thread take longer than a small sync of a quick disk, so the loop's
-//! thread syncs a small batch itself. Requests that arrive meanwhile become the next batch. A sync that
-//! lasts longer than usual blocks the loop for at most two [intervals](WATCH_INTERVAL).
+//! On a fast disk, a small fsync takes less time than two thread wake-ups, so the loop thread syncs small batches
+//! inline. Requests that arrive meanwhile form the next batch. An unusually slow fsync blocks the loop for at most two
+//! [intervals](WATCH_INTERVAL).
 //!
 //! A server with I/O threads has cores to spare: there the loop never waits for the disk.
 
@@ -27,27 +27,27 @@ pub(crate) struct LoopThreads<D> {
     mailbox: Mailbox,
     clock: Clock,
     disk: D,
-    /// Whether the thread of the loop may write the log.
-    may_wait: bool,
+    /// Whether the loop thread may write the log itself.
+    may_sync_inline: bool,
     log: Mutex<Log>,
     wake: Condvar,
 }
 
 /// The state that the two threads share.
 struct Log {
-    /// For the thread that stands by.
+    /// Tasks queued for the standby thread.
     tasks: Vec<DiskTask>,
     standby: Standby,
-    /// How many batches the thread of the loop has run itself, or is running.
-    own_batches: u64,
-    /// Whether it is running one.
+    /// The number of batches that the loop thread has started to write inline.
+    inline_batches: u64,
+    /// Whether the loop thread is writing a batch.
     is_syncing: bool,
     /// How long a batch takes, in microseconds: a moving average with a weight of an eighth for each
     /// new batch.
-    usual_micros: u64,
+    average_micros: u64,
     /// A task failed. Nothing may be written after it.
     failed: bool,
-    over: bool,
+    is_stopped: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,23 +56,23 @@ enum Standby {
     Watching,
     /// Waits until it is woken.
     Asleep,
-    /// Has something to do.
-    Away,
+    /// Writes the log or runs the loop, or is about to.
+    Busy,
 }
 
 impl<D: Disk<Error = DiskError> + Clone> LoopThreads<D> {
     pub(crate) fn new(mut reactor: Reactor, inbox: Inbox, disk: D) -> LoopThreads<D> {
         let log = Log {
             tasks: Vec::new(),
-            standby: Standby::Away,
-            own_batches: 0,
+            standby: Standby::Busy,
+            inline_batches: 0,
             is_syncing: false,
-            usual_micros: 0,
+            average_micros: 0,
             failed: false,
-            over: false,
+            is_stopped: false,
         };
         LoopThreads {
-            may_wait: reactor.io().io_threads.is_empty(),
+            may_sync_inline: reactor.io().io_threads.is_empty(),
             clock: reactor.io().clock,
             reactor: Mutex::new(reactor),
             mailbox: inbox.mailbox(),
@@ -83,8 +83,8 @@ impl<D: Disk<Error = DiskError> + Clone> LoopThreads<D> {
         }
     }
 
-    /// What both threads do until the server is over. One of the threads returns the result of the
-    /// server.
+    /// Alternates between running the loop and standing by, until the server stops. Exactly one of the two threads
+    /// returns the server's result.
     pub(crate) fn work(&self) -> Option<Result<(), ServerFailure>> {
         let _stop_on_panic = StopOnPanic(self);
         loop {
@@ -102,7 +102,7 @@ impl<D: Disk<Error = DiskError> + Clone> LoopThreads<D> {
 
     /// As [`LoopThreads::work`], for the second thread: it stands by first, so that the loop begins on the first thread. With
     /// I/O threads the loop stays there, and operators find it by the name of that thread.
-    pub(crate) fn assist(&self) -> Option<Result<(), ServerFailure>> {
+    pub(crate) fn work_as_standby(&self) -> Option<Result<(), ServerFailure>> {
         let _stop_on_panic = StopOnPanic(self);
         self.stand_by().then(|| self.work()).flatten()
     }
@@ -141,64 +141,68 @@ impl<D: Disk<Error = DiskError> + Clone> LoopThreads<D> {
         }
     }
 
-    /// The loop, unless the other thread runs the loop or has ended the server.
+    /// Locks the reactor, unless the other thread holds it or has stopped the server.
     fn take_loop(&self) -> Option<MutexGuard<'_, Reactor>> {
         let reactor = self.reactor.try_lock().ok()?;
-        (!self.log().over).then_some(reactor)
+        (!self.log().is_stopped).then_some(reactor)
     }
 
     /// Hands the tasks of a batch to the other thread, or returns them if this thread should run them.
     fn hand_over(&self, tasks: Vec<DiskTask>) -> Option<Vec<DiskTask>> {
         let mut log = self.log();
-        let none_before = log.standby == Standby::Watching && log.tasks.is_empty();
-        if self.may_wait && none_before && log.usual_micros <= QUICK_MICROS && is_small(&tasks) {
-            log.own_batches += 1;
+        let is_log_idle = log.standby == Standby::Watching && log.tasks.is_empty();
+        if self.may_sync_inline
+            && is_log_idle
+            && log.average_micros <= QUICK_MICROS
+            && is_small(&tasks)
+        {
+            log.inline_batches += 1;
             log.is_syncing = true;
             return Some(tasks);
         }
         log.tasks.extend(tasks);
-        if log.standby != Standby::Away {
-            log.standby = Standby::Away;
+        if log.standby != Standby::Busy {
+            log.standby = Standby::Busy;
             self.wake.notify_one();
         }
         None
     }
 
-    /// Writes the log until the other thread is blocked; returns false when the server is over.
+    /// Writes the log. Returns true when the loop thread is blocked, and false when the server stops.
     fn stand_by(&self) -> bool {
         let mut log = self.log();
         loop {
             if !log.tasks.is_empty() {
                 let tasks = mem::take(&mut log.tasks);
-                log.standby = Standby::Away;
+                log.standby = Standby::Busy;
                 drop(log);
                 self.run(tasks);
                 log = self.log();
                 continue;
             }
-            if log.over {
+            if log.is_stopped {
                 return false;
             }
-            let seen = log.own_batches;
+            let seen = log.inline_batches;
             log.standby = Standby::Watching;
             let waited = self.wake.wait_timeout(log, WATCH_INTERVAL);
             let (woken, late) = waited.unwrap_or_else(PoisonError::into_inner);
             log = woken;
-            if !late.timed_out() || !log.tasks.is_empty() || log.own_batches != seen {
+            if !late.timed_out() || !log.tasks.is_empty() || log.inline_batches != seen {
                 continue;
             }
             if log.is_syncing {
-                log.standby = Standby::Away;
+                log.standby = Standby::Busy;
                 return true;
             }
             log.standby = Standby::Asleep;
-            let nothing = |log: &mut Log| log.tasks.is_empty() && !log.over;
-            let woken = self.wake.wait_while(log, nothing);
+            let is_idle = |log: &mut Log| log.tasks.is_empty() && !log.is_stopped;
+            let woken = self.wake.wait_while(log, is_idle);
             log = woken.unwrap_or_else(PoisonError::into_inner);
         }
     }
 
-    /// Runs tasks of the log, in order, and reports them to the loop.
+    /// Runs log tasks in order, and reports their results to the loop.
     fn run(&self, tasks: Vec<DiskTask>) {
         let mut runner = TaskRunner::new(self.disk.clone(), self.mailbox.disk_reporter());
         let started = self.clock.now();
@@ -206,14 +210,14 @@ impl<D: Disk<Error = DiskError> + Clone> LoopThreads<D> {
         while let Some(task) = tasks.pop_front() {
             let may_retry = match &*self.log() {
                 Log { failed: true, .. } => return,
-                log => !log.over,
+                log => !log.is_stopped,
             };
             match runner.run(task, may_retry) {
                 Attempt::Done => {}
                 Attempt::Retry(task) => {
                     tasks.push_front(task);
                     let (wake, log) = (&self.wake, self.log());
-                    drop(wake.wait_timeout_while(log, SPACE_RETRY_INTERVAL, |log| !log.over));
+                    drop(wake.wait_timeout_while(log, SPACE_RETRY_INTERVAL, |log| !log.is_stopped));
                 }
                 Attempt::Failed | _ => self.log().failed = true,
             }
@@ -221,11 +225,11 @@ impl<D: Disk<Error = DiskError> + Clone> LoopThreads<D> {
         let took = self.clock.now().since(started).as_micros();
         let took = u64::try_from(took).unwrap_or(u64::MAX / 8);
         let mut log = self.log();
-        log.usual_micros = (log.usual_micros * 7 + took) / 8;
+        log.average_micros = (log.average_micros * 7 + took) / 8;
     }
 
     fn end(&self) {
-        self.log().over = true;
+        self.log().is_stopped = true;
         self.wake.notify_all();
     }
 
@@ -246,7 +250,7 @@ impl<D: Disk<Error = DiskError> + Clone> Drop for StopOnPanic<'_, D> {
     }
 }
 
-/// Whether these are so few that little is gained by making the next batch while they are written.
+/// Whether the write is too small to be worth overlapping with the next batch.
 fn is_small(tasks: &[DiskTask]) -> bool {
     let bytes = tasks.iter().map(|task| match &task.op {
         DiskOp::Write { bytes, .. } => Some(bytes.len()),
@@ -266,7 +270,7 @@ fn is_small(tasks: &[DiskTask]) -> bool {
 
 /// A blocked loop is noticed after one to two of these.
 const WATCH_INTERVAL: Duration = Duration::from_millis(2);
-/// A disk that usually takes longer is never waited for by the loop.
+/// The loop never syncs inline if the average batch takes longer than this.
 const QUICK_MICROS: u64 = 300;
 const SMALL_BYTES: usize = 16 * 1024;
 

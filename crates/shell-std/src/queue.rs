@@ -49,8 +49,7 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Adds an event and lets the receiver sleep until [`Queue::notify`]: one system call then
-    /// serves many events.
+    /// Adds an event without waking the receiver, so that one [`Queue::notify`] serves many events.
     pub(crate) fn add(&self, event: T) {
         self.lock().events.push(event);
     }

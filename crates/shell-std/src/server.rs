@@ -37,7 +37,7 @@ impl Server {
     pub fn spawn(settings: impl Into<ServerSettings>) -> Result<Server, SpawnError> {
         let mut settings = settings.into();
         let ports = settings.bind()?;
-        let role = RoleWatch::over(&mut settings);
+        let role = RoleWatch::subscribe(&mut settings);
         let (started, on_started) = mpsc::channel();
         // Recovery runs on the server's thread, too: memory is best freed by the thread that
         // allocated it.
@@ -115,8 +115,8 @@ pub(crate) struct RoleWatch {
 }
 
 impl RoleWatch {
-    /// Watches the server that these settings will make.
-    pub(crate) fn over(settings: &mut ServerSettings) -> Arc<RoleWatch> {
+    /// Subscribes to the role changes of the server that will use these settings.
+    pub(crate) fn subscribe(settings: &mut ServerSettings) -> Arc<RoleWatch> {
         let watch = Arc::new(RoleWatch::default());
         let shared = Arc::clone(&watch);
         settings.on_role(move |role| {
@@ -149,7 +149,7 @@ impl Default for RoleWatch {
     }
 }
 
-/// What the handle needs to know about a server.
+/// A started server's inbox and client address.
 pub(crate) type Started = (Inbox, SocketAddr);
 
 /// Recovers, and opens the ports. `log_disk` may wrap the disk through which the log is written.
@@ -166,7 +166,7 @@ pub(crate) fn prepare<D: Disk<Error = DiskError> + Clone>(
     let poll = Poll::new()?;
     let inbox = Inbox::new(Waker::new(poll.registry(), WAKER)?);
     let registry = poll.registry().try_clone()?;
-    let io = Sockets::start(&mut settings, ports, (clock, &disk), registry, &inbox)?;
+    let io = Sockets::start(&mut settings, ports, clock, &disk, registry, &inbox)?;
     let mut server = ServerLoop::new(replica, io, settings);
     let started = (inbox.clone(), server.io().listeners.client_address());
     let reactor = Reactor::new(poll, inbox.clone(), server);
@@ -182,7 +182,7 @@ fn run(
     let (threads, started) = prepare(settings, ports, |disk| disk)?;
     let outcome = thread::scope(|scope| {
         let standby = thread::Builder::new().name("standby".to_owned());
-        let standby = standby.spawn_scoped(scope, || threads.assist())?;
+        let standby = standby.spawn_scoped(scope, || threads.work_as_standby())?;
         let _ = report_start.send(Ok(started));
         let here = threads.work();
         let there = standby

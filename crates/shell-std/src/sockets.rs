@@ -38,7 +38,8 @@ impl Sockets {
     pub(crate) fn start(
         settings: &mut ServerSettings,
         ports: Ports,
-        (clock, disk): (Clock, &FileDisk),
+        clock: Clock,
+        disk: &FileDisk,
         registry: Registry,
         inbox: &Inbox,
     ) -> Result<Sockets, SpawnError> {
@@ -161,7 +162,7 @@ impl Io for Sockets {
 pub(crate) enum Socket {
     /// The loop reads and writes it.
     Own(BufferedSocket<MioStream>),
-    /// An I/O thread does.
+    /// An I/O thread reads and writes it.
     Remote(RemoteSocket),
 }
 

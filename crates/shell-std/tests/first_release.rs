@@ -53,9 +53,9 @@ fn config() -> Config {
 }
 
 #[test]
-fn a_server_runs_from_the_options_of_the_first_release_and_tells_its_old_sink() {
+fn a_server_runs_with_the_options_and_notice_sink_of_the_first_release() {
     let home = tempfile::tempdir().unwrap();
-    let (told, heard) = mpsc::channel();
+    let (sender, notices) = mpsc::channel();
     let mut options = ServerOptions {
         config: config(),
         client_address: SocketAddr::from((Ipv4Addr::LOCALHOST, 0)),
@@ -64,16 +64,16 @@ fn a_server_runs_from_the_options_of_the_first_release_and_tells_its_old_sink() 
         directories: DataDirectories::open(home.path(), home.path(), WhenMissing::Create).unwrap(),
         backlog: 128,
         record: None,
-        notices: Box::new(move |notice| told.send(words(notice)).unwrap_or_default()),
+        notices: Box::new(move |notice| sender.send(label(notice)).unwrap_or_default()),
     };
     options.on_role(|_| {});
     let server = Server::spawn(options).unwrap();
     assert!(server.wait_until_serving(Duration::from_secs(60)));
     server.stop().unwrap();
-    assert!(heard.iter().any(|words| words == "leads"));
+    assert!(notices.iter().any(|label| label == "leads"));
 }
 
-fn words(notice: Notice) -> &'static str {
+fn label(notice: Notice) -> &'static str {
     match notice {
         Notice::Event(event) => match event {
             Event::Role(role) => match role {
@@ -109,7 +109,7 @@ fn words(notice: Notice) -> &'static str {
     }
 }
 
-/// A shell of its own: drives a replica by its inputs and outputs alone.
+/// A custom shell, which drives a replica through its inputs and outputs alone.
 #[test]
 fn a_shell_of_the_first_release_drives_a_replica() {
     let home = tempfile::tempdir().unwrap();

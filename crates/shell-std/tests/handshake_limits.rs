@@ -14,11 +14,11 @@ fn serve(settings: ServerSettings) -> shell_std::Server {
 }
 
 /// Opens more silent connections than the server allows, and returns once the first has been evicted.
-fn crowd(address: SocketAddr) -> Vec<TcpStream> {
-    let crowd = (0..1_100).map(|_| TcpStream::connect(address).unwrap());
-    let mut crowd: Vec<TcpStream> = crowd.collect();
-    assert_eq!(crowd[0].read(&mut [0]).unwrap(), 0);
-    crowd
+fn idle_clients(address: SocketAddr) -> Vec<TcpStream> {
+    let idle_clients = (0..1_100).map(|_| TcpStream::connect(address).unwrap());
+    let mut idle_clients: Vec<TcpStream> = idle_clients.collect();
+    assert_eq!(idle_clients[0].read(&mut [0]).unwrap(), 0);
+    idle_clients
 }
 
 /// Sends the ClientHello, and waits for the server's answer.
@@ -35,7 +35,7 @@ fn a_handshake_that_has_begun_is_not_evicted_by_new_connections() {
     let home = tempfile::tempdir().unwrap();
     let server = serve(with_tls(home.path()));
     let client = begin_handshake(server.client_address(), &connector());
-    let _crowd = crowd(server.client_address());
+    let _idle = idle_clients(server.client_address());
     let mut client = client.handshake().unwrap();
     client.write_all(b"ruok").unwrap();
     let mut reply = [0; 4];
@@ -45,7 +45,7 @@ fn a_handshake_that_has_begun_is_not_evicted_by_new_connections() {
 }
 
 #[test]
-fn handshakes_that_never_finish_keep_nobody_out() {
+fn unfinished_handshakes_do_not_block_new_clients() {
     let home = tempfile::tempdir().unwrap();
     let server = serve(with_tls(home.path()));
     let (address, connector) = (server.client_address(), connector());
@@ -60,7 +60,7 @@ fn handshakes_that_never_finish_keep_nobody_out() {
 }
 
 #[test]
-fn a_crowd_of_clients_keeps_no_other_server_out() {
+fn a_flood_of_clients_does_not_block_peer_handshakes() {
     let (home, quorum) = (tempfile::tempdir().unwrap(), reserve_port());
     let mut settings = with_tls(home.path());
     settings.peer_listen = Some(PeerListen {
@@ -71,7 +71,7 @@ fn a_crowd_of_clients_keeps_no_other_server_out() {
     settings.encryption.peers = Some(peers.unwrap());
     let server = serve(settings);
     let peer = TlsClient::new(quorum.address(), &connector());
-    let _crowd = crowd(server.client_address());
+    let _idle = idle_clients(server.client_address());
     peer.handshake().unwrap();
     server.stop().unwrap();
 }

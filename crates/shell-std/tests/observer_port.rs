@@ -16,7 +16,7 @@ use zab_core::LinkId;
 use zk_types::{Instant, Membership, ServerId, WallTime};
 
 const QUORUM: u16 = 2888;
-const FURTHER: u16 = 2889;
+const OBSERVER: u16 = 2889;
 
 #[derive(Default)]
 struct Network {
@@ -43,7 +43,7 @@ impl Around for Network {
     fn set_reading(&mut self, _: SocketId, _: &mut Socket, _: Reading) {}
 
     fn dial(&mut self, link: LinkId, _: &str, port: u16) {
-        if [QUORUM, FURTHER].contains(&port) {
+        if [QUORUM, OBSERVER].contains(&port) {
             self.dials.push((link, port));
         }
     }
@@ -63,18 +63,17 @@ impl Connection for Socket {
     fn writable(&mut self) {}
 }
 
-/// What becomes of a dial.
 #[derive(Clone, Copy)]
-enum Fate {
+enum DialOutcome {
     Refused,
     Dropped,
     ClosedUnanswered,
-    /// It connects, and the server has no leader to tell of.
+    /// The connection stays open, but the server reports no leader.
     Kept,
 }
 
 /// The ports of an observer's first four dials to the only voter.
-fn ports(at_quorum: Fate, at_further: Fate) -> Vec<u16> {
+fn ports(at_quorum_port: DialOutcome, at_observer_port: DialOutcome) -> Vec<u16> {
     let home = tempfile::tempdir().unwrap();
     let directories = DataDirectories::open(home.path(), home.path(), WhenMissing::Create).unwrap();
     let mut settings = Settings::from(Config::new(ServerId(2)));
@@ -90,7 +89,7 @@ fn ports(at_quorum: Fate, at_further: Fate) -> Vec<u16> {
     };
     let (peers, network) = ([(ServerId(1), voter)].into(), Network::default());
     let mut server = ServerLoop::start(replica, network, peers, Box::new(|_| {}));
-    server.set_observer_port(Some(FURTHER));
+    server.set_observer_port(Some(OBSERVER));
     let mut ports = Vec::new();
     for _ in 0..600 {
         server.around().now += Duration::from_millis(100);
@@ -98,14 +97,16 @@ fn ports(at_quorum: Fate, at_further: Fate) -> Vec<u16> {
         for (link, port) in std::mem::take(&mut server.around().dials) {
             ports.push(port);
             match if port == QUORUM {
-                at_quorum
+                at_quorum_port
             } else {
-                at_further
+                at_observer_port
             } {
-                Fate::Refused => server.dialled(link, Err(io::ErrorKind::ConnectionRefused.into())),
-                Fate::Dropped => {}
-                Fate::Kept => server.dialled(link, Ok(())),
-                Fate::ClosedUnanswered => {
+                DialOutcome::Refused => {
+                    server.dialled(link, Err(io::ErrorKind::ConnectionRefused.into()))
+                }
+                DialOutcome::Dropped => {}
+                DialOutcome::Kept => server.dialled(link, Ok(())),
+                DialOutcome::ClosedUnanswered => {
                     server.dialled(link, Ok(()));
                     server.gone(SocketId::Peer(link));
                 }
@@ -118,23 +119,27 @@ fn ports(at_quorum: Fate, at_further: Fate) -> Vec<u16> {
 
 #[test]
 fn an_observer_keeps_to_an_open_quorum_port() {
-    for fate in [Fate::Kept, Fate::ClosedUnanswered] {
-        assert_eq!(ports(fate, Fate::Kept), [QUORUM; 4]);
+    for outcome in [DialOutcome::Kept, DialOutcome::ClosedUnanswered] {
+        assert_eq!(ports(outcome, DialOutcome::Kept), [QUORUM; 4]);
     }
 }
 
 #[test]
 fn an_observer_passes_a_firewall_that_refuses_or_drops() {
-    for fate in [Fate::Refused, Fate::Dropped] {
-        let ports = ports(fate, Fate::Kept);
-        assert_eq!(ports, [QUORUM, FURTHER, FURTHER, FURTHER]);
+    for outcome in [DialOutcome::Refused, DialOutcome::Dropped] {
+        let ports = ports(outcome, DialOutcome::Kept);
+        assert_eq!(ports, [QUORUM, OBSERVER, OBSERVER, OBSERVER]);
     }
 }
 
 #[test]
-fn an_observer_returns_to_the_quorum_port_when_the_further_port_leads_nowhere() {
-    for fate in [Fate::Refused, Fate::Dropped, Fate::ClosedUnanswered] {
-        let ports = ports(Fate::Refused, fate);
-        assert_eq!(ports, [QUORUM, FURTHER, QUORUM, FURTHER]);
+fn an_observer_returns_to_the_quorum_port_when_the_observer_port_fails() {
+    for outcome in [
+        DialOutcome::Refused,
+        DialOutcome::Dropped,
+        DialOutcome::ClosedUnanswered,
+    ] {
+        let ports = ports(DialOutcome::Refused, outcome);
+        assert_eq!(ports, [QUORUM, OBSERVER, QUORUM, OBSERVER]);
     }
 }

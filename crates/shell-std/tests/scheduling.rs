@@ -42,16 +42,16 @@ fn with_io_threads_the_loop_stays_on_the_thread_called_server() {
     server.stop().unwrap();
 }
 
-/// More than the server lets go in two batches.
-const CROWD: usize = 40;
+/// More disconnects than the server normally handles in two batches.
+const IDLE_CLIENTS: usize = 40;
 
 #[test]
 fn ended_connections_make_room_at_once_for_one_that_waits() {
     let home = tempfile::tempdir().unwrap();
     let mut settings = standalone(home.path());
-    settings.replica.config.connections_per_ip_max = u32::try_from(CROWD).unwrap();
+    settings.replica.config.connections_per_ip_max = u32::try_from(IDLE_CLIENTS).unwrap();
     let server = serve(settings);
-    let old = crowd(&server);
+    let old = idle_clients(&server);
     let (pause, _) = next_batch(&server, None);
     drop(old);
     let new = TcpStream::connect(server.client_address()).unwrap();
@@ -63,19 +63,19 @@ fn ended_connections_make_room_at_once_for_one_that_waits() {
 }
 
 #[test]
-fn another_server_is_heard_while_a_crowd_of_clients_leaves() {
+fn peer_messages_are_handled_during_a_mass_disconnect() {
     let home = tempfile::tempdir().unwrap();
     let quorum = reserve_port();
     let server = serve(with_quorum_port(home.path(), &quorum));
     let mut other = TcpStream::connect(quorum.address()).unwrap();
-    let clients = crowd(&server);
+    let clients = idle_clients(&server);
     let (pause, _) = next_batch(&server, None);
     other.write_all(b"no token").unwrap();
     other.shutdown(Shutdown::Write).unwrap();
     drop(clients);
     let (pause, _) = next_batch(&server, Some(pause));
     let (pause, _) = next_batch(&server, Some(pause));
-    // The batch in which the server heard of all of them has ended, so the refusal has left.
+    // The batch that saw all these events has ended, so the refusal has been sent.
     other.set_nonblocking(true).unwrap();
     other.read_exact(&mut [0; 16]).unwrap();
     drop(pause);
@@ -83,15 +83,15 @@ fn another_server_is_heard_while_a_crowd_of_clients_leaves() {
 }
 
 /// Silent clients that the server has accepted.
-fn crowd(server: &Server) -> Vec<TcpStream> {
+fn idle_clients(server: &Server) -> Vec<TcpStream> {
     let connect = |_| TcpStream::connect(server.client_address()).unwrap();
-    let clients: Vec<_> = (0..CROWD).map(connect).collect();
-    while next_batch(server, None).1.len() < CROWD {}
+    let clients: Vec<_> = (0..IDLE_CLIENTS).map(connect).collect();
+    while next_batch(server, None).1.len() < IDLE_CLIENTS {}
     clients
 }
 
-/// Lets the server go on from `before`, and stops it in its next batch, when it has heard its sockets, until the sender is
-/// dropped. Returns the ports of its clients, too.
+/// Resumes the server from the pause `before`, and pauses it in its next batch, after it has read its sockets. Returns
+/// a sender that resumes it when dropped, and its clients' ports.
 fn next_batch(server: &Server, before: Option<Sender<()>>) -> (Sender<()>, Vec<u16>) {
     let (stop, stopped) = mpsc::channel();
     let (resume, resumed) = mpsc::channel();

@@ -44,11 +44,11 @@ impl BlockingClient {
         client
     }
 
-    /// Asks, and waits for the answer.
-    pub(crate) fn ask(&mut self, request: ClientRequest) -> Result<Response, ClientError> {
+    /// Sends a request, and waits for the reply.
+    pub(crate) fn request(&mut self, request: ClientRequest) -> Result<Response, ClientError> {
         self.requests += 1;
         let ticket = Ticket(self.requests);
-        self.tell(Input::Request { ticket, request });
+        self.handle(Input::Request { ticket, request });
         loop {
             match self.reply.take() {
                 Some((of, result)) if of == ticket => return result,
@@ -57,51 +57,51 @@ impl BlockingClient {
         }
     }
 
-    /// The server of the connection.
+    /// The address of the connected server.
     pub(crate) fn server(&self) -> Option<SocketAddr> {
         self.core.server().map(|index| self.servers[index])
     }
 
     /// Ends the session.
     pub(crate) fn close(mut self) {
-        self.tell(Input::Close);
+        self.handle(Input::Close);
         while !matches!(self.core.state(), ConnectionState::Over(_)) {
             self.step();
         }
     }
 
-    /// Waits for bytes or the next deadline, and tells the core.
+    /// Waits for bytes or the next deadline, and passes the event to the core.
     fn step(&mut self) {
         let deadline = self
             .core
             .next_deadline()
-            .expect("a client that is not over has plans");
-        let patience = self.clock.until(deadline);
+            .expect("a live client has a deadline");
+        let timeout = self.clock.until(deadline);
         let Some(socket) = &mut self.socket else {
-            thread::park_timeout(patience);
-            return self.tell(Input::Timeout);
+            thread::park_timeout(timeout);
+            return self.handle(Input::Timeout);
         };
-        if patience.is_zero() {
-            return self.tell(Input::Timeout);
+        if timeout.is_zero() {
+            return self.handle(Input::Timeout);
         }
         let mut buffer = [0; 4096];
         let read = socket
-            .set_read_timeout(Some(patience))
+            .set_read_timeout(Some(timeout))
             .and_then(|()| socket.read(&mut buffer));
         match read {
-            Ok(0) => self.lost(),
-            Ok(length) => self.tell(Input::Bytes(&buffer[..length])),
-            Err(error) if is_timeout(&error) => self.tell(Input::Timeout),
-            Err(_) => self.lost(),
+            Ok(0) => self.on_disconnect(),
+            Ok(length) => self.handle(Input::Bytes(&buffer[..length])),
+            Err(error) if is_timeout(&error) => self.handle(Input::Timeout),
+            Err(_) => self.on_disconnect(),
         }
     }
 
-    fn lost(&mut self) {
+    fn on_disconnect(&mut self) {
         self.socket = None;
-        self.tell(Input::Closed);
+        self.handle(Input::Closed);
     }
 
-    fn tell(&mut self, input: Input<'_>) {
+    fn handle(&mut self, input: Input<'_>) {
         self.core.handle(self.clock.now(), input);
         let mut dial = None;
         while let Some(output) = self.core.poll_output() {
@@ -109,7 +109,7 @@ impl BlockingClient {
                 Output::Connect { server } => dial = Some(self.servers[server]),
                 Output::Send(bytes) => {
                     if let Some(socket) = &mut self.socket {
-                        // A broken connection shows when it is read.
+                        // The next read detects a broken connection.
                         let _ = socket.write_all(&bytes);
                     }
                 }
@@ -129,7 +129,7 @@ impl BlockingClient {
     fn dial(&mut self, server: SocketAddr) {
         self.socket = TcpStream::connect_timeout(&server, Duration::from_secs(1)).ok();
         let connected = self.socket.is_some();
-        self.tell(if connected {
+        self.handle(if connected {
             Input::Connected
         } else {
             Input::ConnectFailed

@@ -38,7 +38,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let addresses: Vec<SocketAddr> = servers.iter().map(Server::client_address).collect();
 
     let mut writer = BlockingClient::connect(addresses[..1].to_vec(), 1);
-    let created = writer.ask(ClientRequest::Create(Create {
+    let created = writer.request(ClientRequest::Create(Create {
         path: "/greeting".to_owned(),
         data: Some(b"hello".to_vec()),
         acl: vec![Acl::world(Perms::ALL)],
@@ -56,7 +56,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     );
 
     let leads = |server: &Server| matches!(server.role(), Role::Leading { .. });
-    let leader = servers.iter().position(leads).ok_or("nobody leads")?;
+    let leader = servers.iter().position(leads).ok_or("there is no leader")?;
     println!("stopping the leader, {}", servers[leader].client_address());
     servers.remove(leader).stop()?;
     for server in &servers {
@@ -77,17 +77,17 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Reads the greeting; asks again when the connection was lost on the way.
+/// Reads `/greeting`, and retries after a connection loss.
 fn read(client: &mut BlockingClient) -> Result<String, Box<dyn Error>> {
     let path = "/greeting".to_owned();
-    let caught_up = client.ask(ClientRequest::Sync { path: path.clone() });
+    let caught_up = client.request(ClientRequest::Sync { path: path.clone() });
     let answer = match caught_up {
-        Ok(_) => client.ask(ClientRequest::GetData { path, watch: None })?,
+        Ok(_) => client.request(ClientRequest::GetData { path, watch: None })?,
         Err(client_core::ClientError::ConnectionLoss) => return read(client),
         Err(error) => return Err(error.into()),
     };
     let Response::Data { data, .. } = answer else {
-        return Err(format!("it is {answer:?}").into());
+        return Err(format!("unexpected response: {answer:?}").into());
     };
     Ok(String::from_utf8(data.unwrap_or_default())?)
 }

@@ -1,6 +1,6 @@
-//! The work of one I/O thread.
+//! An I/O thread's event loop.
 
-use super::Order;
+use super::Command;
 use crate::batch::{Batch, SENT_BYTES_REPORTED, Unreported};
 use crate::inbox::{Event, Inbox};
 use crate::queue::{self, Queue};
@@ -20,15 +20,15 @@ pub(super) struct Worker {
     number: usize,
     poll: Poll,
     clock: Clock,
-    orders: Queue<Order>,
+    commands: Queue<Command>,
     to_loop: Inbox,
     sockets: SocketMap<Socket>,
     closing: Closing<MioStream>,
-    /// Sockets that may have an update for the loop, each once, in the order of their turns.
+    /// A queue, without duplicates, of sockets that may have an update for the loop.
     due: VecDeque<SocketId>,
     /// Sockets that have new bytes to send.
     unflushed: Vec<SocketId>,
-    /// The batches that the loop does not have.
+    /// Empty batches, ready to be filled.
     batches: Vec<Batch>,
 }
 
@@ -46,14 +46,14 @@ impl Worker {
         number: usize,
         poll: Poll,
         clock: Clock,
-        orders: Queue<Order>,
+        commands: Queue<Command>,
         to_loop: Inbox,
     ) -> Worker {
         Worker {
             number,
             poll,
             clock,
-            orders,
+            commands,
             to_loop,
             sockets: SocketMap::default(),
             closing: Closing::default(),
@@ -63,7 +63,7 @@ impl Worker {
         }
     }
 
-    /// Works until [`Order::Stop`].
+    /// Works until [`Command::Stop`].
     pub(super) fn work(mut self) {
         let _stop_on_panic = StopOnPanic(self.to_loop.clone());
         let mut events = Events::with_capacity(EVENTS_MAX);
@@ -75,15 +75,15 @@ impl Worker {
                     self.set_ready(event);
                 }
             }
-            let mut orders = self.orders.take(spare);
-            for order in orders.drain(..) {
-                if self.execute(order).is_break() {
+            let mut commands = self.commands.take(spare);
+            for command in commands.drain(..) {
+                if self.execute(command).is_break() {
                     return;
                 }
             }
-            spare = orders;
-            // Reads go first, so that the loop decides while this thread writes. The next answers are
-            // then ready before this thread would sleep, and the loop need not wake it.
+            spare = commands;
+            // Read first, so that the loop processes requests while this thread writes. The replies are then ready
+            // before this thread would sleep, and the loop need not wake it.
             self.send_updates();
             for id in mem::take(&mut self.unflushed) {
                 self.flush(id);
@@ -95,7 +95,7 @@ impl Worker {
         let now = self.clock.now();
         let mut timeout = self.closing.expire(now).map(|at| at.since(now));
         let can_read = !self.due.is_empty() && !self.batches.is_empty();
-        if can_read || !self.orders.fall_asleep() {
+        if can_read || !self.commands.fall_asleep() {
             timeout = Some(Duration::ZERO);
         }
         if let Err(error) = self.poll.poll(events, timeout) {
@@ -117,37 +117,37 @@ impl Worker {
         self.schedule(id);
     }
 
-    fn execute(&mut self, order: Order) -> ControlFlow<()> {
-        match order {
-            Order::Open(id, stream) => self.open(id, stream),
-            Order::Send(id, bytes) => {
+    fn execute(&mut self, command: Command) -> ControlFlow<()> {
+        match command {
+            Command::Open(id, stream) => self.open(id, stream),
+            Command::Send(id, bytes) => {
                 if let Some(socket) = self.sockets.get_mut(&id) {
                     socket.connection.push(bytes);
                     self.unflushed.push(id);
                 }
             }
-            Order::SetReading(id, reading) => {
+            Command::SetReading(id, reading) => {
                 if let Some(socket) = self.sockets.get_mut(&id) {
                     socket.connection.set_reading(reading);
                     self.schedule(id);
                 }
             }
-            Order::Close(id) => {
+            Command::Close(id) => {
                 if let Some(socket) = self.sockets.remove(&id) {
                     self.closing.add(self.clock.now(), id, socket.connection);
                 }
             }
-            Order::Cut(id) => {
+            Command::Abort(id) => {
                 if let Some(mut socket) = self.sockets.remove(&id) {
-                    // A client that has shut its half down still gets the answers of its last batch.
+                    // A half-closed client still gets the replies to its last batch.
                     let _ = socket.connection.flush();
                 }
             }
-            Order::Reuse(mut batch) => {
+            Command::Reuse(mut batch) => {
                 batch.clear();
                 self.batches.push(batch);
             }
-            Order::Stop => return ControlFlow::Break(()),
+            Command::Stop => return ControlFlow::Break(()),
         }
         ControlFlow::Continue(())
     }
@@ -200,7 +200,7 @@ impl Worker {
             if batch.is_full() {
                 break;
             }
-            let id = self.due.pop_front().expect("as many are due");
+            let id = self.due.pop_front().expect("the queue is not empty");
             if let Some(socket) = self.sockets.get_mut(&id) {
                 socket.is_due = false;
                 batch.read(id, &mut socket.connection, &mut socket.unreported);

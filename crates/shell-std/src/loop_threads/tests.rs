@@ -1,4 +1,4 @@
-//! Two threads, a server, and a disk that hangs when it is told to.
+//! Tests the standby's takeover, with a disk whose syncs can be blocked.
 
 use super::*;
 use crate::FileDisk;
@@ -19,21 +19,21 @@ struct Gated(FileDisk, Arc<Gate>);
 #[derive(Default)]
 struct Gate {
     closed: Mutex<()>,
-    /// How many syncs came here.
-    came: AtomicUsize,
+    /// The number of syncs that have reached the gate.
+    arrivals: AtomicUsize,
 }
 
 impl Gate {
     fn pass(&self) {
-        self.came.fetch_add(1, Ordering::SeqCst);
+        self.arrivals.fetch_add(1, Ordering::SeqCst);
         drop(self.closed.lock().unwrap());
     }
 
     /// Begins a session, and waits until its sync hangs.
     fn hang(&self, address: SocketAddr) -> TcpStream {
-        let before = self.came.load(Ordering::SeqCst);
+        let before = self.arrivals.load(Ordering::SeqCst);
         let waiting = begin_session(address);
-        while self.came.load(Ordering::SeqCst) == before {
+        while self.arrivals.load(Ordering::SeqCst) == before {
             thread::yield_now();
         }
         waiting
@@ -62,14 +62,14 @@ fn a_sync_that_hangs_blocks_no_other_client_and_loses_nothing() {
     let disk = |disk| Gated(disk, Arc::clone(&gate));
     let mut settings = support::standalone(home.path());
     let ports = settings.bind().unwrap();
-    let role = RoleWatch::over(&mut settings);
+    let role = RoleWatch::subscribe(&mut settings);
     let (threads, (inbox, address)) = prepare(settings, ports, disk).unwrap();
     let outcome = thread::scope(|scope| {
         let handles = [
             scope.spawn(|| threads.work()),
-            scope.spawn(|| threads.assist()),
+            scope.spawn(|| threads.work_as_standby()),
         ];
-        let stops = Stops(inbox);
+        let stop_guard = StopOnDrop(inbox);
         assert!(role.wait_until_serving(support::TIMEOUT));
         for _ in 0..30 {
             // The server measures that the disk is fast.
@@ -82,7 +82,7 @@ fn a_sync_that_hangs_blocks_no_other_client_and_loses_nothing() {
             drop(closed);
             assert_opened(waiting);
         }
-        drop(stops);
+        drop(stop_guard);
         handles.map(|handle| handle.join().unwrap())
     });
     assert!(matches!(
@@ -97,38 +97,38 @@ fn a_server_that_ended_while_a_sync_hung_does_not_start_again() {
     let gate = Arc::new(Gate::default());
     let mut settings = support::standalone(home.path());
     let ports = settings.bind().unwrap();
-    let role = RoleWatch::over(&mut settings);
+    let role = RoleWatch::subscribe(&mut settings);
     let (threads, (inbox, address)) =
         prepare(settings, ports, |disk| Gated(disk, Arc::clone(&gate))).unwrap();
     thread::scope(|scope| {
         let handles = [
             scope.spawn(|| threads.work()),
-            scope.spawn(|| threads.assist()),
+            scope.spawn(|| threads.work_as_standby()),
         ];
-        let stops = Stops(inbox);
+        let stop_guard = StopOnDrop(inbox);
         assert!(role.wait_until_serving(support::TIMEOUT));
-        // Until the thread of the loop syncs itself, as it is to do when the gate is closed.
-        while threads.log().own_batches < 10 {
+        // Wait until the loop thread syncs inline, so that it is the one that the gate blocks.
+        while threads.log().inline_batches < 10 {
             // Other programs may keep the disk busy.
-            threads.log().usual_micros = 0;
+            threads.log().average_micros = 0;
             assert_opened(begin_session(address));
         }
         let closed = gate.closed.lock().unwrap();
         let waiting = gate.hang(address);
         assert_eq!(ask_ruok(address), "imok");
-        drop(stops);
+        drop(stop_guard);
         while !handles.iter().any(|handle| handle.is_finished()) {
             thread::yield_now();
         }
         drop((closed, waiting));
-        // The scope ends when both have.
+        // The scope returns only if both threads exit.
     });
 }
 
-/// Ends the server however the test ends.
-struct Stops(Inbox);
+/// Stops the server even if the test panics.
+struct StopOnDrop(Inbox);
 
-impl Drop for Stops {
+impl Drop for StopOnDrop {
     fn drop(&mut self) {
         self.0.send(Event::Stop);
     }

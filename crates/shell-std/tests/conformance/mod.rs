@@ -1,4 +1,4 @@
-//! What every shell must do, tested over real sockets.
+//! The conformance suite for all shells, over real sockets.
 
 mod encrypted;
 mod plain_text;
@@ -20,11 +20,11 @@ macro_rules! plain_text {
     ($shell:expr) => {
         tests!($shell, plain_text:
             a_half_closed_client_gets_its_four_letter_word,
-            silent_connections_delay_nobody,
+            silent_connections_do_not_delay_other_clients,
             a_client_that_does_not_read_is_throttled_and_later_gets_every_reply,
             writes_survive_a_restart,
             a_directory_or_port_in_use_is_refused_until_its_server_has_stopped,
-            a_client_may_replace_all_connections_that_its_address_may_have,
+            a_client_at_the_per_ip_limit_can_replace_all_its_connections,
             a_server_serves_while_another_process_has_its_quorum_port,
             the_last_message_to_a_peer_arrives_before_its_link_closes,
             a_reconfiguration_moves_the_ports_and_updates_the_member_file,

@@ -26,7 +26,7 @@ pub(super) async fn a_half_closed_client_gets_its_four_letter_word(shell: Shell)
     server.stop();
 }
 
-pub(super) async fn silent_connections_delay_nobody(shell: Shell) {
+pub(super) async fn silent_connections_do_not_delay_other_clients(shell: Shell) {
     let home = tempfile::tempdir().unwrap();
     let server = shell.serve(standalone(home.path()));
     let mut silent = Vec::new();
@@ -108,7 +108,7 @@ pub(super) async fn a_directory_or_port_in_use_is_refused_until_its_server_has_s
     shell.serve(on_the_port(&home)).stop();
 }
 
-pub(super) async fn a_client_may_replace_all_connections_that_its_address_may_have(shell: Shell) {
+pub(super) async fn a_client_at_the_per_ip_limit_can_replace_all_its_connections(shell: Shell) {
     let home = tempfile::tempdir().unwrap();
     let mut settings = standalone(home.path());
     settings.replica.config.connections_per_ip_max = 20;
