@@ -132,7 +132,7 @@ impl Worker {
     /// Works until the sender is gone.
     fn work(&mut self) {
         if let Certificates::Clients(_) = self.certificates {
-            yield_to_others();
+            lower_priority();
         }
         let mut events = Events::with_capacity(EVENTS_MAX);
         let mut reload_due = self.clock.now() + RELOAD_INTERVAL;
@@ -193,8 +193,8 @@ impl Worker {
     /// Closes the oldest connection that has not begun its handshake. Thousands of clients may arrive at once when another
     /// server stops. If they displaced each other's handshakes, each would retry, and none would ever get in.
     ///
-    /// If few connections have not begun, the oldest of the others goes: an attacker may begin handshakes and never finish
-    /// them, and new connections would be closed before their ClientHello is read.
+    /// If almost all have begun, closes the oldest of those instead. Otherwise an attacker who never finishes
+    /// handshakes could get new connections closed before their ClientHello is read.
     fn make_room(&mut self) {
         let waiting = self
             .pending
@@ -274,8 +274,8 @@ impl Worker {
         }
     }
 
-    /// Ends handshakes that take too long. A silent connection to a port for both is taken for plain
-    /// text, as Apache does.
+    /// Ends handshakes that have timed out. As in Apache, a silent connection to a unified port is treated as plain
+    /// text.
     fn time_out(&mut self, now: Instant) {
         while let Some(oldest) = self.pending.first_entry() {
             if !time_left(oldest.get(), now).is_zero() {
@@ -289,7 +289,6 @@ impl Worker {
     }
 }
 
-/// How long a connection may still take.
 fn time_left(connection: &Pending, now: Instant) -> Duration {
     (connection.since + HANDSHAKE_TIMEOUT).since(now)
 }
@@ -303,9 +302,9 @@ fn speaks_tls(stream: &TcpStream) -> io::Result<bool> {
     }
 }
 
-/// Lowers the priority of the thread that calls it: many handshakes at once must not slow down the clients that are
-/// connected. On a busy machine the thread still gets about a tenth of a processor.
-fn yield_to_others() {
+/// Lowers the calling thread's priority, so that a burst of handshakes does not slow down connected clients. On a busy
+/// machine the thread still gets about a tenth of a core.
+fn lower_priority() {
     // Only Linux has a priority for each thread; elsewhere the call would slow down the whole server. If the system
     // refuses, the thread keeps its priority.
     #[cfg(target_os = "linux")]
@@ -318,7 +317,7 @@ const EVENTS_MAX: usize = 256;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of handshakes at a time.
 const PENDING_MAX: usize = 1_000;
-/// How many of these may always wait for the answer to their ClientHello.
+/// The number of slots reserved for connections whose ClientHello has not been answered yet.
 const WAITING_MIN: usize = 100;
 /// Maximum number of connections that wait for DNS.
 const LOOKUPS_MAX: usize = 32;
@@ -332,11 +331,11 @@ mod tests {
     use rustix::process::{getpriority_process, nice};
 
     #[test]
-    fn handshakes_give_way_by_as_much_whatever_the_priority_of_the_server() {
-        // On a thread of its own, because few may raise a priority again.
+    fn the_handshake_priority_is_relative_to_the_servers() {
+        // Use a new thread, because raising the priority again needs privileges.
         let priorities = thread::spawn(|| {
             let own = nice(5).unwrap();
-            yield_to_others();
+            lower_priority();
             (own, getpriority_process(None).unwrap())
         });
         let (own, after) = priorities.join().unwrap();

@@ -41,7 +41,7 @@ impl<S: Read + Write> Read for Stream<S> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         match &mut self.session {
             None => self.socket.read(buffer),
-            Some(session) => session.read(&mut Turn::of(&mut self.socket), buffer),
+            Some(session) => session.read(&mut ReadBudget::new(&mut self.socket), buffer),
         }
     }
 }
@@ -75,26 +75,26 @@ impl<S: Read + Write + AsFd> Socket for Stream<S> {
     }
 }
 
-/// Limits one turn of the loop to [`TURN_BYTES`] from a socket. A session reads until it has plain text, so a
+/// Limits one turn of the loop to [`READ_BUDGET_BYTES`] from a socket. A session reads until it has plain text, so a
 /// peer could otherwise occupy the loop with empty records.
-struct Turn<'s, S> {
+struct ReadBudget<'s, S> {
     socket: &'s mut S,
     left: usize,
 }
 
 /// Several TLS records of the maximum size.
-const TURN_BYTES: usize = 64 << 10;
+const READ_BUDGET_BYTES: usize = 64 << 10;
 
-impl<'s, S> Turn<'s, S> {
-    fn of(socket: &'s mut S) -> Self {
-        Turn {
+impl<'s, S> ReadBudget<'s, S> {
+    fn new(socket: &'s mut S) -> Self {
+        ReadBudget {
             socket,
-            left: TURN_BYTES,
+            left: READ_BUDGET_BYTES,
         }
     }
 }
 
-impl<S: Read> Read for Turn<'_, S> {
+impl<S: Read> Read for ReadBudget<'_, S> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.left == 0 {
             // The socket may have more, so it counts as readable in the next turn, too.
@@ -107,7 +107,7 @@ impl<S: Read> Read for Turn<'_, S> {
     }
 }
 
-impl<S: Write> Write for Turn<'_, S> {
+impl<S: Write> Write for ReadBudget<'_, S> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.socket.write(bytes)
     }
@@ -130,13 +130,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_turn_ends_after_so_many_bytes_and_the_next_one_goes_on() {
-        let mut socket = io::Cursor::new(vec![7_u8; TURN_BYTES + 1]);
-        let mut buffer = vec![0_u8; 2 * TURN_BYTES];
-        let mut turn = Turn::of(&mut socket);
-        assert_eq!(turn.read(&mut buffer).unwrap(), TURN_BYTES);
-        let error = turn.read(&mut buffer).unwrap_err();
+    fn reading_stops_at_the_budget_and_continues_with_the_next() {
+        let mut socket = io::Cursor::new(vec![7_u8; READ_BUDGET_BYTES + 1]);
+        let mut buffer = vec![0_u8; 2 * READ_BUDGET_BYTES];
+        let mut budget = ReadBudget::new(&mut socket);
+        assert_eq!(budget.read(&mut buffer).unwrap(), READ_BUDGET_BYTES);
+        let error = budget.read(&mut buffer).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::Interrupted);
-        assert_eq!(Turn::of(&mut socket).read(&mut buffer).unwrap(), 1);
+        assert_eq!(ReadBudget::new(&mut socket).read(&mut buffer).unwrap(), 1);
     }
 }
