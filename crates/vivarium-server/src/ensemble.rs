@@ -1,4 +1,4 @@
-//! An ensemble, and the faults that a test causes.
+//! An in-process ensemble, with fault injection for tests.
 
 use crate::error::EnsembleError;
 use crate::hosted::Hosted;
@@ -15,15 +15,15 @@ use zk_types::ServerId;
 
 /// An ensemble inside this process. Dropping it stops its servers and removes a temporary directory.
 ///
-/// Servers are numbered from 1, as in `server.1`. A method that names another server panics.
+/// Servers are numbered from 1, as in `server.1`. Methods panic if given an unknown number.
 pub struct Ensemble {
-    /// In the order of their numbers.
+    /// Sorted by ID.
     servers: Vec<Member>,
-    /// Its directory is removed after the end of the servers.
+    /// Declared last, so that its temporary directory is removed after the servers are dropped.
     plan: Plan,
 }
 
-/// A server and its present fault.
+/// A server and its injected faults.
 struct Member {
     id: ServerId,
     address: SocketAddr,
@@ -33,11 +33,11 @@ struct Member {
 }
 
 impl Ensemble {
-    /// Starts an ensemble with its data in a temporary directory, and waits until it serves clients. The ports are
-    /// free ones on 127.0.0.1. Needs a tokio runtime with its clock.
+    /// Starts an ensemble on free ports of 127.0.0.1, with its data in a temporary directory, and waits until it serves
+    /// clients. Needs a tokio runtime with the time driver.
     ///
     /// # Errors
-    /// See [`EnsembleError`]. No server runs then.
+    /// See [`EnsembleError`]. No server is left running.
     pub async fn start(servers: u16) -> Result<Ensemble, EnsembleError> {
         Ensemble::builder(servers).start().await
     }
@@ -45,15 +45,15 @@ impl Ensemble {
     /// As [`Ensemble::start`], for programs without an async runtime.
     ///
     /// # Errors
-    /// See [`EnsembleError`]. No server runs then.
+    /// See [`EnsembleError`]. No server is left running.
     pub fn start_blocking(servers: u16) -> Result<Ensemble, EnsembleError> {
         Ensemble::builder(servers).start_blocking()
     }
 
-    /// An ensemble with other settings.
+    /// A builder for an ensemble with custom settings.
     ///
     /// # Panics
-    /// Without a server.
+    /// If `servers` is 0.
     pub fn builder(servers: u16) -> Builder {
         Builder::new(servers)
     }
@@ -75,18 +75,18 @@ impl Ensemble {
         })
     }
 
-    /// The addresses of all servers, as clients take them: `127.0.0.1:4001,127.0.0.1:4002`.
+    /// The connect string for all servers, such as `127.0.0.1:4001,127.0.0.1:4002`.
     pub fn connect_string(&self) -> String {
         let addresses = self.servers.iter().map(|member| member.address.to_string());
         addresses.collect::<Vec<_>>().join(",")
     }
 
-    /// Where clients connect to one server.
+    /// A server's client address.
     pub fn client_address(&self, server: u64) -> SocketAddr {
         self.servers[self.index(server)].address
     }
 
-    /// The number of the server that leads, if a majority of all servers is reachable and has it as the leader.
+    /// The leader's number, if a majority of the servers are reachable and agree on it.
     pub fn leader(&mut self) -> Option<u64> {
         let majority = self.majority();
         leader_of(&self.roles(), majority).map(|leader| leader.0)
@@ -95,11 +95,10 @@ impl Ensemble {
     /// Waits until all running and connected servers serve clients under one leader.
     ///
     /// # Errors
-    /// At once when killed, paused and cut off servers leave no majority. When a server has stopped by itself, or thirty
-    /// seconds were too few.
+    /// If injected faults leave no majority (reported at once), a server fails, or 30 seconds pass.
     pub async fn serving(&mut self) -> Result<(), EnsembleError> {
-        let waited = time::timeout(PATIENCE, self.agreed()).await;
-        waited.unwrap_or(Err(EnsembleError::NotServing(PATIENCE)))
+        let waited = time::timeout(SERVING_TIMEOUT, self.wait_for_leader()).await;
+        waited.unwrap_or(Err(EnsembleError::NotServing(SERVING_TIMEOUT)))
     }
 
     /// As [`Ensemble::serving`], for programs without an async runtime.
@@ -112,17 +111,17 @@ impl Ensemble {
         // The caller's thread may belong to another runtime.
         let waiting = move || runtime.block_on(self.serving());
         let waited = thread::scope(|scope| scope.spawn(waiting).join());
-        waited.expect("the wait fails with an error")
+        waited.expect("waiting does not panic")
     }
 
-    /// Ends a server like a killed process: connections break, and acknowledged writes are on the disk. Does nothing when
-    /// the server does not run.
+    /// Stops a server as if its process were killed: connections break, and acknowledged writes are on disk. Does
+    /// nothing if the server is not running.
     pub fn kill(&mut self, server: u64) {
         let index = self.index(server);
         let member = &mut self.servers[index];
         member.pause = None;
         member.is_cut_off = false;
-        Hosted::end_all(member.hosted.take().into_iter().collect());
+        Hosted::stop_all(member.hosted.take().into_iter().collect());
     }
 
     /// Starts a server again on the same data and ports; kills a running server first. [`Ensemble::serving`] waits
@@ -138,7 +137,7 @@ impl Ensemble {
         Ok(())
     }
 
-    /// Stops a server like the signal `STOP`: connections stay open, and requests get no answer.
+    /// Freezes a server, like `SIGSTOP`: connections stay open, and requests get no reply.
     pub fn pause(&mut self, server: u64) {
         let index = self.index(server);
         let member = &mut self.servers[index];
@@ -147,7 +146,7 @@ impl Ensemble {
         }
     }
 
-    /// Lets a paused server go on.
+    /// Resumes a paused server.
     pub fn resume(&mut self, server: u64) {
         let index = self.index(server);
         self.servers[index].pause = None;
@@ -173,7 +172,7 @@ impl Ensemble {
         }
     }
 
-    /// Comes back when a server has stopped by itself; [`Ensemble::stop`] says why.
+    /// Waits until a server fails. [`Ensemble::stop`] then returns the error.
     pub async fn ended(&mut self) {
         let running = self.servers.iter_mut().filter_map(|it| it.hosted.as_mut());
         let ends: Vec<_> = running.map(|hosted| Box::pin(hosted.ended())).collect();
@@ -186,7 +185,7 @@ impl Ensemble {
     /// Stops all servers. Acknowledged writes are on disk, so the call waits for a second at most.
     ///
     /// # Errors
-    /// When a server had stopped by itself before.
+    /// If a server has already failed.
     pub async fn stop(mut self) -> Result<(), ServerFailure> {
         let running = self.servers.iter_mut().filter_map(|member| {
             member.pause = None;
@@ -196,7 +195,7 @@ impl Ensemble {
         outcomes.into_iter().collect()
     }
 
-    async fn agreed(&mut self) -> Result<(), EnsembleError> {
+    async fn wait_for_leader(&mut self) -> Result<(), EnsembleError> {
         let reachable = self.reachable().count();
         if reachable < self.majority() {
             let servers = self.servers.len();
@@ -215,13 +214,13 @@ impl Ensemble {
         Ok(())
     }
 
-    /// Why a server stopped by itself, counted among the reachable servers.
+    /// The error of a failed server. `index` counts only the reachable servers.
     fn failure(&mut self, index: usize) -> ServerFailure {
         let mut reachable = self.servers.iter_mut().filter(|it| it.is_reachable());
-        let member = reachable.nth(index).expect("it was among them");
+        let member = reachable.nth(index).expect("the index is in range");
         let hosted = member.hosted.take().expect("it is reachable");
         let stopped = hosted.into_server().stop();
-        stopped.expect_err("a server ends well only when it is told to")
+        stopped.expect_err("a server that stops unasked has failed")
     }
 
     fn reachable(&mut self) -> impl Iterator<Item = (ServerId, &mut Hosted)> {
@@ -257,7 +256,7 @@ impl Drop for Ensemble {
             member.pause = None;
             member.hosted.take()
         });
-        Hosted::end_all(running.collect());
+        Hosted::stop_all(running.collect());
     }
 }
 
@@ -269,7 +268,8 @@ impl fmt::Debug for Ensemble {
     }
 }
 
-/// The leader of at least so many `servers`, itself included. A follower may not have noticed yet that its leader is gone.
+/// The leader that at least `servers` servers agree on, itself included. A follower may not have noticed yet that its
+/// leader is gone.
 fn leader_of(roles: &[(ServerId, Role)], servers: usize) -> Option<ServerId> {
     roles.iter().find_map(|&(leader, role)| {
         let Role::Leading { epoch } = role else {
@@ -282,4 +282,4 @@ fn leader_of(roles: &[(ServerId, Role)], servers: usize) -> Option<ServerId> {
 }
 
 /// How long an ensemble may take to serve.
-const PATIENCE: Duration = Duration::from_secs(30);
+const SERVING_TIMEOUT: Duration = Duration::from_secs(30);

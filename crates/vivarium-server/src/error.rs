@@ -40,7 +40,7 @@ pub enum EnsembleError {
     /// A server stopped by itself.
     #[error(transparent)]
     Failed(#[from] ServerFailure),
-    /// The system refuses a file, a thread or a port.
+    /// A file, thread or socket could not be created.
     #[error("cannot create a file, thread or socket: {0}")]
     System(#[from] io::Error),
 }

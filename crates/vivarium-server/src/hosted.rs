@@ -1,4 +1,4 @@
-//! A server on threads of this process, waited for by async programs.
+//! An async handle to a server that runs on threads of this process.
 
 use shell_std::{Inspector, Server, ServerFailure, ServerSettings, SpawnError, serves};
 use std::net::SocketAddr;
@@ -8,10 +8,10 @@ use tokio::sync::watch;
 use tokio::time;
 use zab_core::Role;
 
-/// A server that was started.
+/// A running server.
 pub struct Hosted {
     server: Server,
-    /// Closed once its last file operation is over.
+    /// The channel closes after the server's last file operation.
     role: watch::Receiver<Role>,
 }
 
@@ -36,7 +36,7 @@ impl Hosted {
     /// Starts all servers before any election, so that the first server finds its peers.
     ///
     /// # Errors
-    /// The first of [`Hosted::start`]; no server runs then.
+    /// The first error of [`Hosted::start`]; no server is left running.
     pub fn start_all<S>(settings: Vec<S>) -> Result<Vec<Hosted>, SpawnError>
     where
         S: Into<ServerSettings> + Send,
@@ -61,14 +61,14 @@ impl Hosted {
         match failure {
             None => Ok(servers),
             Some(error) => {
-                Hosted::end_all(servers);
+                Hosted::stop_all(servers);
                 Err(error)
             }
         }
     }
 
-    /// Ends servers. Why one of them had stopped before is not asked any more.
-    pub(crate) fn end_all(servers: Vec<Hosted>) {
+    /// Stops the servers, and ignores their earlier failures.
+    pub(crate) fn stop_all(servers: Vec<Hosted>) {
         for server in &servers {
             server.server.ask_to_stop();
         }
@@ -96,22 +96,22 @@ impl Hosted {
         *self.role.borrow_and_update()
     }
 
-    /// Waits for another role than the last one seen; returns false when the server has stopped by itself.
+    /// Waits for a role change. Returns false if the server has stopped.
     pub(crate) async fn changed(&mut self) -> bool {
         self.role.changed().await.is_ok()
     }
 
-    /// Shows the server to other threads.
+    /// Access to the server's metrics and admin commands.
     pub fn inspector(&self) -> Inspector {
         self.server.inspector()
     }
 
-    /// Waits until the server serves clients; returns false when it stopped by itself before.
+    /// Waits until the server serves clients. Returns false if it fails first.
     pub async fn serves(&mut self) -> bool {
         self.role.wait_for(|role| serves(*role)).await.is_ok()
     }
 
-    /// Comes back when the server has stopped by itself; [`Hosted::stop`] says why.
+    /// Waits until the server fails. [`Hosted::stop`] then returns the error.
     pub async fn ended(&mut self) {
         while self.changed().await {}
     }
@@ -119,10 +119,10 @@ impl Hosted {
     /// Stops the server. Acknowledged writes are on disk, so the call waits for a second at most.
     ///
     /// # Errors
-    /// When it had stopped by itself before.
+    /// If it has already failed.
     pub async fn stop(mut self) -> Result<(), ServerFailure> {
         self.server.ask_to_stop();
-        match time::timeout(STOP_WITHIN, self.ended()).await {
+        match time::timeout(STOP_TIMEOUT, self.ended()).await {
             Ok(()) => self.server.stop(),
             Err(_) => Ok(()),
         }
@@ -130,4 +130,4 @@ impl Hosted {
 }
 
 /// How long a server may take to stop.
-const STOP_WITHIN: Duration = Duration::from_millis(900);
+const STOP_TIMEOUT: Duration = Duration::from_millis(900);

@@ -1,4 +1,4 @@
-//! The settings of an ensemble, and those of its servers.
+//! The ensemble builder, and the settings that it derives for each server.
 
 use crate::ensemble::Ensemble;
 use crate::error::EnsembleError;
@@ -12,8 +12,8 @@ use std::time::Duration;
 use tempfile::TempDir;
 use zk_types::ServerId;
 
-/// The settings of an ensemble that is not started yet. [`Ensemble::builder`] makes them.
-#[must_use = "an ensemble runs from its start on"]
+/// Configures and starts an ensemble. Created by [`Ensemble::builder`].
+#[must_use = "a builder does nothing until it is started"]
 pub struct Builder {
     servers: u16,
     data_dir: Option<PathBuf>,
@@ -36,15 +36,14 @@ impl Builder {
         }
     }
 
-    /// Keeps the data in this directory, where an ensemble of the same size finds the data again. Without it
-    /// the data is in a temporary directory, and is removed with the ensemble.
+    /// Keeps the data in this directory, for reuse by an ensemble of the same size. The default is a temporary
+    /// directory, which is removed with the ensemble.
     pub fn data_dir(mut self, directory: impl Into<PathBuf>) -> Self {
         self.data_dir = Some(directory.into());
         self
     }
 
-    /// The client port of the first server; each further server has the next port. Without it the system
-    /// chooses free ports.
+    /// Assigns consecutive client ports, starting at `first`. By default the system picks free ports.
     ///
     /// # Panics
     /// When a client port would pass 65535.
@@ -55,8 +54,7 @@ impl Builder {
         self
     }
 
-    /// The length of a tick (`tickTime`), 200 ms without this. Servers notice the silence of another server
-    /// after ten ticks.
+    /// Sets `tickTime`, which is 200 ms by default. A silent peer times out after ten ticks.
     pub fn tick(mut self, tick: Duration) -> Self {
         self.tick = tick;
         self
@@ -71,11 +69,11 @@ impl Builder {
     /// Starts the servers, and waits until they serve clients.
     ///
     /// # Errors
-    /// See [`EnsembleError`]. No server runs then.
+    /// See [`EnsembleError`]. No server is left running.
     pub async fn start(self) -> Result<Ensemble, EnsembleError> {
-        // A start waits for disks.
+        // Launching blocks on disk I/O.
         let launched = tokio::task::spawn_blocking(|| self.launch()).await;
-        let mut ensemble = launched.expect("a start fails with an error")?;
+        let mut ensemble = launched.expect("launching does not panic")?;
         ensemble.serving().await?;
         Ok(ensemble)
     }
@@ -83,7 +81,7 @@ impl Builder {
     /// As [`Builder::start`], for programs without an async runtime.
     ///
     /// # Errors
-    /// See [`EnsembleError`]. No server runs then.
+    /// See [`EnsembleError`]. No server is left running.
     pub fn start_blocking(self) -> Result<Ensemble, EnsembleError> {
         let mut ensemble = self.launch()?;
         ensemble.wait_until_serving()?;
@@ -93,17 +91,17 @@ impl Builder {
     /// Starts the servers, and does not wait for their election.
     ///
     /// # Errors
-    /// See [`EnsembleError`]. No server runs then.
+    /// See [`EnsembleError`]. No server is left running.
     pub fn launch(self) -> Result<Ensemble, EnsembleError> {
         let (count, first) = (self.servers, self.first_client_port);
         let (home, ports) = match self.data_dir {
             None => (
-                Home::Temporary(tempfile::tempdir()?),
+                RootDir::Temporary(tempfile::tempdir()?),
                 Ports::choose(count, first)?,
             ),
             Some(directory) => {
-                let ports = Ports::remember(&directory, count, first)?;
-                (Home::Kept(directory), ports)
+                let ports = Ports::load_or_choose(&directory, count, first)?;
+                (RootDir::Kept(directory), ports)
             }
         };
         Ensemble::launch(Plan {
@@ -126,41 +124,44 @@ impl fmt::Debug for Builder {
     }
 }
 
-/// Where the data is.
-enum Home {
+/// The parent of the servers' data directories.
+enum RootDir {
     Temporary(TempDir),
     Kept(PathBuf),
 }
 
-impl Home {
+impl RootDir {
     fn path(&self) -> &Path {
         match self {
-            Home::Temporary(directory) => directory.path(),
-            Home::Kept(directory) => directory,
+            RootDir::Temporary(directory) => directory.path(),
+            RootDir::Kept(directory) => directory,
         }
     }
 }
 
-/// The settings for every start of a server.
+/// Everything needed to start or restart a server.
 pub(crate) struct Plan {
-    home: Home,
+    home: RootDir,
     ports: Ports,
     tick: Duration,
     adjust: Box<Adjust>,
 }
 
 impl Plan {
-    /// The numbers of the servers.
     pub(crate) fn servers(&self) -> impl Iterator<Item = ServerId> + use<> {
         (1..).map(ServerId).take(self.ports.servers.len())
     }
 
-    /// The settings of one server. Takes its directories.
+    /// Builds one server's settings, and locks its data directory.
     pub(crate) fn settings(&self, me: ServerId) -> Result<ServerSettings, EnsembleError> {
         let data_dir = self.home.path().join(format!("server-{me}"));
-        let patience = |_: &Path| DIRECTORY_PATIENCE;
-        let directories =
-            DataDirectories::open_patiently(&data_dir, &data_dir, WhenMissing::Create, patience)?;
+        let lock_timeout = |_: &Path| DIRECTORY_LOCK_TIMEOUT;
+        let directories = DataDirectories::open_patiently(
+            &data_dir,
+            &data_dir,
+            WhenMissing::Create,
+            lock_timeout,
+        )?;
         let index = usize::try_from(me.0 - 1).expect("there are few servers");
         let own = self.ports.servers[index];
         let mut config = Config {
@@ -176,20 +177,20 @@ impl Plan {
         };
         config.facts.data_dir = data_dir.display().to_string();
         config.facts.data_log_dir.clone_from(&config.facts.data_dir);
-        let is_alone = self.ports.servers.len() == 1;
-        if !is_alone {
+        let is_standalone = self.ports.servers.len() == 1;
+        if !is_standalone {
             config.facts.quorum_port = own.quorum;
             config.facts.election_port = own.election;
             config.members = self.members();
         }
         let mut settings = ServerSettings::new(config, directories);
         settings.client_address = local(own.client);
-        if !is_alone {
+        if !is_standalone {
             settings.peer_listen = Some(PeerListen {
                 quorum: local(own.quorum),
                 election: local(own.election),
             });
-            self.list_peers(&mut settings);
+            crate::compat::fill_peers(&mut settings, &self.ports);
         }
         (self.adjust)(&mut settings);
         Ok(settings)
@@ -204,26 +205,6 @@ impl Plan {
         });
         members.collect()
     }
-
-    #[expect(
-        deprecated,
-        reason = "a released `adjust` closure may change these entries"
-    )]
-    fn list_peers(&self, settings: &mut ServerSettings) {
-        let me = settings.replica.config.me;
-        let others = self
-            .servers()
-            .zip(&self.ports.servers)
-            .filter(|(id, _)| *id != me);
-        for (id, ports) in others {
-            let address = shell_std::PeerAddress {
-                host: Ipv4Addr::LOCALHOST.to_string(),
-                quorum_port: ports.quorum,
-                election_port: ports.election,
-            };
-            settings.peers.insert(id, address);
-        }
-    }
 }
 
 fn local(port: u16) -> SocketAddr {
@@ -233,5 +214,5 @@ fn local(port: u16) -> SocketAddr {
 /// A short tick lets sessions expire soon in tests.
 const TICK: Duration = Duration::from_millis(200);
 const SESSION_TIMEOUT_MAX: Duration = Duration::from_secs(60);
-/// A process that was killed ends once the system has taken its memory back.
-const DIRECTORY_PATIENCE: Duration = Duration::from_secs(5);
+/// A killed process holds its directory lock until the kernel has freed its memory.
+const DIRECTORY_LOCK_TIMEOUT: Duration = Duration::from_secs(5);

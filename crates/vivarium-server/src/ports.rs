@@ -9,7 +9,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use zk_types::{ServerId, ServerLine};
 
-/// The ports of one server. On its client port 0 the server takes any free port.
+/// One server's ports. A client port of 0 picks a free one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ServerPorts {
     pub(crate) client: u16,
@@ -21,8 +21,8 @@ pub(crate) struct ServerPorts {
 #[derive(Debug)]
 pub(crate) struct Ports {
     pub(crate) servers: Vec<ServerPorts>,
-    /// Sockets that are bound and never listen. On Linux they keep a port from other programs as long as
-    /// its server does not run, and let the server have it.
+    /// Bound sockets that never listen. On Linux they reserve a port while its server is down, and still let the server
+    /// bind it.
     _held: Vec<BoundPort>,
 }
 
@@ -44,7 +44,7 @@ impl Ports {
     ///
     /// # Errors
     /// When `directory` belongs to an ensemble of another size, or cannot be used.
-    pub(crate) fn remember(
+    pub(crate) fn load_or_choose(
         directory: &Path,
         count: u16,
         first_client_port: Option<u16>,
@@ -80,9 +80,9 @@ impl Ports {
         let mut clients = Vec::new();
         for index in 0..count {
             clients.push(match first_client_port {
-                None => take(0, &mut held)?,
+                None => reserve(0, &mut held)?,
                 Some(first) => {
-                    // The start of the server reports a client port in use.
+                    // If the port is in use, the server reports that when it starts.
                     held.extend(bind(first + index));
                     first + index
                 }
@@ -93,8 +93,8 @@ impl Ports {
             let (quorum, election) = wanted(index);
             servers.push(ServerPorts {
                 client,
-                quorum: take(quorum, &mut held)?,
-                election: take(election, &mut held)?,
+                quorum: reserve(quorum, &mut held)?,
+                election: reserve(election, &mut held)?,
             });
         }
         if !cfg!(target_os = "linux") {
@@ -105,7 +105,7 @@ impl Ports {
     }
 }
 
-/// Ports below the range of ephemeral ports. With free client ports these are random, too, and
+/// Quorum and election ports below the ephemeral range. They are random unless the client ports are fixed, so that
 /// ensembles on one machine do not collide.
 fn preferred(first_client_port: Option<u16>, index: u16) -> (u16, u16) {
     match first_client_port {
@@ -121,7 +121,7 @@ fn preferred(first_client_port: Option<u16>, index: u16) -> (u16, u16) {
 }
 
 /// The wanted port, or a free port if `wanted` is 0 or in use.
-fn take(wanted: u16, held: &mut Vec<BoundPort>) -> Result<u16, EnsembleError> {
+fn reserve(wanted: u16, held: &mut Vec<BoundPort>) -> Result<u16, EnsembleError> {
     // Sockets that do not listen may share a port.
     let is_held = held.iter().any(|port| port.address().port() == wanted);
     let wanted = if is_held { 0 } else { wanted };
@@ -167,22 +167,22 @@ mod tests {
     #[test]
     fn ports_are_remembered_and_the_size_of_the_ensemble_with_them() {
         let home = tempfile::tempdir().unwrap();
-        let first = Ports::remember(home.path(), 3, Some(7_777)).unwrap();
+        let first = Ports::load_or_choose(home.path(), 3, Some(7_777)).unwrap();
         let first = peer_ports(&first);
         assert_eq!(first.len(), 3);
-        let again = Ports::remember(home.path(), 3, Some(8_888)).unwrap();
+        let again = Ports::load_or_choose(home.path(), 3, Some(8_888)).unwrap();
         assert_eq!(peer_ports(&again), first);
-        let refused = Ports::remember(home.path(), 5, None).unwrap_err();
+        let refused = Ports::load_or_choose(home.path(), 5, None).unwrap_err();
         let refused = refused.to_string();
         assert!(refused.contains("3 servers"), "{refused}");
     }
 
     #[test]
-    fn no_server_is_given_a_port_of_clients() {
+    fn peer_ports_never_collide_with_client_ports() {
         for first in [27_431, 28_431] {
             let home = tempfile::tempdir().unwrap();
             let clients = first..first + 3;
-            let ports = Ports::remember(home.path(), 3, Some(first)).unwrap();
+            let ports = Ports::load_or_choose(home.path(), 3, Some(first)).unwrap();
             for (quorum, election) in peer_ports(&ports) {
                 assert!(!clients.contains(&quorum) && !clients.contains(&election));
             }

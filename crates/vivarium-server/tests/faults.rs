@@ -1,4 +1,4 @@
-//! Faults that a test gives to servers.
+//! Killing, pausing and partitioning servers.
 
 use std::time::Duration;
 use vivarium_client::{Acl, Client, ConnectSettings, CreateMode, OpenError, Reason};
@@ -37,7 +37,7 @@ async fn a_killed_server_comes_back_with_its_data_on_its_port() {
 }
 
 #[tokio::test]
-async fn a_paused_leader_is_replaced_and_follows_once_it_goes_on() {
+async fn a_paused_leader_is_replaced_and_follows_once_resumed() {
     let builder = Ensemble::builder(3).tick(Duration::from_millis(50));
     let mut ensemble = builder.start().await.unwrap();
     let paused = ensemble.leader().unwrap();
@@ -60,11 +60,11 @@ async fn a_paused_leader_is_replaced_and_follows_once_it_goes_on() {
 #[tokio::test]
 async fn a_server_that_is_cut_off_has_no_quorum_until_it_is_healed() {
     let mut ensemble = Ensemble::start(3).await.unwrap();
-    let lonely = ensemble.leader().unwrap();
-    ensemble.cut_off(lonely);
+    let isolated = ensemble.leader().unwrap();
+    ensemble.cut_off(isolated);
     ensemble.serving().await.unwrap();
-    assert_ne!(ensemble.leader().unwrap(), lonely);
-    let address = ensemble.client_address(lonely).to_string();
+    assert_ne!(ensemble.leader().unwrap(), isolated);
+    let address = ensemble.client_address(isolated).to_string();
     let refused = Client::open(&address, ConnectSettings::default()).await;
     let Err(OpenError::Unserved(faults)) = refused else {
         panic!("{refused:?}")

@@ -1,4 +1,4 @@
-//! Start, end, and what is left afterwards.
+//! Starting and stopping an ensemble, and cleaning up after it.
 
 use std::net::TcpStream;
 use std::path::PathBuf;
@@ -7,7 +7,7 @@ use vivarium_client::{Acl, BlockingClient, Client, ConnectSettings, CreateMode};
 use vivarium_server::{Ensemble, EnsembleError};
 
 #[tokio::test]
-async fn three_lines_are_a_test_with_an_ensemble() {
+async fn a_default_ensemble_serves_a_client() {
     let ensemble = Ensemble::start(3).await.unwrap();
     let client = Client::open(&ensemble.connect_string(), ConnectSettings::default()).await;
     assert!(client.unwrap().exists("/").await.unwrap().is_some());
@@ -33,7 +33,7 @@ fn an_ensemble_needs_no_runtime_and_leaves_nothing_behind() {
 }
 
 #[tokio::test]
-async fn a_directory_of_its_own_keeps_the_data_and_the_size() {
+async fn a_data_dir_keeps_the_data_and_rejects_another_ensemble_size() {
     let home = tempfile::tempdir().unwrap();
     for round in 0..2 {
         let builder = Ensemble::builder(3).data_dir(home.path());
