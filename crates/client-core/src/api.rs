@@ -6,31 +6,30 @@ use alloc::vec::Vec;
 use zk_proto::{EventKind, KeeperState};
 use zk_types::Zxid;
 
-/// The number of one request and of the watch that the request sets. The caller chooses the number and never
-/// uses a number twice.
+/// Identifies a request, and the watch that it sets. The caller chooses it, and must not reuse it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
-/// Everything the world can tell a client.
+/// An event from the network, the clock or the application.
 pub enum Input<'a> {
     /// The connection that [`Output::Connect`] asked for is up.
     Connected,
-    /// It could not be made.
+    /// The connection attempt failed.
     ConnectFailed,
-    /// Bytes came from the server, cut anywhere.
+    /// Bytes from the server. They need not end at a frame boundary.
     Bytes(&'a [u8]),
     /// The server ended the connection.
     Closed,
     /// A request. Exactly one [`Output::Reply`] with the same ticket answers the request.
     Request {
-        /// The number of the request.
+        /// Identifies the request.
         ticket: Ticket,
         /// The request itself.
         request: ClientRequest,
     },
-    /// An identity to prove on this connection and on all later connections.
+    /// Credentials to send on this connection and on all later ones.
     AddAuth(Auth),
-    /// The listener of a watch is gone.
+    /// The caller is no longer interested in a watch.
     Unwatch {
         /// The request that set the watch.
         ticket: Ticket,
@@ -41,45 +40,46 @@ pub enum Input<'a> {
     Timeout,
 }
 
-/// Everything a client asks of the world, in order.
+/// An action for the shell, or a result for the application. Handle outputs in order.
 #[derive(Clone, PartialEq)]
 #[must_use]
 pub enum Output {
     /// Dial a server; answered by [`Input::Connected`] or [`Input::ConnectFailed`].
     Connect {
-        /// Which, below [`crate::ClientConfig::servers`]; after [`crate::Client::use_servers`] a number of the roster.
+        /// An index below [`crate::ClientConfig::servers`], or the server's number in the roster after
+        /// [`crate::Client::use_servers`].
         server: usize,
     },
     /// Send to the server.
     Send(Vec<u8>),
-    /// End the connection, or stop dialling. Nothing more is taken from it, and neither
-    /// [`Input::Closed`] nor [`Input::ConnectFailed`] answers it.
+    /// Close the connection, or cancel the dial. Pass in no more of its events, not even [`Input::Closed`] or
+    /// [`Input::ConnectFailed`].
     Disconnect,
-    /// A request is settled.
+    /// A request has completed.
     Reply {
         /// The request.
         ticket: Ticket,
         /// The zxid of the server's reply, `None` when no server replied.
         zxid: Option<Zxid>,
-        /// How it went.
+        /// The response or the error.
         result: Result<Response, ClientError>,
     },
     /// Something happened to a node or to the session.
     Event {
-        /// What.
+        /// The event.
         event: WatchedEvent,
         /// The requests whose watches fired, in order. Persistent watches also fire for a change of the
         /// session, and for a [gap](WatchedEvent::is_gap).
         watchers: Vec<Ticket>,
     },
-    /// A watch fires no more: it fired or was removed, or the session is over.
+    /// A watch will not fire again: it has fired, it was removed, or the session has ended.
     WatchEnded {
         /// The request that set the watch.
         ticket: Ticket,
     },
     /// The client's state has changed.
     State(ConnectionState),
-    /// A connection ended, or an attempt at one failed; for logs.
+    /// A connection ended, or a connection attempt failed. Meant for logging.
     ConnectionLost {
         /// The server.
         server: usize,
@@ -88,16 +88,16 @@ pub enum Output {
     },
 }
 
-/// One event, as the layer above is told.
+/// A watch event or a session event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WatchedEvent {
     /// The kind of change, [`EventKind::None`] for a change of the session.
     pub kind: EventKind,
-    /// How the session stands.
+    /// The session's state.
     pub state: KeeperState,
     /// The node, with the chroot stripped; empty for a change of the session.
     pub path: String,
-    /// The transaction behind the change, `None` where the server names no transaction.
+    /// The transaction that caused the event, if the server sent its zxid.
     pub zxid: Option<Zxid>,
 }
 
@@ -113,41 +113,41 @@ impl WatchedEvent {
     }
 }
 
-/// How a client stands.
+/// A client's connection state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConnectionState {
     /// Looking for a server; requests wait.
     Connecting,
-    /// Served.
+    /// Connected, with a live session.
     Connected,
-    /// Served by a server without a quorum, which takes no writes.
+    /// Connected to a server without a quorum, which rejects writes.
     ConnectedReadOnly,
-    /// Done for good.
+    /// The client has terminated, and will not reconnect.
     Over(End),
 }
 
-/// Why a client is done for good.
+/// Why a client terminated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
-    /// The session expired, or was given up after long silence.
+    /// The session expired, or the client assumed so because it could not reach any server.
     Expired,
-    /// An identity was refused.
+    /// The server rejected the credentials.
     AuthFailed,
     /// It was closed by [`Input::Close`].
     Closed,
 }
 
-/// Why a connection ended or was not made.
+/// Why a connection ended, or an attempt failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Loss {
-    /// It could not be made.
+    /// The connection attempt failed.
     ConnectFailed,
-    /// Neither a connection nor a handshake within its time.
+    /// Connecting or the handshake timed out.
     HandshakeTimeout,
-    /// The server ended it, or is none of the client's servers any more.
+    /// The server closed the connection, or was removed from the client's server list.
     Closed,
-    /// Silence for two thirds of the session timeout.
+    /// Nothing was received for two thirds of the session timeout.
     ReadTimeout,
-    /// The server broke the protocol.
+    /// The server violated the protocol.
     Protocol,
 }

@@ -9,10 +9,10 @@ use rand_chacha::rand_core::Rng;
 #[derive(Clone, Debug)]
 pub(crate) struct Servers {
     order: Vec<usize>,
-    /// How many servers at the end of the order are tried only after all others.
-    spare: usize,
+    /// The number of fallback servers, which are at the end of `order`.
+    fallback: usize,
     next: usize,
-    /// Attempts since a session was last served.
+    /// Failures since the last successful handshake.
     failures: u32,
     pause_min: Duration,
     pause_max: Duration,
@@ -30,7 +30,7 @@ impl Servers {
         shuffle(&mut order, rng);
         Servers {
             order,
-            spare: 0,
+            fallback: 0,
             next: 0,
             failures: 0,
             pause_min,
@@ -38,28 +38,28 @@ impl Servers {
         }
     }
 
-    /// Begins a round over other servers.
+    /// Replaces the servers, and starts a new round.
     pub(crate) fn replace(
         &mut self,
-        mut first: Vec<usize>,
-        mut spare: Vec<usize>,
+        mut preferred: Vec<usize>,
+        mut fallback: Vec<usize>,
         rng: &mut ChaCha8Rng,
     ) {
-        shuffle(&mut first, rng);
-        shuffle(&mut spare, rng);
-        self.spare = spare.len();
-        first.append(&mut spare);
-        self.order = first;
+        shuffle(&mut preferred, rng);
+        shuffle(&mut fallback, rng);
+        self.fallback = fallback.len();
+        preferred.append(&mut fallback);
+        self.order = preferred;
         self.next = 0;
         self.failures = 0;
     }
 
-    /// Begins a round in which `server`, unless it is spare, comes after the others of its rank.
+    /// Starts a round in which `server`, if it is a preferred server, is the last of those.
     pub(crate) fn put_last(&mut self, server: usize) {
-        let end = self.order.len() - self.spare;
-        let first = &mut self.order[..end];
-        if let Some(at) = first.iter().position(|other| *other == server) {
-            first.rotate_left(at + 1);
+        let end = self.order.len() - self.fallback;
+        let preferred = &mut self.order[..end];
+        if let Some(at) = preferred.iter().position(|other| *other == server) {
+            preferred.rotate_left(at + 1);
         }
         self.next = 0;
     }
@@ -68,7 +68,7 @@ impl Servers {
         self.order.len()
     }
 
-    /// The server to try now; the one after it is next.
+    /// Returns the server to try now, and advances to the next.
     pub(crate) fn take(&mut self) -> usize {
         let server = self.order[self.next];
         self.next = (self.next + 1) % self.order.len();
@@ -77,7 +77,7 @@ impl Servers {
 
     pub(crate) fn on_success(&mut self) {
         self.failures = 0;
-        if self.spare > 0 {
+        if self.fallback > 0 {
             let count = self.order.len();
             self.put_last(self.order[(self.next + count - 1) % count]);
         }
@@ -87,8 +87,8 @@ impl Servers {
         self.failures = self.failures.saturating_add(1);
     }
 
-    /// How long to wait before the next attempt: anything up to the least pause within a round,
-    /// up to twice as much with each round that found no server.
+    /// A random delay before the next attempt. Within a round it is at most `pause_min`. Between rounds, that bound
+    /// doubles with each failed round, up to `pause_max`.
     pub(crate) fn pause(&self, rng: &mut ChaCha8Rng) -> Duration {
         let count = u32::try_from(self.order.len()).unwrap_or(u32::MAX);
         let rounds = if self.failures.is_multiple_of(count) {

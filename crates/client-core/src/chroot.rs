@@ -1,4 +1,4 @@
-//! Paths of a part of the tree, and the same paths in the whole tree.
+//! Translates between client paths, which are relative to the chroot, and server paths.
 
 use alloc::borrow::Cow;
 use alloc::string::String;
@@ -14,7 +14,7 @@ impl Chroot {
         Chroot(chroot.filter(|chroot| chroot.as_str() != "/"))
     }
 
-    /// The path in the whole tree of `path` below the chroot.
+    /// Converts a client path to a server path.
     pub fn add<'a>(&self, path: &'a str) -> Cow<'a, str> {
         match &self.0 {
             None => Cow::Borrowed(path),
@@ -23,7 +23,7 @@ impl Chroot {
         }
     }
 
-    /// The prefix in the whole tree of a `prefix` below the chroot. An empty prefix stays within the chroot.
+    /// As [`Chroot::add`], for a path prefix. Even an empty prefix stays within the chroot.
     pub fn add_prefix<'a>(&self, prefix: &'a str) -> Cow<'a, str> {
         match &self.0 {
             None => Cow::Borrowed(prefix),
@@ -35,7 +35,7 @@ impl Chroot {
         }
     }
 
-    /// The path below the chroot of `path` in the whole tree. Paths outside the chroot do not change.
+    /// Converts a server path to a client path. Paths outside the chroot do not change.
     pub fn strip<'a>(&self, path: &'a str) -> &'a str {
         let below = self
             .0

@@ -1,27 +1,27 @@
-//! The client: inputs in, outputs out.
+//! The client state machine.
 
 mod connection;
-mod moving;
-mod proving;
+mod incoming;
 mod requests;
-mod settling;
+mod sasl;
+mod server_list;
 
 use crate::api::{ConnectionState, End, Input, Loss, Output};
 use crate::backoff::Servers;
-use crate::certainty::Certainty;
 use crate::chroot::Chroot;
 use crate::config::{ClientConfig, Unreachable};
-use crate::flight::Flight;
+use crate::lease::SessionLease;
 use crate::link::{Origin, Phase, Session};
+use crate::pending::PendingRequests;
 use crate::replay::Replay;
 use crate::watches::{Fired, Watches};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
-use moving::Following;
-use proving::Exchange;
 use rand_chacha::ChaCha8Rng;
+use sasl::SaslExchange;
+use server_list::Following;
 use zk_proto::{EventKind, FrameDecoder, Incoming, KeeperState, PASSWORD_BYTES, Request, Xid};
 use zk_types::{Instant, SessionId, Zxid};
 
@@ -42,17 +42,17 @@ pub struct Client {
     servers: Servers,
     phase: Phase,
     session: Session,
-    flight: Flight,
+    pending: PendingRequests,
     watches: Watches,
     decoder: FrameDecoder,
     state: ConnectionState,
     closing: Closing,
-    exchange: Option<Exchange>,
+    exchange: Option<SaslExchange>,
     following: Following,
     outputs: VecDeque<Output>,
 }
 
-/// Whether the session was asked to end.
+/// Whether `closeSession` has been sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Closing {
     No,
@@ -75,8 +75,7 @@ impl Client {
     /// A client that has no connection yet: its first [`Input::Timeout`] is due at once.
     ///
     /// # Panics
-    /// When there is no server, or the session timeout is no number of milliseconds that fits 31
-    /// bits.
+    /// If there is no server, or the session timeout exceeds `i32::MAX` milliseconds.
     pub fn new(config: ClientConfig, mut rng: ChaCha8Rng) -> Self {
         let servers = Servers::new(
             config.servers,
@@ -101,7 +100,7 @@ impl Client {
             replay: Replay::default(),
             origin,
             last_heard: None,
-            certainty: Certainty::default(),
+            lease: SessionLease::default(),
         };
         let client = Client {
             chroot: Chroot::new(config.chroot.clone()),
@@ -111,7 +110,7 @@ impl Client {
             servers,
             phase: Phase::Waiting { due: Instant::ZERO },
             session,
-            flight: Flight::new(),
+            pending: PendingRequests::new(),
             watches: Watches::default(),
             state: ConnectionState::Connecting,
             closing: Closing::No,
@@ -123,10 +122,10 @@ impl Client {
         client
     }
 
-    /// Takes one input. The caller drains [`Client::poll_output`] before the next.
+    /// Handles one input. Drain [`Client::poll_output`] before passing the next.
     ///
     /// # Panics
-    /// When outputs are left from the input before, or the input answers nothing that was asked.
+    /// If earlier outputs were not drained, or the input concerns a connection that was not requested.
     pub fn handle(&mut self, now: Instant, input: Input<'_>) {
         assert!(
             self.outputs.is_empty(),
@@ -134,9 +133,9 @@ impl Client {
         );
         match input {
             Input::Connected => self.on_connected(now),
-            Input::ConnectFailed => self.lose(now, Loss::ConnectFailed),
+            Input::ConnectFailed => self.on_connection_lost(now, Loss::ConnectFailed),
             Input::Bytes(bytes) => self.on_bytes(now, bytes),
-            Input::Closed => self.lose(now, Loss::Closed),
+            Input::Closed => self.on_connection_lost(now, Loss::Closed),
             Input::Request { ticket, request } => self.on_request(now, ticket, &request),
             Input::AddAuth(auth) => self.on_auth(now, auth),
             Input::Unwatch { ticket } => self.on_unwatch(now, ticket),
@@ -145,7 +144,7 @@ impl Client {
         }
     }
 
-    /// The next thing to do, in order.
+    /// The next output.
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
@@ -173,7 +172,7 @@ impl Client {
         Some(self.give_up_at().map_or(due, |give_up| due.min(give_up)))
     }
 
-    /// How the client stands.
+    /// The connection state.
     pub fn state(&self) -> ConnectionState {
         self.state
     }
@@ -193,25 +192,25 @@ impl Client {
         self.session.last_zxid_seen
     }
 
-    /// The session timeout: as negotiated, or as asked for until then.
+    /// The negotiated session timeout, or the requested one before the first handshake.
     pub fn session_timeout(&self) -> Duration {
         self.session.timeout
     }
 
-    /// Until when the session lives for certain, whatever happens to the connection. Only the creation of the session, a write
-    /// or a sync moves it, to at most two thirds of the timeout after the client sent that message: a deposed leader and its
-    /// followers answer reads, pings and handshakes for a while. After a silence of the client, the first writes and syncs
-    /// move nothing, because the leader may end the session before the server reports it as alive. `None` before the
-    /// first such answer, and after the end.
+    /// The end of the session lease: the session cannot expire earlier, even if the connection fails. Only creating the
+    /// session, a write or a sync extends the lease, to at most two thirds of the timeout after it was sent. Reads,
+    /// pings and handshakes do not, because a deposed leader and its followers still answer them for a while. Nor do
+    /// the first writes and syncs after the client has been silent, because the leader may expire the session before
+    /// the server reports the new activity. `None` before the first lease and after termination.
     ///
     /// This holds for timeouts of at least two ticks, the default minimum, and not for local sessions. Apache's servers
     /// answer a sync without a quorum, so with them a deposed leader can mislead the client until it notices.
     pub fn certain_until(&self) -> Option<Instant> {
         let is_over = matches!(self.phase, Phase::Over(_));
-        self.session.certainty.until().filter(|_| !is_over)
+        self.session.lease.until().filter(|_| !is_over)
     }
 
-    /// The server of the connection, or of the attempt at one.
+    /// The server that the client is connected or connecting to.
     pub fn server(&self) -> Option<usize> {
         match self.phase {
             Phase::Connecting { server, .. }
@@ -223,7 +222,7 @@ impl Client {
 
     /// How many requests wait for a connection or for their reply, the client's own included.
     pub fn outstanding(&self) -> usize {
-        self.flight.len()
+        self.pending.len()
     }
 
     fn on_timeout(&mut self, now: Instant) {
@@ -251,7 +250,7 @@ impl Client {
             {
                 let mut frame = Vec::new();
                 Request::Ping.encode(Xid::PING, &mut frame);
-                self.session.certainty.on_ping(now);
+                self.session.lease.on_ping(now);
                 self.send(now, frame);
             }
             Phase::Waiting { .. }
@@ -303,9 +302,9 @@ impl Client {
         self.outputs.push_back(Output::State(state));
         let mut fired = Fired::default();
         if !matches!(state, ConnectionState::Over(_)) {
-            fired.listeners = self.watches.lasting();
+            fired.listeners = self.watches.persistent_listeners();
         }
-        self.tell(EventKind::None, "", None, fired);
+        self.emit_event(EventKind::None, "", None, fired);
     }
 
     fn keeper_state(&self) -> KeeperState {

@@ -11,32 +11,31 @@ use zk_types::{SessionId, ZnodePath};
 pub struct ClientConfig {
     /// How many servers there are to choose from; at least 1.
     pub servers: usize,
-    /// Session timeout to ask for; the server has the last word. At most 2³¹−1 ms.
+    /// The requested session timeout, which the server may adjust. At most 2³¹−1 ms.
     pub session_timeout: Duration,
     /// The node that the client sees as the root, `None` for the whole tree.
     pub chroot: Option<ZnodePath>,
-    /// Whether a read-only server will do.
+    /// Whether the client may connect to a read-only server.
     pub read_only_servers: ReadOnlyServers,
-    /// What to do when no server is found for long.
+    /// The behaviour when no server can be reached.
     pub unreachable: Unreachable,
-    /// Identities to prove on every connection.
+    /// Credentials to send on every connection.
     pub auths: Vec<Auth>,
-    /// A session to take up instead of beginning one.
+    /// A session to resume instead of creating a new one.
     pub session: Option<SavedSession>,
-    /// Requests that may be waiting or in flight at once; one more is refused.
+    /// The limit for queued and in-flight requests. Further requests are rejected.
     pub requests_max: usize,
-    /// Longest frame that is sent to a server, in bytes (`jute.maxbuffer`). A reply may be 64 times as long: servers list
-    /// any number of children, and the program can do nothing about a list that does not arrive.
+    /// The maximum request size in bytes (`jute.maxbuffer`). Replies may be 64 times as large, because a list of
+    /// children has no limit, and the application has no workaround.
     pub frame_bytes_max: usize,
-    /// The longest pause before the first attempt after a loss; the pause is random.
+    /// The upper bound of the random delay before the first reconnect attempt.
     pub backoff_min: Duration,
-    /// The longest pause. Each fruitless round over the servers doubles the pause.
+    /// The cap on that bound, which doubles each time that all servers have failed.
     pub backoff_max: Duration,
 }
 
 impl ClientConfig {
-    /// The defaults for an ensemble of so many servers: ten seconds of session timeout, no chroot,
-    /// read-write servers only.
+    /// The defaults for this many servers: a 10 s session timeout, no chroot, no read-only servers.
     pub fn new(servers: usize) -> Self {
         ClientConfig {
             servers,
@@ -53,7 +52,6 @@ impl ClientConfig {
         }
     }
 
-    /// The longest frame that is taken from a server.
     pub(crate) fn reply_bytes_max(&self) -> usize {
         self.frame_bytes_max.saturating_mul(REPLY_FACTOR)
     }
@@ -62,38 +60,37 @@ impl ClientConfig {
 /// How much longer a reply may be than a request.
 const REPLY_FACTOR: usize = 64;
 
-/// Whether a read-only server will do.
+/// Whether the client may connect to a read-only server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReadOnlyServers {
-    /// No.
+    /// Connect only to servers with a quorum.
     Refused,
-    /// Yes, for reads. The client stays with such a server until the connection ends, and does not look
-    /// for one with a quorum meanwhile.
+    /// Accept a read-only server. The client stays there until the connection ends, and does not look for a server with
+    /// a quorum meanwhile.
     Accepted,
 }
 
-/// What to do when no server is found for long.
+/// The behaviour when no server can be reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unreachable {
-    /// Take the session for expired after four thirds of its timeout, as recent Java clients do.
+    /// Treat the session as expired after four thirds of its timeout, as recent Java clients do.
     GiveUp,
-    /// Look for a server for ever, as older Java clients do: an ensemble that was down as a whole
-    /// may still know the session.
+    /// Retry forever, as older Java clients do. A session can survive an outage of the whole ensemble.
     KeepTrying,
 }
 
-/// The proof of an identity.
+/// Credentials for one authentication scheme.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Auth {
-    /// Scheme, such as `digest`. The scheme `sasl` proves a user by DIGEST-MD5 before the first request.
+    /// The scheme, such as `digest`. `sasl` authenticates with DIGEST-MD5 before the first request.
     pub scheme: String,
-    /// The proof, `user:password` for `digest` and `sasl`.
+    /// The credentials: `user:password` for `digest` and `sasl`.
     pub auth: Vec<u8>,
 }
 
 impl Auth {
-    /// A user who is proved by SASL DIGEST-MD5, as servers with `sessionRequireClientSASLAuth=true` demand.
-    /// The name has no colon.
+    /// Credentials for SASL DIGEST-MD5, which servers with `sessionRequireClientSASLAuth=true` require. The user name
+    /// must not contain a colon.
     pub fn sasl(user: &str, password: &str) -> Self {
         Auth {
             scheme: SASL.into(),
@@ -112,17 +109,17 @@ impl Auth {
     }
 }
 
-/// Shows no proof: most proofs are passwords.
+/// Omits the credentials, which usually contain a password.
 impl fmt::Debug for Auth {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut shown = f.debug_struct("Auth");
-        shown.field("scheme", &self.scheme).finish_non_exhaustive()
+        let mut debug = f.debug_struct("Auth");
+        debug.field("scheme", &self.scheme).finish_non_exhaustive()
     }
 }
 
 const SASL: &str = "sasl";
 
-/// The id and the password by which another client takes over a session.
+/// The ID and password with which another client can resume a session.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SavedSession {
     /// The session.
@@ -134,7 +131,7 @@ pub struct SavedSession {
 /// Shows no password.
 impl fmt::Debug for SavedSession {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut shown = f.debug_struct("SavedSession");
-        shown.field("id", &self.id).finish_non_exhaustive()
+        let mut debug = f.debug_struct("SavedSession");
+        debug.field("id", &self.id).finish_non_exhaustive()
     }
 }

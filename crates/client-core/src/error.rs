@@ -1,43 +1,43 @@
-//! Why a request has no response.
+//! Request errors.
 
 use zk_types::{ErrorCode, PathError};
 
-/// Why a request has no response.
+/// Why a request failed.
 ///
-/// Only [`ClientError::ConnectionLoss`] leaves open whether the request was done; with any other
-/// error it was not.
+/// After [`ClientError::ConnectionLoss`] or [`ClientError::UnknownCode`] the request may or may not have been applied.
+/// After any other error it was not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ClientError {
-    /// The server refused it.
+    /// The server rejected the request.
     #[error("{0}")]
     Server(ErrorCode),
     /// The server refused the request with an unknown error code.
     #[error("the server answered with the unknown error code {0}")]
     UnknownCode(i32),
-    /// The connection ended before the answer came: it may have been done or not.
+    /// The connection ended before the reply arrived. The request may have been applied.
     #[error("the connection was lost; the outcome is unknown")]
     ConnectionLoss,
-    /// The session was over before it was sent.
+    /// The session expired before the request was sent.
     #[error("the session has expired")]
     SessionExpired,
-    /// An identity was refused, and with it the session, before it was sent.
+    /// Authentication failed, which ended the client, before the request was sent.
     #[error("authentication failed")]
     AuthFailed,
-    /// The client was closed before it was sent.
+    /// The client was closed before the request was sent.
     #[error("the client is closed")]
     Closed,
     /// Too many requests are waiting already; this one was not sent.
     #[error("too many outstanding requests (the limit is {limit})")]
     TooManyRequests {
-        /// How many may wait.
+        /// The maximum number of outstanding requests.
         limit: usize,
     },
-    /// It is longer than a server would take; it was not sent.
+    /// The request exceeds the size limit, and was not sent.
     #[error("the request is too large: {bytes} bytes (the limit is {limit})")]
     TooLong {
-        /// How long it is.
+        /// The request's size.
         bytes: usize,
-        /// How long it may be.
+        /// The maximum size.
         limit: usize,
     },
     /// The path is malformed. The request was not sent.
@@ -45,10 +45,10 @@ pub enum ClientError {
     Path(PathError),
 }
 
-/// Why one part of a multi has no response.
+/// Why one operation of a multi failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PartError {
-    /// It was fine, but a later part was not.
+    /// It was rolled back, because a later operation failed.
     #[error("a later operation failed")]
     RolledBack,
     /// It failed; [`ErrorCode::RuntimeInconsistency`] when an earlier part did.

@@ -8,20 +8,20 @@ extern crate std;
 
 mod api;
 mod backoff;
-mod certainty;
 mod chroot;
 mod client;
 mod config;
+mod debug;
 mod error;
-mod flight;
+mod lease;
 mod link;
 mod outgoing;
+mod pending;
 mod replay;
 mod replies;
 mod request;
 mod response;
 mod roster;
-mod shown;
 mod watches;
 
 pub use api::{ConnectionState, End, Input, Loss, Output, Ticket, WatchedEvent};

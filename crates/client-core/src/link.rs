@@ -1,59 +1,58 @@
-//! Where the connection stands, and until when it may stay there.
+//! Connection and session state, and their timeouts.
 
 use crate::End;
-use crate::certainty::Certainty;
+use crate::lease::SessionLease;
 use crate::replay::Replay;
 use alloc::vec::Vec;
 use core::time::Duration;
 use zk_types::{Instant, SessionId, Zxid};
 
-/// Where the connection stands.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Phase {
-    /// No connection; the next attempt is due then.
+    /// Backing off until the next attempt.
     Waiting { due: Instant },
     /// Dialling.
     Connecting { server: usize, since: Instant },
     /// The handshake was sent.
     Handshaking { server: usize, since: Instant },
-    /// Served.
+    /// The handshake has completed.
     Up {
         server: usize,
         last_heard: Instant,
         last_sent: Instant,
     },
-    /// Done for good.
+    /// Terminated.
     Over(End),
 }
 
-/// The session, from one connection to the next.
+/// Session state that survives reconnects.
 #[derive(Clone, Debug)]
 pub(crate) struct Session {
     pub(crate) id: SessionId,
     pub(crate) password: Vec<u8>,
-    /// As negotiated; as asked for until then.
+    /// The negotiated timeout, or the requested one before the first handshake.
     pub(crate) timeout: Duration,
     pub(crate) last_zxid_seen: Zxid,
-    /// Where watches that were not armed again yet were left; they are told what came after.
+    /// While watches are being re-registered: the zxid after which they may have missed events.
     pub(crate) rearm_from: Option<Zxid>,
     pub(crate) replay: Replay,
     pub(crate) origin: Origin,
-    /// When a server was last heard of, since the session exists.
+    /// When the last lost connection last received anything.
     pub(crate) last_heard: Option<Instant>,
-    pub(crate) certainty: Certainty,
+    pub(crate) lease: SessionLease,
 }
 
 /// Which kind of server knows the session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Origin {
-    /// None, or a read-only one: no other server will.
+    /// There is no session yet, or only one read-only server knows it.
     ReadOnly,
     /// The ensemble.
     Quorum,
 }
 
 impl Session {
-    /// What a handshake names: a session that only a read-only server knows is not taken along.
+    /// The session ID for a handshake. A session created by a read-only server is not resumed.
     pub(crate) fn to_resume(&self) -> SessionId {
         match self.origin {
             Origin::ReadOnly => SessionId::NONE,
@@ -61,7 +60,7 @@ impl Session {
         }
     }
 
-    /// How long an attempt at a connection may take: the timeout, shared among all servers.
+    /// The timeout of one connection attempt: the session timeout divided among all servers.
     pub(crate) fn connect_timeout(&self, servers: usize) -> Duration {
         let servers = u32::try_from(servers).unwrap_or(u32::MAX);
         (self.timeout / servers)
@@ -80,12 +79,12 @@ impl Session {
         zk_types::mutant!("client-pings-too-late", interval, self.timeout * 2)
     }
 
-    /// When the session is given up, if no server is found until then.
+    /// When the session is treated as expired, unless the client has reconnected.
     pub(crate) fn give_up_at(&self) -> Option<Instant> {
         self.last_heard.map(|heard| heard + self.timeout * 4 / 3)
     }
 
-    /// Takes note of the zxid in a reply.
+    /// Records a reply's zxid, unless it is negative.
     pub(crate) fn on_reply(&mut self, zxid: Zxid) {
         if i64::try_from(zxid.0).is_ok() {
             self.replay.on_reply(zxid);

@@ -1,7 +1,7 @@
-//! From a request of the caller to a frame.
+//! Validates and encodes the caller's requests.
 
 use crate::chroot::Chroot;
-use crate::flight::{Effect, Purpose, Queued};
+use crate::pending::{Effect, Purpose, Queued};
 use crate::request::{
     ClientRequest, Create, CreateMode, CreateReply, MultiOp, MultiReadOp, Watcher,
 };
@@ -34,7 +34,7 @@ pub(crate) fn prepare(
     Ok(queued)
 }
 
-/// Encodes a request of the client's own.
+/// Encodes a request with a placeholder xid.
 pub(crate) fn encode(request: &Request<'_>, purpose: Purpose) -> Queued {
     let mut frame = Vec::new();
     request.encode(Xid(0), &mut frame);
@@ -243,7 +243,7 @@ fn read_op<'a>(chroot: &Chroot, op: &'a MultiReadOp) -> Result<ReadOp<'a>, Clien
 
 fn create_op<'a>(chroot: &Chroot, create: &'a Create) -> Result<Op<'a>, ClientError> {
     let path = if create.mode.is_sequential() {
-        // The number may be all there is of the last component.
+        // The path may end with a slash, because the server appends the sequence number.
         let numbered = [create.path.as_str(), "1"].concat();
         ZnodePath::validate(&numbered).map_err(ClientError::Path)?;
         Some(chroot.add_prefix(&create.path))
@@ -285,13 +285,11 @@ fn raw_entry(entry: &Acl) -> RawAcl<'_> {
     }
 }
 
-/// The node with the features of a server of this project, outside any chroot.
+/// The znode that lists a Vivarium server's features. The chroot does not apply to it.
 const FEATURES_PATH: &str = "/vivarium/features";
 
-/// What a request without an expected version says.
 const ANY_VERSION: i32 = -1;
 
-/// What a creation without a time to live says.
 const NO_TTL: i64 = -1;
 
 const LENGTH_WORD_BYTES: usize = 4;

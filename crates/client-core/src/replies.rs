@@ -1,4 +1,4 @@
-//! From the body of a reply to the response the caller gets.
+//! Decodes reply bodies into [`Response`]s.
 
 use crate::chroot::Chroot;
 use crate::{Loss, PageEnd, PartError, PartResponse, Response};

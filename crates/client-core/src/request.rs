@@ -12,65 +12,65 @@ pub enum ClientRequest {
     Create(Create),
     /// Deletes a node.
     Delete {
-        /// Node.
+        /// The node's path.
         path: String,
-        /// Version it must have.
+        /// The expected version.
         version: Option<i32>,
     },
     /// Asks whether a node exists.
     Exists {
-        /// Node.
+        /// The node's path.
         path: String,
-        /// Who wants to know of its next creation, deletion or change of data.
+        /// A watch for its next creation, deletion or data change.
         watch: Option<Watcher>,
     },
     /// Reads data.
     GetData {
-        /// Node.
+        /// The node's path.
         path: String,
-        /// Who wants to know of its next change of data or deletion.
+        /// A watch for its next data change or its deletion.
         watch: Option<Watcher>,
     },
     /// Sets data.
     SetData {
-        /// Node.
+        /// The node's path.
         path: String,
         /// Data; null and empty are distinct.
         data: Option<Vec<u8>>,
-        /// Version it must have.
+        /// The expected version.
         version: Option<i32>,
     },
     /// Lists children.
     GetChildren {
-        /// Node.
+        /// The node's path.
         path: String,
-        /// Who wants to know of the next change of the list, or the node's deletion.
+        /// A watch for the next change of its children, or its deletion.
         watch: Option<Watcher>,
     },
-    /// Lists children a page at a time, the latest first. The server closes the connection unless
-    /// [`ClientRequest::ServerFeatures`] was sent on it before, and has a line `children-pages`.
+    /// Lists one page of children, newest first. First send [`ClientRequest::ServerFeatures`] on the same connection
+    /// and check for `children-pages`; otherwise the server disconnects.
     GetChildrenPage {
-        /// Node.
+        /// The node's path.
         path: String,
-        /// How many names are enough.
+        /// The requested page size.
         names_max: usize,
         /// The end of the previous page, `None` for the first page.
         after: Option<PageEnd>,
     },
     /// Reads the names of the server's extensions, a line each. Apache's servers answer `NoNode`.
     ServerFeatures,
-    /// Reads an access list.
+    /// Reads an ACL.
     GetAcl {
-        /// Node.
+        /// The node's path.
         path: String,
     },
-    /// Sets an access list.
+    /// Sets an ACL.
     SetAcl {
-        /// Node.
+        /// The node's path.
         path: String,
-        /// List.
+        /// The new ACL.
         acl: Vec<Acl>,
-        /// ACL version it must have.
+        /// The expected ACL version.
         version: Option<i32>,
     },
     /// Catches the server up with its leader, so that later reads see all earlier writes.
@@ -82,37 +82,37 @@ pub enum ClientRequest {
     Multi(Vec<MultiOp>),
     /// Several reads.
     MultiRead(Vec<MultiReadOp>),
-    /// Sets a watch that stays.
+    /// Sets a persistent watch.
     AddWatch {
-        /// Node.
+        /// The node's path.
         path: String,
-        /// What it covers.
+        /// Whether it is recursive.
         mode: AddWatchMode,
-        /// Who wants to know.
+        /// The recipient of its events.
         watcher: Watcher,
     },
     /// Removes watches, here and on the server.
     RemoveWatches {
-        /// Node.
+        /// The node's path.
         path: String,
-        /// Which.
+        /// The type of watches to remove.
         kind: WatcherType,
     },
-    /// Asks whether the server knows of watches.
+    /// Checks whether the server has a watch on the path.
     CheckWatches {
-        /// Node.
+        /// The node's path.
         path: String,
-        /// Which.
+        /// The type of watches to look for.
         kind: WatcherType,
     },
     /// Lists the session's ephemeral nodes.
     GetEphemerals {
-        /// The beginning of the paths. The prefix `/` selects the whole chroot.
+        /// The path prefix. `/` selects the whole chroot.
         prefix: String,
     },
     /// Counts all descendants.
     GetAllChildrenNumber {
-        /// Node.
+        /// The node's path.
         path: String,
     },
     /// Lists the connection's identities.
@@ -123,9 +123,9 @@ pub enum ClientRequest {
         joining: Option<String>,
         /// Ids of servers to remove.
         leaving: Option<String>,
-        /// All servers, in place of a difference.
+        /// The full new member list, for a non-incremental reconfiguration.
         members: Option<String>,
-        /// Version of the configuration this changes.
+        /// The expected configuration version.
         version: Option<i64>,
     },
 }
@@ -161,18 +161,18 @@ impl ClientRequest {
 /// The end of a page of children.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PageEnd {
-    /// As the server stated it.
+    /// The cursor that the server returned.
     pub zxid: i64,
     /// The page's last name.
     pub name: String,
 }
 
-/// Who is told when a watch fires.
+/// The recipient of a watch's events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Watcher {
-    /// Whoever reads the session's events.
+    /// Only the session's event stream, like Java's default watcher.
     Session,
-    /// The request's own listener too: its ticket stands in [`crate::Output::Event`].
+    /// Also the request's own listener: [`crate::Output::Event`] lists its ticket.
     Own,
 }
 
@@ -183,35 +183,35 @@ pub struct Create {
     pub path: String,
     /// Data; null and empty are distinct.
     pub data: Option<Vec<u8>>,
-    /// Access list; an empty one is refused by servers.
+    /// The ACL. Servers reject an empty one.
     pub acl: Vec<Acl>,
-    /// The life time of the node, and whether the server numbers the name.
+    /// The node's lifetime, and whether it is sequential.
     pub mode: CreateMode,
     /// The contents of the reply.
     pub reply: CreateReply,
 }
 
-/// How long a node lives, and whether its name is numbered.
+/// How long a node lives, and whether its name gets a sequence number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CreateMode {
     /// Until it is deleted.
     Persistent,
-    /// The same, numbered.
+    /// The same, with a sequence number.
     PersistentSequential,
     /// As long as the session.
     Ephemeral,
-    /// The same, numbered.
+    /// The same, with a sequence number.
     EphemeralSequential,
     /// Until its last child is gone.
     Container,
-    /// Until it has been childless and unmodified for so many milliseconds.
+    /// Until it has been childless and unmodified for this many milliseconds.
     Ttl(i64),
-    /// The same, numbered.
+    /// The same, with a sequence number.
     TtlSequential(i64),
 }
 
 impl CreateMode {
-    /// Whether the server numbers the name.
+    /// Whether the server appends a sequence number to the name.
     pub fn is_sequential(self) -> bool {
         match self {
             CreateMode::PersistentSequential
@@ -254,25 +254,25 @@ pub enum MultiOp {
     Create(Create),
     /// Deletes a node.
     Delete {
-        /// Node.
+        /// The node's path.
         path: String,
-        /// Version it must have.
+        /// The expected version.
         version: Option<i32>,
     },
     /// Sets data.
     SetData {
-        /// Node.
+        /// The node's path.
         path: String,
         /// Data; null and empty are distinct.
         data: Option<Vec<u8>>,
-        /// Version it must have.
+        /// The expected version.
         version: Option<i32>,
     },
     /// Checks that a node exists.
     Check {
-        /// Node.
+        /// The node's path.
         path: String,
-        /// Version it must have.
+        /// The expected version.
         version: Option<i32>,
     },
 }
@@ -282,12 +282,12 @@ pub enum MultiOp {
 pub enum MultiReadOp {
     /// Reads data.
     GetData {
-        /// Node.
+        /// The node's path.
         path: String,
     },
     /// Lists children.
     GetChildren {
-        /// Node.
+        /// The node's path.
         path: String,
     },
 }

@@ -1,4 +1,4 @@
-//! What a request may be answered with. Paths are below the chroot.
+//! Responses to requests. Paths are relative to the chroot.
 
 use crate::PageEnd;
 use crate::PartError;
@@ -9,20 +9,20 @@ use zk_types::{Acl, Identity, Stat};
 /// The answer to one request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Response {
-    /// Delete, sync, addWatch, removeWatches and checkWatches have nothing to tell.
+    /// The empty response to delete, sync, addWatch, removeWatches and checkWatches.
     Done,
     /// A node was created.
     Created {
-        /// Its path, number included.
+        /// Its path, including any sequence number.
         path: String,
         /// The node's Stat, for [`crate::CreateReply::PathAndStat`].
         stat: Option<Stat>,
     },
     /// Whether a node exists: its Stat if it does.
     Exists(Option<Stat>),
-    /// Data or an access list was set; this is the node's Stat now.
+    /// Data or an ACL was set; this is the node's Stat now.
     Set(Stat),
-    /// Data; also the configuration that a reconfig led to.
+    /// A node's data, or the new configuration after a reconfig.
     Data {
         /// The data.
         data: Option<Vec<u8>>,
@@ -45,7 +45,7 @@ pub enum Response {
         /// The beginning of the next page, `None` on the last.
         end: Option<PageEnd>,
     },
-    /// An access list.
+    /// An ACL.
     Acl {
         /// The list.
         acl: Vec<Acl>,
@@ -69,12 +69,12 @@ pub enum PartResponse {
     Done,
     /// A node was created.
     Created {
-        /// Its path, number included.
+        /// Its path, including any sequence number.
         path: String,
         /// The node's Stat, where the server sent one.
         stat: Option<Stat>,
     },
-    /// Data was set; this was the node's Stat just then.
+    /// Data was set. This is the node's Stat after that operation.
     Set(Stat),
     /// Data.
     Data {

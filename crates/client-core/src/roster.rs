@@ -1,14 +1,14 @@
-//! The servers of a client by name, as the program and the ensemble list them.
+//! A client's server list: the application's servers and the ensemble's members.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use zk_types::{ClientAddress, Member, Membership, is_wildcard_host};
 
-/// The servers that a client may use. A name keeps its number for ever, so several clients can share a roster, and an
-/// attempt at a connection can outlast a change. Names are never resolved here.
+/// The servers that a client may use. A server's number never changes, so several clients can share a roster, and a
+/// connection attempt stays valid across an update. Names are not resolved here.
 ///
-/// Members of the ensemble come first. The program's servers stay behind them, because the addresses that an ensemble
-/// announces may be out of the client's reach.
+/// Ensemble members are tried first. The application's servers remain as a fallback, because the addresses that an
+/// ensemble advertises may be unreachable for the client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Roster {
     names: Vec<String>,
@@ -20,17 +20,17 @@ pub struct Roster {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Transport {
-    /// The port for clients.
+    /// The plaintext client port.
     Plain,
-    /// The port for TLS, or the only port.
+    /// The secure client port, or else the only client port.
     Tls,
 }
 
 impl Roster {
-    /// The servers that the program names. A name that is repeated counts once.
+    /// A roster of the application's servers, without duplicates.
     ///
     /// # Panics
-    /// Without a server.
+    /// If `servers` is empty.
     pub fn new(servers: &[String]) -> Roster {
         let mut roster = Roster {
             names: Vec::new(),
@@ -41,17 +41,17 @@ impl Roster {
         roster
     }
 
-    /// Replaces all servers, the members included, by the program's list.
+    /// Replaces all servers, including the members, with the application's list.
     ///
     /// # Panics
-    /// Without a server.
+    /// If `servers` is empty.
     pub fn replace(&mut self, servers: &[String]) {
         assert!(!servers.is_empty(), "a client has a server to talk to");
         self.given = self.numbers(servers.iter().cloned());
         self.members.clear();
     }
 
-    /// Replaces the members by those of `members` that have an address for clients. Returns whether they differ.
+    /// Replaces the members with those that have a client address. Returns whether they changed.
     pub fn follow(&mut self, members: &Membership, transport: Transport) -> bool {
         let addresses = members
             .iter()
@@ -79,8 +79,8 @@ impl Roster {
         !self.members.is_empty()
     }
 
-    /// The servers to try first, and those to try when none of them serves.
-    pub(crate) fn ranks(&self) -> (Vec<usize>, Vec<usize>) {
+    /// The preferred servers and the fallback servers.
+    pub(crate) fn preferred_and_fallback(&self) -> (Vec<usize>, Vec<usize>) {
         if self.members.is_empty() {
             (self.given.clone(), Vec::new())
         } else {

@@ -1,9 +1,9 @@
-//! The client against a server that a test plays by hand.
+//! Tests of the client against scripted server replies.
 
-mod bench;
-mod moving;
+mod harness;
 mod properties;
-mod proving;
+mod sasl;
+mod server_list;
 mod sessions;
 mod traffic;
 mod watching;

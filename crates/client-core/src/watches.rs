@@ -9,7 +9,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use zk_proto::{AddWatchMode, EventKind, SetWatches, WatcherType};
 
-/// One of the five kinds of watches that a client keeps apart.
+/// The five kinds of watch, each with its own table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Table {
     /// One-shot, on an existing node.
@@ -30,7 +30,7 @@ pub(crate) struct Registration {
     pub(crate) listener: Listener,
 }
 
-/// Who listens to a watch.
+/// The recipient of a watch's events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Listener {
     /// The session's events only.
@@ -54,7 +54,7 @@ impl Listener {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Watches {
     tables: [BTreeMap<Box<str>, Listeners>; 5],
-    /// Where each own listener is.
+    /// The table and path of each per-request listener.
     own: BTreeMap<Ticket, (Table, Box<str>)>,
 }
 
@@ -65,12 +65,12 @@ struct Listeners {
     own: Vec<Ticket>,
 }
 
-/// What an event or a removal did.
+/// The per-request listeners that an event or a removal affects.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Fired {
-    /// Own listeners to tell, each once.
+    /// Those to notify, without duplicates.
     pub(crate) listeners: Vec<Ticket>,
-    /// The own listeners whose watch is gone now.
+    /// Those whose watch has ended.
     pub(crate) ended: Vec<Ticket>,
 }
 
@@ -113,17 +113,17 @@ impl Watches {
         match kind {
             EventKind::NodeCreated | EventKind::NodeDataChanged => {
                 self.consume(&[Table::Data, Table::Exist], path, &mut fired);
-                self.tell(Table::Persistent, path, &mut fired);
-                self.tell_ancestors(path, &mut fired);
+                self.add_listeners(Table::Persistent, path, &mut fired);
+                self.add_recursive_listeners(path, &mut fired);
             }
             EventKind::NodeDeleted => {
                 self.consume(&[Table::Data, Table::Exist, Table::Child], path, &mut fired);
-                self.tell(Table::Persistent, path, &mut fired);
-                self.tell_ancestors(path, &mut fired);
+                self.add_listeners(Table::Persistent, path, &mut fired);
+                self.add_recursive_listeners(path, &mut fired);
             }
             EventKind::NodeChildrenChanged => {
                 self.consume(&[Table::Child], path, &mut fired);
-                self.tell(Table::Persistent, path, &mut fired);
+                self.add_listeners(Table::Persistent, path, &mut fired);
             }
             EventKind::None
             | EventKind::DataWatchRemoved
@@ -154,19 +154,19 @@ impl Watches {
             .any(|table| !self.tables[table.index()].is_empty())
     }
 
-    /// The own listeners of watches that go on after they fired.
-    pub(crate) fn lasting(&self) -> Vec<Ticket> {
+    /// The per-request listeners of all persistent watches.
+    pub(crate) fn persistent_listeners(&self) -> Vec<Ticket> {
         let tables = [Table::Persistent, Table::Recursive].map(|table| &self.tables[table.index()]);
         let listeners = tables.into_iter().flat_map(BTreeMap::values);
         listeners.flat_map(|one| &one.own).copied().collect()
     }
 
-    /// Forgets an own listener. Returns the watch after its last listener.
+    /// Removes a per-request listener. Returns its watch if no other listener remains.
     pub(crate) fn forget(&mut self, ticket: Ticket) -> Option<(Table, Box<str>)> {
         let (table, path) = self.own.remove(&ticket)?;
         let listeners = self.tables[table.index()]
             .get_mut(&path)
-            .expect("an own listener stands where it says it stands");
+            .expect("`own` and the tables are consistent");
         listeners.own.retain(|own| *own != ticket);
         if listeners.session || !listeners.own.is_empty() {
             return None;
@@ -175,36 +175,36 @@ impl Watches {
         Some((table, path))
     }
 
-    /// Forgets everything; returns every own listener.
+    /// Removes all watches, and returns their per-request listeners.
     pub(crate) fn clear(&mut self) -> Vec<Ticket> {
         self.tables = Default::default();
         core::mem::take(&mut self.own).into_keys().collect()
     }
 
-    /// Every watch, in portions of about [`PORTION_BYTES_MAX`].
-    pub(crate) fn portions(&self, relative_zxid: i64) -> Vec<SetWatches<'_>> {
-        let mut portions = Vec::new();
-        let mut portion = empty(relative_zxid);
+    /// `SetWatches` requests for all watches, each of about [`BATCH_BYTES_MAX`].
+    pub(crate) fn batches(&self, relative_zxid: i64) -> Vec<SetWatches<'_>> {
+        let mut batches = Vec::new();
+        let mut batch = empty(relative_zxid);
         let mut bytes = 0;
         for table in Table::ALL {
             for path in self.tables[table.index()].keys() {
-                table.list_of(&mut portion).push(Cow::Borrowed(path));
+                table.list_of(&mut batch).push(Cow::Borrowed(path));
                 bytes += path.len();
-                if bytes > PORTION_BYTES_MAX {
-                    portions.push(core::mem::replace(&mut portion, empty(relative_zxid)));
+                if bytes > BATCH_BYTES_MAX {
+                    batches.push(core::mem::replace(&mut batch, empty(relative_zxid)));
                     bytes = 0;
                 }
             }
         }
-        if portion != empty(relative_zxid) {
-            portions.push(portion);
+        if batch != empty(relative_zxid) {
+            batches.push(batch);
         }
-        for portion in &mut portions {
-            if !portion.persistent.is_empty() || !portion.persistent_recursive.is_empty() {
-                portion.data.push(Cow::Borrowed(SetWatches::GAP_PATH));
+        for batch in &mut batches {
+            if !batch.persistent.is_empty() || !batch.persistent_recursive.is_empty() {
+                batch.data.push(Cow::Borrowed(SetWatches::GAP_PATH));
             }
         }
-        portions
+        batches
     }
 
     fn consume(&mut self, tables: &[Table], path: &str, fired: &mut Fired) {
@@ -220,19 +220,19 @@ impl Watches {
         }
     }
 
-    fn tell(&self, table: Table, path: &str, fired: &mut Fired) {
+    fn add_listeners(&self, table: Table, path: &str, fired: &mut Fired) {
         if let Some(listeners) = self.tables[table.index()].get(path) {
             fired.listeners.extend_from_slice(&listeners.own);
         }
     }
 
-    fn tell_ancestors(&self, path: &str, fired: &mut Fired) {
+    fn add_recursive_listeners(&self, path: &str, fired: &mut Fired) {
         if self.tables[Table::Recursive.index()].is_empty() {
             return;
         }
         let mut at = path;
         loop {
-            self.tell(Table::Recursive, at, fired);
+            self.add_listeners(Table::Recursive, at, fired);
             match at.rfind('/') {
                 Some(0) if at.len() > 1 => at = "/",
                 Some(cut) if cut > 0 => at = &at[..cut],
@@ -296,14 +296,14 @@ fn removals(kind: WatcherType) -> &'static [(EventKind, &'static [Table])] {
         (EventKind::PersistentWatchRemoved, &[Table::Persistent]);
     const RECURSIVE: (EventKind, &[Table]) =
         (EventKind::PersistentWatchRemoved, &[Table::Recursive]);
-    const STAYING: (EventKind, &[Table]) = (
+    const ALL_PERSISTENT: (EventKind, &[Table]) = (
         EventKind::PersistentWatchRemoved,
         &[Table::Persistent, Table::Recursive],
     );
     match kind {
         WatcherType::Children => &[CHILD],
         WatcherType::Data => &[DATA],
-        WatcherType::Any => &[CHILD, DATA, STAYING],
+        WatcherType::Any => &[CHILD, DATA, ALL_PERSISTENT],
         WatcherType::Persistent => &[PERSISTENT],
         WatcherType::PersistentRecursive => &[RECURSIVE],
     }
@@ -320,5 +320,5 @@ fn empty(relative_zxid: i64) -> SetWatches<'static> {
     }
 }
 
-/// The most bytes of paths in a request that sets watches again. Source: `client-protocol.md` §7.4.
-const PORTION_BYTES_MAX: usize = 128 * 1024;
+/// The path bytes after which a `SetWatches` batch ends. Source: `client-protocol.md` §7.4.
+const BATCH_BYTES_MAX: usize = 128 * 1024;

@@ -1,5 +1,5 @@
-//! The wrong variants of this crate are wrong. Runs with `--cfg mutants` only, in a process of its
-//! own, because a mutant is switched on for the whole process.
+//! Checks that this crate's mutants change its behaviour. Needs `--cfg mutants`, and its own process, because a mutant
+//! is activated process-wide.
 #![cfg(mutants)]
 
 use client_core::{

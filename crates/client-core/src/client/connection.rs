@@ -1,12 +1,12 @@
-//! The life of a connection: handshake, first requests, loss, and the end of the client.
+//! The connection lifecycle: handshake, restoring session state, disconnect and termination.
 
 use super::{Client, Closing};
 use crate::ClientError;
 use crate::api::{ConnectionState, End, Loss, Output};
 use crate::config::ReadOnlyServers;
-use crate::flight::{Portion, Purpose, Queued};
 use crate::link::{Origin, Phase};
 use crate::outgoing::encode;
+use crate::pending::{Purpose, Queued, WatchBatch};
 use alloc::vec::Vec;
 use core::time::Duration;
 use zk_proto::{ConnectRequest, ConnectResponse, FrameDecoder, Request};
@@ -44,7 +44,7 @@ impl Client {
         let asked = self.session.to_resume();
         let refused =
             response.is_refusal() || (asked != SessionId::NONE && response.session != asked);
-        // A read-only server knows of no session that began while it had no quorum.
+        // A read-only server does not know the sessions created since it lost its quorum.
         if refused && response.read_only == Some(true) && asked != SessionId::NONE {
             return Err(Loss::Closed);
         }
@@ -61,15 +61,16 @@ impl Client {
         self.session.timeout = Duration::from_millis(timeout_ms);
         self.session.id = response.session;
         self.session.password = response.password.to_vec();
-        self.session.certainty.on_connection();
+        self.session.lease.on_connection();
         if state == ConnectionState::Connected {
             self.session.origin = Origin::Quorum;
-            // Read-only servers of Apache before 3.7 take up any session that they know, and have no leader to ask.
+            // Not for read-only servers: before 3.7, Apache's resume any session that they know, without asking a
+            // leader.
             if let Phase::Handshaking { since, .. } = self.phase {
-                let certainty = &mut self.session.certainty;
-                certainty.on_handshake(since, self.session.timeout);
+                let lease = &mut self.session.lease;
+                lease.on_handshake(since, self.session.timeout);
                 if asked == SessionId::NONE {
-                    certainty.on_creation(since, self.session.timeout);
+                    lease.on_creation(since, self.session.timeout);
                 }
             }
         }
@@ -86,8 +87,8 @@ impl Client {
         Ok(())
     }
 
-    /// Sends identities and watches on a new connection, and then the requests of the caller.
-    pub(super) fn prime(&mut self, now: Instant) {
+    /// Sends credentials, watches and then the queued requests on a new connection.
+    pub(super) fn restore_session(&mut self, now: Instant) {
         for auth in self.config.auths.clone() {
             if !auth.is_sasl() {
                 self.send_auth(now, &auth);
@@ -101,29 +102,29 @@ impl Client {
     }
 
     pub(super) fn send_waiting(&mut self, now: Instant) {
-        while let Some(queued) = self.flight.next_waiting() {
+        while let Some(queued) = self.pending.next_waiting() {
             self.transmit(now, queued);
         }
     }
 
-    /// Until the last portion is answered, the next attempt starts from the same zxid: a reply to
-    /// the first says nothing of what the others would tell.
+    /// Re-registers the watches, in batches. Until the last batch is answered, a retry starts from the same zxid: an
+    /// earlier reply does not cover the events that later batches have missed.
     pub(super) fn rearm(&mut self, now: Instant) {
         let session = &self.session;
         let delivered = session.replay.resume_after(session.last_zxid_seen);
         let from = session.rearm_from.unwrap_or(delivered);
-        let portions = self.watches.portions(from.0.cast_signed());
-        let last = portions.len();
-        let requests: Vec<Queued> = portions
+        let batches = self.watches.batches(from.0.cast_signed());
+        let last = batches.len();
+        let requests: Vec<Queued> = batches
             .into_iter()
             .enumerate()
-            .map(|(at, portion)| {
-                let portion_kind = if at + 1 == last {
-                    Portion::Last
+            .map(|(at, batch)| {
+                let position = if at + 1 == last {
+                    WatchBatch::Last
                 } else {
-                    Portion::More
+                    WatchBatch::More
                 };
-                encode(&Request::SetWatches(portion), Purpose::Rearm(portion_kind))
+                encode(&Request::SetWatches(batch), Purpose::Rearm(position))
             })
             .collect();
         self.session.rearm_from = Some(from);
@@ -138,12 +139,14 @@ impl Client {
     /// Ends a connection from this side.
     pub(super) fn drop_connection(&mut self, now: Instant, loss: Loss) {
         self.outputs.push_back(Output::Disconnect);
-        self.lose(now, loss);
+        self.on_connection_lost(now, loss);
     }
 
-    /// Ends a connection or an attempt at a connection, and plans the next attempt.
-    pub(super) fn lose(&mut self, now: Instant, loss: Loss) {
-        let server = self.server().expect("only what was asked for can be lost");
+    /// Handles a lost connection or a failed attempt, and schedules the next attempt.
+    pub(super) fn on_connection_lost(&mut self, now: Instant, loss: Loss) {
+        let server = self
+            .server()
+            .expect("a connection or an attempt is in progress");
         if let Phase::Up { last_heard, .. } = self.phase {
             self.session.last_heard = Some(last_heard);
         }
@@ -160,9 +163,9 @@ impl Client {
         self.set_state(ConnectionState::Connecting);
     }
 
-    /// Settles what was sent and will not be answered.
+    /// Fails all sent requests with `ConnectionLoss`.
     fn fail_in_flight(&mut self) {
-        while let Some(request) = self.flight.next_in_flight() {
+        while let Some(request) = self.pending.next_in_flight() {
             if let Purpose::User { ticket, effect: _ } = request.purpose {
                 let result = Err(ClientError::ConnectionLoss);
                 self.outputs.push_back(Output::Reply {
@@ -180,7 +183,7 @@ impl Client {
         }
         self.exchange = None;
         self.fail_in_flight();
-        while let Some(queued) = self.flight.next_waiting() {
+        while let Some(queued) = self.pending.next_waiting() {
             if let Purpose::User { ticket, effect: _ } = queued.purpose {
                 let result = Err(error_of(end));
                 self.outputs.push_back(Output::Reply {

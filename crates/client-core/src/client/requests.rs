@@ -1,13 +1,13 @@
-//! What the caller asks for, on its way to the server.
+//! Queues and sends the caller's requests.
 
 use super::connection::error_of;
 use super::{Client, Closing};
 use crate::ClientError;
 use crate::api::{ConnectionState, End, Output, Ticket};
 use crate::config::Auth;
-use crate::flight::{Purpose, Queued};
 use crate::link::Phase;
 use crate::outgoing::{encode, prepare};
+use crate::pending::{Purpose, Queued};
 use crate::request::ClientRequest;
 use crate::watches::Table;
 use alloc::borrow::Cow;
@@ -22,7 +22,7 @@ impl Client {
             Err(error_of(end))
         } else if self.closing != Closing::No {
             Err(ClientError::Closed)
-        } else if self.flight.len() >= limit {
+        } else if self.pending.len() >= limit {
             Err(ClientError::TooManyRequests { limit })
         } else {
             prepare(&self.chroot, self.config.frame_bytes_max, ticket, request)
@@ -47,9 +47,9 @@ impl Client {
             | Phase::Waiting { .. }
             | Phase::Connecting { .. }
             | Phase::Handshaking { .. } => {
-                self.flight.wait(queued);
+                self.pending.wait(queued);
             }
-            Phase::Over(_) => unreachable!("nothing is asked for after the end"),
+            Phase::Over(_) => unreachable!("a terminated client submits no requests"),
         }
     }
 
@@ -57,7 +57,7 @@ impl Client {
         if self.config.auths.contains(&auth) {
             return;
         }
-        // While a new connection proves its user, the other identities wait.
+        // On a new connection, other credentials are sent only after SASL has completed.
         let is_open =
             matches!(self.phase, Phase::Up { .. }) && self.state != ConnectionState::Connecting;
         if auth.is_sasl() {
@@ -85,7 +85,7 @@ impl Client {
     pub(super) fn on_unwatch(&mut self, now: Instant, ticket: Ticket) {
         match self.watches.forget(ticket) {
             Some((table, path)) => self.unwatch_if_idle(now, table, &path),
-            None => self.flight.forget(ticket),
+            None => self.pending.forget(ticket),
         }
     }
 
@@ -94,7 +94,7 @@ impl Client {
         let Some(kind) = table.removal() else {
             return;
         };
-        let wanted = self.watches.contains(table, path) || self.flight.will_watch(table, path);
+        let wanted = self.watches.contains(table, path) || self.pending.will_watch(table, path);
         if let (Phase::Up { .. }, Closing::No, false) = (self.phase, self.closing, wanted) {
             let request = Request::RemoveWatches {
                 path: Some(Cow::Borrowed(path)),
@@ -120,13 +120,13 @@ impl Client {
     }
 
     pub(super) fn transmit(&mut self, now: Instant, queued: Queued) {
-        let frame = self.flight.send(now, queued);
+        let frame = self.pending.send(now, queued);
         self.send(now, frame);
     }
 
     pub(super) fn send(&mut self, now: Instant, frame: Vec<u8>) {
         let Phase::Up { last_sent, .. } = &mut self.phase else {
-            unreachable!("frames are sent while a server serves");
+            unreachable!("frames are sent only while connected");
         };
         *last_sent = now;
         self.outputs.push_back(Output::Send(frame));

@@ -1,7 +1,6 @@
-//! Whatever a server and the network do: each request is answered once, and the same seed does the
-//! same.
+//! For any sequence of events, each request is answered once, and the client is deterministic.
 
-use super::bench::{STAT, TIMEOUT, get};
+use super::harness::{STAT, TIMEOUT, get};
 use crate::*;
 use core::time::Duration;
 use proptest::prelude::*;
@@ -17,7 +16,7 @@ use zk_types::{ErrorCode, Instant, SessionId, Zxid};
 
 /// One event of the network, the server or the user.
 #[derive(Clone, Debug)]
-enum Happening {
+enum Action {
     Pass(u64),
     Connect,
     Fail,
@@ -37,25 +36,25 @@ enum Happening {
     End,
 }
 
-fn happening() -> impl Strategy<Value = Happening> {
+fn action() -> impl Strategy<Value = Action> {
     prop_oneof![
-        6 => (0_u64..3_000).prop_map(Happening::Pass),
-        8 => Just(Happening::Connect),
-        1 => Just(Happening::Fail),
-        2 => Just(Happening::Close),
-        8 => Just(Happening::Accept),
-        1 => Just(Happening::Refuse),
-        4 => Just(Happening::AnswerOne),
-        4 => Just(Happening::AnswerAll),
-        2 => Just(Happening::Event),
-        1 => prop::collection::vec(any::<u8>(), 0..40).prop_map(Happening::Garbage),
-        4 => Just(Happening::Read),
-        4 => Just(Happening::Watch),
-        2 => Just(Happening::AddWatch),
-        2 => (0_u64..20).prop_map(Happening::Unwatch),
-        1 => Just(Happening::Auth),
-        1 => Just(Happening::Sasl),
-        1 => Just(Happening::End),
+        6 => (0_u64..3_000).prop_map(Action::Pass),
+        8 => Just(Action::Connect),
+        1 => Just(Action::Fail),
+        2 => Just(Action::Close),
+        8 => Just(Action::Accept),
+        1 => Just(Action::Refuse),
+        4 => Just(Action::AnswerOne),
+        4 => Just(Action::AnswerAll),
+        2 => Just(Action::Event),
+        1 => prop::collection::vec(any::<u8>(), 0..40).prop_map(Action::Garbage),
+        4 => Just(Action::Read),
+        4 => Just(Action::Watch),
+        2 => Just(Action::AddWatch),
+        2 => (0_u64..20).prop_map(Action::Unwatch),
+        1 => Just(Action::Auth),
+        1 => Just(Action::Sasl),
+        1 => Just(Action::End),
     ]
 }
 
@@ -66,12 +65,12 @@ enum Wire {
     Open,
 }
 
-/// A network and a server that do as they are told.
+/// A client with a scripted network and server.
 struct World {
     client: Client,
     now: Instant,
     wire: Wire,
-    /// What the server was asked on this connection and has not answered.
+    /// The xids of this connection's unanswered requests.
     asked: Vec<Xid>,
     tickets: u64,
     answers: BTreeMap<Ticket, Result<Response, ClientError>>,
@@ -107,12 +106,12 @@ impl World {
                     self.wire = Wire::Dialling;
                 }
                 Output::Disconnect => {
-                    assert!(self.wire != Wire::None, "there is something to end");
+                    assert!(self.wire != Wire::None, "disconnect without a connection");
                     self.wire = Wire::None;
                     self.asked.clear();
                 }
                 Output::Send(frame) => {
-                    assert!(self.wire == Wire::Open, "somebody takes what is sent");
+                    assert!(self.wire == Wire::Open, "send without a connection");
                     let is_handshake = frame.len() == 49 && frame[4..8] == [0; 4];
                     if !is_handshake {
                         self.asked
@@ -135,7 +134,7 @@ impl World {
         }
     }
 
-    fn lose(&mut self, input: Input<'_>) {
+    fn on_connection_lost(&mut self, input: Input<'_>) {
         self.wire = Wire::None;
         self.asked.clear();
         self.input(input);
@@ -167,28 +166,26 @@ impl World {
         });
     }
 
-    fn happen(&mut self, happening: &Happening) {
+    fn apply(&mut self, action: &Action) {
         let path = || String::from("/a");
-        match (happening, self.wire) {
-            (Happening::Pass(millis), _) => {
+        match (action, self.wire) {
+            (Action::Pass(millis), _) => {
                 self.now += Duration::from_millis(*millis);
                 self.input(Input::Timeout);
             }
-            (Happening::Connect, Wire::None) => {
+            (Action::Connect, Wire::None) => {
                 if let Some(deadline) = self.client.next_deadline() {
                     self.now = self.now.max(deadline);
                     self.input(Input::Timeout);
                 }
             }
-            (Happening::Connect, Wire::Dialling) => {
+            (Action::Connect, Wire::Dialling) => {
                 self.wire = Wire::Open;
                 self.input(Input::Connected);
             }
-            (Happening::Fail, Wire::Dialling) => self.lose(Input::ConnectFailed),
-            (Happening::Close, Wire::Open) => self.lose(Input::Closed),
-            (Happening::Accept, Wire::Open)
-                if self.client.state() == ConnectionState::Connecting =>
-            {
+            (Action::Fail, Wire::Dialling) => self.on_connection_lost(Input::ConnectFailed),
+            (Action::Close, Wire::Open) => self.on_connection_lost(Input::Closed),
+            (Action::Accept, Wire::Open) if self.client.state() == ConnectionState::Connecting => {
                 self.bytes(|out| {
                     let session = SessionId(7);
                     ConnectResponse {
@@ -200,14 +197,12 @@ impl World {
                     .encode(out);
                 });
             }
-            (Happening::Refuse, Wire::Open)
-                if self.client.state() == ConnectionState::Connecting =>
-            {
+            (Action::Refuse, Wire::Open) if self.client.state() == ConnectionState::Connecting => {
                 self.bytes(|out| ConnectResponse::refusal(None).encode(out));
             }
-            (Happening::AnswerOne, Wire::Open) => self.answer(1),
-            (Happening::AnswerAll, Wire::Open) => self.answer(usize::MAX),
-            (Happening::Event, Wire::Open) => self.bytes(|out| {
+            (Action::AnswerOne, Wire::Open) => self.answer(1),
+            (Action::AnswerAll, Wire::Open) => self.answer(usize::MAX),
+            (Action::Event, Wire::Open) => self.bytes(|out| {
                 let (kind, state) = (EventKind::NodeDeleted, KeeperState::SyncConnected);
                 zk_proto::WatcherEvent {
                     kind,
@@ -216,16 +211,16 @@ impl World {
                 }
                 .encode(Zxid(9), out);
             }),
-            (Happening::Garbage(bytes), Wire::Open) => self.input(Input::Bytes(bytes)),
-            (Happening::Read, _) => self.request(get("/a")),
-            (Happening::Watch, _) => {
+            (Action::Garbage(bytes), Wire::Open) => self.input(Input::Bytes(bytes)),
+            (Action::Read, _) => self.request(get("/a")),
+            (Action::Watch, _) => {
                 let watch = Some(Watcher::Own);
                 self.request(ClientRequest::GetData {
                     path: path(),
                     watch,
                 });
             }
-            (Happening::AddWatch, _) => {
+            (Action::AddWatch, _) => {
                 let (mode, watcher) = (AddWatchMode::Persistent, Watcher::Own);
                 self.request(ClientRequest::AddWatch {
                     path: path(),
@@ -233,20 +228,20 @@ impl World {
                     watcher,
                 });
             }
-            (Happening::Unwatch(ticket), _) => {
+            (Action::Unwatch(ticket), _) => {
                 self.input(Input::Unwatch {
                     ticket: Ticket(*ticket),
                 });
             }
-            (Happening::Auth, _) => {
+            (Action::Auth, _) => {
                 let auth = Auth {
                     scheme: path(),
                     auth: Vec::new(),
                 };
                 self.input(Input::AddAuth(auth));
             }
-            (Happening::Sasl, _) => self.input(Input::AddAuth(Auth::sasl("bob", "bobpw"))),
-            (Happening::End, _) => self.input(Input::Close),
+            (Action::Sasl, _) => self.input(Input::AddAuth(Auth::sasl("bob", "bobpw"))),
+            (Action::End, _) => self.input(Input::Close),
             _ => {}
         }
     }
@@ -255,32 +250,32 @@ impl World {
 proptest! {
     #[test]
     fn each_request_is_answered_once_whatever_happens(
-        happenings in prop::collection::vec(happening(), 0..80)
+        actions in prop::collection::vec(action(), 0..80)
     ) {
         let mut world = World::new(1);
-        for happening in &happenings {
-            world.happen(happening);
+        for action in &actions {
+            world.apply(action);
         }
         let open = world.client.outstanding();
         let unanswered = usize::try_from(world.tickets).unwrap() - world.answers.len();
         prop_assert!(unanswered <= open, "{unanswered} unanswered, {open} outstanding\n{}", world.log);
         if world.wire == Wire::Open {
-            world.lose(Input::Closed);
+            world.on_connection_lost(Input::Closed);
         }
-        world.happen(&Happening::End);
+        world.apply(&Action::End);
         prop_assert_eq!(world.answers.len(), usize::try_from(world.tickets).unwrap());
         prop_assert_eq!(world.client.next_deadline(), None);
     }
 
     #[test]
-    fn the_same_seed_does_the_same(
-        seed: u8, happenings in prop::collection::vec(happening(), 0..60)
+    fn the_same_seed_gives_the_same_outputs(
+        seed: u8, actions in prop::collection::vec(action(), 0..60)
     ) {
         let mut logs = Vec::new();
         for _ in 0..2 {
             let mut world = World::new(seed);
-            for happening in &happenings {
-                world.happen(happening);
+            for action in &actions {
+                world.apply(action);
             }
             logs.push(world.log);
         }

@@ -1,6 +1,6 @@
-//! Handshakes, silence, resumption and the ends of sessions: §2, §10.3 and §13.
+//! Handshakes, timeouts, leases, resumption and expiry (`client-protocol.md` §2, §10.3 and §13).
 
-use super::bench::*;
+use super::harness::*;
 use crate::*;
 use core::time::Duration;
 use std::string::String;
@@ -13,7 +13,7 @@ fn handshake(frame: &[u8]) -> ConnectRequest<'_> {
     ConnectRequest::decode(frame).unwrap()
 }
 
-fn over(outputs: &[Output]) -> Option<End> {
+fn end_of(outputs: &[Output]) -> Option<End> {
     outputs.iter().find_map(|output| {
         if let Output::State(ConnectionState::Over(end)) = output {
             return Some(*end);
@@ -22,7 +22,7 @@ fn over(outputs: &[Output]) -> Option<End> {
     })
 }
 
-fn lost(outputs: &[Output]) -> Option<Loss> {
+fn loss_of(outputs: &[Output]) -> Option<Loss> {
     outputs.iter().find_map(|output| {
         if let Output::ConnectionLost { loss, .. } = output {
             return Some(*loss);
@@ -32,9 +32,9 @@ fn lost(outputs: &[Output]) -> Option<Loss> {
 }
 
 #[test]
-fn a_new_session_names_no_session_and_has_seen_nothing() {
-    let mut bench = Bench::new(config());
-    let frame = bench.connect();
+fn the_first_handshake_has_no_session_id_or_zxid() {
+    let mut harness = Harness::new(config());
+    let frame = harness.connect();
     assert_eq!(
         handshake(&frame),
         ConnectRequest {
@@ -45,25 +45,25 @@ fn a_new_session_names_no_session_and_has_seen_nothing() {
             read_only: Some(false),
         }
     );
-    bench.accept();
-    assert_eq!(bench.client.session_id(), SESSION);
-    assert_eq!(bench.client.password(), PASSWORD);
-    assert_eq!(bench.client.session_timeout(), TIMEOUT);
-    assert_eq!(bench.client.state(), ConnectionState::Connected);
+    harness.accept();
+    assert_eq!(harness.client.session_id(), SESSION);
+    assert_eq!(harness.client.password(), PASSWORD);
+    assert_eq!(harness.client.session_timeout(), TIMEOUT);
+    assert_eq!(harness.client.state(), ConnectionState::Connected);
 }
 
 #[test]
 fn every_server_is_tried_before_any_is_tried_again() {
-    let mut bench = Bench::new(config());
+    let mut harness = Harness::new(config());
     let mut tried = Vec::new();
     for _ in 0..3 {
-        let outputs = bench.wait();
+        let outputs = harness.wait();
         let [Output::Connect { server }] = outputs[..] else {
             panic!("{outputs:?}")
         };
         tried.push(server);
         assert_eq!(
-            lost(&bench.step(Input::ConnectFailed)),
+            loss_of(&harness.step(Input::ConnectFailed)),
             Some(Loss::ConnectFailed)
         );
     }
@@ -73,24 +73,24 @@ fn every_server_is_tried_before_any_is_tried_again() {
 
 #[test]
 fn a_session_is_resumed_with_its_password_and_the_last_zxid_of_a_reply() {
-    let mut bench = Bench::served(config());
-    bench.exchange(get("/a"), reply_data("x"));
-    let (_, sent) = bench.ask(ClientRequest::Delete {
+    let mut harness = Harness::connected(config());
+    harness.exchange(get("/a"), reply_data("x"));
+    let (_, sent) = harness.send_request(ClientRequest::Delete {
         path: "/a".into(),
         version: None,
     });
-    bench.void(Xid::PING);
-    bench.event(EventKind::NodeDeleted, "/a");
+    harness.void(Xid::PING);
+    harness.event(EventKind::NodeDeleted, "/a");
     assert_eq!(
-        bench.client.last_zxid_seen(),
+        harness.client.last_zxid_seen(),
         Zxid(40),
         "neither pings nor events count"
     );
     let mut wire = Vec::new();
     reply::void(&mut wire, sent.xid(), Zxid(41));
-    bench.bytes(&wire);
-    bench.step(Input::Closed);
-    let frame = bench.connect();
+    harness.bytes(&wire);
+    harness.step(Input::Closed);
+    let frame = harness.connect();
     let handshake = handshake(&frame);
     assert_eq!(handshake.session, SESSION);
     assert_eq!(handshake.password, Some(&PASSWORD[..]));
@@ -98,38 +98,38 @@ fn a_session_is_resumed_with_its_password_and_the_last_zxid_of_a_reply() {
 }
 
 #[test]
-fn a_saved_session_is_taken_up() {
+fn a_saved_session_is_resumed() {
     let saved = SavedSession {
         id: SessionId(5),
         password: vec![1, 2],
     };
-    let mut bench = Bench::new(ClientConfig {
+    let mut harness = Harness::new(ClientConfig {
         session: Some(saved),
         ..config()
     });
-    let frame = bench.connect();
+    let frame = harness.connect();
     assert_eq!(handshake(&frame).session, SessionId(5));
     assert_eq!(handshake(&frame).password, Some(&[1, 2][..]));
 }
 
 #[test]
 fn a_refusal_is_the_end_of_the_session() {
-    let mut bench = Bench::served(config());
-    bench.step(Input::Closed);
-    bench.connect();
-    let (waiting, _) = bench.request(get("/a"));
+    let mut harness = Harness::connected(config());
+    harness.step(Input::Closed);
+    harness.connect();
+    let (waiting, _) = harness.request(get("/a"));
     let mut wire = Vec::new();
     ConnectResponse::refusal(Some(false)).encode(&mut wire);
-    let outputs = bench.bytes(&wire);
-    assert_eq!(over(&outputs), Some(End::Expired));
+    let outputs = harness.bytes(&wire);
+    assert_eq!(end_of(&outputs), Some(End::Expired));
     assert_eq!(outputs[0], Output::Disconnect);
     assert_eq!(
         replies(&outputs),
         [(waiting, Err(ClientError::SessionExpired))]
     );
     assert_eq!(event(&outputs).0.state, KeeperState::Expired);
-    assert_eq!(bench.client.next_deadline(), None);
-    let (late, outputs) = bench.request(get("/a"));
+    assert_eq!(harness.client.next_deadline(), None);
+    let (late, outputs) = harness.request(get("/a"));
     assert_eq!(
         replies(&outputs),
         [(late, Err(ClientError::SessionExpired))]
@@ -137,154 +137,159 @@ fn a_refusal_is_the_end_of_the_session() {
 }
 
 #[test]
-fn another_session_than_the_one_asked_for_is_a_refusal() {
+fn a_handshake_reply_with_another_session_id_means_expiry() {
     let saved = SavedSession {
         id: SessionId(5),
         password: vec![1, 2],
     };
-    let mut bench = Bench::new(ClientConfig {
+    let mut harness = Harness::new(ClientConfig {
         session: Some(saved),
         ..config()
     });
-    bench.connect();
-    assert_eq!(over(&bench.accept()), Some(End::Expired));
+    harness.connect();
+    assert_eq!(end_of(&harness.accept()), Some(End::Expired));
 }
 
 #[test]
-fn silence_of_a_third_sends_a_ping_and_silence_of_two_thirds_ends_the_connection() {
-    let mut bench = Bench::served(config());
-    let start = bench.now;
-    let outputs = bench.wait();
-    assert_eq!(bench.now.since(start), TIMEOUT / 3);
+fn an_idle_client_pings_at_a_third_of_the_timeout_and_disconnects_at_two_thirds() {
+    let mut harness = Harness::connected(config());
+    let start = harness.now;
+    let outputs = harness.wait();
+    assert_eq!(harness.now.since(start), TIMEOUT / 3);
     assert_eq!(sent(&outputs)[0].xid(), Xid::PING);
     assert_eq!(sent(&outputs)[0].request(), Request::Ping);
-    bench.void(Xid::PING);
-    let heard = bench.now;
-    assert_eq!(sent(&bench.wait())[0].request(), Request::Ping);
-    let outputs = bench.wait();
-    assert_eq!(bench.now.since(heard), TIMEOUT * 2 / 3);
+    harness.void(Xid::PING);
+    let last_received = harness.now;
+    assert_eq!(sent(&harness.wait())[0].request(), Request::Ping);
+    let outputs = harness.wait();
+    assert_eq!(harness.now.since(last_received), TIMEOUT * 2 / 3);
     assert_eq!(outputs[0], Output::Disconnect);
-    assert_eq!(lost(&outputs), Some(Loss::ReadTimeout));
+    assert_eq!(loss_of(&outputs), Some(Loss::ReadTimeout));
     assert_eq!(event(&outputs).0.state, KeeperState::Disconnected);
 }
 
 #[test]
 fn a_request_takes_the_place_of_a_ping() {
-    let mut bench = Bench::served(config());
-    bench.pass(TIMEOUT / 4);
-    let asked = bench.now;
-    bench.exchange(get("/a"), reply_data("x"));
-    assert_eq!(bench.client.next_deadline(), Some(asked + TIMEOUT / 3));
+    let mut harness = Harness::connected(config());
+    harness.pass(TIMEOUT / 4);
+    let asked = harness.now;
+    harness.exchange(get("/a"), reply_data("x"));
+    assert_eq!(harness.client.next_deadline(), Some(asked + TIMEOUT / 3));
 }
 
 #[test]
-fn a_handshake_that_is_not_answered_is_given_up_for_the_next_server() {
-    let mut bench = Bench::new(config());
-    bench.connect();
-    let start = bench.now;
-    let outputs = bench.wait();
+fn a_handshake_timeout_moves_on_to_the_next_server() {
+    let mut harness = Harness::new(config());
+    harness.connect();
+    let start = harness.now;
+    let outputs = harness.wait();
     assert_eq!(
-        bench.now.since(start),
+        harness.now.since(start),
         TIMEOUT / 3,
         "the timeout is shared by three servers"
     );
     assert_eq!(outputs[0], Output::Disconnect);
-    assert_eq!(lost(&outputs), Some(Loss::HandshakeTimeout));
-    assert!(matches!(bench.wait()[..], [Output::Connect { .. }]));
+    assert_eq!(loss_of(&outputs), Some(Loss::HandshakeTimeout));
+    assert!(matches!(harness.wait()[..], [Output::Connect { .. }]));
 }
 
 #[test]
-fn only_answers_of_the_leader_make_a_session_certain() {
-    let mut bench = Bench::served(config());
-    let opened = bench.now;
+fn only_replies_through_the_leader_extend_the_lease() {
+    let mut harness = Harness::connected(config());
+    let opened = harness.now;
     let certain = Some(opened + TIMEOUT * 2 / 3);
-    assert_eq!(bench.client.certain_until(), certain);
-    bench.wait();
-    bench.void(Xid::PING);
-    bench.exchange(get("/a"), reply_data("x"));
-    let (_, sync) = bench.ask(ClientRequest::Sync { path: "/".into() });
-    bench.refuse(sync.xid(), ErrorCode::NotReadOnly);
-    // A server that has lost its leader gives all these answers.
-    assert_eq!(bench.client.certain_until(), certain);
+    assert_eq!(harness.client.certain_until(), certain);
+    harness.wait();
+    harness.void(Xid::PING);
+    harness.exchange(get("/a"), reply_data("x"));
+    let (_, sync) = harness.send_request(ClientRequest::Sync { path: "/".into() });
+    harness.refuse(sync.xid(), ErrorCode::NotReadOnly);
+    // A server that has lost its leader could send all these replies.
+    assert_eq!(harness.client.certain_until(), certain);
 
-    // The server may not have reported the ping yet, so the handshake is all that the leader has heard for certain.
-    sync_now(&mut bench);
+    // The server may not have reported the ping yet, so only the handshake counts as a renewal.
+    sync_now(&mut harness);
     assert_eq!(
-        bench.client.certain_until(),
+        harness.client.certain_until(),
         Some(opened + TIMEOUT * 11 / 12)
     );
-    bench.pass(TIMEOUT * 7 / 24);
-    sync_now(&mut bench);
+    harness.pass(TIMEOUT * 7 / 24);
+    sync_now(&mut harness);
     let pinged = opened + TIMEOUT / 3;
     assert_eq!(
-        bench.client.certain_until(),
+        harness.client.certain_until(),
         Some(pinged + TIMEOUT * 11 / 12)
     );
 }
 
 #[test]
-fn a_sync_after_a_silence_proves_nothing_until_the_server_has_reported_the_session() {
-    let mut bench = Bench::served(config());
-    // The client stands still, and reads its socket before it looks at its timers.
-    bench.pass(TIMEOUT);
-    bench.void(Xid::PING);
-    let is_certain = |bench: &Bench| bench.client.certain_until() > Some(bench.now);
-    sync_now(&mut bench);
-    assert!(!is_certain(&bench));
-    bench.pass(TIMEOUT / 4);
-    sync_now(&mut bench);
-    assert!(!is_certain(&bench));
-    bench.pass(TIMEOUT / 12);
-    sync_now(&mut bench);
-    assert!(is_certain(&bench));
+fn after_a_pause_a_sync_extends_the_lease_only_once_the_session_is_reported() {
+    let mut harness = Harness::connected(config());
+    // The client is paused, and then reads its socket before it checks its timers.
+    harness.pass(TIMEOUT);
+    harness.void(Xid::PING);
+    let is_certain = |harness: &Harness| harness.client.certain_until() > Some(harness.now);
+    sync_now(&mut harness);
+    assert!(!is_certain(&harness));
+    harness.pass(TIMEOUT / 4);
+    sync_now(&mut harness);
+    assert!(!is_certain(&harness));
+    harness.pass(TIMEOUT / 12);
+    sync_now(&mut harness);
+    assert!(is_certain(&harness));
 }
 
 #[test]
-fn a_busy_client_stays_certain_where_answers_take_a_quarter_of_the_timeout() {
-    let mut bench = Bench::served(config());
+fn a_busy_client_keeps_its_lease_when_replies_take_a_quarter_of_the_timeout() {
+    let mut harness = Harness::connected(config());
     let mut asked = std::collections::VecDeque::new();
     for _ in 0..100 {
-        bench.pass(TIMEOUT / 24);
-        asked.push_back(bench.ask(ClientRequest::Sync { path: "/".into() }).1.xid());
+        harness.pass(TIMEOUT / 24);
+        asked.push_back(
+            harness
+                .send_request(ClientRequest::Sync { path: "/".into() })
+                .1
+                .xid(),
+        );
         if asked.len() > 6 {
             let mut wire = Vec::new();
             reply::path(&mut wire, asked.pop_front().unwrap(), Zxid(41), "/");
-            bench.bytes(&wire);
+            harness.bytes(&wire);
         }
-        assert!(bench.client.certain_until() > Some(bench.now));
+        assert!(harness.client.certain_until() > Some(harness.now));
     }
 }
 
-fn sync_now(bench: &mut Bench) {
-    bench.exchange(ClientRequest::Sync { path: "/".into() }, |out, xid| {
+fn sync_now(harness: &mut Harness) {
+    harness.exchange(ClientRequest::Sync { path: "/".into() }, |out, xid| {
         reply::path(out, xid, Zxid(41), "/");
     });
 }
 
 #[test]
-fn a_resumed_session_is_certain_only_after_an_answer_that_needs_a_quorum() {
-    let mut bench = Bench::served(config());
-    let certain = bench.client.certain_until();
-    bench.pass(TIMEOUT / 4);
-    bench.step(Input::Closed);
-    bench.connect();
-    let resumed = bench.now;
-    bench.accept();
-    // A deposed leader answers so, too.
-    assert_eq!(bench.client.certain_until(), certain);
-    sync_now(&mut bench);
+fn resuming_extends_the_lease_only_after_a_quorum_operation() {
+    let mut harness = Harness::connected(config());
+    let certain = harness.client.certain_until();
+    harness.pass(TIMEOUT / 4);
+    harness.step(Input::Closed);
+    harness.connect();
+    let resumed = harness.now;
+    harness.accept();
+    // A deposed leader would accept the handshake too.
+    assert_eq!(harness.client.certain_until(), certain);
+    sync_now(&mut harness);
     assert_eq!(
-        bench.client.certain_until(),
+        harness.client.certain_until(),
         Some(resumed + TIMEOUT * 2 / 3)
     );
 }
 
 #[test]
-fn the_shortest_granted_timeout_bounds_the_certainty() {
+fn the_shortest_granted_timeout_bounds_the_lease() {
     for granted in [TIMEOUT / 3, TIMEOUT * 3] {
-        let mut bench = Bench::served(config());
-        bench.step(Input::Closed);
-        bench.connect();
+        let mut harness = Harness::connected(config());
+        harness.step(Input::Closed);
+        harness.connect();
         let mut wire = Vec::new();
         ConnectResponse {
             timeout_ms: i32::try_from(granted.as_millis()).unwrap(),
@@ -293,25 +298,25 @@ fn the_shortest_granted_timeout_bounds_the_certainty() {
             read_only: Some(false),
         }
         .encode(&mut wire);
-        bench.bytes(&wire);
-        let bound = Some(bench.now + granted.min(TIMEOUT) * 2 / 3);
-        assert!(bench.client.certain_until() <= bound);
-        sync_now(&mut bench);
-        assert_eq!(bench.client.certain_until(), bound);
+        harness.bytes(&wire);
+        let bound = Some(harness.now + granted.min(TIMEOUT) * 2 / 3);
+        assert!(harness.client.certain_until() <= bound);
+        sync_now(&mut harness);
+        assert_eq!(harness.client.certain_until(), bound);
     }
 }
 
 #[test]
-fn a_read_only_server_does_not_make_a_session_certain() {
+fn a_read_only_server_does_not_extend_the_lease() {
     let read_only_servers = ReadOnlyServers::Accepted;
-    let mut bench = Bench::served(ClientConfig {
+    let mut harness = Harness::connected(ClientConfig {
         read_only_servers,
         ..config()
     });
-    let certain = bench.client.certain_until();
-    bench.pass(TIMEOUT / 4);
-    bench.step(Input::Closed);
-    bench.connect();
+    let certain = harness.client.certain_until();
+    harness.pass(TIMEOUT / 4);
+    harness.step(Input::Closed);
+    harness.connect();
     let mut wire = Vec::new();
     ConnectResponse {
         timeout_ms: 9_000,
@@ -320,21 +325,21 @@ fn a_read_only_server_does_not_make_a_session_certain() {
         read_only: Some(true),
     }
     .encode(&mut wire);
-    let outputs = bench.bytes(&wire);
+    let outputs = harness.bytes(&wire);
     assert!(outputs.contains(&Output::State(ConnectionState::ConnectedReadOnly)));
-    assert_eq!(bench.client.certain_until(), certain);
+    assert_eq!(harness.client.certain_until(), certain);
 }
 
-/// Lets attempts fail until the client is over or so long has passed.
-fn fail_for(bench: &mut Bench, long: Duration) -> Option<End> {
-    let until = bench.now + long;
-    while bench.now < until && bench.client.next_deadline().is_some() {
-        let outputs = bench.wait();
-        if over(&outputs).is_some() {
-            return over(&outputs);
+/// Fails every connection attempt until the client terminates or `duration` has passed.
+fn fail_for(harness: &mut Harness, duration: Duration) -> Option<End> {
+    let until = harness.now + duration;
+    while harness.now < until && harness.client.next_deadline().is_some() {
+        let outputs = harness.wait();
+        if end_of(&outputs).is_some() {
+            return end_of(&outputs);
         }
         if matches!(outputs[..], [Output::Connect { .. }]) {
-            bench.step(Input::ConnectFailed);
+            harness.step(Input::ConnectFailed);
         }
     }
     None
@@ -342,38 +347,38 @@ fn fail_for(bench: &mut Bench, long: Duration) -> Option<End> {
 
 #[test]
 fn a_session_without_a_server_is_given_up_after_four_thirds_of_its_timeout() {
-    let mut bench = Bench::served(config());
-    let heard = bench.now;
-    bench.step(Input::Closed);
-    assert_eq!(fail_for(&mut bench, TIMEOUT * 10), Some(End::Expired));
-    assert_eq!(bench.now.since(heard), TIMEOUT * 4 / 3);
+    let mut harness = Harness::connected(config());
+    let last_received = harness.now;
+    harness.step(Input::Closed);
+    assert_eq!(fail_for(&mut harness, TIMEOUT * 10), Some(End::Expired));
+    assert_eq!(harness.now.since(last_received), TIMEOUT * 4 / 3);
 }
 
 #[test]
 fn a_client_that_keeps_trying_never_gives_its_session_up() {
     let unreachable = Unreachable::KeepTrying;
-    let mut bench = Bench::served(ClientConfig {
+    let mut harness = Harness::connected(ClientConfig {
         unreachable,
         ..config()
     });
-    bench.step(Input::Closed);
-    assert_eq!(fail_for(&mut bench, TIMEOUT * 10), None);
+    harness.step(Input::Closed);
+    assert_eq!(fail_for(&mut harness, TIMEOUT * 10), None);
 }
 
 #[test]
-fn a_session_that_never_was_is_not_given_up() {
-    let mut bench = Bench::new(config());
-    assert_eq!(fail_for(&mut bench, TIMEOUT * 10), None);
+fn a_client_without_a_session_never_expires() {
+    let mut harness = Harness::new(config());
+    assert_eq!(fail_for(&mut harness, TIMEOUT * 10), None);
 }
 
 #[test]
-fn a_session_of_a_read_only_server_is_not_taken_to_another() {
+fn a_session_from_a_read_only_server_is_not_resumed() {
     let read_only_servers = ReadOnlyServers::Accepted;
-    let mut bench = Bench::new(ClientConfig {
+    let mut harness = Harness::new(ClientConfig {
         read_only_servers,
         ..config()
     });
-    let frame = bench.connect();
+    let frame = harness.connect();
     assert_eq!(handshake(&frame).read_only, Some(true));
     let mut wire = Vec::new();
     ConnectResponse {
@@ -383,98 +388,98 @@ fn a_session_of_a_read_only_server_is_not_taken_to_another() {
         read_only: Some(true),
     }
     .encode(&mut wire);
-    let outputs = bench.bytes(&wire);
+    let outputs = harness.bytes(&wire);
     assert!(outputs.contains(&Output::State(ConnectionState::ConnectedReadOnly)));
     assert_eq!(event(&outputs).0.state, KeeperState::ConnectedReadOnly);
-    bench.step(Input::Closed);
-    let frame = bench.connect();
+    harness.step(Input::Closed);
+    let frame = harness.connect();
     assert_eq!(handshake(&frame).session, SessionId::NONE);
-    bench.accept();
-    bench.step(Input::Closed);
-    let frame = bench.connect();
+    harness.accept();
+    harness.step(Input::Closed);
+    let frame = harness.connect();
     assert_eq!(handshake(&frame).session, SESSION);
 }
 
 #[test]
 fn closing_asks_the_server_and_waits_for_its_answer() {
-    let mut bench = Bench::served(config());
-    let (earlier, read) = bench.ask(get("/a"));
-    let outputs = bench.step(Input::Close);
+    let mut harness = Harness::connected(config());
+    let (earlier, read) = harness.send_request(get("/a"));
+    let outputs = harness.step(Input::Close);
     assert_eq!(
         sent(&outputs)[0].request(),
         Request::Write(Op::CloseSession)
     );
     let close = sent(&outputs)[0].xid();
-    let (late, outputs) = bench.request(get("/a"));
+    let (late, outputs) = harness.request(get("/a"));
     assert_eq!(replies(&outputs), [(late, Err(ClientError::Closed))]);
     let mut wire = Vec::new();
     reply::data(&mut wire, read.xid(), Zxid(3), Some(b"x"), &STAT);
-    assert_eq!(replies(&bench.bytes(&wire)), [(earlier, Ok(data("x")))]);
-    let outputs = bench.void(close);
+    assert_eq!(replies(&harness.bytes(&wire)), [(earlier, Ok(data("x")))]);
+    let outputs = harness.void(close);
     assert_eq!(outputs[0], Output::Disconnect);
-    assert_eq!(over(&outputs), Some(End::Closed));
+    assert_eq!(end_of(&outputs), Some(End::Closed));
 }
 
 #[test]
 fn closing_without_a_server_ends_at_once() {
-    let mut bench = Bench::new(config());
-    let (waiting, _) = bench.request(get("/a"));
-    let outputs = bench.step(Input::Close);
-    assert_eq!(over(&outputs), Some(End::Closed));
+    let mut harness = Harness::new(config());
+    let (waiting, _) = harness.request(get("/a"));
+    let outputs = harness.step(Input::Close);
+    assert_eq!(end_of(&outputs), Some(End::Closed));
     assert_eq!(replies(&outputs), [(waiting, Err(ClientError::Closed))]);
 }
 
 #[test]
-fn a_connection_that_ends_while_closing_is_not_made_again() {
-    let mut bench = Bench::served(config());
-    let (ticket, _) = bench.ask(get("/a"));
-    bench.step(Input::Close);
-    let outputs = bench.step(Input::Closed);
-    assert_eq!(over(&outputs), Some(End::Closed));
+fn a_closing_client_does_not_reconnect() {
+    let mut harness = Harness::connected(config());
+    let (ticket, _) = harness.send_request(get("/a"));
+    harness.step(Input::Close);
+    let outputs = harness.step(Input::Closed);
+    assert_eq!(end_of(&outputs), Some(End::Closed));
     assert_eq!(replies(&outputs), [connection_loss(ticket)]);
 }
 
 #[test]
-fn an_identity_that_is_refused_ends_the_session() {
-    let mut bench = Bench::served(config());
+fn rejected_credentials_end_the_session() {
+    let mut harness = Harness::connected(config());
     let auth = Auth {
         scheme: String::from("digest"),
         auth: b"a:b".to_vec(),
     };
-    let outputs = bench.step(Input::AddAuth(auth.clone()));
+    let outputs = harness.step(Input::AddAuth(auth.clone()));
     assert_eq!(sent(&outputs)[0].xid(), Xid::AUTH);
     assert!(
-        bench.step(Input::AddAuth(auth)).is_empty(),
-        "it is proven once"
+        harness.step(Input::AddAuth(auth)).is_empty(),
+        "duplicate credentials are not sent"
     );
-    bench.void(Xid::AUTH);
-    let (ticket, _) = bench.ask(get("/a"));
-    let outputs = bench.refuse(Xid::AUTH, ErrorCode::AuthFailed);
-    assert_eq!(over(&outputs), Some(End::AuthFailed));
+    harness.void(Xid::AUTH);
+    let (ticket, _) = harness.send_request(get("/a"));
+    let outputs = harness.refuse(Xid::AUTH, ErrorCode::AuthFailed);
+    assert_eq!(end_of(&outputs), Some(End::AuthFailed));
     assert_eq!(replies(&outputs), [connection_loss(ticket)]);
     assert_eq!(event(&outputs).0.state, KeeperState::AuthFailed);
 }
 
 #[test]
-fn a_new_connection_begins_with_identities_then_watches_then_requests() {
+fn a_new_connection_sends_credentials_then_watches_then_requests() {
     let auths = vec![Auth {
         scheme: String::from("digest"),
         auth: b"a:b".to_vec(),
     }];
-    let mut bench = Bench::served(ClientConfig { auths, ..config() });
+    let mut harness = Harness::connected(ClientConfig { auths, ..config() });
     let watch = Some(Watcher::Session);
-    bench.exchange(
+    harness.exchange(
         ClientRequest::GetData {
             path: "/w".into(),
             watch,
         },
         reply_data("x"),
     );
-    bench.step(Input::Closed);
-    bench.request(get("/a"));
-    bench.connect();
-    bench.request(get("/b"));
-    let outputs = bench.accept();
+    harness.step(Input::Closed);
+    harness.request(get("/a"));
+    harness.connect();
+    harness.request(get("/b"));
+    let outputs = harness.accept();
     let sent = sent(&outputs);
     let opcodes: Vec<i32> = sent.iter().map(|sent| sent.header.opcode).collect();
     let expected = [
@@ -495,11 +500,11 @@ fn a_new_connection_begins_with_identities_then_watches_then_requests() {
 
 #[test]
 fn a_client_dials_at_once_and_once_only() {
-    let mut bench = Bench::new(config());
-    assert_eq!(bench.client.next_deadline(), Some(Instant::ZERO));
+    let mut harness = Harness::new(config());
+    assert_eq!(harness.client.next_deadline(), Some(Instant::ZERO));
     assert!(matches!(
-        bench.step(Input::Timeout)[..],
+        harness.step(Input::Timeout)[..],
         [Output::Connect { .. }]
     ));
-    assert!(bench.step(Input::Timeout).is_empty());
+    assert!(harness.step(Input::Timeout).is_empty());
 }

@@ -1,6 +1,6 @@
 //! Requests and replies: order, loss, bounds, chroot.
 
-use super::bench::*;
+use super::harness::*;
 use crate::*;
 use std::format;
 use std::string::String;
@@ -28,17 +28,17 @@ fn below_app() -> ClientConfig {
 
 #[test]
 fn requests_are_pipelined_and_answered_in_order() {
-    let mut bench = Bench::served(config());
-    let (first, one) = bench.ask(get("/a"));
-    let (second, two) = bench.ask(get("/b"));
+    let mut harness = Harness::connected(config());
+    let (first, one) = harness.send_request(get("/a"));
+    let (second, two) = harness.send_request(get("/b"));
     assert!(one.xid() < two.xid());
     let mut wire = Vec::new();
     reply::data(&mut wire, one.xid(), Zxid(2), Some(b"a"), &STAT);
     reply::error(&mut wire, two.xid(), Zxid(2), ErrorCode::NoNode);
     let (head, tail) = wire.split_at(30);
-    assert_eq!(bench.bytes(head), []);
+    assert_eq!(harness.bytes(head), []);
     assert_eq!(
-        replies(&bench.bytes(tail)),
+        replies(&harness.bytes(tail)),
         [
             (first, Ok(data("a"))),
             (second, Err(ClientError::Server(ErrorCode::NoNode)))
@@ -47,51 +47,51 @@ fn requests_are_pipelined_and_answered_in_order() {
 }
 
 #[test]
-fn what_is_in_flight_when_a_connection_ends_is_lost_and_never_sent_again() {
-    let mut bench = Bench::served(config());
-    let (first, _) = bench.ask(get("/a"));
-    let (second, _) = bench.ask(get("/b"));
-    let outputs = bench.step(Input::Closed);
+fn in_flight_requests_fail_on_disconnect_and_are_not_resent() {
+    let mut harness = Harness::connected(config());
+    let (first, _) = harness.send_request(get("/a"));
+    let (second, _) = harness.send_request(get("/b"));
+    let outputs = harness.step(Input::Closed);
     assert_eq!(
         replies(&outputs),
         [connection_loss(first), connection_loss(second)]
     );
-    bench.connect();
-    assert!(sent(&bench.accept()).is_empty());
+    harness.connect();
+    assert!(sent(&harness.accept()).is_empty());
 }
 
 #[test]
-fn what_was_asked_without_a_connection_waits_through_failed_attempts() {
-    let mut bench = Bench::new(config());
-    let (ticket, outputs) = bench.request(get("/a"));
+fn queued_requests_survive_failed_connection_attempts() {
+    let mut harness = Harness::new(config());
+    let (ticket, outputs) = harness.request(get("/a"));
     assert!(outputs.is_empty());
-    bench.wait();
-    bench.step(Input::ConnectFailed);
-    bench.connect();
-    let sent = sent(&bench.accept());
+    harness.wait();
+    harness.step(Input::ConnectFailed);
+    harness.connect();
+    let sent = sent(&harness.accept());
     let mut wire = Vec::new();
     reply::data(&mut wire, sent[0].xid(), Zxid(2), Some(b"a"), &STAT);
-    assert_eq!(replies(&bench.bytes(&wire)), [(ticket, Ok(data("a")))]);
+    assert_eq!(replies(&harness.bytes(&wire)), [(ticket, Ok(data("a")))]);
 }
 
 #[test]
 fn one_request_too_many_is_refused_and_not_sent() {
-    let mut bench = Bench::served(ClientConfig {
+    let mut harness = Harness::connected(ClientConfig {
         requests_max: 1,
         ..config()
     });
-    let (_, sent) = bench.ask(get("/a"));
-    let (refused, outputs) = bench.request(get("/b"));
+    let (_, sent) = harness.send_request(get("/a"));
+    let (refused, outputs) = harness.request(get("/b"));
     let error = ClientError::TooManyRequests { limit: 1 };
     assert_eq!(replies(&outputs), [(refused, Err(error))]);
     assert_eq!(outputs.len(), 1);
-    bench.refuse(sent.xid(), ErrorCode::NoNode);
-    bench.ask(get("/c"));
+    harness.refuse(sent.xid(), ErrorCode::NoNode);
+    harness.send_request(get("/c"));
 }
 
 #[test]
-fn a_request_that_no_server_would_take_is_refused_here() {
-    let mut bench = Bench::served(ClientConfig {
+fn an_oversized_request_is_rejected_locally() {
+    let mut harness = Harness::connected(ClientConfig {
         frame_bytes_max: 50,
         ..config()
     });
@@ -100,9 +100,9 @@ fn a_request_that_no_server_would_take_is_refused_here() {
         data: Some(vec![0; bytes]),
         version: None,
     };
-    let (_, outputs) = bench.request(write(50 - 22));
+    let (_, outputs) = harness.request(write(50 - 22));
     assert_eq!(sent(&outputs).len(), 1);
-    let (refused, outputs) = bench.request(write(50 - 21));
+    let (refused, outputs) = harness.request(write(50 - 21));
     let error = ClientError::TooLong {
         bytes: 51,
         limit: 50,
@@ -112,7 +112,7 @@ fn a_request_that_no_server_would_take_is_refused_here() {
 
 #[test]
 fn a_list_may_be_longer_than_any_request() {
-    let mut bench = Bench::served(ClientConfig {
+    let mut harness = Harness::connected(ClientConfig {
         frame_bytes_max: 100,
         ..config()
     });
@@ -121,7 +121,7 @@ fn a_list_may_be_longer_than_any_request() {
         path: "/queue".into(),
         watch: None,
     };
-    let (ticket, outputs) = bench.exchange(request, |out, xid| {
+    let (ticket, outputs) = harness.exchange(request, |out, xid| {
         reply::names_stat(out, xid, Zxid(40), &names, &STAT);
     });
     let children = Response::Children { names, stat: STAT };
@@ -129,70 +129,72 @@ fn a_list_may_be_longer_than_any_request() {
 }
 
 #[test]
-fn a_path_that_is_none_is_refused_here() {
-    let mut bench = Bench::served(config());
-    let (ticket, outputs) = bench.request(get("/a/"));
+fn an_invalid_path_is_rejected_locally() {
+    let mut harness = Harness::connected(config());
+    let (ticket, outputs) = harness.request(get("/a/"));
     let error = ClientError::Path(PathError::TrailingSlash);
     assert_eq!(replies(&outputs), [(ticket, Err(error))]);
     let request = ClientRequest::Create(create("/a/", CreateMode::PersistentSequential));
-    bench.ask(request);
+    harness.send_request(request);
 }
 
 #[test]
 fn a_reply_to_another_request_ends_the_connection() {
-    let mut bench = Bench::served(config());
-    let (ticket, sent) = bench.ask(get("/a"));
-    let outputs = bench.void(Xid(sent.xid().0 + 1));
+    let mut harness = Harness::connected(config());
+    let (ticket, sent) = harness.send_request(get("/a"));
+    let outputs = harness.void(Xid(sent.xid().0 + 1));
     assert_eq!(outputs[0], Output::Disconnect);
     assert_eq!(replies(&outputs), [connection_loss(ticket)]);
-    let mut bench = Bench::served(config());
+    let mut harness = Harness::connected(config());
     assert_eq!(
-        bench.void(Xid(1))[0],
+        harness.void(Xid(1))[0],
         Output::Disconnect,
         "nothing was asked"
     );
 }
 
 #[test]
-fn a_damaged_reply_loses_its_request_and_those_behind_it() {
-    let mut bench = Bench::served(config());
-    let (first, sent) = bench.ask(get("/a"));
-    let (second, _) = bench.ask(get("/b"));
-    let outputs = bench.void(sent.xid());
-    let lost: Vec<_> = replies(&outputs);
-    assert_eq!(lost, [connection_loss(first), connection_loss(second)]);
+fn a_malformed_reply_fails_all_in_flight_requests() {
+    let mut harness = Harness::connected(config());
+    let (first, sent) = harness.send_request(get("/a"));
+    let (second, _) = harness.send_request(get("/b"));
+    let outputs = harness.void(sent.xid());
+    assert_eq!(
+        replies(&outputs),
+        [connection_loss(first), connection_loss(second)]
+    );
     assert!(outputs.contains(&Output::Disconnect));
 }
 
 #[test]
 fn an_unknown_error_code_is_passed_on() {
-    let mut bench = Bench::served(config());
-    let (ticket, sent) = bench.ask(get("/a"));
+    let mut harness = Harness::connected(config());
+    let (ticket, sent) = harness.send_request(get("/a"));
     let mut wire = Vec::new();
     reply::error(&mut wire, sent.xid(), Zxid(2), ErrorCode::NoNode);
     wire[16..20].copy_from_slice(&(-999_i32).to_be_bytes());
     assert_eq!(
-        replies(&bench.bytes(&wire)),
+        replies(&harness.bytes(&wire)),
         [(ticket, Err(ClientError::UnknownCode(-999)))]
     );
 }
 
 #[test]
-fn a_missing_node_is_an_answer_to_exists() {
-    let mut bench = Bench::served(config());
+fn exists_returns_none_for_a_missing_node() {
+    let mut harness = Harness::connected(config());
     let request = ClientRequest::Exists {
         path: "/a".into(),
         watch: None,
     };
-    let (ticket, sent) = bench.ask(request);
-    let outputs = bench.refuse(sent.xid(), ErrorCode::NoNode);
+    let (ticket, sent) = harness.send_request(request);
+    let outputs = harness.refuse(sent.xid(), ErrorCode::NoNode);
     assert_eq!(replies(&outputs), [(ticket, Ok(Response::Exists(None)))]);
 }
 
 #[test]
-fn a_reply_tells_the_zxid_of_the_server() {
-    let mut bench = Bench::served(config());
-    let (_, outputs) = bench.exchange(get("/a"), reply_data("x"));
+fn a_reply_carries_the_servers_zxid() {
+    let mut harness = Harness::connected(config());
+    let (_, outputs) = harness.exchange(get("/a"), reply_data("x"));
     assert!(
         matches!(
             outputs[..],
@@ -206,9 +208,9 @@ fn a_reply_tells_the_zxid_of_the_server() {
 }
 
 #[test]
-fn a_negative_zxid_is_not_taken_for_the_last_one() {
-    let mut bench = Bench::served(config());
-    let (_, sent) = bench.ask(get("/a"));
+fn a_negative_zxid_is_ignored() {
+    let mut harness = Harness::connected(config());
+    let (_, sent) = harness.send_request(get("/a"));
     let mut wire = Vec::new();
     reply::error(
         &mut wire,
@@ -216,13 +218,13 @@ fn a_negative_zxid_is_not_taken_for_the_last_one() {
         ReplyHeader::NO_ZXID,
         ErrorCode::Unimplemented,
     );
-    bench.bytes(&wire);
-    assert_eq!(bench.client.last_zxid_seen(), Zxid::ZERO);
+    harness.bytes(&wire);
+    assert_eq!(harness.client.last_zxid_seen(), Zxid::ZERO);
 }
 
 #[test]
 fn each_mode_of_a_creation_has_its_opcode_and_flags() {
-    let mut bench = Bench::served(config());
+    let mut harness = Harness::connected(config());
     for (mode, call, flags, ttl) in [
         (CreateMode::Persistent, CreateCall::Create, 0, -1),
         (CreateMode::Ephemeral, CreateCall::Create, 1, -1),
@@ -232,7 +234,7 @@ fn each_mode_of_a_creation_has_its_opcode_and_flags() {
         (CreateMode::Ttl(9), CreateCall::Ttl, 5, 9),
         (CreateMode::TtlSequential(9), CreateCall::Ttl, 6, 9),
     ] {
-        let (_, sent) = bench.ask(ClientRequest::Create(create("/a", mode)));
+        let (_, sent) = harness.send_request(ClientRequest::Create(create("/a", mode)));
         let Request::Write(Op::Create(op)) = sent.request() else {
             panic!("a creation")
         };
@@ -246,14 +248,15 @@ fn each_mode_of_a_creation_has_its_opcode_and_flags() {
         reply: CreateReply::PathAndStat,
         ..create("/a", CreateMode::Persistent)
     };
-    let (_, sent) = bench.ask(ClientRequest::Create(with_stat));
+    let (_, sent) = harness.send_request(ClientRequest::Create(with_stat));
     assert_eq!(sent.header.opcode, OpCode::Create2.code());
 }
 
 #[test]
 fn a_chroot_is_added_to_requests_and_stripped_from_replies() {
-    let mut bench = Bench::served(below_app());
-    let (ticket, sent) = bench.ask(ClientRequest::Create(create("/a", CreateMode::Persistent)));
+    let mut harness = Harness::connected(below_app());
+    let (ticket, sent) =
+        harness.send_request(ClientRequest::Create(create("/a", CreateMode::Persistent)));
     let Request::Write(Op::Create(op)) = sent.request() else {
         panic!("a creation")
     };
@@ -264,17 +267,17 @@ fn a_chroot_is_added_to_requests_and_stripped_from_replies() {
         path: String::from("/a"),
         stat: None,
     };
-    assert_eq!(replies(&bench.bytes(&wire)), [(ticket, Ok(created))]);
+    assert_eq!(replies(&harness.bytes(&wire)), [(ticket, Ok(created))]);
 
     let numbered = create("/", CreateMode::PersistentSequential);
-    let (_, sent) = bench.ask(ClientRequest::Create(numbered));
+    let (_, sent) = harness.send_request(ClientRequest::Create(numbered));
     let Request::Write(Op::Create(op)) = sent.request() else {
         panic!("a creation")
     };
     assert_eq!(op.path.as_deref(), Some("/app/"), "not beside the chroot");
-    bench.refuse(sent.xid(), ErrorCode::NoNode);
+    harness.refuse(sent.xid(), ErrorCode::NoNode);
 
-    let (_, sent) = bench.ask(get("/"));
+    let (_, sent) = harness.send_request(get("/"));
     assert_eq!(
         sent.request(),
         Request::GetData {
@@ -282,12 +285,12 @@ fn a_chroot_is_added_to_requests_and_stripped_from_replies() {
             watch: false
         }
     );
-    bench.refuse(sent.xid(), ErrorCode::NoNode);
+    harness.refuse(sent.xid(), ErrorCode::NoNode);
 
     let ephemerals = ClientRequest::GetEphemerals {
         prefix: String::from("/"),
     };
-    let (ticket, sent) = bench.ask(ephemerals);
+    let (ticket, sent) = harness.send_request(ephemerals);
     assert_eq!(
         sent.request(),
         Request::GetEphemerals {
@@ -297,12 +300,12 @@ fn a_chroot_is_added_to_requests_and_stripped_from_replies() {
     let mut wire = Vec::new();
     reply::names(&mut wire, sent.xid(), Zxid(2), ["/app/e"]);
     let expected = Response::Ephemerals(vec![String::from("/e")]);
-    assert_eq!(replies(&bench.bytes(&wire)), [(ticket, Ok(expected))]);
+    assert_eq!(replies(&harness.bytes(&wire)), [(ticket, Ok(expected))]);
 }
 
 #[test]
 fn a_chroot_holds_inside_a_multi() {
-    let mut bench = Bench::served(below_app());
+    let mut harness = Harness::connected(below_app());
     let ops = vec![
         MultiOp::Create(create("/a", CreateMode::Persistent)),
         MultiOp::Check {
@@ -310,7 +313,7 @@ fn a_chroot_holds_inside_a_multi() {
             version: Some(3),
         },
     ];
-    let (ticket, sent) = bench.ask(ClientRequest::Multi(ops));
+    let (ticket, sent) = harness.send_request(ClientRequest::Multi(ops));
     let Request::Write(Op::Multi(ops)) = sent.request() else {
         panic!("a multi")
     };
@@ -335,12 +338,12 @@ fn a_chroot_holds_inside_a_multi() {
         stat: None,
     };
     let expected = Response::Multi(vec![Ok(created), Ok(PartResponse::Done)]);
-    assert_eq!(replies(&bench.bytes(&wire)), [(ticket, Ok(expected))]);
+    assert_eq!(replies(&harness.bytes(&wire)), [(ticket, Ok(expected))]);
 }
 
 #[test]
-fn a_failed_multi_tells_of_each_part() {
-    let mut bench = Bench::served(config());
+fn a_failed_multi_reports_each_operation() {
+    let mut harness = Harness::connected(config());
     let ops = vec![
         MultiOp::Delete {
             path: "/a".into(),
@@ -348,7 +351,7 @@ fn a_failed_multi_tells_of_each_part() {
         };
         3
     ];
-    let (ticket, sent) = bench.ask(ClientRequest::Multi(ops));
+    let (ticket, sent) = harness.send_request(ClientRequest::Multi(ops));
     let results = [
         OpResult::RolledBack,
         OpResult::Failed(ErrorCode::NoNode),
@@ -361,14 +364,15 @@ fn a_failed_multi_tells_of_each_part() {
         Err(PartError::Failed(ErrorCode::NoNode)),
         Err(PartError::Failed(ErrorCode::RuntimeInconsistency)),
     ]);
-    assert_eq!(replies(&bench.bytes(&wire)), [(ticket, Ok(expected))]);
+    assert_eq!(replies(&harness.bytes(&wire)), [(ticket, Ok(expected))]);
 }
 
 #[test]
-fn a_read_of_several_that_failed_in_keepers_form_fails_alone() {
-    let mut bench = Bench::served(config());
+fn a_clickhouse_keeper_read_error_fails_only_its_part_of_a_multi_read() {
+    let mut harness = Harness::connected(config());
     let read = |path: &str| MultiReadOp::GetData { path: path.into() };
-    let (ticket, sent) = bench.ask(ClientRequest::MultiRead(vec![read("/a"), read("/b")]));
+    let (ticket, sent) =
+        harness.send_request(ClientRequest::MultiRead(vec![read("/a"), read("/b")]));
     let results = [
         OpResult::Keeper(KeeperResult::FailedRead(OpCode::GetData, ErrorCode::NoNode)),
         OpResult::GetData {
@@ -383,5 +387,5 @@ fn a_read_of_several_that_failed_in_keepers_form_fails_alone() {
         stat: STAT,
     };
     let expected = Response::Multi(vec![Err(PartError::Failed(ErrorCode::NoNode)), Ok(read)]);
-    assert_eq!(replies(&bench.bytes(&wire)), [(ticket, Ok(expected))]);
+    assert_eq!(replies(&harness.bytes(&wire)), [(ticket, Ok(expected))]);
 }

@@ -1,6 +1,6 @@
-//! The watches that events fire, and the watches that a new connection sets again. §7.
+//! Firing and removing watches, and restoring them after a reconnect (`client-protocol.md` §7).
 
-use super::bench::{self, *};
+use super::harness::{self, *};
 use crate::*;
 use std::string::String;
 use std::vec;
@@ -35,22 +35,22 @@ fn reply_children(out: &mut Vec<u8>, xid: Xid) {
 }
 
 /// Sets a watch of every kind: on data, on a missing node, on children, persistent and recursive.
-fn watch_everything(bench: &mut Bench) -> [Ticket; 5] {
-    let (data, _) = bench.exchange(get_own("/a"), reply_data("x"));
+fn watch_everything(harness: &mut Harness) -> [Ticket; 5] {
+    let (data, _) = harness.exchange(get_own("/a"), reply_data("x"));
     let exists = ClientRequest::Exists {
         path: "/none".into(),
         watch: Some(Watcher::Own),
     };
-    let (exist, sent) = bench.ask(exists);
-    bench.refuse(sent.xid(), ErrorCode::NoNode);
-    let (child, _) = bench.exchange(children("/a"), reply_children);
-    let (stays, _) = bench.exchange(add("/a", AddWatchMode::Persistent), void_at(40));
+    let (exist, sent) = harness.send_request(exists);
+    harness.refuse(sent.xid(), ErrorCode::NoNode);
+    let (child, _) = harness.exchange(children("/a"), reply_children);
+    let (persistent, _) = harness.exchange(add("/a", AddWatchMode::Persistent), void_at(40));
     let recursive = add("/", AddWatchMode::PersistentRecursive);
-    let (below, _) = bench.exchange(recursive, void_at(40));
-    [data, exist, child, stays, below]
+    let (subtree, _) = harness.exchange(recursive, void_at(40));
+    [data, exist, child, persistent, subtree]
 }
 
-fn set_watches(sent: &[bench::Sent]) -> Vec<SetWatches<'_>> {
+fn set_watches(sent: &[harness::Sent]) -> Vec<SetWatches<'_>> {
     let mut all = Vec::new();
     for sent in sent {
         if let Request::SetWatches(watches) = sent.request() {
@@ -71,60 +71,63 @@ fn ended(outputs: &[Output]) -> Vec<Ticket> {
 }
 
 #[test]
-fn an_event_fires_the_watches_it_is_for_and_ends_those_that_do_not_stay() {
-    let mut bench = Bench::served(config());
-    let [data, exist, child, stays, below] = watch_everything(&mut bench);
+fn an_event_fires_matching_watches_and_ends_the_one_shot_ones() {
+    let mut harness = Harness::connected(config());
+    let [data, exist, child, persistent, subtree] = watch_everything(&mut harness);
 
-    let outputs = bench.event(EventKind::NodeDataChanged, "/a");
-    let (told, watchers) = event(&outputs);
+    let outputs = harness.event(EventKind::NodeDataChanged, "/a");
+    let (reported, watchers) = event(&outputs);
     let expected = WatchedEvent {
         kind: EventKind::NodeDataChanged,
         state: KeeperState::SyncConnected,
         path: String::from("/a"),
         zxid: Some(Zxid(50)),
     };
-    assert_eq!(told, expected);
+    assert_eq!(reported, expected);
     assert_eq!(
         (watchers, ended(&outputs)),
-        (vec![data, stays, below], vec![data])
+        (vec![data, persistent, subtree], vec![data])
     );
 
-    let outputs = bench.event(EventKind::NodeDataChanged, "/a");
+    let outputs = harness.event(EventKind::NodeDataChanged, "/a");
     assert_eq!(
         (event(&outputs).1, ended(&outputs)),
-        (vec![stays, below], vec![])
+        (vec![persistent, subtree], vec![])
     );
 
-    let outputs = bench.event(EventKind::NodeCreated, "/none");
+    let outputs = harness.event(EventKind::NodeCreated, "/none");
     assert_eq!(
         (event(&outputs).1, ended(&outputs)),
-        (vec![exist, below], vec![exist])
+        (vec![exist, subtree], vec![exist])
     );
 
-    let outputs = bench.event(EventKind::NodeChildrenChanged, "/a");
+    let outputs = harness.event(EventKind::NodeChildrenChanged, "/a");
     assert_eq!(
         (event(&outputs).1, ended(&outputs)),
-        (vec![child, stays], vec![child])
+        (vec![child, persistent], vec![child])
     );
 
-    let outputs = bench.event(EventKind::NodeCreated, "/a/b/c");
-    assert_eq!((event(&outputs).1, ended(&outputs)), (vec![below], vec![]));
+    let outputs = harness.event(EventKind::NodeCreated, "/a/b/c");
+    assert_eq!(
+        (event(&outputs).1, ended(&outputs)),
+        (vec![subtree], vec![])
+    );
 }
 
 #[test]
 fn a_deletion_ends_data_and_child_watches_alike() {
-    let mut bench = Bench::served(config());
-    let [data, _, child, stays, below] = watch_everything(&mut bench);
-    let outputs = bench.event(EventKind::NodeDeleted, "/a");
-    assert_eq!(event(&outputs).1, [data, child, stays, below]);
+    let mut harness = Harness::connected(config());
+    let [data, _, child, persistent, subtree] = watch_everything(&mut harness);
+    let outputs = harness.event(EventKind::NodeDeleted, "/a");
+    assert_eq!(event(&outputs).1, [data, child, persistent, subtree]);
     assert_eq!(ended(&outputs), [data, child]);
 }
 
 #[test]
 fn a_new_connection_arms_each_kind_of_watch_again() {
-    let mut bench = Bench::served(config());
-    watch_everything(&mut bench);
-    let sent = bench.reconnect();
+    let mut harness = Harness::connected(config());
+    watch_everything(&mut harness);
+    let sent = harness.reconnect();
     let expected = SetWatches {
         relative_zxid: 40,
         data: vec!["/a".into(), SetWatches::GAP_PATH.into()],
@@ -135,115 +138,115 @@ fn a_new_connection_arms_each_kind_of_watch_again() {
     };
     assert_eq!(set_watches(&sent), [expected]);
     assert!(sent[0].xid().0 > 0, "an ordinary xid");
-    assert!(bench.void(sent[0].xid()).is_empty());
+    assert!(harness.void(sent[0].xid()).is_empty());
 }
 
 #[test]
 fn a_watch_that_fired_is_not_armed_again() {
-    let mut bench = Bench::served(config());
-    bench.exchange(get_own("/a"), reply_data("x"));
-    bench.event(EventKind::NodeDataChanged, "/a");
-    assert!(bench.reconnect().is_empty());
+    let mut harness = Harness::connected(config());
+    harness.exchange(get_own("/a"), reply_data("x"));
+    harness.event(EventKind::NodeDataChanged, "/a");
+    assert!(harness.reconnect().is_empty());
 }
 
 #[test]
 fn a_watch_whose_read_failed_is_not_set() {
-    let mut bench = Bench::served(config());
-    let (_, sent) = bench.ask(get_own("/a"));
-    bench.refuse(sent.xid(), ErrorCode::NoNode);
-    bench.ask(get_own("/b"));
+    let mut harness = Harness::connected(config());
+    let (_, sent) = harness.send_request(get_own("/a"));
+    harness.refuse(sent.xid(), ErrorCode::NoNode);
+    harness.send_request(get_own("/b"));
     assert!(
-        bench.reconnect().is_empty(),
+        harness.reconnect().is_empty(),
         "neither refused nor lost requests watch"
     );
 }
 
 #[test]
-fn many_watches_are_armed_in_portions_that_all_start_from_the_same_zxid() {
-    let mut bench = Bench::served(config());
+fn many_watches_are_restored_in_batches_from_the_same_zxid() {
+    let mut harness = Harness::connected(config());
     let long = "x".repeat(50_000);
     for at in 0..4 {
-        bench.exchange(get_own(&std::format!("/{at}{long}")), reply_data("x"));
+        harness.exchange(get_own(&std::format!("/{at}{long}")), reply_data("x"));
     }
-    let sent = bench.reconnect();
-    let portions = set_watches(&sent);
+    let sent = harness.reconnect();
+    let batches = set_watches(&sent);
     assert_eq!(
-        portions
+        batches
             .iter()
-            .map(|portion| portion.data.len())
+            .map(|batch| batch.data.len())
             .collect::<Vec<_>>(),
         [3, 1]
     );
-    assert!(portions.iter().all(|portion| portion.relative_zxid == 40));
+    assert!(batches.iter().all(|batch| batch.relative_zxid == 40));
 
-    // After a loss between the two answers the second portion still begins at the old zxid.
+    // After a disconnect between the two replies, both batches start from the old zxid again.
     let mut wire = Vec::new();
     reply::void(&mut wire, sent[0].xid(), Zxid(60));
-    bench.bytes(&wire);
-    assert_eq!(bench.client.last_zxid_seen(), Zxid(60));
-    let sent = bench.reconnect();
+    harness.bytes(&wire);
+    assert_eq!(harness.client.last_zxid_seen(), Zxid(60));
+    let sent = harness.reconnect();
     assert!(
         set_watches(&sent)
             .iter()
-            .all(|portion| portion.relative_zxid == 40)
+            .all(|batch| batch.relative_zxid == 40)
     );
     for sent in &sent {
-        bench.void(sent.xid());
+        harness.void(sent.xid());
     }
-    let sent = bench.reconnect();
+    let sent = harness.reconnect();
     assert!(
         set_watches(&sent)
             .iter()
-            .all(|portion| portion.relative_zxid == 60)
+            .all(|batch| batch.relative_zxid == 60)
     );
 }
 
 #[test]
-fn watches_that_a_server_will_not_arm_end_the_connection() {
-    let mut bench = Bench::served(config());
-    bench.exchange(get_own("/a"), reply_data("x"));
-    let sent = bench.reconnect();
-    let outputs = bench.refuse(sent[0].xid(), ErrorCode::ThrottledOp);
+fn a_rejected_set_watches_ends_the_connection() {
+    let mut harness = Harness::connected(config());
+    harness.exchange(get_own("/a"), reply_data("x"));
+    let sent = harness.reconnect();
+    let outputs = harness.refuse(sent[0].xid(), ErrorCode::ThrottledOp);
     assert!(outputs.contains(&Output::Disconnect));
 }
 
 #[test]
-fn removed_watches_are_told_of_and_end() {
-    let mut bench = Bench::served(config());
-    let [data, _, child, stays, _] = watch_everything(&mut bench);
+fn removed_watches_get_an_event_and_end() {
+    let mut harness = Harness::connected(config());
+    let [data, _, child, persistent, _] = watch_everything(&mut harness);
     let remove = |kind| ClientRequest::RemoveWatches {
         path: "/a".into(),
         kind,
     };
-    let (_, outputs) = bench.exchange(remove(WatcherType::Data), void_at(40));
+    let (_, outputs) = harness.exchange(remove(WatcherType::Data), void_at(40));
     assert_eq!(event(&outputs).0.kind, EventKind::DataWatchRemoved);
     assert_eq!(ended(&outputs), [data]);
-    let (_, outputs) = bench.exchange(remove(WatcherType::Any), void_at(40));
-    assert_eq!(ended(&outputs), [child, stays]);
-    let sent = bench.reconnect();
+    let (_, outputs) = harness.exchange(remove(WatcherType::Any), void_at(40));
+    assert_eq!(ended(&outputs), [child, persistent]);
+    let sent = harness.reconnect();
     assert_eq!(set_watches(&sent)[0].data, [SetWatches::GAP_PATH]);
 }
 
 #[test]
 fn watches_that_the_server_would_not_remove_stay() {
-    let mut bench = Bench::served(config());
-    bench.exchange(get_own("/a"), reply_data("x"));
+    let mut harness = Harness::connected(config());
+    harness.exchange(get_own("/a"), reply_data("x"));
     let remove = ClientRequest::RemoveWatches {
         path: "/a".into(),
         kind: WatcherType::Data,
     };
-    let (_, sent) = bench.ask(remove);
-    bench.refuse(sent.xid(), ErrorCode::NoWatcher);
-    assert_eq!(set_watches(&bench.reconnect())[0].data, ["/a"]);
+    let (_, sent) = harness.send_request(remove);
+    harness.refuse(sent.xid(), ErrorCode::NoWatcher);
+    assert_eq!(set_watches(&harness.reconnect())[0].data, ["/a"]);
 }
 
 #[test]
-fn a_watch_that_stays_is_taken_off_the_server_when_its_last_listener_leaves() {
-    let mut bench = Bench::served(config());
-    let (one, _) = bench.exchange(add("/a", AddWatchMode::Persistent), void_at(40));
-    let (two, _) = bench.exchange(add("/a", AddWatchMode::Persistent), void_at(40));
-    assert!(bench.step(Input::Unwatch { ticket: one }).is_empty());
-    let outputs = bench.step(Input::Unwatch { ticket: two });
+fn a_persistent_watch_is_removed_from_the_server_with_its_last_listener() {
+    let mut harness = Harness::connected(config());
+    let (one, _) = harness.exchange(add("/a", AddWatchMode::Persistent), void_at(40));
+    let (two, _) = harness.exchange(add("/a", AddWatchMode::Persistent), void_at(40));
+    assert!(harness.step(Input::Unwatch { ticket: one }).is_empty());
+    let outputs = harness.step(Input::Unwatch { ticket: two });
     let sent = sent(&outputs);
     let kind = WatcherType::Persistent;
     assert_eq!(
@@ -253,26 +256,30 @@ fn a_watch_that_stays_is_taken_off_the_server_when_its_last_listener_leaves() {
             kind
         }
     );
-    assert!(bench.refuse(sent[0].xid(), ErrorCode::NoWatcher).is_empty());
-    assert!(bench.step(Input::Unwatch { ticket: two }).is_empty());
+    assert!(
+        harness
+            .refuse(sent[0].xid(), ErrorCode::NoWatcher)
+            .is_empty()
+    );
+    assert!(harness.step(Input::Unwatch { ticket: two }).is_empty());
 }
 
 #[test]
-fn a_listener_that_leaves_does_not_take_the_watch_of_one_that_is_coming() {
-    let mut bench = Bench::served(config());
-    let (one, _) = bench.exchange(add("/a", AddWatchMode::Persistent), void_at(40));
-    let (_, coming) = bench.ask(add("/a", AddWatchMode::Persistent));
-    assert!(bench.step(Input::Unwatch { ticket: one }).is_empty());
-    bench.void(coming.xid());
-    assert_eq!(set_watches(&bench.reconnect())[0].persistent, ["/a"]);
+fn unwatching_keeps_a_watch_that_a_pending_request_needs() {
+    let mut harness = Harness::connected(config());
+    let (one, _) = harness.exchange(add("/a", AddWatchMode::Persistent), void_at(40));
+    let (_, coming) = harness.send_request(add("/a", AddWatchMode::Persistent));
+    assert!(harness.step(Input::Unwatch { ticket: one }).is_empty());
+    harness.void(coming.xid());
+    assert_eq!(set_watches(&harness.reconnect())[0].persistent, ["/a"]);
 }
 
 #[test]
-fn a_listener_that_left_before_its_answer_sets_nothing() {
-    let mut bench = Bench::served(config());
-    let (ticket, sent_add) = bench.ask(add("/a", AddWatchMode::PersistentRecursive));
-    bench.step(Input::Unwatch { ticket });
-    let outputs = bench.void(sent_add.xid());
+fn unwatching_before_the_reply_leaves_no_watch() {
+    let mut harness = Harness::connected(config());
+    let (ticket, sent_add) = harness.send_request(add("/a", AddWatchMode::PersistentRecursive));
+    harness.step(Input::Unwatch { ticket });
+    let outputs = harness.void(sent_add.xid());
     let kind = WatcherType::PersistentRecursive;
     assert_eq!(
         sent(&outputs)[0].request(),
@@ -281,30 +288,30 @@ fn a_listener_that_left_before_its_answer_sets_nothing() {
             kind
         }
     );
-    assert!(bench.reconnect().is_empty());
+    assert!(harness.reconnect().is_empty());
 }
 
 #[test]
 fn a_watch_of_the_session_has_no_listener_of_its_own() {
-    let mut bench = Bench::served(config());
+    let mut harness = Harness::connected(config());
     let watch = Some(Watcher::Session);
-    bench.exchange(
+    harness.exchange(
         ClientRequest::GetData {
             path: "/a".into(),
             watch,
         },
         reply_data("x"),
     );
-    let outputs = bench.event(EventKind::NodeDataChanged, "/a");
+    let outputs = harness.event(EventKind::NodeDataChanged, "/a");
     assert_eq!((event(&outputs).1, outputs.len()), (no_tickets(), 1));
 }
 
 #[test]
-fn persistent_watches_hear_that_there_was_no_connection() {
-    let mut bench = Bench::served(config());
-    let (_, _) = bench.exchange(get_own("/a"), reply_data("x"));
-    let (ticket, _) = bench.exchange(add("/b", AddWatchMode::Persistent), void_at(40));
-    let told = |outputs: &[Output]| -> Vec<(KeeperState, Vec<Ticket>)> {
+fn persistent_watches_get_the_disconnected_event() {
+    let mut harness = Harness::connected(config());
+    let (_, _) = harness.exchange(get_own("/a"), reply_data("x"));
+    let (ticket, _) = harness.exchange(add("/b", AddWatchMode::Persistent), void_at(40));
+    let reported = |outputs: &[Output]| -> Vec<(KeeperState, Vec<Ticket>)> {
         let events = outputs.iter().filter_map(|output| {
             if let Output::Event { event, watchers } = output {
                 Some((event.state, watchers.clone()))
@@ -314,49 +321,52 @@ fn persistent_watches_hear_that_there_was_no_connection() {
         });
         events.collect()
     };
-    let outputs = bench.step(Input::Closed);
+    let outputs = harness.step(Input::Closed);
     let expected = vec![(KeeperState::Disconnected, vec![ticket])];
-    assert_eq!(told(&outputs), expected);
+    assert_eq!(reported(&outputs), expected);
 }
 
 #[test]
 fn every_watch_ends_with_the_session() {
-    let mut bench = Bench::served(config());
-    let tickets = watch_everything(&mut bench);
-    let outputs = bench.step(Input::Close);
-    let outputs = bench.void(sent(&outputs)[0].xid());
+    let mut harness = Harness::connected(config());
+    let tickets = watch_everything(&mut harness);
+    let outputs = harness.step(Input::Close);
+    let outputs = harness.void(sent(&outputs)[0].xid());
     assert_eq!(ended(&outputs), tickets);
 }
 
 #[test]
-fn a_chroot_is_stripped_from_events_and_kept_in_what_is_armed_again() {
+fn a_chroot_is_stripped_from_events_and_kept_in_set_watches() {
     let chroot = Some(ZnodePath::parse("/app").unwrap());
-    let mut bench = Bench::served(ClientConfig { chroot, ..config() });
-    let (ticket, _) = bench.exchange(get_own("/a"), reply_data("x"));
-    let (root, _) = bench.exchange(add("/", AddWatchMode::PersistentRecursive), void_at(40));
-    let sent = bench.reconnect();
+    let mut harness = Harness::connected(ClientConfig { chroot, ..config() });
+    let (ticket, _) = harness.exchange(get_own("/a"), reply_data("x"));
+    let (root, _) = harness.exchange(add("/", AddWatchMode::PersistentRecursive), void_at(40));
+    let sent = harness.reconnect();
     assert_eq!(set_watches(&sent)[0].data, ["/app/a", SetWatches::GAP_PATH]);
     assert_eq!(set_watches(&sent)[0].persistent_recursive, ["/app"]);
-    bench.void(sent[0].xid());
-    let outputs = bench.event(EventKind::NodeDeleted, "/app/a");
-    let (told, watchers) = event(&outputs);
-    assert_eq!((told.path.as_str(), watchers), ("/a", vec![ticket, root]));
+    harness.void(sent[0].xid());
+    let outputs = harness.event(EventKind::NodeDeleted, "/app/a");
+    let (reported, watchers) = event(&outputs);
     assert_eq!(
-        event(&bench.event(EventKind::NodeDeleted, "/app")).0.path,
+        (reported.path.as_str(), watchers),
+        ("/a", vec![ticket, root])
+    );
+    assert_eq!(
+        event(&harness.event(EventKind::NodeDeleted, "/app")).0.path,
         "/"
     );
 }
 
 #[test]
-fn an_event_that_is_none_ends_the_connection() {
-    let mut bench = Bench::served(config());
+fn a_malformed_event_ends_the_connection() {
+    let mut harness = Harness::connected(config());
     let mut wire = Vec::new();
     reply::void(&mut wire, Xid::NOTIFICATION, Zxid(1));
-    assert_eq!(bench.bytes(&wire)[0], Output::Disconnect);
+    assert_eq!(harness.bytes(&wire)[0], Output::Disconnect);
 }
 
 /// Sends the client a `NodeDataChanged` of the transaction `zxid`.
-fn changed(bench: &mut Bench, path: &str, zxid: u64) -> Vec<Output> {
+fn changed(harness: &mut Harness, path: &str, zxid: u64) -> Vec<Output> {
     let event = zk_proto::WatcherEvent {
         kind: EventKind::NodeDataChanged,
         state: KeeperState::SyncConnected,
@@ -364,7 +374,7 @@ fn changed(bench: &mut Bench, path: &str, zxid: u64) -> Vec<Output> {
     };
     let mut bytes = Vec::new();
     event.encode(Zxid(zxid), &mut bytes);
-    bench.bytes(&bytes)
+    harness.bytes(&bytes)
 }
 
 fn delivered(outputs: &[Output]) -> Vec<&WatchedEvent> {
@@ -379,19 +389,19 @@ fn delivered(outputs: &[Output]) -> Vec<&WatchedEvent> {
 
 #[test]
 fn replayed_events_are_delivered_once_even_if_a_transaction_and_a_replay_are_cut_off() {
-    let mut bench = Bench::served(config());
-    bench.exchange(add("/", AddWatchMode::PersistentRecursive), void_at(40));
-    assert_eq!(delivered(&changed(&mut bench, "/a", 50)).len(), 1);
+    let mut harness = Harness::connected(config());
+    harness.exchange(add("/", AddWatchMode::PersistentRecursive), void_at(40));
+    assert_eq!(delivered(&changed(&mut harness, "/a", 50)).len(), 1);
     let mut last = Xid(0);
     for _ in 0..2 {
-        let sent = bench.reconnect();
+        let sent = harness.reconnect();
         assert_eq!(set_watches(&sent)[0].relative_zxid, 49);
         for (path, zxid) in [("/a", 50), ("/b", 50), ("/a", 51)] {
-            assert!(changed(&mut bench, path, zxid).is_empty());
+            assert!(changed(&mut harness, path, zxid).is_empty());
         }
         last = sent[0].xid();
     }
-    let outputs = bench.void(last);
+    let outputs = harness.void(last);
     let events = delivered(&outputs).into_iter();
     let events: Vec<_> = events.map(|event| (&*event.path, event.zxid)).collect();
     assert_eq!(events, [("/b", Some(Zxid(50))), ("/a", Some(Zxid(51)))]);
@@ -399,21 +409,21 @@ fn replayed_events_are_delivered_once_even_if_a_transaction_and_a_replay_are_cut
 
 #[test]
 fn a_ping_advances_the_zxid_of_a_client_with_persistent_watches() {
-    let mut bench = Bench::served(config());
-    bench.exchange(add("/a", AddWatchMode::Persistent), void_at(40));
+    let mut harness = Harness::connected(config());
+    harness.exchange(add("/a", AddWatchMode::Persistent), void_at(40));
     let mut bytes = Vec::new();
     reply::void(&mut bytes, Xid::PING, Zxid(90));
-    bench.bytes(&bytes);
-    assert_eq!(set_watches(&bench.reconnect())[0].relative_zxid, 90);
+    harness.bytes(&bytes);
+    assert_eq!(set_watches(&harness.reconnect())[0].relative_zxid, 90);
 }
 
 #[test]
-fn persistent_watches_are_told_of_a_gap() {
-    let mut bench = Bench::served(config());
-    let (ticket, _) = bench.exchange(add("/", AddWatchMode::PersistentRecursive), void_at(40));
-    let sent = bench.reconnect();
-    bench.event(EventKind::NodeDeleted, SetWatches::GAP_PATH);
-    let outputs = bench.void(sent[0].xid());
+fn persistent_watches_get_a_gap_event() {
+    let mut harness = Harness::connected(config());
+    let (ticket, _) = harness.exchange(add("/", AddWatchMode::PersistentRecursive), void_at(40));
+    let sent = harness.reconnect();
+    harness.event(EventKind::NodeDeleted, SetWatches::GAP_PATH);
+    let outputs = harness.void(sent[0].xid());
     let (gap, watchers) = event(&outputs);
     assert!(gap.is_gap());
     assert_eq!((gap.zxid, watchers), (Some(Zxid(40)), vec![ticket]));

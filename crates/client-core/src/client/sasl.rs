@@ -1,5 +1,5 @@
-//! The proof of a user by SASL DIGEST-MD5. Requests wait until the exchange is over, as a server may close
-//! the connection of a client that has proved nothing.
+//! SASL DIGEST-MD5 authentication. Requests are queued until it completes, because a server may close an
+//! unauthenticated connection.
 //!
 //! Source: `client-protocol.md` §8.7.
 
@@ -13,9 +13,9 @@ use rand_chacha::rand_core::Rng;
 use zk_proto::{OpCode, ReplyHeader, Request, Response, Xid};
 use zk_types::Instant;
 
-/// An exchange that the server has not ended.
+/// A SASL exchange in progress.
 #[derive(Clone)]
-pub(super) struct Exchange {
+pub(super) struct SaslExchange {
     /// The answer to the challenge; `None` until the challenge comes.
     answer: Option<ChallengeAnswer>,
     /// The client's state after the exchange.
@@ -23,31 +23,31 @@ pub(super) struct Exchange {
 }
 
 impl Client {
-    /// Begins to serve requests on a new connection: at once, or after the user is proved.
+    /// Starts to use a new connection, after SASL authentication if that is configured.
     pub(super) fn open(&mut self, now: Instant, state: ConnectionState) {
         if self.config.auths.iter().any(Auth::is_sasl) {
             self.begin_exchange(now, state);
         } else {
             self.set_state(state);
-            self.prime(now);
+            self.restore_session(now);
         }
     }
 
     pub(super) fn begin_exchange(&mut self, now: Instant, state: ConnectionState) {
         let answer = None;
-        self.exchange = Some(Exchange { answer, state });
+        self.exchange = Some(SaslExchange { answer, state });
         self.send_token(now, &[]);
     }
 
-    /// A server without SASL answers with no token. The client has then proved nothing, although it was asked
-    /// to, and ends as if the password were wrong.
+    /// Handles a SASL reply. A server without SASL sends no token. The caller asked for authentication, so the client
+    /// then terminates as if the password were wrong.
     pub(super) fn on_token(
         &mut self,
         now: Instant,
         header: ReplyHeader,
         body: &[u8],
     ) -> Result<(), Loss> {
-        let Some(Exchange { answer, state }) = self.exchange.take() else {
+        let Some(SaslExchange { answer, state }) = self.exchange.take() else {
             return Err(Loss::Protocol);
         };
         if header.err != 0 {
@@ -67,13 +67,13 @@ impl Client {
                 };
                 self.send_token(now, &answer.token);
                 let answer = Some(answer);
-                self.exchange = Some(Exchange { answer, state });
+                self.exchange = Some(SaslExchange { answer, state });
             }
             Some(answer) if !answer.is_mutual(&token) => return Err(Loss::Protocol),
             Some(_) if self.state == state => self.send_waiting(now),
             Some(_) => {
                 self.set_state(state);
-                self.prime(now);
+                self.restore_session(now);
             }
         }
         Ok(())

@@ -30,8 +30,8 @@ pub(crate) struct InFlight {
 pub(crate) enum Purpose {
     /// A request of the caller.
     User { ticket: Ticket, effect: Effect },
-    /// A portion of the watches that are armed again.
-    Rearm(Portion),
+    /// One `SetWatches` batch after a reconnect.
+    Rearm(WatchBatch),
     /// The removal of a watch without listeners.
     Unwatch,
     /// The list of the ensemble's members.
@@ -49,22 +49,22 @@ pub(crate) enum Effect {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Portion {
+pub(crate) enum WatchBatch {
     More,
     Last,
 }
 
 /// Both queues, each in order. Replies come in the order of requests, so the front is next.
 #[derive(Clone, Debug)]
-pub(crate) struct Flight {
+pub(crate) struct PendingRequests {
     waiting: VecDeque<Queued>,
     in_flight: VecDeque<InFlight>,
     next_xid: Xid,
 }
 
-impl Flight {
+impl PendingRequests {
     pub(crate) fn new() -> Self {
-        Flight {
+        PendingRequests {
             waiting: VecDeque::new(),
             in_flight: VecDeque::new(),
             next_xid: Xid(1),
@@ -83,7 +83,7 @@ impl Flight {
         self.waiting.pop_front()
     }
 
-    /// Numbers a request and returns its frame, to be sent at once.
+    /// Assigns the next xid to a request, and returns its frame, which must be sent at once.
     pub(crate) fn send(&mut self, now: Instant, queued: Queued) -> Vec<u8> {
         let Queued {
             mut frame,
@@ -106,7 +106,7 @@ impl Flight {
         self.in_flight.pop_front()
     }
 
-    /// Puts back what was taken last and cannot be settled.
+    /// Undoes [`Self::next_in_flight`] after an invalid reply.
     pub(crate) fn put_back(&mut self, request: InFlight) {
         self.in_flight.push_front(request);
     }
@@ -130,7 +130,7 @@ impl Flight {
         })
     }
 
-    /// Notes that the listener of a request that is not answered yet is gone.
+    /// Marks the listener of a pending watch request as gone.
     pub(crate) fn forget(&mut self, listener: Ticket) {
         let in_flight = self
             .in_flight
@@ -155,5 +155,5 @@ impl Flight {
     }
 }
 
-/// Where the xid stands in a frame: after the length word.
+/// The xid's offset in a frame, after the length prefix.
 const XID_AT: usize = 4;

@@ -1,12 +1,12 @@
-//! Changes of the servers: by the program, and by the ensemble's list of its members.
+//! Updates of the server list, from the application or from `/zookeeper/config`.
 //!
 //! Source: Apache `ZooKeeper.java`, `updateServerList`.
 
 use super::{Client, Closing};
 use crate::Roster;
 use crate::api::{ConnectionState, Loss};
-use crate::flight::Purpose;
 use crate::outgoing::encode;
+use crate::pending::Purpose;
 use alloc::borrow::Cow;
 use zk_proto::{OpCode, ReplyHeader, Request, Response};
 use zk_types::{ErrorCode, Instant, Membership};
@@ -15,24 +15,24 @@ use zk_types::{ErrorCode, Instant, Membership};
 #[derive(Clone, Debug)]
 pub(super) enum Following {
     No,
-    /// With the members that were read and not taken yet.
+    /// Holds the latest member list until [`Client::take_members`] is called.
     Yes(Option<Membership>),
 }
 
 impl Client {
-    /// Uses the servers of `roster` from now on; outputs name them by the roster's numbers. A connection to another
-    /// server ends as [`Loss::Closed`], and the session goes on at one of the roster. The caller drains
+    /// Replaces the server list. Outputs use the roster's server numbers from now on. If the current server is not
+    /// listed, the connection ends with [`Loss::Closed`], and the session moves to a listed one. Drain
     /// [`Client::poll_output`] afterwards.
     ///
     /// # Panics
-    /// When outputs are left from the input before.
+    /// If earlier outputs were not drained.
     pub fn use_servers(&mut self, now: Instant, roster: &Roster) {
         assert!(
             self.outputs.is_empty(),
             "outputs are drained between inputs"
         );
-        let (first, spare) = roster.ranks();
-        self.servers.replace(first, spare, &mut self.rng);
+        let (preferred, fallback) = roster.preferred_and_fallback();
+        self.servers.replace(preferred, fallback, &mut self.rng);
         let Some(server) = self.server() else {
             return;
         };
@@ -40,7 +40,7 @@ impl Client {
         if zk_types::mutant!("client-stays-at-a-dropped-server", is_listed, true) {
             self.servers.put_last(server);
             if !roster.has_members() {
-                // The program has replaced the members, and no new connection will read them.
+                // The application's list has replaced the members, and no reconnect will reread them.
                 self.read_members(now);
             }
         } else if self.closing == Closing::No {
@@ -64,12 +64,12 @@ impl Client {
         }
     }
 
-    /// Whether the client has a watch of its own on this path of the server.
+    /// Whether the client has an internal watch on this server path.
     pub(super) fn follows(&self, path: &str) -> bool {
         matches!(self.following, Following::Yes(_)) && path == CONFIG_PATH
     }
 
-    /// A server without a quorum may have an old list.
+    /// Reads and watches the member list, except on a read-only server, whose list may be stale.
     pub(super) fn read_members(&mut self, now: Instant) {
         let is_served = self.state == ConnectionState::Connected && self.closing == Closing::No;
         if is_served && self.follows(CONFIG_PATH) {
@@ -79,7 +79,7 @@ impl Client {
         }
     }
 
-    /// A list that may not be read, or is no list of members, changes nothing.
+    /// Stores the member list, unless it is unreadable or malformed.
     pub(super) fn on_members(
         &mut self,
         now: Instant,

@@ -1,4 +1,4 @@
-//! `Debug` of inputs and outputs. Frames are shown by their length, because handshakes and proofs hold passwords.
+//! `Debug` for inputs and outputs. It prints only a frame's length, because frames can hold passwords.
 
 use crate::{Input, Output};
 use core::fmt;
@@ -19,8 +19,8 @@ impl fmt::Debug for Input<'_> {
             Input::Bytes(bytes) => f.debug_tuple("Bytes").field(&Frame(bytes.len())).finish(),
             Input::Closed => f.write_str("Closed"),
             Input::Request { ticket, request } => {
-                let mut shown = f.debug_struct("Request");
-                shown
+                let mut debug = f.debug_struct("Request");
+                debug
                     .field("ticket", ticket)
                     .field("request", request)
                     .finish()
@@ -46,13 +46,13 @@ impl fmt::Debug for Output {
                 zxid,
                 result,
             } => {
-                let mut shown = f.debug_struct("Reply");
-                shown.field("ticket", ticket).field("zxid", zxid);
-                shown.field("result", result).finish()
+                let mut debug = f.debug_struct("Reply");
+                debug.field("ticket", ticket).field("zxid", zxid);
+                debug.field("result", result).finish()
             }
             Output::Event { event, watchers } => {
-                let mut shown = f.debug_struct("Event");
-                shown
+                let mut debug = f.debug_struct("Event");
+                debug
                     .field("event", event)
                     .field("watchers", watchers)
                     .finish()
@@ -63,8 +63,8 @@ impl fmt::Debug for Output {
                 .finish(),
             Output::State(state) => f.debug_tuple("State").field(state).finish(),
             Output::ConnectionLost { server, loss } => {
-                let mut shown = f.debug_struct("ConnectionLost");
-                shown.field("server", server).field("loss", loss).finish()
+                let mut debug = f.debug_struct("ConnectionLost");
+                debug.field("server", server).field("loss", loss).finish()
             }
         }
     }

@@ -1,6 +1,6 @@
-//! The proof of a user by SASL, against the server's half in `auth`.
+//! SASL authentication, against the server implementation in `auth`.
 
-use super::bench::*;
+use super::harness::*;
 use crate::*;
 use auth::{AuthRules, Authenticator, Conversation, NONCE_BYTES, Password, SaslAnswer, SaslRules};
 use std::format;
@@ -33,7 +33,7 @@ impl Server {
     }
 
     /// Answers the token among some outputs.
-    fn answer(&mut self, bench: &mut Bench, outputs: &[Output]) -> Vec<Output> {
+    fn answer(&mut self, harness: &mut Harness, outputs: &[Output]) -> Vec<Output> {
         let sent = sent(outputs);
         let [token] = &sent[..] else {
             panic!("{sent:?}")
@@ -49,23 +49,23 @@ impl Server {
             SaslAnswer::NoToken => reply::sasl(&mut wire, token.xid(), Zxid::ZERO, None),
             SaslAnswer::Refused(code) => reply::sasl_refused(&mut wire, token.xid(), code),
         }
-        bench.bytes(&wire)
+        harness.bytes(&wire)
     }
 }
 
 #[test]
-fn requests_wait_until_the_user_is_proved() {
-    let mut bench = Bench::new(bob("pa:ss"));
-    bench.connect();
-    let first = bench.accept();
-    assert_eq!(bench.client.state(), ConnectionState::Connecting);
-    let (_, early) = bench.request(get("/a"));
+fn requests_wait_until_sasl_completes() {
+    let mut harness = Harness::new(bob("pa:ss"));
+    harness.connect();
+    let first = harness.accept();
+    assert_eq!(harness.client.state(), ConnectionState::Connecting);
+    let (_, early) = harness.request(get("/a"));
     assert_eq!(early, []);
     let mut server = Server::new();
-    let second = server.answer(&mut bench, &first);
-    assert_eq!(bench.client.state(), ConnectionState::Connecting);
-    let served = server.answer(&mut bench, &second);
-    assert_eq!(bench.client.state(), ConnectionState::Connected);
+    let second = server.answer(&mut harness, &first);
+    assert_eq!(harness.client.state(), ConnectionState::Connecting);
+    let served = server.answer(&mut harness, &second);
+    assert_eq!(harness.client.state(), ConnectionState::Connected);
     let sent = sent(&served);
     assert!(
         matches!(sent[0].request(), Request::GetData { .. }),
@@ -74,77 +74,83 @@ fn requests_wait_until_the_user_is_proved() {
 }
 
 #[test]
-fn no_ping_disturbs_the_proof() {
-    let mut bench = Bench::new(bob("pa:ss"));
-    bench.connect();
-    bench.accept();
-    let outputs = bench.wait();
+fn no_ping_is_sent_during_sasl() {
+    let mut harness = Harness::new(bob("pa:ss"));
+    harness.connect();
+    harness.accept();
+    let outputs = harness.wait();
     assert!(outputs.contains(&Output::Disconnect), "{outputs:?}");
 }
 
 #[test]
 fn a_wrong_password_ends_the_client() {
-    let mut bench = Bench::new(bob("wrong"));
-    bench.connect();
-    let first = bench.accept();
-    let (ticket, _) = bench.request(get("/a"));
+    let mut harness = Harness::new(bob("wrong"));
+    harness.connect();
+    let first = harness.accept();
+    let (ticket, _) = harness.request(get("/a"));
     let mut server = Server::new();
-    let second = server.answer(&mut bench, &first);
-    let refused = server.answer(&mut bench, &second);
+    let second = server.answer(&mut harness, &first);
+    let refused = server.answer(&mut harness, &second);
     assert_eq!(replies(&refused), [(ticket, Err(ClientError::AuthFailed))]);
-    assert_eq!(bench.client.state(), ConnectionState::Over(End::AuthFailed));
+    assert_eq!(
+        harness.client.state(),
+        ConnectionState::Over(End::AuthFailed)
+    );
 }
 
 #[test]
-fn a_server_without_sasl_proves_nobody() {
-    let mut bench = Bench::new(bob("pa:ss"));
-    bench.connect();
-    let first = bench.accept();
+fn authentication_fails_against_a_server_without_sasl() {
+    let mut harness = Harness::new(bob("pa:ss"));
+    harness.connect();
+    let first = harness.accept();
     let mut server = Server(
         Authenticator::new(AuthRules::default()),
         Conversation::default(),
     );
-    server.answer(&mut bench, &first);
-    assert_eq!(bench.client.state(), ConnectionState::Over(End::AuthFailed));
+    server.answer(&mut harness, &first);
+    assert_eq!(
+        harness.client.state(),
+        ConnectionState::Over(End::AuthFailed)
+    );
 }
 
 #[test]
-fn a_server_that_does_not_know_the_password_is_left() {
-    let mut bench = Bench::new(bob("pa:ss"));
-    bench.connect();
-    let first = bench.accept();
-    let second = Server::new().answer(&mut bench, &first);
+fn the_client_disconnects_if_mutual_authentication_fails() {
+    let mut harness = Harness::new(bob("pa:ss"));
+    harness.connect();
+    let first = harness.accept();
+    let second = Server::new().answer(&mut harness, &first);
     let mut wire = Vec::new();
     let token = b"rspauth=00000000000000000000000000000000";
     reply::sasl(&mut wire, sent(&second)[0].xid(), Zxid::ZERO, Some(token));
-    let outputs = bench.bytes(&wire);
+    let outputs = harness.bytes(&wire);
     assert_eq!(outputs[0], Output::Disconnect);
-    assert_eq!(bench.client.state(), ConnectionState::Connecting);
+    assert_eq!(harness.client.state(), ConnectionState::Connecting);
 }
 
 #[test]
-fn a_user_is_proved_on_a_connection_in_use_and_on_the_next() {
-    let mut bench = Bench::served(config());
-    let (before, asked) = bench.ask(get("/a"));
-    let first = bench.step(Input::AddAuth(Auth::sasl("bob", "pa:ss")));
-    let (_, behind) = bench.request(get("/b"));
+fn sasl_added_later_runs_on_the_current_and_the_next_connection() {
+    let mut harness = Harness::connected(config());
+    let (before, asked) = harness.send_request(get("/a"));
+    let first = harness.step(Input::AddAuth(Auth::sasl("bob", "pa:ss")));
+    let (_, behind) = harness.request(get("/b"));
     assert_eq!(behind, []);
     // Apache's servers answer the token first.
     let mut server = Server::new();
-    let second = server.answer(&mut bench, &first);
-    let refused = bench.refuse(asked.xid(), ErrorCode::NoNode);
+    let second = server.answer(&mut harness, &first);
+    let refused = harness.refuse(asked.xid(), ErrorCode::NoNode);
     assert_eq!(replies(&refused)[0].0, before);
-    let served = server.answer(&mut bench, &second);
+    let served = server.answer(&mut harness, &second);
     assert!(matches!(
         sent(&served)[0].request(),
         Request::GetData { .. }
     ));
-    let again = bench.reconnect();
+    let again = harness.reconnect();
     assert!(matches!(again[..], [ref token] if matches!(token.request(), Request::Sasl { .. })));
 }
 
 #[test]
-fn no_password_is_shown() {
+fn debug_output_omits_passwords() {
     let secret = "correct horse";
     let bytes = format!("{:?}", secret.as_bytes());
     let bytes = bytes.trim_matches(['[', ']']);
@@ -158,17 +164,17 @@ fn no_password_is_shown() {
         ..config()
     };
     let auth = Auth::sasl("bob", secret);
-    let mut shown = format!(
+    let mut debug = format!(
         "{config:?} {saved:?} {auth:?} {:?}",
         Input::AddAuth(auth.clone())
     );
-    let mut bench = Bench::new(config);
-    bench.wait();
-    bench.client.handle(bench.now, Input::Connected);
-    shown += &format!("{:?}", bench.client);
-    while let Some(output) = bench.client.poll_output() {
-        shown += &format!("{output:?}");
+    let mut harness = Harness::new(config);
+    harness.wait();
+    harness.client.handle(harness.now, Input::Connected);
+    debug += &format!("{:?}", harness.client);
+    while let Some(output) = harness.client.poll_output() {
+        debug += &format!("{output:?}");
     }
-    assert!(!shown.contains(secret) && !shown.contains(bytes), "{shown}");
-    assert!(shown.contains("Send("), "{shown}");
+    assert!(!debug.contains(secret) && !debug.contains(bytes), "{debug}");
+    assert!(debug.contains("Send("), "{debug}");
 }

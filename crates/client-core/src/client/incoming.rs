@@ -1,9 +1,9 @@
-//! What comes from the server: replies, which settle requests in order, and events.
+//! Handles replies, which arrive in request order, and watch events.
 
 use super::Client;
-use super::proving::SASL_XID;
+use super::sasl::SASL_XID;
 use crate::api::{End, Loss, Output, Ticket, WatchedEvent};
-use crate::flight::{Effect, InFlight, Portion, Purpose};
+use crate::pending::{Effect, InFlight, Purpose, WatchBatch};
 use crate::replay::Event;
 use crate::watches::{Fired, Registration, Table};
 use crate::{ClientError, Response, replies};
@@ -15,11 +15,11 @@ use zk_types::{ErrorCode, Instant, Zxid};
 impl Client {
     pub(super) fn on_reply(&mut self, now: Instant, frame: &[u8]) -> Result<(), Loss> {
         let (header, body) = ReplyHeader::decode(frame).map_err(|_| Loss::Protocol)?;
-        let (certainty, timeout) = (&mut self.session.certainty, self.session.timeout);
+        let (lease, timeout) = (&mut self.session.lease, self.session.timeout);
         match header.xid {
             Xid::NOTIFICATION => self.on_event(now, header.zxid, body),
             Xid::PING => {
-                certainty.on_pong(now, timeout);
+                lease.on_pong(now, timeout);
                 // Otherwise the zxid of an idle client would fall out of the servers' watch history.
                 if self.watches.has_persistent() && !self.session.replay.is_in_progress() {
                     self.session.on_reply(header.zxid);
@@ -34,26 +34,26 @@ impl Client {
             }
             SASL_XID => self.on_token(now, header, body),
             xid => {
-                let request = self.flight.next_in_flight().ok_or(Loss::Protocol)?;
-                let settled = if request.xid == xid {
-                    if header.err == 0 && concerns_the_leader(request.opcode) {
-                        certainty.on_leaders_answer(request.sent, timeout);
+                let request = self.pending.next_in_flight().ok_or(Loss::Protocol)?;
+                let completed = if request.xid == xid {
+                    if header.err == 0 && needs_leader(request.opcode) {
+                        lease.on_leader_reply(request.sent, timeout);
                     }
-                    certainty.on_answer(request.sent, now, timeout);
+                    lease.on_answer(request.sent, now, timeout);
                     self.session.on_reply(header.zxid);
-                    self.settle(now, header, body, &request)
+                    self.complete(now, header, body, &request)
                 } else {
                     Err(Loss::Protocol)
                 };
-                if settled.is_err() {
-                    self.flight.put_back(request);
+                if completed.is_err() {
+                    self.pending.put_back(request);
                 }
-                settled
+                completed
             }
         }
     }
 
-    pub(super) fn settle(
+    pub(super) fn complete(
         &mut self,
         now: Instant,
         header: ReplyHeader,
@@ -62,14 +62,14 @@ impl Client {
     ) -> Result<(), Loss> {
         match &request.purpose {
             Purpose::User { ticket, effect } => {
-                self.settle_user(now, header, body, (request.opcode, *ticket, effect))
+                self.complete_user_request(now, header, body, request.opcode, *ticket, effect)
             }
-            Purpose::Rearm(Portion::More) if header.err == 0 => Ok(()),
-            Purpose::Rearm(Portion::Last) if header.err == 0 => {
+            Purpose::Rearm(WatchBatch::More) if header.err == 0 => Ok(()),
+            Purpose::Rearm(WatchBatch::Last) if header.err == 0 => {
                 self.on_rearmed(now);
                 Ok(())
             }
-            // Watches that were not armed would be silent for ever.
+            // The watches were not registered, and would never fire on this connection.
             Purpose::Rearm(_) => Err(Loss::Protocol),
             Purpose::Unwatch => Ok(()),
             Purpose::Members => self.on_members(now, header, body),
@@ -80,12 +80,14 @@ impl Client {
         }
     }
 
-    pub(super) fn settle_user(
+    pub(super) fn complete_user_request(
         &mut self,
         now: Instant,
         header: ReplyHeader,
         body: &[u8],
-        (opcode, ticket, effect): (OpCode, Ticket, &Effect),
+        opcode: OpCode,
+        ticket: Ticket,
+        effect: &Effect,
     ) -> Result<(), Loss> {
         let missing = opcode == OpCode::Exists && header.err == ErrorCode::NoNode.code();
         let result = match header.err {
@@ -113,9 +115,9 @@ impl Client {
         });
         if let Effect::Unwatch { kind: _, path } = effect {
             for (kind, fired) in removed {
-                self.tell(kind, path, None, fired);
+                self.emit_event(kind, path, None, fired);
             }
-            // The server has one watch for the caller and for the client itself.
+            // That also removed the client's internal watch on the same path.
             if self.follows(path) {
                 self.read_members(now);
             }
@@ -156,10 +158,10 @@ impl Client {
         events.retain(|event| event.path != SetWatches::GAP_PATH);
         if events.len() < count {
             let fired = Fired {
-                listeners: self.watches.lasting(),
+                listeners: self.watches.persistent_listeners(),
                 ended: Vec::new(),
             };
-            self.tell(EventKind::None, "", since, fired);
+            self.emit_event(EventKind::None, "", since, fired);
         }
         for event in &events {
             self.deliver(now, event);
@@ -176,10 +178,16 @@ impl Client {
             }
         }
         let fired = self.watches.fire(event.kind, &event.path);
-        self.tell(event.kind, &event.path, event.zxid, fired);
+        self.emit_event(event.kind, &event.path, event.zxid, fired);
     }
 
-    pub(super) fn tell(&mut self, kind: EventKind, path: &str, zxid: Option<Zxid>, fired: Fired) {
+    pub(super) fn emit_event(
+        &mut self,
+        kind: EventKind,
+        path: &str,
+        zxid: Option<Zxid>,
+        fired: Fired,
+    ) {
         let path = String::from(zk_types::mutant!(
             "event-keeps-the-chroot",
             self.chroot.strip(path),
@@ -201,8 +209,8 @@ impl Client {
     }
 }
 
-/// Whether no server answers such a request without its leader.
-fn concerns_the_leader(op: OpCode) -> bool {
+/// Whether the request can only succeed by going through the leader.
+fn needs_leader(op: OpCode) -> bool {
     matches!(
         op,
         OpCode::Create

@@ -1,4 +1,4 @@
-//! A client, and both hands on its connection.
+//! A test harness that plays the network and the server for one client.
 
 use crate::{
     Client, ClientConfig, ClientError, ClientRequest, ConnectionState, Input, Output, Response,
@@ -40,13 +40,13 @@ pub(super) fn config() -> ClientConfig {
     }
 }
 
-pub(super) struct Bench {
+pub(super) struct Harness {
     pub(super) client: Client,
     pub(super) now: Instant,
     next_ticket: u64,
 }
 
-/// A request that left the client.
+/// A request that the client sent.
 #[derive(Debug)]
 pub(super) struct Sent {
     pub(super) header: RequestHeader,
@@ -63,27 +63,27 @@ impl Sent {
     }
 }
 
-impl Bench {
+impl Harness {
     /// A client that has not dialled yet.
     pub(super) fn new(config: ClientConfig) -> Self {
         let client = Client::new(config, ChaCha8Rng::from_seed([3; 32]));
-        Bench {
+        Harness {
             client,
             now: Instant::ZERO,
             next_ticket: 0,
         }
     }
 
-    /// A client that is served.
-    pub(super) fn served(config: ClientConfig) -> Self {
-        let mut bench = Bench::new(config);
-        bench.connect();
-        let outputs = bench.accept();
+    /// A client that has completed its handshake.
+    pub(super) fn connected(config: ClientConfig) -> Self {
+        let mut harness = Harness::new(config);
+        harness.connect();
+        let outputs = harness.accept();
         assert!(
             outputs.contains(&Output::State(ConnectionState::Connected)),
             "{outputs:?}"
         );
-        bench
+        harness
     }
 
     pub(super) fn step(&mut self, input: Input<'_>) -> Vec<Output> {
@@ -95,7 +95,7 @@ impl Bench {
         self.step(Input::Bytes(bytes))
     }
 
-    /// Lets time pass until the next deadline, and tells the client.
+    /// Advances the time to the next deadline, and fires the timeout.
     pub(super) fn wait(&mut self) -> Vec<Output> {
         self.now = self.now.max(self.client.next_deadline().unwrap());
         self.step(Input::Timeout)
@@ -131,7 +131,7 @@ impl Bench {
         self.bytes(&wire)
     }
 
-    /// Ends the connection and makes the next; returns what was sent on it.
+    /// Drops the connection and reconnects. Returns the requests sent on the new one.
     pub(super) fn reconnect(&mut self) -> Vec<Sent> {
         self.step(Input::Closed);
         self.connect();
@@ -145,8 +145,8 @@ impl Bench {
         (ticket, self.step(Input::Request { ticket, request }))
     }
 
-    /// Makes a request of a client that is served; returns what was sent.
-    pub(super) fn ask(&mut self, request: ClientRequest) -> (Ticket, Sent) {
+    /// Submits a request to a connected client, and returns the frame that it sent.
+    pub(super) fn send_request(&mut self, request: ClientRequest) -> (Ticket, Sent) {
         let (ticket, outputs) = self.request(request);
         let mut sent = sent(&outputs);
         assert_eq!((sent.len(), outputs.len()), (1, 1), "{outputs:?}");
@@ -159,7 +159,7 @@ impl Bench {
         request: ClientRequest,
         encode: impl FnOnce(&mut Vec<u8>, Xid),
     ) -> (Ticket, Vec<Output>) {
-        let (ticket, sent) = self.ask(request);
+        let (ticket, sent) = self.send_request(request);
         let mut wire = Vec::new();
         encode(&mut wire, sent.xid());
         (ticket, self.bytes(&wire))

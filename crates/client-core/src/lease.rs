@@ -1,41 +1,41 @@
-//! Until when a session cannot expire.
+//! The session lease: a time before which the session cannot expire.
 //!
-//! Only the leader ends sessions. A follower reports the sessions that it has heard once per half tick, on the link that
-//! also carries writes and syncs. So an answer with the leader's help does not prove that this request renewed the session.
-//! The answer proves a renewal only by messages that the follower had heard half a tick earlier.
+//! Only the leader expires sessions. A follower reports its active sessions once per half tick, on the link that also
+//! carries writes and syncs. So a successful write or sync does not prove that it renewed the session itself. It proves
+//! that the leader knows of the messages that the follower received at least half a tick earlier.
 
 use alloc::collections::VecDeque;
 use core::time::Duration;
 use zk_types::{Instant, mutant};
 
-/// What the answers of servers prove about a session.
+/// Computes the lease from the timing of replies.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Certainty {
+pub(crate) struct SessionLease {
     until: Option<Instant>,
-    /// The shortest timeout that a server has granted to this session. Servers may have different bounds, and a new leader
-    /// goes by the timeout of the session's creation.
+    /// The shortest timeout that any server has granted to this session. Servers may have different bounds, and a new
+    /// leader uses the timeout that the session was created with.
     shortest: Option<Duration>,
-    /// Some recent messages that the present server answered, the oldest first.
-    heard: VecDeque<Heard>,
-    /// When the oldest ping without an answer was sent, and how many pings have none.
+    /// A sample of the messages that the current server has answered, oldest first.
+    answered: VecDeque<Answered>,
+    /// The send time of the oldest unanswered ping, and the number of unanswered pings.
     pings: Option<(Instant, u64)>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Heard {
+struct Answered {
     sent: Instant,
-    /// When the leader has heard of the message at the latest, if the server reaches the leader at all.
+    /// The latest time at which the server reports the message to the leader, if it can reach it.
     reported: Instant,
 }
 
-impl Certainty {
+impl SessionLease {
     pub(crate) fn until(&self) -> Option<Instant> {
         self.until
     }
 
-    /// A connection begins. The last server may never report what it has heard.
+    /// Forgets the previous connection's messages, which its server may never report.
     pub(crate) fn on_connection(&mut self) {
-        self.heard.clear();
+        self.answered.clear();
         self.pings = None;
     }
 
@@ -46,14 +46,14 @@ impl Certainty {
         self.until = Some(sent + timeout * 2 / 3);
     }
 
-    /// A server has answered the handshake, for which its leader renews the session at once. That proves nothing yet: the
-    /// leader asks no quorum, and may be deposed without knowing it.
+    /// The handshake succeeded, so the leader has renewed the session. That does not extend the lease yet: the leader
+    /// consults no quorum for it, and may already be deposed.
     pub(crate) fn on_handshake(&mut self, sent: Instant, timeout: Duration) {
         if self.shortest.is_none_or(|shortest| timeout < shortest) {
             self.shortest = Some(timeout);
             self.until = self.until.min(Some(sent + timeout * 2 / 3));
         }
-        self.heard.push_back(Heard {
+        self.answered.push_back(Answered {
             sent,
             reported: sent,
         });
@@ -73,24 +73,28 @@ impl Certainty {
     /// The server has answered a message.
     pub(crate) fn on_answer(&mut self, sent: Instant, now: Instant, timeout: Duration) {
         // A few messages per timeout suffice, however busy the client is.
-        let is_due = |last: &Heard| sent >= last.sent + timeout / 24;
-        if self.heard.back().is_none_or(is_due) {
-            if self.heard.len() == HEARD_MAX {
-                self.heard.pop_front();
+        let is_due = |last: &Answered| sent >= last.sent + timeout / 24;
+        if self.answered.back().is_none_or(is_due) {
+            if self.answered.len() == ANSWERED_MAX {
+                self.answered.pop_front();
             }
             // A timeout is at least two ticks, so half a tick is at most a quarter of it.
             let reported = now + timeout * 7 / 24;
-            self.heard.push_back(Heard { sent, reported });
+            self.answered.push_back(Answered { sent, reported });
         }
     }
 
-    /// A write or a sync that was sent then has succeeded.
-    pub(crate) fn on_leaders_answer(&mut self, sent: Instant, timeout: Duration) {
+    /// Extends the lease after a successful write or sync.
+    pub(crate) fn on_leader_reply(&mut self, sent: Instant, timeout: Duration) {
         let timeout = self.shortest.unwrap_or(timeout);
-        let is_reported = |heard: &&Heard| heard.reported <= sent;
-        let reported = self.heard.iter().rfind(is_reported).map(|heard| heard.sent);
+        let is_reported = |answered: &&Answered| answered.reported <= sent;
+        let reported = self
+            .answered
+            .iter()
+            .rfind(is_reported)
+            .map(|answered| answered.sent);
         if let Some(renewed) = mutant!("certain-by-the-request-itself", reported, Some(sent)) {
-            // A twelfth is left for clocks of different rates.
+            // One twelfth of the timeout is a margin for clock drift.
             let until = (renewed + timeout * 11 / 12).min(sent + timeout * 2 / 3);
             self.until = self.until.max(Some(until));
         }
@@ -98,4 +102,4 @@ impl Certainty {
 }
 
 /// Enough for a whole timeout: older messages prove nothing.
-const HEARD_MAX: usize = 24;
+const ANSWERED_MAX: usize = 24;
