@@ -11,7 +11,7 @@ use client_core::{ClientError, ClientRequest, MultiOp, Response};
 use core::mem;
 use zk_types::{Acl, ErrorCode, mutant};
 
-/// How the data of a counter's node is written. An empty node stands for zero.
+/// A counter's encoding. An empty node means zero.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Form {
@@ -24,7 +24,7 @@ pub enum Form {
 }
 
 impl Form {
-    /// The number in the data of a node, `None` for data of another form.
+    /// Decodes a node's data. Returns `None` if it is not in this encoding.
     pub fn read(self, data: &[u8]) -> Option<i64> {
         if data.is_empty() {
             return Some(0);
@@ -36,8 +36,8 @@ impl Form {
         }
     }
 
-    /// The data of a new counter, which stand for zero. Curator's `SharedCount` cannot read an empty node, and would never
-    /// get over it if this client ended before its first sum.
+    /// A new counter's data. Curator's `SharedCount` cannot read an empty node, so it would fail permanently if this
+    /// client crashed before its first addition.
     fn zero(self) -> Vec<u8> {
         match self {
             Form::Text | Form::Long => Vec::new(),
@@ -45,7 +45,7 @@ impl Form {
         }
     }
 
-    /// The data for a number, `None` for a number that is too large.
+    /// Encodes a number. Returns `None` if it does not fit.
     fn write(self, number: i64) -> Option<Vec<u8>> {
         match self {
             Form::Text => Some(number.to_string().into_bytes()),
@@ -59,11 +59,11 @@ impl Form {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Sum {
-    /// The counter has this number since.
+    /// The counter's new value.
     Is(i64),
-    /// The data of the node has another form.
+    /// The node's data is not a number in the expected encoding.
     NoNumber,
-    /// The sum is too large for the form.
+    /// The sum overflows the encoding.
     TooLarge,
     /// As [`Verdict::Failed`].
     Failed(ClientError),
@@ -88,13 +88,13 @@ pub struct Addition {
 enum Step {
     Reading,
     Making(Making),
-    /// Writes this number if nobody else has written in the meantime.
+    /// Writes this sum, if the counter's version is unchanged.
     Writing(Box<Transaction>, i64),
     Over,
 }
 
 impl Addition {
-    /// Adds `by` to the counter at `path`, which is made if missing. No other addition has the same `token`.
+    /// Adds `by` to the counter at `path`, which is created if missing. `token` must be unique.
     pub fn new(path: &str, form: Form, by: i64, token: &str, acl: Vec<Acl>) -> Addition {
         let mut addition = Addition {
             path: path.into(),
@@ -143,7 +143,7 @@ impl Addition {
         Ok(Step::Writing(Box::new(transaction), sum))
     }
 
-    fn answered(&mut self, result: Result<Response, ClientError>) {
+    fn on_reply(&mut self, result: Result<Response, ClientError>) {
         match (mem::replace(&mut self.step, Step::Over), result) {
             (Step::Reading, Ok(Response::Data { data, stat })) => {
                 match self.write(&data.unwrap_or_default(), stat.version) {
@@ -156,19 +156,18 @@ impl Addition {
                 let request = making.request(&self.acl);
                 self.ask(Step::Making(making), request);
             }
-            (Step::Making(mut making), result) => match making.answered(&result, &self.acl) {
+            (Step::Making(mut making), result) => match making.on_reply(&result, &self.acl) {
                 Progress::Ask(request) => self.ask(Step::Making(making), request),
                 Progress::Done => self.read(),
                 Progress::Failed(error) => self.sum = Some(Sum::Failed(error)),
             },
             (Step::Reading, Err(error)) if is_transient(error) => self.read(),
             (_, Err(error)) => self.sum = Some(Sum::Failed(error)),
-            (step, Ok(response)) => unreachable!("{response:?} answers no {step:?}"),
+            (step, Ok(response)) => unreachable!("unexpected {response:?} in step {step:?}"),
         }
     }
 
-    /// The transaction has moved.
-    fn decided(&mut self, verdict: Option<&Verdict>, sum: i64) {
+    fn on_outcome(&mut self, verdict: Option<&Verdict>, sum: i64) {
         match verdict {
             None => {}
             Some(Verdict::Committed { .. }) => self.sum = Some(Sum::Is(sum)),
@@ -192,10 +191,10 @@ impl Recipe for Addition {
         {
             transaction.handle(input);
             let (verdict, sum) = (transaction.verdict().cloned(), *sum);
-            return self.decided(verdict.as_ref(), sum);
+            return self.on_outcome(verdict.as_ref(), sum);
         }
         match input {
-            Input::Answer { ask, result } if self.awaited == Some(ask) => self.answered(result),
+            Input::Answer { ask, result } if self.awaited == Some(ask) => self.on_reply(result),
             Input::Answer { .. } | Input::Event { .. } | Input::WatchEnded { .. } => {}
         }
     }

@@ -1,7 +1,7 @@
-//! A copy of a part of the tree that follows changes.
+//! A local copy of a subtree, which is kept up to date.
 //!
-//! A persistent watch tells of each change, and the cache reads the changed node. Not every server replays what changed
-//! between two connections, so each new connection makes the cache read everything again.
+//! A persistent watch reports each change, and the cache rereads the changed node. Not every server replays missed
+//! events, so the cache rereads everything after a reconnect.
 
 use crate::machine::{Ask, Input, NO_AUTH, NO_NODE, Outbox, Output, Recipe, is_transient};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -39,7 +39,7 @@ pub struct Cache {
     failure: Option<ClientError>,
 }
 
-/// The parts of a node that are to be read.
+/// A read that the cache needs to make.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Read {
     Data(String),
@@ -77,7 +77,7 @@ impl Cache {
         self.nodes.iter().map(|(path, node)| (&**path, node))
     }
 
-    /// Whether everything was read that is known to have changed.
+    /// Whether the watch is set, and all known changes have been read.
     pub fn is_complete(&self) -> bool {
         self.is_watching && self.unread.is_empty() && self.reading.is_empty()
     }
@@ -87,12 +87,12 @@ impl Cache {
         self.changes
     }
 
-    /// Why the cache changes no more.
+    /// The error that stopped the cache, if any.
     pub fn failure(&self) -> Option<ClientError> {
         self.failure
     }
 
-    /// Ends the cache: it changes no more.
+    /// Stops updating the cache.
     pub fn close(&mut self) {
         self.failure = self.failure.or(Some(ClientError::Closed));
     }
@@ -103,16 +103,16 @@ impl Cache {
         if self.depth > 0 {
             self.unread.insert(Read::Children(self.root.clone()));
         }
-        self.read_on();
+        self.send_reads();
     }
 
     fn read(&mut self, read: Read) {
         // The reply to an earlier read may show the state before this change.
         self.unread.insert(read);
-        self.read_on();
+        self.send_reads();
     }
 
-    fn read_on(&mut self) {
+    fn send_reads(&mut self) {
         while self.reading.len() < READS_MAX
             && let Some(read) = self.unread.pop_first()
         {
@@ -185,7 +185,7 @@ impl Cache {
         }
     }
 
-    fn answered(&mut self, read: Read, result: Result<Response, ClientError>) {
+    fn on_reply(&mut self, read: Read, result: Result<Response, ClientError>) {
         match (read, result) {
             (Read::Data(path), Ok(Response::Data { data, stat })) => {
                 let data = data.unwrap_or_default();
@@ -215,14 +215,14 @@ impl Cache {
             }
             (read, Err(error)) if is_transient(error) => drop(self.unread.insert(read)),
             (_, Err(error)) => self.failure = Some(error),
-            (read, Ok(response)) => unreachable!("{response:?} answers no {read:?}"),
+            (read, Ok(response)) => unreachable!("unexpected {response:?} for {read:?}"),
         }
         if self.failure.is_none() {
-            self.read_on();
+            self.send_reads();
         }
     }
 
-    fn watched(&mut self, result: &Result<Response, ClientError>) {
+    fn on_watch_added(&mut self, result: &Result<Response, ClientError>) {
         match result {
             Ok(_) => {
                 self.is_watching = true;
@@ -243,14 +243,14 @@ impl Recipe for Cache {
     fn handle(&mut self, input: Input<'_>) {
         match input {
             _ if self.is_over() => {}
-            Input::Answer { ask, result } if ask == self.watch => self.watched(&result),
+            Input::Answer { ask, result } if ask == self.watch => self.on_watch_added(&result),
             Input::Answer { ask, result } => {
                 if let Some(read) = self.reading.remove(&ask) {
-                    self.answered(read, result);
+                    self.on_reply(read, result);
                 }
             }
             Input::Event { ask, event } if ask == self.watch => self.event(event),
-            // The session is over, or events came faster than they were taken.
+            // The session has ended, or the event buffer overflowed.
             Input::WatchEnded { ask } if ask == self.watch => self.watch_again(),
             Input::Event { .. } | Input::WatchEnded { .. } => {}
         }
@@ -277,5 +277,5 @@ fn add_watch(outbox: &mut Outbox, path: &str, depth: usize) -> Ask {
     })
 }
 
-/// Reads on their way at once.
+/// The maximum number of reads in flight.
 const READS_MAX: usize = 64;

@@ -1,7 +1,7 @@
 //! Taking items from a queue, with acknowledgement.
 //!
-//! An item that somebody works on has an ephemeral node with the item's name. The item itself goes with its
-//! acknowledgement. If the session of the consumer ends before, another consumer gets the item.
+//! A consumer claims an item in `entries` by creating an ephemeral node of the same name in `taken`. Acknowledging
+//! deletes both. If the session ends first, another consumer gets the item.
 
 use crate::directory::{Making, Progress};
 use crate::machine::{
@@ -24,11 +24,11 @@ use zk_types::{Acl, mutant};
 pub struct Item {
     /// Its name among the items of the queue.
     pub name: String,
-    /// The data of the producer.
+    /// The payload.
     pub data: Vec<u8>,
 }
 
-/// How a consumer stands with its item.
+/// A consumer's state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Delivery {
@@ -38,7 +38,7 @@ pub enum Delivery {
     Taken(Item),
     /// The item is acknowledged and gone.
     Acknowledged,
-    /// The consumer has no item any more, and other consumers can take the item.
+    /// The consumer returned its item to the queue, or stopped waiting.
     Returned,
     /// The session ended, or a request was refused. Another consumer gets the item.
     Failed(ClientError),
@@ -53,12 +53,12 @@ pub struct Consumer {
     outbox: Outbox,
     step: Step,
     awaited: Option<Ask>,
-    /// The watches on both lists, while there is nothing to take.
+    /// The child watches on `entries` and `taken`, while there is nothing to take.
     watches: Vec<Ask>,
-    /// Items without a consumer when the lists were read.
+    /// The items that were unclaimed in the last listing.
     free: VecDeque<String>,
     item: Option<Item>,
-    /// What the caller wants done with the item.
+    /// The final state, once it is decided. It is reported when `is_done` is set.
     verdict: Option<Delivery>,
     is_done: bool,
     doubts: Doubts,
@@ -66,26 +66,26 @@ pub struct Consumer {
 
 #[derive(Clone, Debug)]
 enum Step {
-    /// Reads the names of the items, and those of the items that are taken.
+    /// Lists `entries`. The next step lists `taken`.
     ListingItems(Watching),
     ListingTaken(Watching, Vec<String>),
     Making(Making),
-    /// There was nothing to take. A watch will tell.
+    /// Waits for a watch, because there was nothing to take.
     Idle,
     Taking(String),
-    /// The outcome of the taking or of the return is unknown: whose is the item?
+    /// A claim or return has an unknown outcome. Syncs, and then reads the claim's owner (`Asking`).
     Syncing(String),
     Asking(String),
     Reading(String),
     Holding,
     Acknowledging,
-    /// The outcome of the acknowledgement is unknown: is the item there?
+    /// An acknowledgement has an unknown outcome. Syncs, and then checks if the item exists (`AskingItem`).
     SyncingItem,
     AskingItem,
     Returning(String),
 }
 
-/// Lists are read without watches first: with watches, a change of a busy queue would wake all consumers.
+/// The first listing sets no watch, or each change of a busy queue would wake all consumers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Watching {
     No,
@@ -93,14 +93,13 @@ enum Watching {
 }
 
 impl Consumer {
-    /// A consumer of the queue at `path`, with the layout of kazoo's `LockingQueue`. No other consumer has the
-    /// same `token`.
+    /// A consumer of the queue at `path`, with the layout of kazoo's `LockingQueue`. `token` must be unique.
     pub fn new(path: &str, token: &str, acl: Vec<Acl>) -> Consumer {
         Consumer::with_free(path, token, acl, VecDeque::new())
     }
 
-    /// As [`Consumer::new`], for a consumer that first tries the items in `free`: the rest of
-    /// [`Consumer::free`] of an earlier consumer. A consumer with such a list need not list the queue again.
+    /// As [`Consumer::new`], but first tries the items in `free`, which come from an earlier consumer's
+    /// [`Consumer::free`]. That saves listing the queue again.
     pub fn with_free(path: &str, token: &str, acl: Vec<Acl>, free: VecDeque<String>) -> Consumer {
         let mut consumer = Consumer {
             path: path.into(),
@@ -120,12 +119,12 @@ impl Consumer {
         consumer
     }
 
-    /// The items without a consumer when this consumer listed the queue, in order.
+    /// The remaining items that were unclaimed in the last listing, in order.
     pub fn free(&self) -> impl Iterator<Item = &str> {
         self.free.iter().map(|name| &**name)
     }
 
-    /// How the consumer stands.
+    /// The current state.
     pub fn delivery(&self) -> Delivery {
         match (&self.verdict, &self.item) {
             (Some(verdict), _) if self.is_done => verdict.clone(),
@@ -145,7 +144,7 @@ impl Consumer {
         }
     }
 
-    /// Gives the item to others, or waits for an item no longer.
+    /// Returns the item to the queue, or stops waiting for one.
     pub fn give_back(&mut self) {
         if self.verdict.is_some() {
             return;
@@ -154,7 +153,7 @@ impl Consumer {
         match self.step {
             Step::Holding => {
                 let item = self.item.take().expect("it holds an item");
-                self.give(item.name);
+                self.release_claim(item.name);
             }
             Step::Idle | Step::ListingItems(_) | Step::ListingTaken(..) | Step::Making(_) => {
                 self.finish();
@@ -203,7 +202,7 @@ impl Consumer {
         self.free = items.into();
         match (self.free.is_empty(), watching) {
             (false, _) => self.take_next(),
-            // With a watch that fired meanwhile the lists are old.
+            // A watch has already fired, so the listings are stale.
             (true, Watching::Yes) if self.watches.len() < 2 => self.list(Watching::Yes),
             (true, Watching::No) => self.list(Watching::Yes),
             (true, Watching::Yes) => {
@@ -253,7 +252,11 @@ impl Consumer {
     }
 
     fn remove_item(&mut self) {
-        let name = &self.item.as_ref().expect("it is acknowledged").name;
+        let name = &self
+            .item
+            .as_ref()
+            .expect("an item is being acknowledged")
+            .name;
         let delete = |path| MultiOp::Delete {
             path,
             version: None,
@@ -262,7 +265,7 @@ impl Consumer {
         self.ask(Step::Acknowledging, ClientRequest::Multi(both.into()));
     }
 
-    fn give(&mut self, name: String) {
+    fn release_claim(&mut self, name: String) {
         let path = self.taken_path(&name);
         let version = None;
         self.ask(
@@ -295,7 +298,7 @@ impl Consumer {
         self.finish();
     }
 
-    /// A request about an item of this consumer was refused. Others get the item at once, and not when the session ends.
+    /// Fails, and releases the claim, so that other consumers need not wait for the session to end.
     fn fail_with(&mut self, name: String, error: ClientError) {
         if ends_session(error) {
             return self.fail(error);
@@ -305,7 +308,7 @@ impl Consumer {
             // The item may have been given to another consumer.
             self.sync(Step::Syncing(name));
         } else {
-            self.give(name);
+            self.release_claim(name);
         }
     }
 
@@ -316,7 +319,7 @@ impl Consumer {
     }
 
     fn fail_to_acknowledge(&mut self, error: ClientError) {
-        let item = self.item.take().expect("it is acknowledged");
+        let item = self.item.take().expect("an item is being acknowledged");
         self.fail_with(item.name, error);
     }
 
@@ -336,16 +339,16 @@ impl Consumer {
         [&*self.path, TAKEN, "/", name].concat()
     }
 
-    /// The item belongs to this consumer. Reads the item, or gives the item back if the caller wants none any more.
-    fn taken(&mut self, name: String) {
+    /// Reads a newly claimed item, or returns it if the caller no longer wants one.
+    fn on_claimed(&mut self, name: String) {
         if self.verdict.is_some() {
-            self.give(name);
+            self.release_claim(name);
         } else {
             self.read(name);
         }
     }
 
-    fn answered(&mut self, result: Result<Response, ClientError>) {
+    fn on_reply(&mut self, result: Result<Response, ClientError>) {
         match (mem::replace(&mut self.step, Step::Idle), result) {
             (Step::ListingItems(watching), Ok(Response::Children { names, .. })) => {
                 self.list_taken(watching, names);
@@ -359,11 +362,11 @@ impl Consumer {
                 self.list(Watching::No);
             }
             (Step::Making(mut making), result) => {
-                let progress = making.answered(&result, &self.acl);
+                let progress = making.on_reply(&result, &self.acl);
                 self.make(making, progress);
             }
             (Step::Taking(name), Ok(Response::Multi(parts))) => match failure(&parts) {
-                None => self.taken(name),
+                None => self.on_claimed(name),
                 // Another consumer was quicker.
                 Some(NODE_EXISTS) => self.take_next(),
                 // The item was acknowledged long ago, so the other listed items may be gone too.
@@ -380,27 +383,27 @@ impl Consumer {
             }
             (Step::Asking(name), Ok(Response::Data { data, .. })) => {
                 if data.as_deref() == Some(&self.token[..]) {
-                    self.taken(name);
+                    self.on_claimed(name);
                 } else {
                     self.take_next();
                 }
             }
-            // A mark that may not be read is that of another consumer.
+            // An unreadable claim belongs to another consumer.
             (Step::Asking(_), Err(NO_NODE | NO_AUTH)) => self.take_next(),
             (Step::Asking(name), Err(error)) if is_transient(error) => {
                 self.sync(Step::Syncing(name));
             }
             (Step::Reading(name), Ok(Response::Data { data, .. })) => {
                 if self.verdict.is_some() {
-                    return self.give(name);
+                    return self.release_claim(name);
                 }
                 let data = data.unwrap_or_default();
                 self.item = Some(Item { name, data });
                 self.step = Step::Holding;
                 self.awaited = None;
             }
-            // A client that took nothing has deleted the item.
-            (Step::Reading(name), Err(NO_NODE)) => self.give(name),
+            // Another client deleted the item without claiming it.
+            (Step::Reading(name), Err(NO_NODE)) => self.release_claim(name),
             (Step::Reading(name), Err(error)) if is_transient(error) => self.read(name),
             (Step::Reading(name), Err(error)) => self.fail_with(name, error),
             (Step::Acknowledging, Ok(Response::Multi(parts))) => match failure(&parts) {
@@ -408,7 +411,7 @@ impl Consumer {
                 Some(error) => self.fail_to_acknowledge(error),
             },
             (Step::Acknowledging | Step::SyncingItem | Step::AskingItem, Err(error))
-                if is_transient(error) || self.doubts.call_for_a_look(error) =>
+                if is_transient(error) || self.doubts.should_recheck(error) =>
             {
                 self.sync(Step::SyncingItem);
             }
@@ -416,7 +419,11 @@ impl Consumer {
                 self.fail_to_acknowledge(error);
             }
             (Step::SyncingItem, Ok(_)) => {
-                let name = &self.item.as_ref().expect("it is acknowledged").name;
+                let name = &self
+                    .item
+                    .as_ref()
+                    .expect("an item is being acknowledged")
+                    .name;
                 let path = self.item_path(name);
                 let watch = None;
                 self.ask(Step::AskingItem, ClientRequest::Exists { path, watch });
@@ -424,7 +431,7 @@ impl Consumer {
             (Step::AskingItem, Ok(Response::Exists(None))) => self.finish(),
             (Step::AskingItem, Ok(_)) => self.remove_item(),
             (Step::Returning(_), Ok(_) | Err(NO_NODE)) => self.take_next(),
-            // The item may be another consumer's already, whose mark must stay.
+            // Do not retry blindly: another consumer may have claimed the item since.
             (Step::Returning(name), Err(error)) if is_transient(error) => {
                 self.sync(Step::Syncing(name));
             }
@@ -434,7 +441,7 @@ impl Consumer {
                 | Step::Asking(name)
                 | Step::Returning(name),
                 Err(error),
-            ) if self.doubts.call_for_a_look(error) => {
+            ) if self.doubts.should_recheck(error) => {
                 self.note_failure(error);
                 self.sync(Step::Syncing(name));
             }
@@ -447,7 +454,7 @@ impl Consumer {
 impl Recipe for Consumer {
     fn handle(&mut self, input: Input<'_>) {
         match input {
-            Input::Answer { ask, result } if self.awaited == Some(ask) => self.answered(result),
+            Input::Answer { ask, result } if self.awaited == Some(ask) => self.on_reply(result),
             Input::Event { ask, .. } | Input::WatchEnded { ask } if self.watches.contains(&ask) => {
                 self.watches.retain(|watch| *watch != ask);
                 if let Step::Idle = self.step

@@ -1,4 +1,4 @@
-//! One contender for a lock or for a leadership, from its place in the queue to its release.
+//! The lock and leader election recipe: one contender, from queueing to release.
 //!
 //! ```text
 //! Creating -> Listing -> Waiting -> Listing -> … -> Holding -> Deleting -> Over
@@ -22,38 +22,38 @@ use client_core::{
 use core::mem;
 use zk_types::{Acl, Instant, Zxid, mutant};
 
-/// What a contender claims, with the directory and the name of the contender.
+/// A contender's settings.
 #[derive(Clone, Debug)]
 pub struct Place {
     /// The directory of the contenders; created if missing.
     pub directory: String,
-    /// The claimed lock or leadership.
+    /// The kind of lock.
     pub claim: Claim,
     /// A name that is unique among contenders, such as a random number.
     pub token: String,
-    /// The data of the contender's nodes: who it is.
+    /// The data for the contender's nodes, which identifies it to other clients.
     pub data: Vec<u8>,
-    /// The access list of the contender's nodes, and of a missing directory.
+    /// The ACL of the contender's nodes, and of a missing directory.
     pub acl: Vec<Acl>,
 }
 
-/// How a contender stands.
+/// A contender's state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Standing {
-    /// Others come first.
+    /// Other contenders are ahead in the queue.
     Waiting,
     /// The contender holds the lock.
     Held {
-        /// Rises with each holder of the lock. A store that refuses lower numbers than it has seen is safe from late
-        /// writes of earlier holders.
+        /// The fencing token, which increases with each holder. A store that rejects tokens lower than one it has seen
+        /// is safe from the late writes of earlier holders.
         fence: Zxid,
-        /// Another client asks for the lock.
+        /// Whether another client has asked the holder to release the lock.
         is_revoked: bool,
     },
-    /// The contender gave the lock up.
+    /// The contender released the lock.
     Released,
-    /// Another client deleted the node of the holder.
+    /// Another client deleted the holder's node.
     Lost,
     /// The session ended, or a request was refused.
     Failed(ClientError),
@@ -70,9 +70,9 @@ pub struct Contender {
     /// The known paths of the contender's nodes.
     nodes: Vec<String>,
     held: Option<(Zxid, bool)>,
-    /// How the contender ends, once that is certain.
+    /// The final state, once it is decided.
     end: Option<Standing>,
-    /// A watch told of the deletion of the own node. The read that tells why may have to wait for a connection.
+    /// A watch reported the deletion of our node. The read that confirms it may have to wait for a connection.
     is_deleted: bool,
     doubts: Doubts,
 }
@@ -81,13 +81,12 @@ pub struct Contender {
 enum Step {
     Creating,
     Making(Making),
-    /// The outcome of a write is unknown. After a sync the list of children tells it.
+    /// A write has an unknown outcome. Syncs, and then lists the children to find out.
     Syncing,
     Listing,
-    /// Waits for the end of the contender before it.
+    /// Watches its predecessor at this path.
     Waiting(String),
-    /// The same, for a contender that may not read that node. Servers tell such a client nothing of the node, so it waits for
-    /// any change of the list.
+    /// Watches the directory, because it may not read its predecessor and would get no events for it.
     WaitingForList(String),
     /// Reads and watches its own node.
     Holding,
@@ -96,7 +95,7 @@ enum Step {
 }
 
 impl Contender {
-    /// A contender that asks for a place in the queue at once.
+    /// A contender that joins the queue at once.
     pub fn new(place: Place) -> Contender {
         let mut contender = Contender {
             place,
@@ -113,7 +112,7 @@ impl Contender {
         contender
     }
 
-    /// How the contender stands.
+    /// The current state.
     pub fn standing(&self) -> Standing {
         match (self.end, self.held) {
             (Some(end), _) => end,
@@ -136,7 +135,7 @@ impl Contender {
         is_alive && matches!(self.standing(), Standing::Held { .. })
     }
 
-    /// Gives the lock up, or the place in the queue.
+    /// Releases the lock, or leaves the queue.
     pub fn release(&mut self) {
         if self.end.is_some() {
             return;
@@ -173,16 +172,16 @@ impl Contender {
             acl,
         } = &self.place;
         let prefix = prefix(token);
-        let create = |word: &&str| {
+        let create = |marker: &&str| {
             MultiOp::Create(Create {
-                path: format!("{directory}/{prefix}{word}"),
+                path: format!("{directory}/{prefix}{marker}"),
                 data: Some(data.clone()),
                 acl: acl.clone(),
                 mode: CreateMode::EphemeralSequential,
                 reply: CreateReply::Path,
             })
         };
-        let nodes = claim.own().iter().map(create).collect();
+        let nodes = claim.markers().iter().map(create).collect();
         self.ask(Step::Creating, ClientRequest::Multi(nodes));
     }
 
@@ -227,7 +226,7 @@ impl Contender {
         self.ask(Step::Listing, ClientRequest::GetChildren { path, watch });
     }
 
-    fn listed(&mut self, names: &[String]) {
+    fn on_children(&mut self, names: &[String]) {
         let Place {
             directory, claim, ..
         } = &self.place;
@@ -235,8 +234,8 @@ impl Contender {
         let own = own_nodes(claim, &prefix, names);
         let paths = own.iter().map(|(_, name)| format!("{directory}/{name}"));
         self.nodes = paths.collect();
-        let is_whole = own.len() >= claim.own().len();
-        let Some((number, _)) = own.first().filter(|_| is_whole && self.end.is_none()) else {
+        let has_all_nodes = own.len() >= claim.markers().len();
+        let Some((number, _)) = own.first().filter(|_| has_all_nodes && self.end.is_none()) else {
             return self.delete();
         };
         match predecessor(claim, &prefix, *number, names) {
@@ -260,15 +259,15 @@ impl Contender {
         }
     }
 
-    /// Reads the contender's first node, whose creation numbers the holders, and watches the node: it may be deleted,
-    /// or ask for the lock.
+    /// Reads the contender's first node, whose `czxid` is the fencing token, and watches it for deletion and
+    /// revocation.
     fn read_own(&mut self) {
         let path = self.nodes[0].clone();
         let watch = Some(Watcher::Own);
         self.ask(Step::Holding, ClientRequest::GetData { path, watch });
     }
 
-    /// Deletes the nodes that are known. Then the contender is over, or begins again.
+    /// Deletes the known nodes. The contender then finishes, or queues again.
     fn delete(&mut self) {
         if self.nodes.is_empty() {
             return self.create();
@@ -281,12 +280,12 @@ impl Contender {
         self.ask(Step::Deleting, ClientRequest::Multi(nodes.collect()));
     }
 
-    /// Ends the contender. Its nodes go at once: they would hold up everybody behind them until the session ends.
+    /// Fails, and deletes the nodes, which would otherwise block the queue until the session ends.
     fn fail(&mut self, error: ClientError) {
         self.end = self.end.or(Some(Standing::Failed(error)));
         if ends_session(error) {
             self.finish();
-        } else if self.nodes.is_empty() && self.doubts.call_for_a_look(error) {
+        } else if self.nodes.is_empty() && self.doubts.should_recheck(error) {
             self.sync();
         } else {
             self.delete();
@@ -298,7 +297,7 @@ impl Contender {
         self.awaited = None;
     }
 
-    fn answered(&mut self, result: Result<Response, ClientError>) {
+    fn on_reply(&mut self, result: Result<Response, ClientError>) {
         match (mem::replace(&mut self.step, Step::Over), result) {
             (Step::Creating, Ok(Response::Multi(parts))) => self.created(parts),
             (Step::Creating, Err(error)) if is_transient(error) => {
@@ -308,15 +307,15 @@ impl Contender {
                     self.create();
                 }
             }
-            (Step::Making(mut making), result) => match making.answered(&result, &self.place.acl) {
+            (Step::Making(mut making), result) => match making.on_reply(&result, &self.place.acl) {
                 Progress::Ask(request) => self.ask(Step::Making(making), request),
                 Progress::Done => self.create(),
                 Progress::Failed(error) => self.fail(error),
             },
             (Step::Syncing, Ok(_)) => self.list(),
-            (Step::Listing, Ok(Response::Children { names, stat: _ })) => self.listed(&names),
-            // The directory went with its last node.
-            (Step::Listing, Err(NO_NODE)) => self.listed(&[]),
+            (Step::Listing, Ok(Response::Children { names, stat: _ })) => self.on_children(&names),
+            // The directory was deleted with its last child.
+            (Step::Listing, Err(NO_NODE)) => self.on_children(&[]),
             (Step::Waiting(path), Ok(_)) => self.step = Step::Waiting(path),
             (Step::Waiting(path), Err(NO_NODE)) => {
                 if mutant!("lock-misses-the-release", true, false) {
@@ -354,7 +353,7 @@ impl Contender {
             }
             (Step::Deleting, Ok(Response::Multi(parts))) => match failure(&parts) {
                 None => self.create(),
-                // One of the nodes was gone: which ones are there?
+                // Some of the nodes may remain, so list them again.
                 Some(error) if error == NO_NODE || is_transient(error) => self.sync(),
                 Some(error) => self.fail(error),
             },
@@ -371,7 +370,7 @@ impl Contender {
     }
 
     /// The watch of the current step fired, or ended.
-    fn woken(&mut self) {
+    fn on_watch(&mut self) {
         match self.step {
             Step::Waiting(_) | Step::WaitingForList(_) => self.list(),
             Step::Holding => {
@@ -392,11 +391,11 @@ impl Contender {
 impl Recipe for Contender {
     fn handle(&mut self, input: Input<'_>) {
         match input {
-            Input::Answer { ask, result } if self.awaited == Some(ask) => self.answered(result),
+            Input::Answer { ask, result } if self.awaited == Some(ask) => self.on_reply(result),
             Input::Event { ask, .. } | Input::WatchEnded { ask } if self.awaited == Some(ask) => {
                 let is_holder = self.held.is_some() && matches!(self.step, Step::Holding);
                 self.is_deleted |= is_holder && input.is_deletion();
-                self.woken();
+                self.on_watch();
             }
             Input::Answer { .. } | Input::Event { .. } | Input::WatchEnded { .. } => {}
         }

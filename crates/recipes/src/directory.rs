@@ -1,4 +1,4 @@
-//! Making a directory whose parents may be missing, too.
+//! Creates a znode and its missing ancestors, like `mkdir -p`.
 
 use crate::machine::{NO_NODE, NODE_EXISTS, is_transient};
 use alloc::string::String;
@@ -6,18 +6,18 @@ use alloc::vec::Vec;
 use client_core::{ClientError, ClientRequest, Create, CreateMode, CreateReply, Response};
 use zk_types::Acl;
 
-/// The making of a directory. It begins at the directory itself: a client may not be allowed to
-/// create nodes near the root, where there is a parent already.
+/// A directory creation in progress. It starts at the full path and walks up only as far as needed, because the client
+/// may lack permission to create nodes near the root.
 #[derive(Clone, Debug)]
 pub(crate) struct Making {
     path: String,
     /// The data of the directory itself.
     data: Vec<u8>,
-    /// Where the path of the node to create now ends.
+    /// `path[..end]` is the node to create next.
     end: usize,
 }
 
-/// What follows an answer.
+/// The next step after a reply.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Progress {
     Ask(ClientRequest),
@@ -50,7 +50,7 @@ impl Making {
         })
     }
 
-    pub(crate) fn answered(
+    pub(crate) fn on_reply(
         &mut self,
         result: &Result<Response, ClientError>,
         acl: &[Acl],
@@ -58,7 +58,7 @@ impl Making {
         match result {
             Ok(_) | Err(NODE_EXISTS) if self.end == self.path.len() => return Progress::Done,
             Ok(_) | Err(NODE_EXISTS) => {
-                // The slash of the root is also the slash before the next name.
+                // The root's path already includes the slash before the next name.
                 let is_root = self.end == ROOT_END;
                 let name = if is_root { ROOT_END } else { self.end + 1 };
                 let rest = &self.path[name..];
@@ -66,7 +66,7 @@ impl Making {
             }
             Err(NO_NODE) => match self.path[..self.end].rfind('/') {
                 Some(parent) if parent > 0 => self.end = parent,
-                // The connection string names a root that does not exist.
+                // The chroot node itself is missing.
                 Some(_) if self.end > ROOT_END => self.end = ROOT_END,
                 Some(_) | None => return Progress::Failed(NO_NODE),
             },
@@ -77,5 +77,5 @@ impl Making {
     }
 }
 
-/// Where the path of the root ends.
+/// The length of `/`.
 const ROOT_END: usize = 1;

@@ -12,14 +12,14 @@ pub struct Gate {
     outbox: Outbox,
     step: Step,
     awaited: Ask,
-    /// The creation of the barrier at which the client waits.
+    /// The `czxid` of the barrier node that the client is waiting at.
     barrier: Option<Zxid>,
     outcome: Option<Result<(), ClientError>>,
 }
 
 #[derive(Clone, Copy, Debug)]
 enum Step {
-    /// A server that is behind does not know a new barrier yet.
+    /// Syncs first, because a lagging server may not have a new barrier yet.
     Syncing,
     Watching,
 }
@@ -44,7 +44,7 @@ impl Gate {
         self.outcome
     }
 
-    /// Waits no longer.
+    /// Stops waiting.
     pub fn give_up(&mut self) {
         if self.outcome.is_none() {
             self.outcome = Some(Err(ClientError::Closed));
@@ -65,8 +65,9 @@ impl Gate {
         self.awaited = self.outbox.ask(ClientRequest::Exists { path, watch });
     }
 
-    /// Goes on waiting while the same barrier is up. After its removal another may be up already, for the next round.
-    fn seen(&mut self, barrier: Option<Zxid>) {
+    /// Finishes unless the same barrier node still exists. A different `czxid` means that it was removed and recreated
+    /// for the next round.
+    fn on_exists(&mut self, barrier: Option<Zxid>) {
         let before = self.barrier.or(barrier);
         self.barrier = barrier;
         if barrier.is_none() || barrier != before {
@@ -75,10 +76,12 @@ impl Gate {
         }
     }
 
-    fn answered(&mut self, result: Result<Response, ClientError>) {
+    fn on_reply(&mut self, result: Result<Response, ClientError>) {
         match (self.step, result) {
             (Step::Syncing, Ok(_)) => self.watch(),
-            (Step::Watching, Ok(Response::Exists(stat))) => self.seen(stat.map(|stat| stat.czxid)),
+            (Step::Watching, Ok(Response::Exists(stat))) => {
+                self.on_exists(stat.map(|stat| stat.czxid))
+            }
             (Step::Watching, Ok(_)) => {}
             (Step::Syncing | Step::Watching, Err(error)) if is_transient(error) => self.sync(),
             (Step::Syncing | Step::Watching, Err(error)) => self.outcome = Some(Err(error)),
@@ -90,7 +93,7 @@ impl Recipe for Gate {
     fn handle(&mut self, input: Input<'_>) {
         match input {
             _ if self.is_over() || input.ask() != self.awaited => {}
-            Input::Answer { result, .. } => self.answered(result),
+            Input::Answer { result, .. } => self.on_reply(result),
             Input::Event { .. } | Input::WatchEnded { .. } => self.watch(),
         }
     }

@@ -1,11 +1,11 @@
-//! One lease of a semaphore, from the place in the queue to the return.
+//! The semaphore recipe: one lease, from queueing to release.
 //!
 //! ```text
 //! Queueing -> Counting -> Taking -> Holding -> Returning -> Over
 //! ```
 //!
-//! The first client in the queue counts the leases, and takes a lease as soon as one is free. Then the next client is
-//! first. So a returned lease wakes a single client, and two clients never take the last lease at once.
+//! Clients queue for a lock. Its holder waits for a free lease, takes it, and releases the lock. So a returned lease
+//! wakes only one client, and two clients never both take the last lease.
 
 use crate::directory::{Making, Progress};
 use crate::machine::{
@@ -54,7 +54,7 @@ impl Pool {
     }
 }
 
-/// How a client stands with its lease.
+/// A lease's state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Tenure {
@@ -62,9 +62,9 @@ pub enum Tenure {
     Waiting,
     /// The client has a lease.
     Held,
-    /// The client returned the lease, or waits no longer.
+    /// The client returned the lease, or stopped waiting.
     Returned,
-    /// Another client deleted the node of the lease, or the place in the queue.
+    /// Another client deleted the lease's node, or this client's lock node.
     Lost,
     /// The session ended, or a request was refused.
     Failed(ClientError),
@@ -80,9 +80,9 @@ pub struct Lease {
     outbox: Outbox,
     step: Step,
     awaited: Option<Ask>,
-    /// How the lease ends, once that is certain.
+    /// The final state, once it is decided.
     end: Option<Tenure>,
-    /// A watch told of the deletion of the own node. The read that tells why may have to wait for a connection.
+    /// A watch reported the deletion of our node. The read that confirms it may have to wait for a connection.
     is_deleted: bool,
     doubts: Doubts,
 }
@@ -90,7 +90,7 @@ pub struct Lease {
 #[derive(Clone, Debug)]
 enum Step {
     Queueing,
-    /// Lists the leases. If all are taken, the watch on them tells of the next change.
+    /// Lists and watches the leases, until one is free.
     Counting,
     Making(Making),
     Taking,
@@ -101,8 +101,7 @@ enum Step {
 }
 
 impl Lease {
-    /// A client that queues for a lease of `pool`. The `token` is unique among clients; `data` identifies the client to
-    /// people.
+    /// Queues for a lease of `pool`. `token` must be unique; `data` identifies the client to operators.
     pub fn new(pool: &Pool, token: &str, data: Vec<u8>, acl: Vec<Acl>) -> Lease {
         let queue = Contender::new(Place {
             directory: pool.queue.clone(),
@@ -132,7 +131,7 @@ impl Lease {
         }
     }
 
-    /// How the client stands.
+    /// The current state.
     pub fn tenure(&self) -> Tenure {
         match (self.end, &self.step) {
             (Some(end), _) => end,
@@ -152,7 +151,7 @@ impl Lease {
         is_alive && self.tenure() == Tenure::Held
     }
 
-    /// Returns the lease, or the place in the queue.
+    /// Returns the lease, or leaves the queue.
     pub fn give_back(&mut self) {
         if self.end.is_none() {
             self.stop(Tenure::Returned);
@@ -193,7 +192,7 @@ impl Lease {
         self.ask(Step::Counting, ClientRequest::GetChildren { path, watch });
     }
 
-    fn counted(&mut self, leases: usize) {
+    fn on_count(&mut self, leases: usize) {
         let is_first = matches!(self.queue.standing(), Standing::Held { .. });
         let is_first = mutant!("semaphore-without-its-queue", is_first, true);
         if !is_first {
@@ -226,18 +225,18 @@ impl Lease {
         self.stop(Tenure::Failed(error));
     }
 
-    fn answered(&mut self, result: Result<Response, ClientError>) {
+    fn on_reply(&mut self, result: Result<Response, ClientError>) {
         match (mem::replace(&mut self.step, Step::Over), result) {
             (Step::Counting, Ok(Response::Children { names, stat: _ })) => {
                 self.step = Step::Counting;
-                self.counted(names.len());
+                self.on_count(names.len());
             }
             (Step::Counting, Err(NO_NODE)) => {
                 let making = Making::new(&self.directory);
                 let request = making.request(&self.node.acl);
                 self.ask(Step::Making(making), request);
             }
-            (Step::Making(mut making), result) => match making.answered(&result, &self.node.acl) {
+            (Step::Making(mut making), result) => match making.on_reply(&result, &self.node.acl) {
                 Progress::Ask(request) => self.ask(Step::Making(making), request),
                 Progress::Done => self.count(),
                 Progress::Failed(error) => self.fail(error),
@@ -247,7 +246,7 @@ impl Lease {
                 self.watch();
                 self.queue.release();
             }
-            // With Curator the directory is a container, which goes when it is empty.
+            // Curator makes the directory a container, which is deleted when empty.
             (Step::Taking, Err(NO_NODE)) if self.end.is_none() => self.count(),
             (Step::Taking, Ok(_) | Err(NODE_EXISTS)) => self.delete(),
             (Step::Taking, Err(error)) if is_transient(error) => self.delete(),
@@ -259,23 +258,23 @@ impl Lease {
             (Step::Returning, Ok(_) | Err(NO_NODE)) => {}
             (Step::Counting, Err(error)) if is_transient(error) => self.count(),
             (Step::Holding, Err(error)) if is_transient(error) => self.watch(),
-            // Nobody else could have the lease until the session ends.
+            // Delete the node, or the lease would stay taken until the session ends.
             (Step::Holding, Err(error)) if !ends_session(error) => {
                 self.step = Step::Holding;
                 self.stop(Tenure::Failed(error));
             }
             (Step::Returning, Err(error)) if is_transient(error) => self.delete(),
-            (Step::Taking | Step::Returning, Err(error)) if self.doubts.call_for_a_look(error) => {
+            (Step::Taking | Step::Returning, Err(error)) if self.doubts.should_recheck(error) => {
                 self.delete();
                 self.stop(Tenure::Failed(error));
             }
             (_, Err(error)) => self.fail(error),
-            (step, Ok(response)) => unreachable!("{response:?} answers no {step:?}"),
+            (step, Ok(response)) => unreachable!("unexpected {response:?} in step {step:?}"),
         }
     }
 
-    /// The queue has moved.
-    fn queued(&mut self) {
+    /// Starts to count the leases once the lock is held.
+    fn on_lock_progress(&mut self) {
         if !matches!(self.step, Step::Queueing) {
             return;
         }
@@ -295,11 +294,11 @@ impl Recipe for Lease {
     fn handle(&mut self, input: Input<'_>) {
         if !input.ask().is_outer() {
             self.queue.handle(input);
-            return self.queued();
+            return self.on_lock_progress();
         }
         match input {
             _ if Some(input.ask()) != self.awaited => {}
-            Input::Answer { result, .. } => self.answered(result),
+            Input::Answer { result, .. } => self.on_reply(result),
             Input::Event { .. } | Input::WatchEnded { .. } => match self.step {
                 Step::Counting => self.count(),
                 Step::Holding => {

@@ -4,26 +4,26 @@ use alloc::collections::VecDeque;
 use client_core::{ClientError, ClientRequest, EventKind, PartError, Response, WatchedEvent};
 use zk_types::ErrorCode;
 
-/// The number of a request, and of the watch that the request sets.
+/// Identifies a request, and the watch that it sets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ask(pub u64);
 
 impl Ask {
-    /// Whether the outer recipe sent the request, such as a semaphore, and not the recipe inside, such as the
-    /// semaphore's lock.
+    /// Whether the request belongs to an outer recipe, such as a semaphore, and not to the recipe nested in it, such as
+    /// the semaphore's lock.
     pub(crate) fn is_outer(self) -> bool {
         self.0 >= OUTER
     }
 }
 
-/// The answer to a request, or news of its watch.
+/// The reply to a request, or an event of its watch.
 #[derive(Debug)]
 pub enum Input<'a> {
-    /// The request is settled.
+    /// The request has completed.
     Answer {
         /// The request.
         ask: Ask,
-        /// The response, or the reason why no response came.
+        /// The response or the error.
         result: Result<Response, ClientError>,
     },
     /// The watch that the request set has fired.
@@ -33,7 +33,7 @@ pub enum Input<'a> {
         /// The event.
         event: &'a WatchedEvent,
     },
-    /// The watch that the request set fires no more.
+    /// The request's watch will not fire again.
     WatchEnded {
         /// The request.
         ask: Ask,
@@ -50,46 +50,46 @@ impl Input<'_> {
         }
     }
 
-    /// Whether the input tells that the watched node was deleted.
+    /// Whether the watched node was deleted.
     pub(crate) fn is_deletion(&self) -> bool {
         matches!(self, Input::Event { event, .. } if event.kind == EventKind::NodeDeleted)
     }
 }
 
-/// What a recipe asks of the client, in order.
+/// An action for the driver. Carry outputs out in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Send a request, which is answered by [`Input::Answer`]. Its watch is the recipe's own.
+    /// Send a request. Pass back its reply as [`Input::Answer`], and the events of its watch.
     Request {
         /// The number of the request.
         ask: Ask,
         /// The request.
         request: ClientRequest,
     },
-    /// The recipe listens to this watch no longer.
+    /// The recipe no longer needs this watch.
     Unwatch {
         /// The request that set the watch.
         ask: Ask,
     },
 }
 
-/// A recipe in use by a session.
+/// A recipe's state machine, which runs within one session.
 ///
-/// The driver passes each [`Input`], then drains [`Recipe::poll_output`]. The driver also drains the outputs
-/// after any other call that changes the recipe. A recipe repeats a request at once that found too much to do already
-/// ([`ClientError::TooManyRequests`], [`ErrorCode::ThrottledOp`]), so the driver passes such an answer on after a pause.
+/// The driver must drain [`Recipe::poll_output`] after each [`Input`], and after any other call that changes the
+/// recipe. Recipes retry immediately, so the driver must delay overload errors ([`ClientError::TooManyRequests`],
+/// [`ErrorCode::ThrottledOp`]) before passing them in.
 pub trait Recipe {
-    /// Takes one input.
+    /// Handles one input.
     fn handle(&mut self, input: Input<'_>);
 
-    /// The next thing to do.
+    /// The next output.
     fn poll_output(&mut self) -> Option<Output>;
 
-    /// Whether the recipe has ended and asks for nothing more.
+    /// Whether the recipe has finished, and will send no more requests.
     fn is_over(&self) -> bool;
 }
 
-/// The outputs of a recipe that were not taken yet.
+/// Queues a recipe's outputs, and numbers its requests.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Outbox {
     next: u64,
@@ -97,7 +97,7 @@ pub(crate) struct Outbox {
 }
 
 impl Outbox {
-    /// The outbox of a recipe that runs another recipe. The numbers of their requests differ.
+    /// An outbox whose request numbers do not collide with those of a nested recipe.
     pub(crate) fn outer() -> Outbox {
         Outbox {
             next: OUTER,
@@ -121,8 +121,8 @@ impl Outbox {
     }
 }
 
-/// Whether the request may be asked for again. After a loss of the connection it may have been done. A recipe that gave up
-/// because much else is asked for would leave its nodes behind, and with them a lock.
+/// Whether to retry. After a connection loss the request may already have been applied. Overload counts as transient,
+/// because a recipe that gave up would leak its nodes, and so its lock.
 pub(crate) fn is_transient(error: ClientError) -> bool {
     match error {
         ClientError::ConnectionLoss
@@ -139,30 +139,30 @@ pub(crate) fn is_transient(error: ClientError) -> bool {
     }
 }
 
-/// Codes outside the client's list, with which a server tells of a lost connection or a timeout between servers.
+/// Codes that `ErrorCode` lacks. A server sends them for a failure between servers.
 const CONNECTION_LOSS: i32 = -4;
 const OPERATION_TIMEOUT: i32 = -7;
 
-/// The answers with an unknown error code that a recipe has had.
+/// A retry budget for unknown error codes.
 ///
-/// Such a request may have been done, so a recipe looks for its nodes before it ends. The code may as well be a refusal
-/// that never changes, so the looks are few.
+/// Such a request may have been applied, so a recipe checks for its nodes before it finishes. The error may also be
+/// permanent, so the number of checks is limited.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Doubts(u8);
 
 impl Doubts {
-    /// Whether the error calls for one more look, which is counted.
-    pub(crate) fn call_for_a_look(&mut self, error: ClientError) -> bool {
-        let is_due = matches!(error, ClientError::UnknownCode(_)) && self.0 < LOOKS_MAX;
+    /// Returns true, and uses up one check, if the code is unknown and the budget allows it.
+    pub(crate) fn should_recheck(&mut self, error: ClientError) -> bool {
+        let is_due = matches!(error, ClientError::UnknownCode(_)) && self.0 < RECHECKS_MAX;
         self.0 += u8::from(is_due);
         is_due
     }
 }
 
-const LOOKS_MAX: u8 = 4;
+const RECHECKS_MAX: u8 = 4;
 
-/// Whether the session is over, and with it the nodes of the recipe. Servers refuse a write of a session that they are
-/// about to end. After any other refusal the nodes would stay, so a recipe that ends deletes them.
+/// Whether the session has ended or is about to, which removes the recipe's ephemeral nodes. After any other error, a
+/// failing recipe must delete them itself.
 pub(crate) fn ends_session(error: ClientError) -> bool {
     matches!(
         error,
@@ -173,10 +173,10 @@ pub(crate) fn ends_session(error: ClientError) -> bool {
     )
 }
 
-/// The first number of a recipe that runs another recipe.
+/// An outer recipe's first request number.
 const OUTER: u64 = 1 << 32;
 
-/// Why a multi did nothing.
+/// The error that aborted a multi, if any.
 pub(crate) fn failure<T>(parts: &[Result<T, PartError>]) -> Option<ClientError> {
     parts.iter().find_map(|part| match part {
         Err(PartError::Failed(code)) => Some(ClientError::Server(*code)),

@@ -1,14 +1,13 @@
-//! The names of contenders, as kazoo and Curator write them.
+//! Lock node names that are compatible with kazoo and Curator.
 //!
-//! Both number the children of one directory, with different words before the number. A contender of ours has a
-//! node for each of the two, made in one transaction, so that programs of both kinds see it.
+//! Both use sequential children of one directory, with different markers before the sequence number. Our contenders
+//! create one node of each style in a single multi, so that both libraries see them.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 use zk_types::mutant;
 
-/// The claim of a contender. The claim decides the names of the contender's nodes, and which nodes exclude the
-/// contender.
+/// The kind of lock. It determines a contender's node names, and which other nodes block it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Claim {
@@ -23,8 +22,8 @@ pub enum Claim {
 }
 
 impl Claim {
-    /// What stands before the number in the names of the contender's own nodes.
-    pub(crate) fn own(self) -> &'static [&'static str] {
+    /// The markers that precede the sequence number in the contender's own nodes.
+    pub(crate) fn markers(self) -> &'static [&'static str] {
         match self {
             Claim::Lock => &["-lock-", "__lock__"],
             Claim::Latch => &["-latch-"],
@@ -33,10 +32,10 @@ impl Claim {
         }
     }
 
-    /// The same for the nodes that exclude the contender when their number is lower.
-    fn excluding(self) -> &'static [&'static str] {
+    /// The markers of nodes that block the contender if their sequence number is lower.
+    fn blocking_markers(self) -> &'static [&'static str] {
         match self {
-            Claim::Lock | Claim::Latch => self.own(),
+            Claim::Lock | Claim::Latch => self.markers(),
             Claim::Write => mutant!(
                 "writer-ignores-readers",
                 &["-__WRIT__", "-__READ__", "__lock__", "__rlock__"][..],
@@ -46,39 +45,38 @@ impl Claim {
         }
     }
 
-    /// The number of a node that excludes a contender with this claim.
+    /// The node's sequence number, if it conflicts with this claim.
     fn number(self, name: &str) -> Option<i32> {
-        let mut words = self.excluding().iter();
-        words.find_map(|word| number_behind(name, word))
+        let mut markers = self.blocking_markers().iter();
+        markers.find_map(|marker| number_after(name, marker))
     }
 }
 
-/// What Curator writes into the node of a holder who is asked to give the lock back.
+/// The data that Curator writes to a holder's node to ask it to release the lock.
 pub const REVOKE: &[u8] = b"__REVOKE__";
 
-/// The beginning of the names of a contender's nodes. Curator sorts names without its own word as text, and
-/// an underscore stands behind all digits there.
+/// The prefix of a contender's node names. Curator sorts names that lack its marker as text, and the underscore puts
+/// them after all digits.
 pub(crate) fn prefix(token: &str) -> String {
     ["_c_", token].concat()
 }
 
-fn number_behind(name: &str, word: &str) -> Option<i32> {
-    let digits = &name[name.rfind(word)? + word.len()..];
+fn number_after(name: &str, marker: &str) -> Option<i32> {
+    let digits = &name[name.rfind(marker)? + marker.len()..];
     digits.parse().ok().filter(|_| digits.len() >= DIGITS)
 }
 
-/// The number of a node with the same claim, and the word before the number.
+/// The sequence number and marker of a node with the same claim.
 fn own_number(claim: Claim, name: &str) -> Option<(i32, &'static str)> {
-    let mut words = claim.own().iter();
-    words.find_map(|word| Some((number_behind(name, word)?, *word)))
+    let mut markers = claim.markers().iter();
+    markers.find_map(|marker| Some((number_after(name, marker)?, *marker)))
 }
 
-/// The contenders among the children of a directory, first the one whose turn it is. A contender with two nodes
-/// is there once.
+/// The contenders among a directory's children, in queue order. A contender with two nodes is listed once.
 pub fn contenders(claim: Claim, children: &[String]) -> Vec<&str> {
     let numbered = children.iter().filter_map(|name| {
-        let (number, word) = own_number(claim, name)?;
-        let owner = name.split(word).next().unwrap_or_default();
+        let (number, marker) = own_number(claim, name)?;
+        let owner = name.split(marker).next().unwrap_or_default();
         Some((number, owner, &**name))
     });
     let mut numbered: Vec<(i32, &str, &str)> = numbered.collect();
@@ -100,7 +98,7 @@ pub(crate) fn own_nodes<'a>(
     own
 }
 
-/// The last contender before `number` whose claim excludes `number`. Numbers may pass the largest and go on at the smallest.
+/// The closest conflicting node before `number`. Sequence numbers may wrap around.
 pub(crate) fn predecessor<'a>(
     claim: Claim,
     prefix: &str,
@@ -115,7 +113,7 @@ pub(crate) fn predecessor<'a>(
     before.min().map(|(_, name)| name)
 }
 
-/// Digits of a number in a name.
+/// The width of a sequence number.
 const DIGITS: usize = 10;
 
 #[cfg(test)]
@@ -152,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn readers_exclude_writers_alone() {
+    fn readers_block_only_writers() {
         let children = names(&["_c_a-__READ__0000000001", "b__rlock__0000000002"]);
         let reader = predecessor(Claim::Read, "_c_me", 3, &children);
         assert_eq!(reader, None);
@@ -161,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn the_order_outlasts_the_largest_number() {
+    fn the_order_survives_sequence_number_wraparound() {
         let children = names(&["a__lock__2147483647", "b__lock__-2147483648"]);
         let first = predecessor(Claim::Lock, "_c_me", i32::MIN, &children);
         assert_eq!(first, Some("a__lock__2147483647"));

@@ -1,11 +1,10 @@
 //! One participant of a double barrier: the participants enter together, and leave together.
 //!
-//! Each participant has a node in the directory. The participant who completes the number creates the node `ready`,
-//! which lets everybody in. `ready` stays until the last participant has left, so that a slow participant cannot miss
-//! `ready`.
+//! Each participant has a node in the directory. The last to arrive creates the node `ready`, which lets all of them
+//! in. It stays until all have left, so that a slow participant cannot miss it.
 //!
-//! The next round begins without `ready`. Creating `ready` changes the version of the directory. A request to join or
-//! to remove `ready` names the version that the participant saw, so a server refuses the request if it comes too late.
+//! The next round starts once `ready` is deleted. Creating `ready` also bumps the directory's version. Joining and
+//! deleting `ready` are conditional on that version, so a stale request fails.
 
 use crate::directory::{Making, Progress};
 use crate::machine::{
@@ -23,17 +22,17 @@ use client_core::{
 use core::mem;
 use zk_types::{Acl, mutant};
 
-/// Where a participant is.
+/// A participant's state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Attendance {
-    /// Waits for more participants before the barrier.
+    /// Waits at the barrier for more participants.
     Waiting,
-    /// All have come.
+    /// All participants have arrived.
     Inside,
     /// Waits until the other participants have left.
     Leaving,
-    /// All have left, or the participant waits no longer.
+    /// All have left, or the participant stopped waiting.
     Left,
     /// The session ended, or a request was refused.
     Failed(ClientError),
@@ -50,7 +49,7 @@ pub struct Participant {
     step: Step,
     awaited: Option<Ask>,
     attendance: Attendance,
-    /// The data of the directory with their version, once the participant had to know them.
+    /// The directory's version and data, once they have been read.
     contents: Option<(i32, Option<Vec<u8>>)>,
     /// The nodes to wait for: present when this participant began to leave, and present still.
     others: Option<BTreeSet<String>>,
@@ -59,14 +58,14 @@ pub struct Participant {
 
 #[derive(Clone, Debug)]
 enum Step {
-    /// Lists the directory, with a watch if the list was no help before.
+    /// Lists the directory, with a watch when waiting for the previous round to end.
     Listing(Watching),
     Making(Making),
     /// Reads the data of the directory.
     ReadingContents,
     /// Creates or deletes a node. The next list shows the outcome.
     Writing,
-    /// The outcome of a request is unknown. After a sync the list tells it.
+    /// A request has an unknown outcome. Syncs, and then lists the children to find out.
     Syncing,
     /// Waits until `ready` exists.
     AwaitingReady,
@@ -74,12 +73,12 @@ enum Step {
     AwaitingOther,
     /// Waits for the caller.
     Inside,
-    /// A request was refused. Deletes the own node.
+    /// Deletes its own node after a failure.
     Withdrawing,
     Over,
 }
 
-/// Lists are read without watches first: with watches, a participant that comes or goes would wake all the rest.
+/// The first listing sets no watch, or each arrival and departure would wake all participants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Watching {
     No,
@@ -89,7 +88,7 @@ enum Watching {
 impl Participant {
     /// One of `size` participants who meet at `directory`, with the layout of kazoo's `DoubleBarrier` and Curator's
     /// `DistributedDoubleBarrier`. The `token` is unique among participants; `data` identifies the participant to
-    /// people.
+    /// operators.
     pub fn new(
         directory: &str,
         size: usize,
@@ -120,12 +119,12 @@ impl Participant {
         participant
     }
 
-    /// Where the participant is.
+    /// The current state.
     pub fn attendance(&self) -> Attendance {
         self.attendance
     }
 
-    /// Leaves together with the others. Who still waits before the barrier goes alone.
+    /// Leaves together with the others. A participant that has not entered yet leaves alone.
     pub fn leave(&mut self) {
         match self.attendance {
             Attendance::Inside => {}
@@ -134,7 +133,7 @@ impl Participant {
         }
         self.attendance = Attendance::Leaving;
         self.unwatch();
-        // The list comes after the answers to all earlier requests.
+        // Requests are ordered, so this listing reflects all earlier ones.
         self.list(Watching::No);
     }
 
@@ -171,7 +170,7 @@ impl Participant {
         [&*self.directory, "/", READY].concat()
     }
 
-    /// Writes if the directory still has the version of the list.
+    /// Writes if the directory's version is unchanged since the listing.
     fn write_if(&mut self, version: i32, write: MultiOp) {
         let check = MultiOp::Check {
             path: self.directory.clone(),
@@ -181,38 +180,38 @@ impl Participant {
         self.ask(Step::Writing, ClientRequest::Multi(both));
     }
 
-    fn listed(&mut self, names: &[String], version: i32, watching: Watching) {
+    fn on_children(&mut self, names: &[String], version: i32, watching: Watching) {
         let own = &self.own.path[self.directory.len() + 1..];
-        let is_there = names.iter().any(|name| name == own);
+        let has_joined = names.iter().any(|name| name == own);
         let others = names.iter().filter(|name| *name != own && *name != READY);
         let others: BTreeSet<String> = others.cloned().collect();
         let is_ready = names.iter().any(|name| name == READY);
-        if watching == Watching::Yes && !(is_ready && !is_there && !others.is_empty()) {
+        if watching == Watching::Yes && !(is_ready && !has_joined && !others.is_empty()) {
             self.unwatch();
         }
         if self.attendance == Attendance::Leaving {
-            self.go(is_there, is_ready.then_some(version), &others);
-        } else if is_there {
-            self.count(is_ready, others.len() + 1, version);
+            self.continue_leaving(has_joined, is_ready.then_some(version), &others);
+        } else if has_joined {
+            self.try_enter(is_ready, others.len() + 1, version);
         } else if !is_ready {
             let create = MultiOp::Create(self.own.clone());
             self.write_if(version, create);
         } else if others.is_empty() {
             self.remove_ready(version);
         } else if watching == Watching::No {
-            // The round before is not over.
+            // The previous round has not ended.
             self.list(Watching::Yes);
         } else {
             self.step = Step::Listing(watching);
         }
     }
 
-    /// Goes in, or lets all others in, or waits for more.
-    fn count(&mut self, is_ready: bool, participants: usize, version: i32) {
+    /// Enters if `ready` exists, creates it if all have arrived, and otherwise waits for it.
+    fn try_enter(&mut self, is_ready: bool, participants: usize, version: i32) {
         if is_ready {
             self.enter();
         } else if participants >= self.size {
-            // Only the version is to change: the directory may be a node of the program, which needs its data.
+            // Bump the version but keep the data, which may belong to the application.
             let contents = self.contents.as_ref();
             let Some((_, data)) = contents.filter(|(of, _)| *of == version) else {
                 return self.read_contents();
@@ -249,18 +248,24 @@ impl Participant {
         self.step = Step::Inside;
     }
 
-    /// Removes the own node, then waits for the others, then removes `ready` at its `version`.
-    fn go(&mut self, is_there: bool, ready: Option<i32>, there: &BTreeSet<String>) {
-        // Whoever came since belongs to the next round.
-        let others = self.others.as_ref().unwrap_or(there);
-        let others: BTreeSet<String> = others.intersection(there).cloned().collect();
+    /// The next step of leaving: delete our node, wait for the others, then delete `ready`. The parameter `ready` is
+    /// the directory's version, if that node exists.
+    fn continue_leaving(
+        &mut self,
+        has_joined: bool,
+        ready: Option<i32>,
+        present: &BTreeSet<String>,
+    ) {
+        // Later arrivals belong to the next round.
+        let others = self.others.as_ref().unwrap_or(present);
+        let others: BTreeSet<String> = others.intersection(present).cloned().collect();
         let first = others.first().cloned();
         self.others = Some(others);
-        let is_last = !is_there && there.is_empty();
+        let is_last = !has_joined && present.is_empty();
         let is_last = mutant!("barrier-closed-too-early", is_last, true);
         if let Some(version) = ready.filter(|_| is_last) {
             self.remove_ready(version);
-        } else if is_there {
+        } else if has_joined {
             let path = self.own.path.clone();
             let version = None;
             self.ask(Step::Writing, ClientRequest::Delete { path, version });
@@ -279,7 +284,7 @@ impl Participant {
         self.write_if(version, delete);
     }
 
-    /// Ends the participant. Its node goes at once: the others count it, and would go in without this client.
+    /// Fails, and deletes our node. The others would otherwise count it, and enter without us.
     fn fail(&mut self, error: ClientError) {
         let was_refused = matches!(self.attendance, Attendance::Failed(_));
         if was_refused || ends_session(error) {
@@ -302,10 +307,10 @@ impl Participant {
         self.awaited = None;
     }
 
-    fn answered(&mut self, result: Result<Response, ClientError>) {
+    fn on_reply(&mut self, result: Result<Response, ClientError>) {
         match (mem::replace(&mut self.step, Step::Over), result) {
             (Step::Listing(watching), Ok(Response::Children { names, stat })) => {
-                self.listed(&names, stat.version, watching);
+                self.on_children(&names, stat.version, watching);
             }
             (Step::Listing(_), Err(NO_NODE)) if self.attendance == Attendance::Leaving => {
                 self.finish(Attendance::Left);
@@ -315,7 +320,7 @@ impl Participant {
                 let request = making.request(&self.own.acl);
                 self.ask(Step::Making(making), request);
             }
-            (Step::Making(mut making), result) => match making.answered(&result, &self.own.acl) {
+            (Step::Making(mut making), result) => match making.on_reply(&result, &self.own.acl) {
                 Progress::Ask(request) => self.ask(Step::Making(making), request),
                 Progress::Done => self.list(Watching::No),
                 Progress::Failed(error) => self.fail(error),
@@ -333,7 +338,7 @@ impl Participant {
             },
             (Step::Withdrawing, Ok(_) | Err(NO_NODE)) => self.finish(self.attendance),
             (Step::Withdrawing, Err(error))
-                if is_transient(error) || self.doubts.call_for_a_look(error) =>
+                if is_transient(error) || self.doubts.should_recheck(error) =>
             {
                 self.withdraw();
             }
@@ -350,14 +355,14 @@ impl Participant {
             }
             (_, Err(error)) if is_transient(error) => self.sync(),
             (_, Err(error)) => self.fail(error),
-            (step, Ok(response)) => unreachable!("{response:?} answers no {step:?}"),
+            (step, Ok(response)) => unreachable!("unexpected {response:?} in step {step:?}"),
         }
     }
 
     /// The watch of the current step fired, or ended.
-    fn woken(&mut self, kind: Option<EventKind>) {
+    fn on_watch(&mut self, kind: Option<EventKind>) {
         match self.step {
-            // Participants with kazoo remove `ready` as soon as they leave: a list may come too late.
+            // kazoo deletes `ready` as soon as one participant leaves, so a listing could miss it.
             Step::AwaitingReady if kind == Some(EventKind::NodeCreated) => self.enter(),
             Step::Listing(_) | Step::AwaitingReady | Step::AwaitingOther => self.list(Watching::No),
             Step::Making(_)
@@ -375,9 +380,9 @@ impl Recipe for Participant {
     fn handle(&mut self, input: Input<'_>) {
         match input {
             _ if Some(input.ask()) != self.awaited => {}
-            Input::Answer { result, .. } => self.answered(result),
-            Input::Event { event, .. } => self.woken(Some(event.kind)),
-            Input::WatchEnded { .. } => self.woken(None),
+            Input::Answer { result, .. } => self.on_reply(result),
+            Input::Event { event, .. } => self.on_watch(Some(event.kind)),
+            Input::WatchEnded { .. } => self.on_watch(None),
         }
     }
 

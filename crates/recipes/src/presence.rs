@@ -11,8 +11,8 @@ use zk_types::{Acl, SessionId, mutant};
 
 /// An ephemeral node that is created again when another client deletes it.
 ///
-/// A node of the same path may be left from an earlier session, of this program before a crash for instance. It goes
-/// when that session expires, and the new node follows.
+/// An earlier session may still own the path, for example after a crash. The node is then created once that session has
+/// expired.
 #[derive(Clone, Debug)]
 pub struct Presence {
     node: Create,
@@ -21,31 +21,31 @@ pub struct Presence {
     step: Step,
     awaited: Option<Ask>,
     seat: Seat,
-    /// This session has made the node, and nobody is known to have deleted it.
+    /// Whether this session created the node, and has not seen it deleted.
     is_own: bool,
-    /// The node has older data.
+    /// Whether the caller's latest data has yet to be written.
     is_outdated: bool,
-    /// Data that a server took before, until a server takes the present data.
+    /// The last accepted data, kept as a fallback until the new data is accepted.
     older: Option<Vec<u8>>,
-    /// A server refused the data of the caller, so that the node has older data.
+    /// Whether the server rejected the caller's latest data.
     was_refused: bool,
     is_leaving: bool,
-    /// Why the node is not there any more.
+    /// The error that ended the recipe.
     failure: Option<ClientError>,
     doubts: Doubts,
 }
 
-/// Whether the node is there.
+/// The node's state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Seat {
-    /// Not yet, or not any more.
+    /// The node does not exist at the moment.
     Missing,
     /// The node exists and belongs to this session.
     Present,
     /// The node belongs to another session.
     Occupied,
-    /// The node was given up.
+    /// The caller has left.
     Left,
     /// The session ended, or a request was refused.
     Failed(ClientError),
@@ -53,20 +53,20 @@ pub enum Seat {
 
 #[derive(Clone, Debug)]
 enum Step {
-    /// Creates the node with these data.
+    /// Creates the node with this data.
     Creating(Option<Vec<u8>>),
     Making(Making),
     Syncing,
     /// Reads who owns the node, and watches the node.
     Watching,
-    /// Writes these data.
+    /// Writes this data.
     Updating(Option<Vec<u8>>),
     Deleting,
     Over,
 }
 
 impl Presence {
-    /// The node `path` of the session `session`. A missing directory is made.
+    /// Maintains an ephemeral node at `path` for `session`. Missing parents are created.
     pub fn new(path: &str, data: Vec<u8>, acl: Vec<Acl>, session: SessionId) -> Presence {
         let node = Create {
             path: path.into(),
@@ -94,7 +94,7 @@ impl Presence {
         presence
     }
 
-    /// Data that the node of an earlier session had. The new node has them if a server refuses the newer data.
+    /// Sets fallback data from an earlier session, for use if the server rejects the new data.
     #[must_use]
     pub fn or_older(mut self, data: Option<Vec<u8>>) -> Presence {
         self.older = data;
@@ -106,8 +106,8 @@ impl Presence {
         self.failure.map_or(self.seat, Seat::Failed)
     }
 
-    /// Replaces the data of the node, now and whenever the node is created again. Data that a server refuses change
-    /// nothing.
+    /// Replaces the node's data, now and whenever it is recreated. If the server rejects the new data, the old data
+    /// stays.
     pub fn set_data(&mut self, data: Vec<u8>) {
         let before = self.node.data.replace(data);
         self.older = self.older.take().or(before);
@@ -124,7 +124,7 @@ impl Presence {
         !self.is_outdated && !self.was_refused
     }
 
-    /// The latest data that a server took.
+    /// The latest data that a server accepted.
     pub fn accepted(&self) -> Option<&[u8]> {
         self.older.as_deref().or(self.node.data.as_deref())
     }
@@ -187,7 +187,7 @@ impl Presence {
         self.ask(Step::Updating(data), request);
     }
 
-    /// A server refused these data, because there are too many of them for instance. The caller may have newer data already.
+    /// Reverts to the old data after a rejection, unless the caller has set newer data since.
     fn keep_older(&mut self, refused: Option<&[u8]>) {
         if self.node.data.as_deref() == refused {
             self.node.data = self.older.take();
@@ -203,13 +203,13 @@ impl Presence {
         self.ask(Step::Deleting, ClientRequest::Delete { path, version });
     }
 
-    /// Ends the presence. The node goes at once: others would rely on it until the session ends.
+    /// Fails, and deletes the node. Other clients would otherwise rely on it until the session ends.
     fn fail(&mut self, error: ClientError) {
         self.failure = self.failure.or(Some(error));
-        let is_to_go = self.is_own && !ends_session(error);
-        if is_to_go && !mem::replace(&mut self.is_leaving, true) {
+        let must_delete = self.is_own && !ends_session(error);
+        if must_delete && !mem::replace(&mut self.is_leaving, true) {
             self.delete();
-        } else if self.doubts.call_for_a_look(error) {
+        } else if self.doubts.should_recheck(error) {
             self.is_leaving = true;
             self.sync();
         } else {
@@ -234,7 +234,7 @@ impl Presence {
             (false, Seat::Present) if self.is_outdated => self.update(),
             (false, seat) => {
                 if seat == Seat::Present {
-                    // The node has the present data.
+                    // The node's data is current.
                     self.older = None;
                 }
                 self.step = Step::Watching;
@@ -244,7 +244,7 @@ impl Presence {
         }
     }
 
-    fn answered(&mut self, result: Result<Response, ClientError>) {
+    fn on_reply(&mut self, result: Result<Response, ClientError>) {
         match (mem::replace(&mut self.step, Step::Over), result) {
             (Step::Creating(data), Ok(_)) => {
                 self.is_own = true;
@@ -260,7 +260,7 @@ impl Presence {
                 }
                 None => self.fail(NO_NODE),
             },
-            (Step::Making(mut making), result) => match making.answered(&result, &self.node.acl) {
+            (Step::Making(mut making), result) => match making.on_reply(&result, &self.node.acl) {
                 Progress::Ask(request) => self.ask(Step::Making(making), request),
                 Progress::Done => self.create(),
                 Progress::Failed(error) => self.fail(error),
@@ -300,7 +300,7 @@ impl Presence {
                 self.keep_older(data.as_deref());
             }
             (_, Err(error)) => self.fail(error),
-            (step, Ok(response)) => unreachable!("{response:?} answers no {step:?}"),
+            (step, Ok(response)) => unreachable!("unexpected {response:?} in step {step:?}"),
         }
     }
 }
@@ -308,7 +308,7 @@ impl Presence {
 impl Recipe for Presence {
     fn handle(&mut self, input: Input<'_>) {
         match input {
-            Input::Answer { ask, result } if self.awaited == Some(ask) => self.answered(result),
+            Input::Answer { ask, result } if self.awaited == Some(ask) => self.on_reply(result),
             Input::Event { ask, .. } | Input::WatchEnded { ask }
                 if self.awaited == Some(ask) && matches!(self.step, Step::Watching) =>
             {

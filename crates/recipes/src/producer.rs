@@ -10,7 +10,7 @@ use zk_types::{Acl, mutant};
 
 /// An item that is being added to a queue.
 ///
-/// When the answer is lost or tells of a timeout, the item is put again, so a consumer may see it twice.
+/// After a lost reply or a timeout the create is retried, so the item may be queued twice.
 #[derive(Clone, Debug)]
 pub struct Producer {
     item: Create,
@@ -45,7 +45,7 @@ impl Producer {
         }
     }
 
-    /// The path of the item, or why it is not in the queue; `None` as long as that is open.
+    /// The item's path, or the error. `None` while the outcome is pending.
     pub fn outcome(&self) -> Option<&Result<String, ClientError>> {
         self.outcome.as_ref()
     }
@@ -76,7 +76,7 @@ impl Recipe for Producer {
             return;
         }
         if let Some(making) = &mut self.making {
-            let progress = making.answered(&result, &self.item.acl);
+            let progress = making.on_reply(&result, &self.item.acl);
             return self.make(progress);
         }
         match result {
@@ -95,7 +95,7 @@ impl Recipe for Producer {
                 }
             }
             Err(error) => self.outcome = Some(Err(error)),
-            Ok(response) => unreachable!("{response:?} answers no creation"),
+            Ok(response) => unreachable!("unexpected {response:?} for a create"),
         }
     }
 
@@ -108,7 +108,7 @@ impl Recipe for Producer {
     }
 }
 
-/// Below the path of a queue: the items, and the marks of items in work.
+/// A queue's two subdirectories: the items, and the consumers' claims on them.
 pub(crate) const ENTRIES: &str = "/entries";
 pub(crate) const TAKEN: &str = "/taken";
 const PRIORITY_MAX: u16 = 999;

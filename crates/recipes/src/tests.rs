@@ -1,4 +1,4 @@
-//! Answers given by hand, where a simulated world would tell less.
+//! Tests with scripted replies, for cases that are clearer here than in a simulation.
 
 mod deleted_nodes;
 mod unknown_codes;
@@ -35,20 +35,19 @@ fn contender() -> Contender {
     })
 }
 
-/// The next request of a machine.
-fn asked(machine: &mut impl Recipe) -> (Ask, ClientRequest) {
+fn next_request(machine: &mut impl Recipe) -> (Ask, ClientRequest) {
     loop {
         match machine.poll_output() {
             Some(Output::Request { ask, request }) => return (ask, request),
             Some(Output::Unwatch { .. }) => {}
-            None => panic!("it asks for nothing"),
+            None => panic!("expected a request"),
         }
     }
 }
 
 /// Answers the next request.
 fn answer(machine: &mut impl Recipe, result: Result<Response, ClientError>) -> ClientRequest {
-    let (ask, request) = asked(machine);
+    let (ask, request) = next_request(machine);
     machine.handle(Input::Answer { ask, result });
     request
 }
@@ -116,11 +115,14 @@ fn a_missing_directory_is_made_from_the_first_parent_that_exists() {
         create.path
     });
     assert_eq!(paths, ["/a/b/c", "/a/b", "/a", "/a/b", "/a/b/c"]);
-    assert!(matches!(asked(&mut contender).1, ClientRequest::Multi(_)));
+    assert!(matches!(
+        next_request(&mut contender).1,
+        ClientRequest::Multi(_)
+    ));
 }
 
 #[test]
-fn the_root_of_the_clients_tree_is_made_as_well() {
+fn a_missing_chroot_node_is_created_too() {
     let mut contender = contender();
     let failed = Err(PartError::Failed(ErrorCode::NoNode));
     answer(&mut contender, Ok(Response::Multi(vec![failed])));
@@ -137,15 +139,18 @@ fn the_root_of_the_clients_tree_is_made_as_well() {
         create.path
     });
     assert_eq!(paths, ["/lock", "/", "/lock"]);
-    assert!(matches!(asked(&mut contender).1, ClientRequest::Multi(_)));
+    assert!(matches!(
+        next_request(&mut contender).1,
+        ClientRequest::Multi(_)
+    ));
 }
 
 #[test]
-fn who_gives_up_while_the_nodes_are_created_deletes_them() {
+fn releasing_during_the_create_deletes_the_new_nodes() {
     let mut contender = contender();
     contender.release();
     answer(&mut contender, created(OWN));
-    let (ask, request) = asked(&mut contender);
+    let (ask, request) = next_request(&mut contender);
     let ClientRequest::Multi(deletions) = request else {
         panic!("{request:?}")
     };
@@ -174,14 +179,14 @@ fn a_contender_that_fails_leaves_no_node_in_the_queue() {
 }
 
 #[test]
-fn a_contender_that_may_not_read_the_one_before_it_waits_for_the_list() {
+fn a_contender_that_may_not_read_its_predecessor_watches_the_directory() {
     let mut contender = contender();
     answer(&mut contender, created(OWN));
     let own = ["_c_me-lock-0000000001", "_c_me__lock__0000000002"];
     let names = ["other__lock__0000000000", own[0], own[1]];
     answer(&mut contender, children(&names));
     answer(&mut contender, Err(ClientError::Server(ErrorCode::NoAuth)));
-    let (ask, list) = asked(&mut contender);
+    let (ask, list) = next_request(&mut contender);
     let watches = matches!(list, ClientRequest::GetChildren { watch: Some(_), .. });
     assert!(watches, "{list:?}");
     let result = children(&names);
@@ -195,11 +200,11 @@ fn a_contender_that_may_not_read_the_one_before_it_waits_for_the_list() {
 }
 
 #[test]
-fn a_contender_that_may_not_delete_its_nodes_does_not_ask_for_ever() {
+fn a_contender_that_may_not_delete_its_nodes_stops_retrying() {
     let mut contender = contender();
     answer(&mut contender, created(OWN));
     contender.release();
-    let (_, list) = asked(&mut contender);
+    let (_, list) = next_request(&mut contender);
     assert!(
         matches!(list, ClientRequest::GetChildren { .. }),
         "{list:?}"
@@ -211,7 +216,7 @@ fn a_contender_that_may_not_delete_its_nodes_does_not_ask_for_ever() {
 }
 
 #[test]
-fn a_release_is_repeated_when_too_much_else_is_asked() {
+fn a_release_is_retried_after_too_many_requests() {
     let mut contender = contender();
     contender.release();
     answer(&mut contender, created(OWN));
@@ -222,7 +227,10 @@ fn a_release_is_repeated_when_too_much_else_is_asked() {
     let sync = answer(&mut contender, Ok(Response::Done));
     assert!(matches!(sync, ClientRequest::Sync { .. }), "{sync:?}");
     answer(&mut contender, children(&["_c_me-lock-0000000001"]));
-    assert!(matches!(asked(&mut contender).1, ClientRequest::Multi(_)));
+    assert!(matches!(
+        next_request(&mut contender).1,
+        ClientRequest::Multi(_)
+    ));
 }
 
 fn member() -> Presence {
@@ -258,14 +266,14 @@ fn a_node_keeps_its_data_when_new_data_are_refused() {
     assert!(member.is_up_to_date());
 }
 
-/// Refuses to create the node with its first data, and creates the node with the next. Returns both.
+/// Rejects the first create and accepts the second. Returns the data of both.
 fn refused_once(member: &mut Presence) -> [Option<Vec<u8>>; 2] {
     let refusal = ClientError::Server(ErrorCode::QuotaExceeded);
     let path = "/group/me".to_owned();
     let created = Ok(Response::Created { path, stat: None });
     [Err(refusal), created].map(|result| {
         let ClientRequest::Create(create) = answer(member, result) else {
-            panic!("it makes the node")
+            panic!("expected a create")
         };
         answer(member, Ok(Response::Exists(None)));
         create.data
@@ -273,7 +281,7 @@ fn refused_once(member: &mut Presence) -> [Option<Vec<u8>>; 2] {
 }
 
 #[test]
-fn a_node_that_is_made_again_has_data_that_a_server_takes() {
+fn a_recreated_node_falls_back_to_the_last_accepted_data() {
     let expected = [&b"new"[..], b"old"].map(|data| Some(data.to_vec()));
     let mut deleted = member();
     answer(&mut deleted, Ok(Response::Exists(Some(STAT))));
@@ -306,10 +314,10 @@ fn a_member_that_fails_leaves_no_node_in_the_group() {
 }
 
 #[test]
-fn a_barrier_that_is_soon_up_again_lets_those_pass_who_waited() {
+fn a_recreated_barrier_still_releases_earlier_waiters() {
     let mut gate = Gate::new("/barrier");
     answer(&mut gate, Ok(Response::Done));
-    let (ask, _) = asked(&mut gate);
+    let (ask, _) = next_request(&mut gate);
     let result = Ok(Response::Exists(Some(STAT)));
     gate.handle(Input::Answer { ask, result });
     gate.handle(Input::WatchEnded { ask });
@@ -334,7 +342,7 @@ fn a_new_counter_is_one_that_curator_can_read() {
     let made = Ok(Response::Created { path, stat: None });
     let created = [missing(), made.clone(), made].map(|result| {
         let ClientRequest::Create(create) = answer(&mut addition, result) else {
-            panic!("it makes the counter")
+            panic!("expected a create")
         };
         (create.path, create.data)
     });
@@ -362,7 +370,7 @@ fn an_item_that_its_consumer_may_not_read_is_given_back() {
 }
 
 #[test]
-fn an_item_whose_mark_may_not_be_read_belongs_to_another_consumer() {
+fn an_unreadable_claim_belongs_to_another_consumer() {
     let mut consumer = Consumer::new("/queue", "me", Acl::open().to_vec());
     answer(&mut consumer, children(&["entry-100-0000000000"]));
     answer(&mut consumer, children(&[]));
@@ -370,7 +378,7 @@ fn an_item_whose_mark_may_not_be_read_belongs_to_another_consumer() {
     answer(&mut consumer, Ok(Response::Done));
     answer(&mut consumer, Err(ClientError::Server(ErrorCode::NoAuth)));
     assert_eq!(consumer.delivery(), Delivery::Waiting);
-    let list = asked(&mut consumer).1;
+    let list = next_request(&mut consumer).1;
     assert!(
         matches!(list, ClientRequest::GetChildren { .. }),
         "{list:?}"
@@ -390,14 +398,14 @@ fn holder() -> Consumer {
 
 /// The connection may be lost after the item was returned, and another consumer may have the item since.
 #[test]
-fn a_return_that_is_repeated_leaves_the_mark_of_the_next_consumer() {
-    for (mark, is_own) in [(&b"me"[..], true), (b"other", false)] {
+fn a_retried_return_keeps_the_next_consumers_claim() {
+    for (claim, is_own) in [(&b"me"[..], true), (b"other", false)] {
         let mut consumer = holder();
         consumer.give_back();
         answer(&mut consumer, Err(ClientError::ConnectionLoss));
         answer(&mut consumer, Ok(Response::Done));
-        let (ask, _) = asked(&mut consumer);
-        let result = data(mark);
+        let (ask, _) = next_request(&mut consumer);
+        let result = data(claim);
         consumer.handle(Input::Answer { ask, result });
         let returned = Output::Request {
             ask: Ask(ask.0 + 1),
@@ -412,14 +420,14 @@ fn a_return_that_is_repeated_leaves_the_mark_of_the_next_consumer() {
 }
 
 #[test]
-fn an_acknowledgement_without_a_mark_does_not_touch_the_next_consumer() {
+fn acknowledging_after_a_lost_claim_keeps_the_next_consumers_claim() {
     let mut consumer = holder();
     consumer.acknowledge();
     let missing = ErrorCode::NoNode;
     let parts = vec![Err(PartError::RolledBack), Err(PartError::Failed(missing))];
     answer(&mut consumer, Ok(Response::Multi(parts)));
     answer(&mut consumer, Ok(Response::Done));
-    let (ask, _) = asked(&mut consumer);
+    let (ask, _) = next_request(&mut consumer);
     let result = data(b"other");
     consumer.handle(Input::Answer { ask, result });
     assert_eq!(consumer.poll_output(), None);
@@ -444,7 +452,7 @@ fn a_lease_that_its_holder_may_not_watch_is_returned() {
         path: "/pool/_c_me".to_owned(),
         version: None,
     };
-    assert_eq!(asked(&mut lease).1, returned);
+    assert_eq!(next_request(&mut lease).1, returned);
     assert_eq!(lease.tenure(), Tenure::Failed(refusal));
 }
 
@@ -471,7 +479,7 @@ fn a_double_barrier_leaves_the_data_of_its_node_alone() {
     answer(&mut participant, children(&["_c_me"]));
     answer(&mut participant, data(b"what to do"));
     answer(&mut participant, children(&["_c_me"]));
-    let (_, request) = asked(&mut participant);
+    let (_, request) = next_request(&mut participant);
     let ClientRequest::Multi(parts) = request else {
         panic!("{request:?}")
     };
@@ -484,14 +492,14 @@ fn a_double_barrier_leaves_the_data_of_its_node_alone() {
 }
 
 #[test]
-fn a_holder_is_told_that_another_client_wants_the_lock() {
+fn a_holder_sees_a_revocation_request() {
     let mut contender = contender();
     answer(&mut contender, created(OWN));
     answer(
         &mut contender,
         children(&["_c_me-lock-0000000001", "_c_me__lock__0000000002"]),
     );
-    let (ask, _) = asked(&mut contender);
+    let (ask, _) = next_request(&mut contender);
     let result = data(b"");
     contender.handle(Input::Answer { ask, result });
     contender.handle(Input::WatchEnded { ask });

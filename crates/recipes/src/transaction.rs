@@ -1,7 +1,7 @@
-//! A transaction whose outcome is known even if its answer is lost.
+//! A multi whose outcome is known even if its reply is lost.
 //!
-//! The transaction also creates a mark: an ephemeral node with a name of its own. After a lost answer the mark tells whether the
-//! transaction was done. A transaction that was not done is tried again.
+//! The multi also creates a marker: an ephemeral node with a unique name. After a lost reply, the marker shows whether
+//! the multi was committed. If it was not, it is retried.
 
 use crate::directory::{Making, Progress};
 use crate::machine::{Ask, Input, Outbox, Output, Recipe, is_transient};
@@ -18,22 +18,22 @@ use zk_types::{Acl, ErrorCode, Stat, Zxid, mutant};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Verdict {
-    /// All parts were done.
+    /// All operations were applied.
     Committed {
-        /// The number of the transaction, which is the `czxid` of the created nodes.
+        /// The transaction's zxid, which is the `czxid` of the created nodes.
         zxid: Zxid,
-        /// The answers to the parts; empty if the answer was lost.
+        /// The result of each operation; empty if the reply was lost.
         parts: Vec<PartResponse>,
     },
-    /// Nothing was done, because a part was refused.
+    /// Nothing was applied, because an operation failed.
     Refused {
-        /// The part's place, counted from zero.
+        /// The operation's index.
         part: usize,
         /// Why.
         code: ErrorCode,
     },
-    /// The session ended, or a request was refused. [`ClientError::ConnectionLoss`] stands for an unknown outcome: the session
-    /// ended before the mark was read. After any other error nothing was done.
+    /// The session ended, or a request was rejected. [`ClientError::ConnectionLoss`] means that the outcome is unknown,
+    /// because the session ended before the marker was read. After any other error nothing was applied.
     Failed(ClientError),
 }
 
@@ -41,7 +41,7 @@ pub enum Verdict {
 #[derive(Clone, Debug)]
 pub struct Transaction {
     ops: Vec<MultiOp>,
-    /// The directory of the mark.
+    /// The marker's parent.
     directory: String,
     mark: Create,
     outbox: Outbox,
@@ -55,7 +55,7 @@ pub struct Transaction {
 enum Step {
     Committing,
     Making(Making),
-    /// The outcome is unknown. After a sync the mark tells it.
+    /// The outcome is unknown. Syncs, and then checks for the marker.
     Syncing,
     ReadingMark,
     /// The outcome is known.
@@ -64,8 +64,7 @@ enum Step {
 }
 
 impl Transaction {
-    /// Does all of `ops`, or nothing. The mark is created in `directory`, which is made if missing. The `token` is
-    /// unique among transactions.
+    /// Applies `ops` atomically. The marker goes in `directory`, which is created if missing. `token` must be unique.
     pub fn new(directory: &str, token: &str, ops: Vec<MultiOp>, acl: Vec<Acl>) -> Transaction {
         let mark = Create {
             path: [directory, "/_t_", token].concat(),
@@ -120,7 +119,7 @@ impl Transaction {
         self.delete_mark();
     }
 
-    fn decided(&mut self, parts: Vec<Result<PartResponse, PartError>>) {
+    fn on_outcome(&mut self, parts: Vec<Result<PartResponse, PartError>>) {
         let refused = parts
             .iter()
             .enumerate()
@@ -156,20 +155,20 @@ impl Transaction {
         self.verdict = Some(Verdict::Failed(error));
     }
 
-    fn answered(&mut self, result: Result<Response, ClientError>) {
+    fn on_reply(&mut self, result: Result<Response, ClientError>) {
         match (mem::replace(&mut self.step, Step::Over), result) {
             (Step::Committing, Ok(Response::Multi(parts))) => {
                 self.is_uncertain = false;
-                self.decided(parts);
+                self.on_outcome(parts);
             }
-            (Step::Committing, Err(error)) if may_be_done(error) => {
+            (Step::Committing, Err(error)) if may_be_applied(error) => {
                 if mutant!("transaction-repeated-blindly", true, false) {
                     self.sync();
                 } else {
                     self.commit();
                 }
             }
-            (Step::Making(mut making), result) => match making.answered(&result, &self.mark.acl) {
+            (Step::Making(mut making), result) => match making.on_reply(&result, &self.mark.acl) {
                 Progress::Ask(request) => self.ask(Step::Making(making), request),
                 Progress::Done => self.commit(),
                 Progress::Failed(error) => self.fail(error),
@@ -186,12 +185,12 @@ impl Transaction {
                 self.is_uncertain = false;
                 self.commit();
             }
-            (Step::Syncing | Step::ReadingMark, Err(error)) if may_be_done(error) => self.sync(),
+            (Step::Syncing | Step::ReadingMark, Err(error)) if may_be_applied(error) => self.sync(),
             (Step::DeletingMark, Err(error)) if is_transient(error) => self.delete_mark(),
-            // The mark goes with the session at the latest.
+            // The marker is ephemeral, so a failed deletion is harmless.
             (Step::DeletingMark, _) => {}
             (_, Err(error)) => self.fail(error),
-            (step, Ok(response)) => unreachable!("{response:?} answers no {step:?}"),
+            (step, Ok(response)) => unreachable!("unexpected {response:?} in step {step:?}"),
         }
     }
 }
@@ -199,7 +198,7 @@ impl Transaction {
 impl Recipe for Transaction {
     fn handle(&mut self, input: Input<'_>) {
         match input {
-            Input::Answer { ask, result } if ask == self.awaited => self.answered(result),
+            Input::Answer { ask, result } if ask == self.awaited => self.on_reply(result),
             Input::Answer { .. } | Input::Event { .. } | Input::WatchEnded { .. } => {}
         }
     }
@@ -219,7 +218,7 @@ fn commit(ops: &[MultiOp], mark: &Create) -> ClientRequest {
     ClientRequest::Multi(ops)
 }
 
-/// Whether the request may have been done in spite of the error. A code outside the client's list does not tell.
-fn may_be_done(error: ClientError) -> bool {
+/// Whether the request may have been applied despite the error. An unknown code leaves that open.
+fn may_be_applied(error: ClientError) -> bool {
     is_transient(error) || matches!(error, ClientError::UnknownCode(_))
 }

@@ -1,11 +1,11 @@
-//! A holder that is told of the deletion of its node holds no longer, even without a connection.
+//! A holder loses its lock as soon as a watch reports its node's deletion, even while disconnected.
 
 use super::unknown_codes::{QUEUED, first_in_the_queue};
 use super::*;
 use client_core::{EventKind, KeeperState, WatchedEvent};
 use zk_types::Instant;
 
-/// Answers the next request, fires its watch, and tells whether the machine holds before and after the event.
+/// Answers the next request, and fires its watch. Returns `holds` before and after the event.
 fn holds_around<M: Recipe>(
     machine: &mut M,
     result: Result<Response, ClientError>,
@@ -13,7 +13,7 @@ fn holds_around<M: Recipe>(
     holds: fn(&M, Instant, Option<Instant>) -> bool,
 ) -> [bool; 2] {
     let holds = |machine: &M| holds(machine, Instant::ZERO, Some(Instant::from_micros(1)));
-    let (ask, _) = asked(machine);
+    let (ask, _) = next_request(machine);
     machine.handle(Input::Answer { ask, result });
     let before = holds(machine);
     let event = &WatchedEvent {
@@ -32,7 +32,7 @@ const EVENTS: [(EventKind, bool); 2] = [
 ];
 
 #[test]
-fn a_lock_ends_with_the_news_of_its_deletion() {
+fn a_lock_is_lost_on_the_deletion_event() {
     for (kind, outlasts) in EVENTS {
         let mut contender = contender();
         answer(&mut contender, created(OWN));
@@ -43,7 +43,7 @@ fn a_lock_ends_with_the_news_of_its_deletion() {
 }
 
 #[test]
-fn a_lease_ends_with_the_news_of_its_deletion() {
+fn a_lease_is_lost_on_the_deletion_event() {
     for (kind, outlasts) in EVENTS {
         let mut lease = first_in_the_queue();
         let path = "/pool/_c_me".to_owned();
@@ -55,7 +55,7 @@ fn a_lease_ends_with_the_news_of_its_deletion() {
 }
 
 #[test]
-fn a_holder_without_news_holds_only_while_its_session_is_certain() {
+fn locks_and_leases_are_held_only_until_the_session_lease_ends() {
     let mut contender = contender();
     answer(&mut contender, created(OWN));
     answer(&mut contender, children(&QUEUED));

@@ -1,18 +1,18 @@
-//! A request that is answered with an unknown error code may have been done.
+//! A request that fails with an unknown error code may still have been applied.
 
 use super::*;
 
 const UNKNOWN: ClientError = ClientError::UnknownCode(-999);
 pub(super) const QUEUED: [&str; 2] = ["_c_me-lock-0000000001", "_c_me__lock__0000000002"];
 const ITEM: &str = "entry-100-0000000000";
-const MARK: &str = "/queue/taken/entry-100-0000000000";
+const CLAIM: &str = "/queue/taken/entry-100-0000000000";
 
 fn deletion(path: &str) -> ClientRequest {
     let (path, version) = (path.to_owned(), None);
     ClientRequest::Delete { path, version }
 }
 
-/// Shows a contender its nodes, and expects their deletion.
+/// Answers a contender's sync and listing, and expects it to delete its nodes.
 fn finds_and_deletes(contender: &mut Contender) {
     answer(contender, Ok(Response::Done));
     answer(contender, children(&QUEUED));
@@ -28,7 +28,7 @@ fn finds_and_deletes(contender: &mut Contender) {
     assert!(contender.is_over());
 }
 
-/// A client that asks for the node of its lease next.
+/// A lease whose next request creates its node.
 pub(super) fn first_in_the_queue() -> Lease {
     let pool = Pool::new("/pool", 1);
     let mut lease = Lease::new(&pool, "me", Vec::new(), Acl::open().to_vec());
@@ -39,7 +39,7 @@ pub(super) fn first_in_the_queue() -> Lease {
     lease
 }
 
-/// A consumer that asks for an item next.
+/// A consumer whose next request claims an item.
 fn taker() -> Consumer {
     let free = [ITEM.to_owned()].into();
     Consumer::with_free("/queue", "me", Acl::open().to_vec(), free)
@@ -94,17 +94,17 @@ fn a_lease_that_may_have_been_taken_is_returned() {
 }
 
 #[test]
-fn a_consumer_deletes_a_doubtful_mark_only_if_it_is_its_own() {
-    for (mark, is_own) in [(&b"me"[..], true), (b"other", false)] {
+fn a_consumer_deletes_only_its_own_claim() {
+    for (claim, is_own) in [(&b"me"[..], true), (b"other", false)] {
         let mut returning = holder();
         returning.give_back();
         let failed = Delivery::Failed(UNKNOWN);
         for (mut consumer, end) in [(taker(), failed), (returning, Delivery::Returned)] {
             answer(&mut consumer, Err(UNKNOWN));
             answer(&mut consumer, Ok(Response::Done));
-            answer(&mut consumer, data(mark));
+            answer(&mut consumer, data(claim));
             if is_own {
-                assert_eq!(answer(&mut consumer, Ok(Response::Done)), deletion(MARK));
+                assert_eq!(answer(&mut consumer, Ok(Response::Done)), deletion(CLAIM));
             }
             assert_eq!(consumer.poll_output(), None);
             assert_eq!(consumer.delivery(), end);
@@ -113,7 +113,7 @@ fn a_consumer_deletes_a_doubtful_mark_only_if_it_is_its_own() {
 }
 
 #[test]
-fn an_acknowledgement_that_was_done_counts() {
+fn an_applied_acknowledgement_succeeds_despite_the_error() {
     let mut consumer = holder();
     consumer.acknowledge();
     answer(&mut consumer, Err(UNKNOWN));
@@ -135,7 +135,7 @@ fn a_member_deletes_a_node_that_may_have_been_created() {
 }
 
 #[test]
-fn a_participant_repeats_a_doubtful_withdrawal() {
+fn a_participant_retries_deleting_its_node() {
     let mut participant = Participant::new("/job", 2, "me", Vec::new(), Acl::open().to_vec());
     answer(&mut participant, children(&[]));
     answer(&mut participant, Err(UNKNOWN));
@@ -146,7 +146,7 @@ fn a_participant_repeats_a_doubtful_withdrawal() {
 }
 
 #[test]
-fn a_code_that_never_changes_ends_a_recipe() {
+fn a_permanent_unknown_error_ends_every_recipe() {
     fn ends(mut machine: impl Recipe) -> bool {
         (0..20).any(|_| {
             answer(&mut machine, Err(UNKNOWN));
