@@ -1,4 +1,4 @@
-//! A client of a service follows where its instances are. Instances come and go.
+//! Service discovery: a client tracks a service's instances as they register and leave.
 //!
 //! `cargo run -p vivarium-client --features json --example services`
 #![expect(clippy::print_stdout, reason = "an example shows what happens")]
@@ -28,7 +28,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-/// Waits for a change, and prints where the service is now.
+/// Waits for a change, and prints the service's addresses.
 async fn follow(services: &Discovery, known: &[Instance]) -> Result<Vec<Instance>, ValueError> {
     let instances = services.instances_but("search", known).await?;
     let addresses = instances

@@ -3,8 +3,8 @@
 //!
 //! usage: `shared_recipes HOST:PORT,... SECONDS [COMMAND ARGUMENT... --]...`
 //!
-//! Prints a line for each check, `ok` or `FAILED`. A line that begins with `ask` wants a server killed or started, and is
-//! answered on the standard input.
+//! Prints `ok` or `FAILED` for each check. A line that starts with `ask` requests that the harness name the leader, or
+//! kill or start a server. The reply arrives on standard input.
 #![expect(clippy::print_stdout, reason = "its output is the result")]
 
 use std::collections::BTreeSet;
@@ -67,50 +67,50 @@ async fn share(client: &Client, duration: Duration, partners: &mut [Child]) -> O
     let group = Group::new(client, "/shared/group");
     let _membership = group.join(NAME, NAME.as_bytes()).await?;
     while group.members().await?.len() <= partners.len() {
-        are_alive(partners)?;
+        check_alive(partners)?;
     }
     let lock = Lock::new(client, "/shared/lock").named(NAME);
     let kazoo_lock = Lock::new(client, "/shared/kazoo-lock").named(NAME);
     let election = Election::new(client, "/shared/election").named(NAME);
     let queue = Queue::new(client, "/shared/queue");
-    let (end, mut fault) = (Instant::now() + duration, Fault::default());
+    let (end, mut killer) = (Instant::now() + duration, LeaderKiller::default());
     let (mut turns, mut absences) = (0, 0);
     while Instant::now() < end {
-        fault.go_on().await?;
+        killer.tick().await?;
         let word = format!("{NAME}-{turns}");
         let guard = lock.acquire().await?;
-        write_alone(client, "/shared/locked", &word).await?;
+        write_exclusively(client, "/shared/locked", &word).await?;
         guard.release().await;
         let guard = kazoo_lock.acquire().await?;
-        write_alone(client, "/shared/kazoo-locked", &word).await?;
+        write_exclusively(client, "/shared/kazoo-locked", &word).await?;
         guard.release().await;
         let leadership = election.campaign().await?;
-        write_alone(client, "/shared/led", &word).await?;
+        write_exclusively(client, "/shared/led", &word).await?;
         leadership.release().await;
         queue.put(word.as_bytes()).await?;
-        // Curator has no recipe that takes items from the queue of kazoo.
+        // Take twice, because Curator has no recipe that consumes kazoo's queue.
         take(client, &queue).await?;
         take(client, &queue).await?;
         if group.members().await?.len() <= partners.len() {
             absences += 1;
         }
         turns += 1;
-        are_alive(partners)?;
+        check_alive(partners)?;
     }
-    fault.end().await?;
+    killer.end().await?;
 
     let mut put: BTreeSet<String> = (0..turns).map(|turn| format!("{NAME}-{turn}")).collect();
-    for name in told(client, partners).await? {
-        let told = client.get_data(&format!("/shared/told/{name}")).await?;
-        let told = String::from_utf8(told.data)?;
-        let (shared, items) = told.split_once(' ').ok_or("two numbers were expected")?;
+    for name in wait_for_reports(client, partners).await? {
+        let report = client.get_data(&format!("/shared/told/{name}")).await?;
+        let report = String::from_utf8(report.data)?;
+        let (shared, items) = report.split_once(' ').ok_or("two numbers were expected")?;
         println!("{name} had the lock and the leadership {shared} times, and put {items} items");
         let items = 0..items.parse::<u32>()?;
         put.extend(items.map(|item| format!("{name}-{item}")));
     }
     println!(
         "{NAME} had both {turns} times, and servers died {} times",
-        fault.deaths
+        killer.deaths
     );
     let what = "all programs stay in the group while servers die";
     check(
@@ -123,11 +123,11 @@ async fn share(client: &Client, duration: Duration, partners: &mut [Child]) -> O
         let status = partner.wait()?;
         check(status.success(), "a partner ends well", &status.to_string());
     }
-    judge(client, &queue, &put).await
+    check_results(client, &queue, &put).await
 }
 
-/// What all programs left behind.
-async fn judge(client: &Client, queue: &Queue, put: &BTreeSet<String>) -> Outcome<()> {
+/// Checks that no program recorded a violation, and that no item was lost.
+async fn check_results(client: &Client, queue: &Queue, put: &BTreeSet<String>) -> Outcome<()> {
     for (path, what) in [
         ("/shared/locked", "a lock has one holder at a time"),
         (
@@ -159,15 +159,15 @@ async fn judge(client: &Client, queue: &Queue, put: &BTreeSet<String>) -> Outcom
     Ok(())
 }
 
-fn check(is_so: bool, what: &str, seen: &str) {
-    if is_so {
+fn check(passed: bool, what: &str, seen: &str) {
+    if passed {
         println!("ok {what}");
     } else {
         println!("FAILED {what}: {seen}");
     }
 }
 
-fn are_alive(partners: &mut [Child]) -> Outcome<()> {
+fn check_alive(partners: &mut [Child]) -> Outcome<()> {
     for partner in partners {
         if let Some(status) = partner.try_wait()? {
             return Err(format!("a partner ended too early: {status}").into());
@@ -176,8 +176,8 @@ fn are_alive(partners: &mut [Child]) -> Outcome<()> {
     Ok(())
 }
 
-/// Writes what it has read before, and notes if anybody else has written in the meantime.
-async fn write_alone(client: &Client, path: &str, word: &str) -> Outcome<()> {
+/// Does a read and a conditional write, and records a violation if another client wrote in between.
+async fn write_exclusively(client: &Client, path: &str, word: &str) -> Outcome<()> {
     let version = client.get_data(path).await?.stat.version;
     loop {
         match client.set_data(path, word.as_bytes(), Some(version)).await {
@@ -187,7 +187,7 @@ async fn write_alone(client: &Client, path: &str, word: &str) -> Outcome<()> {
             Err(error) => return Err(error.into()),
         }
     }
-    // A repeated write finds the version of the first.
+    // A retry also gets `BadVersion` if our own first attempt was applied.
     let other = String::from_utf8(client.get_data(path).await?.data)?;
     if other != word {
         let (note, open) = (format!("{path}: {word}, {other}"), Acl::open());
@@ -201,7 +201,7 @@ async fn write_alone(client: &Client, path: &str, word: &str) -> Outcome<()> {
 
 /// Takes an item from the queue, unless the queue stays empty.
 async fn take(client: &Client, queue: &Queue) -> Outcome<()> {
-    match time::timeout(TAKE_PATIENCE, queue.take()).await {
+    match time::timeout(TAKE_TIMEOUT, queue.take()).await {
         Ok(item) => finish(client, item?).await,
         Err(_) => Ok(()),
     }
@@ -211,15 +211,15 @@ async fn take(client: &Client, queue: &Queue) -> Outcome<()> {
 async fn finish(client: &Client, item: Delivery) -> Outcome<()> {
     let path = format!("/shared/done/{}", String::from_utf8_lossy(item.data()));
     let created = client.ensure_path(&path, &Acl::open()).await;
-    created.or_else(is_lost)?;
+    created.or_else(ignore_unknown_outcome)?;
     if client.exists(&path).await?.is_some() {
         item.acknowledge().await?;
     }
     Ok(())
 }
 
-/// After a creation with an unknown outcome, the program looks for the node.
-fn is_lost(error: Error) -> Result<(), Error> {
+/// Ignores an unknown outcome. The caller then checks whether the node exists.
+fn ignore_unknown_outcome(error: Error) -> Result<(), Error> {
     if error.is_outcome_unknown() {
         Ok(())
     } else {
@@ -228,28 +228,28 @@ fn is_lost(error: Error) -> Result<(), Error> {
 }
 
 /// The names of the partners, once the last partner has reported its results.
-async fn told(client: &Client, partners: &mut [Child]) -> Outcome<Vec<String>> {
+async fn wait_for_reports(client: &Client, partners: &mut [Child]) -> Outcome<Vec<String>> {
     loop {
         let names = client.get_children("/shared/told").await?.names;
         if names.len() == partners.len() {
             return Ok(names);
         }
-        are_alive(partners)?;
-        time::sleep(PATIENCE).await;
+        check_alive(partners)?;
+        time::sleep(POLL_INTERVAL).await;
     }
 }
 
-/// The server that is dead at present.
+/// Periodically kills and restarts the leader.
 #[derive(Default)]
-struct Fault {
+struct LeaderKiller {
     server: Option<String>,
     deaths: u32,
     turns: u32,
 }
 
-impl Fault {
-    /// Kills the leader now and then, and starts it again before the next death.
-    async fn go_on(&mut self) -> Outcome<()> {
+impl LeaderKiller {
+    /// Counts a turn. When a fault is due, restarts the killed server, or else kills the leader.
+    async fn tick(&mut self) -> Outcome<()> {
         self.turns += 1;
         if !self.turns.is_multiple_of(TURNS_BETWEEN_FAULTS) {
             return Ok(());
@@ -272,7 +272,7 @@ impl Fault {
     }
 }
 
-/// The session goes on while the answer is awaited.
+/// Sends a request to the harness. Reads the reply on another thread, to keep the session alive.
 async fn ask(request: String) -> Outcome<String> {
     println!("ask {request}");
     let answer = spawn_blocking(|| {
@@ -287,6 +287,6 @@ async fn ask(request: String) -> Outcome<String> {
 }
 
 /// A queue of thousands takes a while to list.
-const TAKE_PATIENCE: Duration = Duration::from_secs(2);
-const PATIENCE: Duration = Duration::from_millis(50);
+const TAKE_TIMEOUT: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const TURNS_BETWEEN_FAULTS: u32 = 20;

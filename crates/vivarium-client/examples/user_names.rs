@@ -1,4 +1,4 @@
-//! Players of an online game choose names. A name is taken as long as its player is there.
+//! Unique user names for an online game. A name stays reserved while its player is connected.
 //!
 //! `cargo run -p vivarium-client --example user_names`
 #![expect(clippy::print_stdout, reason = "an example shows what happens")]

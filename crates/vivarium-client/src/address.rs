@@ -1,33 +1,32 @@
-//! Where the servers are: the connection string of every ZooKeeper client.
+//! Parses ZooKeeper connect strings.
 
 use zk_types::{PathError, ZnodePath};
 
 /// The parts of a connection string.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Addresses {
-    /// Servers as `host:port`; names are resolved with each attempt at a connection.
+    /// Servers as `host:port`. Names are resolved on each connection attempt.
     pub servers: Vec<String>,
     /// The node that the client sees as the root.
     pub chroot: Option<ZnodePath>,
 }
 
-/// Why a text is no connection string.
+/// Why a connect string is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AddressError {
     /// The connection string names no server.
     #[error("the connect string contains no server")]
     Empty,
-    /// A port that is no number from 1 to 65535.
+    /// A port is not a number from 1 to 65535.
     #[error("`{0}` has no valid port")]
     Port(String),
-    /// A chroot that is no path.
+    /// The chroot is not a valid path.
     #[error("invalid chroot: {0}")]
     Chroot(PathError),
 }
 
 impl Addresses {
-    /// Parses `host:port,host:port/chroot`. A port may be left out and is 2181 then; an IPv6
-    /// address with a port stands in brackets.
+    /// Parses `host:port,host:port/chroot`. The port defaults to 2181. An IPv6 address with a port needs brackets.
     ///
     /// # Errors
     /// See [`AddressError`].
@@ -67,7 +66,6 @@ fn with_port(server: &str) -> Result<String, AddressError> {
     }
 }
 
-/// The port for servers without a port.
 const PORT_DEFAULT: u16 = 2181;
 
 #[cfg(test)]
@@ -79,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn servers_and_chroot_are_told_apart() {
+    fn servers_and_chroot_are_parsed() {
         let addresses = Addresses::parse("a:1, b:2 ,c/app/x").unwrap();
         assert_eq!(addresses.servers, ["a:1", "b:2", "c:2181"]);
         assert_eq!(addresses.chroot, Some(ZnodePath::parse("/app/x").unwrap()));
@@ -90,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_of_the_sixth_version_are_understood() {
+    fn ipv6_addresses_are_parsed() {
         assert_eq!(
             servers("::1,[::1]:5,[fe80::2]"),
             ["[::1]:2181", "[::1]:5", "[fe80::2]:2181"]
@@ -98,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_connection_string_is_refused() {
+    fn invalid_connect_strings_are_rejected() {
         assert_eq!(Addresses::parse(" ,"), Err(AddressError::Empty));
         assert_eq!(
             Addresses::parse("a:0"),

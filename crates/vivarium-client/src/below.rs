@@ -1,13 +1,12 @@
-//! Paths of handles that see a part of the tree.
+//! Applies the per-handle chroot of [`crate::Client::below`] to requests, responses and events.
 
 use client_core::{
     Chroot, ClientRequest, Create, MultiOp, MultiReadOp, PartResponse, Response, WatchedEvent,
 };
 
-/// Turns the paths of a request into paths of the whole tree. A path without a leading slash stays as it is
-/// and is refused later.
-pub(crate) fn widen(chroot: &Chroot, request: &mut ClientRequest) {
-    let widen = |path: &mut String| {
+/// Prepends the chroot to a request's paths. A relative path is left alone, and is rejected later.
+pub(crate) fn add_chroot(chroot: &Chroot, request: &mut ClientRequest) {
+    let add_chroot = |path: &mut String| {
         if path.starts_with('/') {
             *path = chroot.add(path).into_owned();
         }
@@ -16,7 +15,7 @@ pub(crate) fn widen(chroot: &Chroot, request: &mut ClientRequest) {
         if create.mode.is_sequential() && create.path.starts_with('/') {
             create.path = chroot.add_prefix(&create.path).into_owned();
         } else {
-            widen(&mut create.path);
+            add_chroot(&mut create.path);
         }
     };
     match request {
@@ -33,7 +32,7 @@ pub(crate) fn widen(chroot: &Chroot, request: &mut ClientRequest) {
         | ClientRequest::AddWatch { path, .. }
         | ClientRequest::RemoveWatches { path, .. }
         | ClientRequest::CheckWatches { path, .. }
-        | ClientRequest::GetAllChildrenNumber { path } => widen(path),
+        | ClientRequest::GetAllChildrenNumber { path } => add_chroot(path),
         ClientRequest::GetEphemerals { prefix } => {
             *prefix = chroot.add_prefix(prefix).into_owned();
         }
@@ -41,24 +40,23 @@ pub(crate) fn widen(chroot: &Chroot, request: &mut ClientRequest) {
             MultiOp::Create(one) => create(one),
             MultiOp::Delete { path, .. }
             | MultiOp::SetData { path, .. }
-            | MultiOp::Check { path, .. } => widen(path),
+            | MultiOp::Check { path, .. } => add_chroot(path),
         }),
         ClientRequest::MultiRead(ops) => ops.iter_mut().for_each(|op| match op {
-            MultiReadOp::GetData { path } | MultiReadOp::GetChildren { path } => widen(path),
+            MultiReadOp::GetData { path } | MultiReadOp::GetChildren { path } => add_chroot(path),
         }),
         ClientRequest::ServerFeatures | ClientRequest::WhoAmI | ClientRequest::Reconfig { .. } => {}
     }
 }
 
-/// Turns the paths of a response back.
-pub(crate) fn narrow(chroot: &Chroot, response: &mut Response) {
-    let narrow = |path: &mut String| *path = chroot.strip(path).to_owned();
+pub(crate) fn strip_chroot(chroot: &Chroot, response: &mut Response) {
+    let strip_chroot = |path: &mut String| *path = chroot.strip(path).to_owned();
     match response {
-        Response::Created { path, .. } => narrow(path),
-        Response::Ephemerals(paths) => paths.iter_mut().for_each(narrow),
+        Response::Created { path, .. } => strip_chroot(path),
+        Response::Ephemerals(paths) => paths.iter_mut().for_each(strip_chroot),
         Response::Multi(parts) => parts.iter_mut().for_each(|part| {
             if let Ok(PartResponse::Created { path, .. }) = part {
-                narrow(path);
+                strip_chroot(path);
             }
         }),
         Response::Done
@@ -73,8 +71,7 @@ pub(crate) fn narrow(chroot: &Chroot, response: &mut Response) {
     }
 }
 
-/// Turns the path of an event back.
-pub(crate) fn narrow_event(chroot: &Chroot, mut event: WatchedEvent) -> WatchedEvent {
+pub(crate) fn strip_event_chroot(chroot: &Chroot, mut event: WatchedEvent) -> WatchedEvent {
     event.path = chroot.strip(&event.path).to_owned();
     event
 }

@@ -65,7 +65,7 @@ impl BlockingClient {
     /// Waits for the answer to a request.
     ///
     /// # Panics
-    /// On a thread of an async runtime: such a program uses [`Client`].
+    /// If called within an async runtime. Use [`Client`] there.
     pub fn wait<T>(&self, answer: impl Future<Output = T>) -> T {
         self.runtime.handle.block_on(answer)
     }
@@ -88,7 +88,7 @@ impl fmt::Debug for BlockingClient {
 impl Drop for BlockingClient {
     fn drop(&mut self) {
         // Without an answer the server lets the session expire.
-        let close = async { time::timeout(CLOSE_PATIENCE, self.client.close()).await };
+        let close = async { time::timeout(CLOSE_TIMEOUT, self.client.close()).await };
         let _ = self.runtime.handle.block_on(close);
     }
 }
@@ -109,7 +109,7 @@ impl Runtime {
         let thread = thread::Builder::new().name("session".to_owned());
         let thread = thread.spawn(move || {
             let _ = runtime.block_on(ended);
-            // Otherwise the end waits for a name service that does not answer.
+            // A normal shutdown would wait for a hanging DNS lookup.
             runtime.shutdown_background();
         });
         let thread = Some((end, thread.map_err(failed)?));
@@ -126,4 +126,4 @@ impl Drop for Runtime {
     }
 }
 
-const CLOSE_PATIENCE: Duration = Duration::from_secs(2);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);

@@ -1,4 +1,4 @@
-//! The handle on a client.
+//! The async client handle.
 
 mod origin;
 mod reads;
@@ -17,7 +17,7 @@ use crate::below;
 use crate::driver::{Answer, Command, Known, Listen, Session};
 use crate::error::{Error, OpenError};
 use crate::fault::{Reason, ServerFault};
-use crate::observe::{observe, subject};
+use crate::observe::{observe, operation_and_path};
 use crate::runtime::Handle;
 use crate::status::{self, Status};
 use crate::{ConnectSettings, Events, Tls, Watch};
@@ -31,10 +31,10 @@ use zk_types::{Stat, ZnodePath};
 
 /// A handle on one session. Clones share it; when the last is gone, the session is closed.
 ///
-/// Requests are sent in the order in which they are first polled and answered in that order, as
-/// many at once as [`ConnectSettings::requests_max`]. Without a connection they wait for the next
-/// connection. The version `None` stands for any version. A failed method returns an [`Error`] with the path;
-/// [`Error::is_outcome_unknown`] tells whether the request may have been done.
+/// Requests are sent and answered in the order in which they are first polled, with up to
+/// [`ConnectSettings::requests_max`] in flight. While disconnected, they wait for the next connection. A version of
+/// `None` matches any version. After an [`Error`], use [`Error::is_outcome_unknown`] to check whether the request may
+/// have been applied.
 #[derive(Clone, Debug)]
 pub struct Client {
     commands: mpsc::Sender<Command>,
@@ -49,13 +49,13 @@ pub struct Client {
 /// A node that was created.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Created {
-    /// Its path, number included.
+    /// Its path, including any sequence number.
     pub path: String,
     /// Its Stat.
     pub stat: Stat,
 }
 
-/// What a node holds.
+/// A node's data and Stat.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Node {
     /// Its data; null data is empty.
@@ -80,14 +80,14 @@ pub struct ChildrenPage {
     pub names: Vec<String>,
     /// The parent's Stat as of this page.
     pub stat: Stat,
-    /// The position of the next page, `None` behind the last.
+    /// The cursor for the next page; `None` on the last page.
     pub end: Option<PageEnd>,
 }
 
 impl Client {
-    /// Begins a session with one of the servers of `addresses`, such as `zk1:2181,zk2:2181/app`. Fails as soon
-    /// as every server was tried in vain, and names the reason for each server. The client runs as a task of the
-    /// current [runtime](crate::runtime), which is tokio by default.
+    /// Opens a session with one of the servers in `addresses`, such as `zk1:2181,zk2:2181/app`. Fails once every server
+    /// has been tried, with a reason for each. The client runs as a task on the current [runtime](crate::runtime),
+    /// which is tokio by default.
     ///
     /// # Errors
     /// See [`OpenError`].
@@ -115,25 +115,24 @@ impl Client {
     /// [`OpenError::Address`] and [`OpenError::SessionTimeout`].
     ///
     /// # Panics
-    /// Outside a [runtime](crate::runtime): such a program uses [`crate::BlockingClient::start`].
+    /// Outside a [runtime](crate::runtime). Use [`crate::BlockingClient::start`] there.
     pub fn start(addresses: &str, settings: impl Into<ConnectSettings>) -> Result<Self, OpenError> {
         Client::launch(addresses, settings.into())
     }
 
-    /// Another handle on the session, which sees `path` as the root of the tree. A part of a program can so be
-    /// kept in its own part of the tree.
+    /// Another handle on the session, with `path` as its chroot. Use it to confine a component to its own subtree.
     #[must_use]
     pub fn below(&self, path: &ZnodePath) -> Self {
         let path = self.root.add(path.as_str());
-        let path = ZnodePath::parse(&path).expect("paths below a path are paths");
+        let path = ZnodePath::parse(&path).expect("two valid paths join to a valid path");
         Client {
             root: Chroot::new(Some(path)),
             ..self.clone()
         }
     }
 
-    /// Waits until a server serves the client. Fails as soon as every server was tried in vain; the client itself
-    /// goes on trying. Servers that start, elect a leader or are slow get three seconds.
+    /// Waits until the client is connected. Fails once every server has been tried, although the client keeps trying.
+    /// Servers that are starting, electing a leader or slow get three seconds.
     ///
     /// # Errors
     /// See [`OpenError`].
@@ -143,13 +142,15 @@ impl Client {
         let mut may_serve_soon = false;
         loop {
             let is_decided = |known: &Known| {
-                let is_fruitless = known.untried == 0 && !may_serve_soon;
-                is_fruitless || known.session.state != ConnectionState::Connecting
+                let all_failed = known.untried == 0 && !may_serve_soon;
+                all_failed || known.session.state != ConnectionState::Connecting
             };
-            let decided = runtime.timeout(SILENCE, known.wait_for(is_decided)).await;
+            let decided = runtime
+                .timeout(PROBE_INTERVAL, known.wait_for(is_decided))
+                .await;
             // The guard in the result would keep this future from moving between threads.
             let decided = decided.map(|known| known.map(|known| known.session.state));
-            let is_early = runtime.now() - start < PATIENCE;
+            let is_early = runtime.now() - start < GRACE_PERIOD;
             let is_silent = decided.is_none();
             let state = match decided {
                 Some(Ok(state)) => state,
@@ -174,7 +175,7 @@ impl Client {
         }
     }
 
-    /// Whether the attempt at the last server has no chance: a slow server answers `srvr` at least.
+    /// Whether no untried server remains, or the last one ignores `srvr`, which a slow one would answer.
     async fn is_last_silent(&self) -> bool {
         let (untried, server) = {
             let known = self.known.borrow();
@@ -183,14 +184,14 @@ impl Client {
         match (untried, server) {
             (0, _) => true,
             (1, Some(server)) => {
-                Status::ask(self.runtime(), &server, self.tls.as_ref()).await == Status::Silent
+                Status::probe(self.runtime(), &server, self.tls.as_ref()).await == Status::Silent
             }
             _ => false,
         }
     }
 
-    /// Why servers do not serve the client: an entry for each server that was tried since the last connection, or
-    /// since the start. A server that closed the connection is asked for its state.
+    /// The reason for each server that has failed since the last successful connection. Servers that closed the
+    /// connection or did not answer are probed with `srvr`.
     pub async fn faults(&self) -> Vec<ServerFault> {
         let Known {
             session,
@@ -220,19 +221,19 @@ impl Client {
         Events::new(receiver, self.root.clone())
     }
 
-    /// Proves an identity on this connection and on all later connections, also those of [`Client::new_session`]. A
-    /// refusal ends the session. The scheme `sasl` takes `user:password` and proves the user by DIGEST-MD5.
+    /// Adds credentials to this connection and all later ones, including those of [`Client::new_session`]. If they are
+    /// rejected, the session ends. The scheme `sasl` takes `user:password`, and uses DIGEST-MD5.
     pub async fn add_auth(&self, scheme: &str, auth: &[u8]) {
         let auth = Auth {
             scheme: scheme.to_owned(),
             auth: auth.to_vec(),
         };
-        self.origin.note(&auth);
-        // Without a task the session is over, which the next request will tell.
+        self.origin.remember_auth(&auth);
+        // If the driver has stopped, the next request reports that.
         let _ = self.commands.send(Command::AddAuth(auth)).await;
     }
 
-    /// Ends the session, and waits until the server knows or cannot be told.
+    /// Closes the session, and waits until the server confirms it or the connection is lost.
     pub async fn close(&self) {
         let mut known = self.known.clone();
         // Without a task the session is over already.
@@ -241,7 +242,7 @@ impl Client {
         let _ = known.wait_for(is_over).await;
     }
 
-    async fn ask(
+    async fn call(
         &self,
         operation: &'static str,
         path: &str,
@@ -256,7 +257,7 @@ impl Client {
         })
     }
 
-    async fn ask_and_watch(
+    async fn call_and_watch(
         &self,
         operation: &'static str,
         path: &str,
@@ -274,8 +275,8 @@ impl Client {
         }
     }
 
-    /// Another handle on the session, which repeats a read when the connection is lost before the answer. Writes
-    /// are not repeated, because the lost one may have been done: see [`Error::is_outcome_unknown`].
+    /// Another handle on the session, which retries reads after a connection loss. Writes are not retried, because they
+    /// may have been applied; see [`Error::is_outcome_unknown`].
     #[must_use]
     pub fn repeating_reads(&self) -> Self {
         Client {
@@ -284,7 +285,7 @@ impl Client {
         }
     }
 
-    /// As the public methods, for a request that may set a watch.
+    /// Runs any request for a recipe, with the same tracing and metrics as the public methods.
     pub(crate) async fn perform(&self, request: ClientRequest) -> Answer {
         let sets_watch = matches!(
             request,
@@ -294,7 +295,7 @@ impl Client {
                 | ClientRequest::AddWatch { .. }
         );
         let listen = if sets_watch { Listen::Yes } else { Listen::No };
-        let (operation, path) = subject(&request);
+        let (operation, path) = operation_and_path(&request);
         let path = path.to_owned();
         observe(operation, &path, self.exchange(request, listen)).await
     }
@@ -314,14 +315,14 @@ impl Client {
         &self.origin.runtime
     }
 
-    /// The time, and until when the session lives for certain.
-    pub(crate) fn certainty(&self) -> (zk_types::Instant, Option<zk_types::Instant>) {
+    /// The current time, and the end of the session lease.
+    pub(crate) fn session_lease(&self) -> (zk_types::Instant, Option<zk_types::Instant>) {
         let known = self.known.borrow();
         (known.clock.now(), known.certain_until)
     }
 
     async fn exchange(&self, mut request: ClientRequest, listen: Listen) -> Answer {
-        below::widen(&self.root, &mut request);
+        below::add_chroot(&self.root, &mut request);
         while self.repeats_reads && request.is_read() {
             let answer = self.exchange_once(request.clone(), listen).await;
             if !matches!(answer.result, Err(ClientError::ConnectionLoss)) {
@@ -331,7 +332,7 @@ impl Client {
         self.exchange_once(request, listen).await
     }
 
-    /// A runtime that shuts down ends the task. The outcome of requests that the task had taken is unknown.
+    /// If the runtime shuts down after the request was queued, its outcome is unknown.
     async fn exchange_once(&self, request: ClientRequest, listen: Listen) -> Answer {
         let (answer, answered) = oneshot::channel();
         let gone = |error| Answer {
@@ -350,7 +351,7 @@ impl Client {
             return gone(ClientError::ConnectionLoss);
         };
         if let Ok(response) = &mut answer.result {
-            below::narrow(&self.root, response);
+            below::strip_chroot(&self.root, response);
         }
         answer.watch = answer.watch.map(|watch| watch.below(&self.root));
         answer
@@ -374,10 +375,10 @@ fn children(response: Response) -> Children {
     Children { names, stat }
 }
 
-/// `client-core` decodes a reply by the request it answers.
+/// Unreachable, because `client-core` decodes each reply according to its request.
 fn mismatch() -> ! {
-    unreachable!("a reply that is no answer to its request")
+    unreachable!("the response does not match its request")
 }
 
-const SILENCE: Duration = Duration::from_secs(1);
-const PATIENCE: Duration = Duration::from_secs(3);
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+const GRACE_PERIOD: Duration = Duration::from_secs(3);

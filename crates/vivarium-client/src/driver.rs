@@ -1,4 +1,4 @@
-//! The task of one client: a loop around `client-core` that moves bytes and wakes whoever waits.
+//! A client's background task, which connects `client-core` to the socket, timers and handles.
 
 mod servers;
 
@@ -6,7 +6,7 @@ use self::servers::Servers;
 use crate::Tls;
 use crate::clock::Clock;
 use crate::fault::{Reason, ServerFault};
-use crate::link::{Arrival, Link, Names};
+use crate::link::{DnsCache, Link, LinkEvent};
 use crate::runtime::Handle;
 use crate::watch::Watch;
 use client_core::{
@@ -51,7 +51,7 @@ impl fmt::Debug for Session {
     }
 }
 
-/// What the handles know of a client.
+/// The state that the driver publishes to the handles.
 #[derive(Clone, Debug)]
 pub(crate) struct Known {
     pub(crate) session: Session,
@@ -59,13 +59,13 @@ pub(crate) struct Known {
     pub(crate) faults: Vec<ServerFault>,
     /// How many servers have no entry in `faults`.
     pub(crate) untried: usize,
-    /// Until when the session lives for certain. A change of this field alone wakes no task.
+    /// The end of the session lease. A change of this field alone wakes no task.
     pub(crate) certain_until: Option<Instant>,
-    /// The clock of the client, by which that is to be read.
+    /// The clock for `certain_until`.
     pub(crate) clock: Clock,
 }
 
-/// Most requests, or abandoned watches, that are taken before the connection has its turn.
+/// The most commands, or dropped watches, to handle before polling the connection again.
 const AT_ONCE_MAX: usize = 1_024;
 
 /// A message from a handle to the task.
@@ -77,7 +77,7 @@ pub(crate) enum Command {
     },
     AddAuth(Auth),
     Events(mpsc::Sender<WatchedEvent>),
-    /// Answered once the handles know the effect of an earlier change of the servers.
+    /// Answered once an earlier change of the server list has been applied and published.
     Settle(oneshot::Sender<()>),
     Close,
 }
@@ -102,11 +102,11 @@ pub(crate) struct Driver {
     clock: Clock,
     servers: Servers,
     attempts: usize,
-    /// Why the last connection failed, where more is known than `client-core` tells.
-    why: Option<Reason>,
+    /// Why the last connection failed, if the driver knows more than `client-core`'s [`Loss`].
+    last_failure: Option<Reason>,
     faults: BTreeMap<usize, Reason>,
     is_served: bool,
-    names: Names,
+    names: DnsCache,
     tls: Option<Tls>,
     link: Link,
     commands: mpsc::Receiver<Command>,
@@ -128,7 +128,7 @@ pub(crate) struct Driver {
     events: Vec<mpsc::Sender<WatchedEvent>>,
 }
 
-/// Whether anybody holds a handle on the client.
+/// Whether any handle on the client remains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Handles {
     Some,
@@ -159,10 +159,10 @@ impl Driver {
             clock,
             servers,
             attempts: 0,
-            why: None,
+            last_failure: None,
             faults: BTreeMap::new(),
             is_served: false,
-            names: Names::default(),
+            names: DnsCache::default(),
             tls,
             link: Link::Idle,
             commands,
@@ -177,14 +177,14 @@ impl Driver {
         (driver, receiver)
     }
 
-    /// Runs until nobody holds a handle and the session is over.
+    /// Runs until all handles are dropped and the session has ended.
     pub(crate) async fn run(mut self) {
         while self.handles == Handles::Some || self.core.next_deadline().is_some() {
             let deadline = self.core.next_deadline();
             // An unbiased `select!` is random, so simulated runs would not be reproducible.
             tokio::select! {
                 biased;
-                arrival = self.link.next() => self.on_arrival(arrival),
+                event = self.link.next() => self.on_link_event(event),
                 command = self.commands.recv(), if self.handles == Handles::Some => self.on_command(command),
                 Some(ticket) = self.dropped.1.recv() => self.on_dropped(ticket),
                 () = self.servers.changed() => self.on_servers(),
@@ -221,25 +221,25 @@ impl Driver {
         }
     }
 
-    fn on_arrival(&mut self, arrival: Arrival) {
+    fn on_link_event(&mut self, event: LinkEvent) {
         let now = self.clock.now();
         self.core.handle(
             now,
-            match arrival {
-                Arrival::Connected => Input::Connected,
-                Arrival::Failed(reason) => {
-                    self.why = Some(reason);
+            match event {
+                LinkEvent::Connected => Input::Connected,
+                LinkEvent::Failed(reason) => {
+                    self.last_failure = Some(reason);
                     Input::ConnectFailed
                 }
-                Arrival::Bytes(count) => {
+                LinkEvent::Bytes(count) => {
                     let bytes = self.link.bytes(count);
                     if !self.is_served && wants_tls(bytes) {
-                        self.why = Some(Reason::WantsTls);
+                        self.last_failure = Some(Reason::WantsTls);
                     }
                     Input::Bytes(bytes)
                 }
-                Arrival::Closed(reason) => {
-                    self.why = reason;
+                LinkEvent::Closed(reason) => {
+                    self.last_failure = reason;
                     Input::Closed
                 }
             },
@@ -297,7 +297,7 @@ impl Driver {
         self.handle(Input::Unwatch { ticket });
     }
 
-    /// A session that is over has no events left.
+    /// Subscribes to events. After the session has ended, the sender is dropped to end the stream.
     fn on_listener(&mut self, events: mpsc::Sender<WatchedEvent>) {
         if self.core.next_deadline().is_some() {
             self.events.push(events);
@@ -309,7 +309,7 @@ impl Driver {
         self.execute();
     }
 
-    /// Handles see the new state before any answer wakes a caller.
+    /// Carries out the core's outputs. Publishes first, so that a woken caller sees the new state.
     fn execute(&mut self) {
         self.publish();
         while let Some(output) = self.core.poll_output() {
@@ -318,7 +318,7 @@ impl Driver {
                     // A round tries each server once, and each round begins at the next of its addresses.
                     let round = self.attempts / self.servers.count();
                     self.attempts = self.attempts.wrapping_add(1);
-                    self.why = None;
+                    self.last_failure = None;
                     let (tls, server) = (self.tls.clone(), self.servers.name(server).to_owned());
                     self.link = Link::dial(&self.runtime, &self.names, tls, server, round);
                 }
@@ -329,7 +329,7 @@ impl Driver {
                     zxid: _,
                     result,
                 } => self.answer(ticket, result),
-                Output::Event { event, watchers } => self.tell(&event, &watchers),
+                Output::Event { event, watchers } => self.dispatch_event(&event, &watchers),
                 Output::WatchEnded { ticket } => drop(self.listeners.remove(&ticket)),
                 Output::State(state) => {
                     self.is_served = state != ConnectionState::Connecting;
@@ -342,8 +342,8 @@ impl Driver {
         }
     }
 
-    /// Notes why a server does not serve the client. The loss of a session's connection is no such reason: the
-    /// server may take the session up again at once.
+    /// Records why a connection attempt failed. Losing an established connection is not recorded, because the server
+    /// may resume the session at once.
     fn on_lost(&mut self, server: usize, loss: Loss) {
         let reason = match loss {
             _ if self.is_served || !self.servers.has(server) => return,
@@ -352,10 +352,10 @@ impl Driver {
             Loss::Protocol => Reason::OtherProtocol,
         };
         self.faults
-            .insert(server, self.why.take().unwrap_or(reason));
+            .insert(server, self.last_failure.take().unwrap_or(reason));
     }
 
-    /// The watch of an abandoned request is dropped with the answer, and its end is reported back here.
+    /// Completes a request. If the caller is gone, dropping the [`Watch`] removes it again.
     fn answer(&mut self, ticket: Ticket, result: Result<Response, ClientError>) {
         let (answer, listener) = self
             .waiting
@@ -370,7 +370,7 @@ impl Driver {
     }
 
     /// Passes an event on. A stream that is full or dropped ends.
-    fn tell(&mut self, event: &WatchedEvent, watchers: &[Ticket]) {
+    fn dispatch_event(&mut self, event: &WatchedEvent, watchers: &[Ticket]) {
         for ticket in watchers {
             if let Some(listener) = self.listeners.get(ticket)
                 && listener.try_send(event.clone()).is_err()
@@ -400,10 +400,10 @@ impl Driver {
             let shown = known.faults.iter().map(|it| (&*it.server, &it.reason));
             let present = faults
                 .iter()
-                .map(|(&server, why)| (servers.name(server), why));
+                .map(|(&server, last_failure)| (servers.name(server), last_failure));
             let untried = servers.count() - faults.len();
-            let has_news = known.untried != untried || !shown.eq(present);
-            if has_news {
+            let faults_changed = known.untried != untried || !shown.eq(present);
+            if faults_changed {
                 let fault = |(&server, reason): (&usize, &Reason)| ServerFault {
                     server: servers.name(server).to_owned(),
                     reason: reason.clone(),
@@ -411,7 +411,7 @@ impl Driver {
                 known.faults = faults.iter().map(fault).collect();
                 known.untried = untried;
             }
-            is_stale || has_news
+            is_stale || faults_changed
         });
     }
 }

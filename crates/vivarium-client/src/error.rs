@@ -1,4 +1,4 @@
-//! Errors of requests and of the attempt to begin a session.
+//! Errors of requests, and of opening a session.
 
 use crate::{AddressError, ServerFault};
 use client_core::{ClientError, End, PartError, PartResponse};
@@ -18,9 +18,8 @@ pub struct Error {
 }
 
 impl Error {
-    /// Whether the request may have been done all the same: the connection was lost before the answer came, or
-    /// the server answered with a code that this client does not know, such as a timeout between servers. After
-    /// any other error the request was not done.
+    /// Whether the request may have been applied: the connection was lost before the reply, or the server sent an
+    /// unknown error code, such as for a timeout between servers. After any other error it was not applied.
     pub fn is_outcome_unknown(&self) -> bool {
         matches!(
             self.cause,
@@ -28,7 +27,7 @@ impl Error {
         )
     }
 
-    /// The server's error code, `None` where no server refused the request.
+    /// The server's error code, if the server rejected the request.
     pub fn code(&self) -> Option<ErrorCode> {
         match self.cause {
             ClientError::Server(code) => Some(code),
@@ -44,18 +43,18 @@ impl Error {
     }
 }
 
-/// A failed multi. No part was done, unless [`MultiError::is_outcome_unknown`].
+/// A failed multi. Nothing was applied, unless [`MultiError::is_outcome_unknown`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MultiError {
-    /// As a whole.
+    /// The request itself failed.
     #[error(transparent)]
     Whole(#[from] Error),
-    /// For one of its parts.
+    /// One operation failed.
     #[error("operation {index} of the multi failed on {path}: {code}")]
     Part {
-        /// The part's place, counted from zero.
+        /// The operation's index.
         index: usize,
-        /// The part's node.
+        /// The operation's path.
         path: String,
         /// The server's error code.
         code: ErrorCode,
@@ -63,13 +62,13 @@ pub enum MultiError {
 }
 
 impl MultiError {
-    /// Whether the multi may have been done all the same; see [`Error::is_outcome_unknown`].
+    /// Whether the multi may have been applied; see [`Error::is_outcome_unknown`].
     pub fn is_outcome_unknown(&self) -> bool {
         matches!(self, MultiError::Whole(error) if error.is_outcome_unknown())
     }
 }
 
-/// Why [`crate::Client::open`] has no session.
+/// Why [`crate::Client::open`] failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum OpenError {
@@ -79,19 +78,19 @@ pub enum OpenError {
     /// The session timeout is out of range.
     #[error("the session timeout must be between 1 and 2147483647 ms")]
     SessionTimeout,
-    /// No server serves the client.
+    /// No server accepted the connection.
     #[error("cannot connect to {}", list(.0))]
     Unserved(Vec<ServerFault>),
-    /// A server refused an identity.
+    /// A server rejected the credentials.
     #[error("authentication failed: the server rejected the credentials, or does not support SASL")]
     AuthFailed,
-    /// The session to take up has expired.
+    /// The session to resume has expired.
     #[error("the session has expired")]
     Expired,
-    /// The system gave no thread to a [`crate::BlockingClient`].
+    /// The thread of a [`crate::BlockingClient`] could not be started.
     #[error("cannot start a thread: {0}")]
     Thread(String),
-    /// The client was closed before a server served it.
+    /// The client was closed before it connected.
     #[error("the client is closed")]
     Closed,
 }
@@ -116,8 +115,8 @@ fn gap(path: &str) -> &'static str {
     if path.is_empty() { "" } else { " " }
 }
 
-/// The answers to all parts, or the part that made the multi fail.
-pub(crate) fn whole(
+/// The results of all operations, or the error of the one that aborted the multi.
+pub(crate) fn multi_result(
     parts: Vec<Result<PartResponse, PartError>>,
     path_of: impl FnOnce(usize) -> String,
 ) -> Result<Vec<PartResponse>, MultiError> {

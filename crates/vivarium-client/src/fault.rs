@@ -1,9 +1,9 @@
-//! The reasons for which servers do not serve a client.
+//! Diagnoses of failed connection attempts.
 
 use std::fmt;
 use std::io;
 
-/// A server that does not serve the client, and why.
+/// A server that the client could not connect to, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ServerFault {
@@ -13,34 +13,34 @@ pub struct ServerFault {
     pub reason: Reason,
 }
 
-/// Why an attempt to be served by a server failed.
+/// Why a connection attempt failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Reason {
-    /// The server's name has no address. The text is the system's.
+    /// The host name does not resolve. Contains the system's error message.
     NoSuchName(String),
     /// No process listens on the port.
     Refused,
-    /// The network does not reach the server. The text is the system's.
+    /// The server is unreachable. Contains the system's error message.
     Unreachable(String),
-    /// The server said nothing in time.
+    /// The server did not respond in time.
     NoAnswer,
     /// The server runs without a quorum.
     NoQuorum,
-    /// The server runs without a quorum and takes clients that only read.
+    /// The server has no quorum, and accepts only read-only clients.
     ReadOnly,
     /// The server serves others, but closed the connection before the session began: it has just started, or
     /// limits new sessions.
     TurnedAway,
-    /// The server answers questions about its state, but does not begin the session.
+    /// The server answers `srvr`, but did not create the session.
     NoSession,
-    /// The port closed the connection and answers nothing.
+    /// The peer closed the connection, and does not answer `srvr`.
     Closed,
     /// The port speaks another protocol.
     OtherProtocol,
-    /// The port takes nothing but TLS, and the client speaks plain text.
+    /// The port requires TLS, but the client uses plain text.
     WantsTls,
-    /// There is no TLS with the server: a sentence that says why.
+    /// TLS failed, with this message.
     Tls(String),
 }
 

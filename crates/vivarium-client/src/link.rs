@@ -27,22 +27,21 @@ pub(crate) struct Open {
     unsent: Unsent,
 }
 
-/// Bytes on their way to the socket.
+/// The send buffer.
 enum Unsent {
     Bytes {
         all: Vec<u8>,
         sent: usize,
     },
-    /// The socket takes no more bytes; earlier answers can still be read.
+    /// A write has failed. Earlier replies can still be read.
     Failed,
 }
 
-/// The last known addresses of each name. A look-up may outlast an attempt to connect; the next attempt then
-/// uses its result.
+/// The last known addresses of each name. If a lookup outlasts a connection attempt, the next attempt uses its result.
 #[derive(Clone, Default)]
-pub(crate) struct Names(Arc<Mutex<BTreeMap<String, Vec<SocketAddr>>>>);
+pub(crate) struct DnsCache(Arc<Mutex<BTreeMap<String, Vec<SocketAddr>>>>);
 
-impl Names {
+impl DnsCache {
     async fn look_up(&self, runtime: &Handle, server: String) -> io::Result<Vec<SocketAddr>> {
         let known = self.lock().get(&server).cloned();
         let (names, resolving) = (self.clone(), runtime.resolve(server.clone()));
@@ -55,11 +54,11 @@ impl Names {
             let _ = sender.send(found);
         });
         match known {
-            Some(known) => match runtime.timeout(LOOK_UP_PATIENCE, found).await {
+            Some(known) => match runtime.timeout(CACHED_LOOKUP_TIMEOUT, found).await {
                 Some(Ok(Ok(found))) => Ok(found),
                 Some(Ok(Err(_)) | Err(_)) | None => Ok(known),
             },
-            None => match runtime.timeout(FIRST_LOOK_UP_PATIENCE, found).await {
+            None => match runtime.timeout(FIRST_LOOKUP_TIMEOUT, found).await {
                 Some(found) => found.unwrap_or_else(|error| Err(io::Error::other(error))),
                 None => Err(io::ErrorKind::TimedOut.into()),
             },
@@ -71,12 +70,12 @@ impl Names {
     }
 }
 
-/// How long a look-up is waited for where there are addresses from before.
-const LOOK_UP_PATIENCE: Duration = Duration::from_millis(100);
-const FIRST_LOOK_UP_PATIENCE: Duration = Duration::from_secs(3);
+/// How long to wait for a lookup before using the cached addresses.
+const CACHED_LOOKUP_TIMEOUT: Duration = Duration::from_millis(100);
+const FIRST_LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// News of a connection.
-pub(crate) enum Arrival {
+/// An event on the connection.
+pub(crate) enum LinkEvent {
     Connected,
     Failed(Reason),
     /// The number of bytes to take from [`Link::bytes`].
@@ -89,7 +88,7 @@ impl Link {
     /// Resolves a name and dials its addresses in turn. Each round begins at the next address.
     pub(crate) fn dial(
         runtime: &Handle,
-        names: &Names,
+        names: &DnsCache,
         tls: Option<Tls>,
         server: String,
         round: usize,
@@ -106,27 +105,26 @@ impl Link {
         }))
     }
 
-    /// The next news of the connection; pending while no connection exists. Dropping the future loses
-    /// nothing.
-    pub(crate) async fn next(&mut self) -> Arrival {
+    /// The next event. Pending while there is no connection. Cancel safe.
+    pub(crate) async fn next(&mut self) -> LinkEvent {
         match self {
             Link::Idle => std::future::pending().await,
             Link::Dialling(dialling) => match dialling.await {
                 Ok(stream) => {
                     *self = Link::Open(Box::new(Open::new(stream)));
-                    Arrival::Connected
+                    LinkEvent::Connected
                 }
                 Err(reason) => {
                     *self = Link::Idle;
-                    Arrival::Failed(reason)
+                    LinkEvent::Failed(reason)
                 }
             },
             Link::Open(open) => {
-                let arrival = open.next().await;
-                if let Arrival::Closed(_) = arrival {
+                let event = open.next().await;
+                if let LinkEvent::Closed(_) = event {
                     *self = Link::Idle;
                 }
-                arrival
+                event
             }
         }
     }
@@ -166,8 +164,7 @@ impl Unsent {
         }
     }
 
-    /// The socket took `count` bytes more. An empty queue gives its memory back. A queue that is never empty, as when a
-    /// program always asks for more than the socket takes, forgets what was sent now and then.
+    /// Marks `count` more bytes as sent. Shrinks an empty buffer, and periodically compacts one that never drains.
     fn taken(&mut self, count: usize) {
         if let Unsent::Bytes { all, sent } = self {
             *sent += count;
@@ -204,13 +201,13 @@ impl Open {
     }
 
     /// As [`Link::next`].
-    pub(crate) async fn next(&mut self) -> Arrival {
+    pub(crate) async fn next(&mut self) -> LinkEvent {
         poll_fn(|cx| {
             self.write(cx);
             Poll::Ready(match ready!(self.stream.poll_read(cx, &mut self.read)) {
-                Ok(0) => Arrival::Closed(None),
-                Ok(count) => Arrival::Bytes(count),
-                Err(error) => Arrival::Closed(self.reason(&error)),
+                Ok(0) => LinkEvent::Closed(None),
+                Ok(count) => LinkEvent::Bytes(count),
+                Err(error) => LinkEvent::Closed(self.reason(&error)),
             })
         })
         .await
@@ -239,7 +236,7 @@ impl Open {
     }
 }
 
-/// Memory that an empty queue keeps, and the least that is worth moving the rest of a queue.
+/// The capacity that an empty buffer keeps, and the least that compaction must reclaim.
 const UNSENT_KEPT_BYTES: usize = 64 * 1024;
 const READ_BYTES: usize = 64 * 1024;
 
@@ -248,7 +245,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_queue_that_is_never_empty_forgets_what_was_sent() {
+    fn a_buffer_that_never_drains_is_compacted() {
         let mut unsent = Unsent::none();
         unsent.push(&[0; 1_000]);
         for round in 1..=u8::MAX {

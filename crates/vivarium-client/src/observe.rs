@@ -1,4 +1,4 @@
-//! Spans and figures of requests, for programs that enable the features `tracing` and `metrics`.
+//! Request spans and metrics, for the features `tracing` and `metrics`.
 
 use crate::driver::Answer;
 use client_core::ClientRequest;
@@ -33,7 +33,7 @@ pub(crate) async fn observe(
 }
 
 /// The operation and the path of a request, as the methods of the client name them.
-pub(crate) fn subject(request: &ClientRequest) -> (&'static str, &str) {
+pub(crate) fn operation_and_path(request: &ClientRequest) -> (&'static str, &str) {
     match request {
         ClientRequest::Create(create) => ("create", &create.path),
         ClientRequest::Delete { path, .. } => ("delete", path),

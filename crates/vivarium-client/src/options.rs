@@ -29,7 +29,7 @@ pub struct ConnectSettings {
     pub connect_within: Duration,
     /// Whether to accept a read-only server. Default no.
     pub read_only_servers: ReadOnlyServers,
-    /// What to do when no server is reachable for long. Default to give the session up.
+    /// The behaviour when no server can be reached. Default [`Unreachable::GiveUp`].
     pub unreachable: Unreachable,
     /// Credentials to send on every connection, such as [`Auth::sasl`]. Default none.
     pub auths: Vec<Auth>,
@@ -41,7 +41,7 @@ pub struct ConnectSettings {
     pub frame_bytes_max: usize,
     /// TLS to the servers. Default plain text.
     pub tls: Option<Tls>,
-    /// Where the list of servers comes from. Default the program alone.
+    /// Where the list of servers comes from. Default [`ServerList::Given`].
     pub server_list: ServerList,
 }
 
@@ -51,8 +51,9 @@ pub struct ConnectSettings {
 pub enum ServerList {
     /// From the connection string and [`crate::Client::set_servers`].
     Given,
-    /// Also from `/zookeeper/config`, which the client follows, so that a session outlasts the replacement of every server.
-    /// Members count whose `server.N` line has a port for clients. The given servers are tried when no member serves.
+    /// Also from `/zookeeper/config`, which the client watches, so that a session survives the replacement of every
+    /// server. Only members with a client port in their `server.N` line are used. The given servers remain as a
+    /// fallback.
     Members,
 }
 

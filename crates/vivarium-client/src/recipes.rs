@@ -12,7 +12,7 @@
 //! let lock = Lock::new(&client, "/locks/printer").named("worker-1");
 //! let guard = lock.acquire().await?;
 //! if guard.is_held() {
-//!     println!("prints with the fencing number {:?}", guard.fence());
+//!     println!("prints with the fencing token {:?}", guard.fence());
 //! }
 //! guard.release().await;
 //! # Ok(())
@@ -21,7 +21,6 @@
 
 mod barrier;
 mod cached_tree;
-mod certainty;
 mod counter;
 #[cfg(feature = "json")]
 mod discovery;
@@ -29,10 +28,11 @@ mod election;
 mod group;
 mod kept_node;
 mod lock;
-mod play;
 mod queue;
 mod read_write;
+mod renewal;
 mod semaphore;
+mod task;
 mod transaction;
 
 pub use barrier::{Barrier, DoubleBarrier, Inside};
@@ -70,8 +70,8 @@ fn failed(operation: &'static str, path: &str, cause: ClientError) -> Error {
     }
 }
 
-/// Whether an error tells that the session has expired. Servers refuse a request of a session that they are about to end,
-/// and the client hears of the end later.
+/// Whether the error means session expiry. A server may reject a request from an expiring session before the client
+/// learns of the expiry.
 fn ends_session(error: ClientError) -> bool {
     matches!(
         error,
@@ -80,5 +80,5 @@ fn ends_session(error: ClientError) -> bool {
     )
 }
 
-/// How long a request waits that found too many others.
-const CROWDED: Duration = Duration::from_millis(10);
+/// The delay before retrying a throttled request.
+const THROTTLE_DELAY: Duration = Duration::from_millis(10);

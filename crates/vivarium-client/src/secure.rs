@@ -1,11 +1,11 @@
-//! TLS to the servers, with the certificates that the files hold now.
+//! Client-side TLS, with certificate reloading.
 
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use tls::{Connector, Session, Stores, TlsError, TlsOptions};
 
-/// TLS for [`crate::ConnectSettings::tls`]. A new connection uses changed files; while new files cannot be used, it uses
-/// the certificates from before.
+/// TLS for [`crate::ConnectSettings::tls`]. Changed certificate files are reloaded for each new connection. If they are
+/// invalid, the previous certificates stay in use.
 #[derive(Clone)]
 pub struct Tls(Arc<Mutex<Certificates>>);
 
@@ -26,7 +26,7 @@ impl Tls {
         Ok(Tls(Arc::new(Mutex::new(certificates))))
     }
 
-    /// A connection to a server, `host:port`.
+    /// A TLS session for the server at `host:port`.
     pub(crate) fn session(&self, server: &str) -> Result<Session, TlsError> {
         let mut certificates = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let Certificates { stores, connector } = &mut *certificates;

@@ -1,14 +1,14 @@
-//! What servers say of themselves, where they do not serve the client.
+//! Probes servers with `srvr`, to explain why they rejected a connection.
 
 use crate::Tls;
 use crate::fault::{Reason, ServerFault};
-use crate::link::{Arrival, Open};
+use crate::link::{LinkEvent, Open};
 use crate::runtime::Handle;
 use crate::stream::Stream;
 use futures::future::join_all;
 use std::time::Duration;
 
-/// The answer of a server to `srvr`, as far as clients are concerned.
+/// A server's state according to `srvr`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Status {
     Serves,
@@ -18,9 +18,9 @@ pub(crate) enum Status {
 }
 
 impl Status {
-    pub(crate) async fn ask(runtime: &Handle, server: &str, tls: Option<&Tls>) -> Status {
+    pub(crate) async fn probe(runtime: &Handle, server: &str, tls: Option<&Tls>) -> Status {
         match runtime
-            .timeout(PATIENCE, ask_srvr(runtime, server, tls))
+            .timeout(PROBE_TIMEOUT, ask_srvr(runtime, server, tls))
             .await
         {
             Some(Ok(answer)) if answer.contains(NOT_SERVING) => Status::NoQuorum,
@@ -38,16 +38,16 @@ pub(crate) async fn explain(
     tls: Option<&Tls>,
 ) -> Vec<ServerFault> {
     let explained = faults.into_iter().map(|fault| async {
-        let silent = fault.reason.clone();
-        if silent != Reason::Closed && silent != Reason::NoAnswer {
+        let original = fault.reason.clone();
+        if original != Reason::Closed && original != Reason::NoAnswer {
             return fault;
         }
-        let reason = match Status::ask(runtime, &fault.server, tls).await {
+        let reason = match Status::probe(runtime, &fault.server, tls).await {
             Status::NoQuorum => Reason::NoQuorum,
             Status::ReadOnly => Reason::ReadOnly,
-            Status::Serves if silent == Reason::Closed => Reason::TurnedAway,
+            Status::Serves if original == Reason::Closed => Reason::TurnedAway,
             Status::Serves => Reason::NoSession,
-            Status::Silent => silent,
+            Status::Silent => original,
         };
         ServerFault { reason, ..fault }
     });
@@ -62,7 +62,7 @@ async fn ask_srvr(runtime: &Handle, server: &str, tls: Option<&Tls>) -> Result<S
     link.send(b"srvr");
     let mut status = Vec::new();
     while status.len() < STATUS_BYTES_MAX
-        && let Arrival::Bytes(count) = link.next().await
+        && let LinkEvent::Bytes(count) = link.next().await
     {
         status.extend_from_slice(link.bytes(count));
     }
@@ -70,5 +70,5 @@ async fn ask_srvr(runtime: &Handle, server: &str, tls: Option<&Tls>) -> Result<S
 }
 
 const NOT_SERVING: &str = "not currently serving requests";
-const PATIENCE: Duration = Duration::from_secs(1);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 const STATUS_BYTES_MAX: usize = 4_096;

@@ -16,8 +16,8 @@ async fn connect(server: &FakeServer) -> Client {
         .unwrap()
 }
 
-/// Answers reads of `/a`, refuses those of anything else, and agrees to all the rest.
-fn obliging(seen: &server::Seen<'_>, out: &mut Vec<u8>) -> Reaction {
+/// Serves reads of `/a`, fails other reads with `NoNode`, and acknowledges all other requests.
+fn basic_handler(seen: &server::Seen<'_>, out: &mut Vec<u8>) -> Reaction {
     if let Request::GetData { path, .. } = seen.request() {
         if path.as_deref() == Some("/a") {
             reply::data(out, seen.xid, Zxid(1), Some(b"x"), &server::STAT);
@@ -27,12 +27,12 @@ fn obliging(seen: &server::Seen<'_>, out: &mut Vec<u8>) -> Reaction {
     } else {
         reply::void(out, seen.xid, Zxid(1));
     }
-    Reaction::Go
+    Reaction::Continue
 }
 
 #[tokio::test]
 async fn a_response_is_typed_and_an_error_names_its_path() {
-    let server = FakeServer::start(obliging).await;
+    let server = FakeServer::start(basic_handler).await;
     let client = connect(&server).await;
     let node = client.get_data("/a").await.unwrap();
     assert_eq!((node.data, node.stat), (b"x".to_vec(), server::STAT));
@@ -51,7 +51,7 @@ async fn a_response_is_typed_and_an_error_names_its_path() {
 
 #[tokio::test]
 async fn many_requests_of_many_handles_are_in_flight_at_once() {
-    let server = FakeServer::start(obliging).await;
+    let server = FakeServer::start(basic_handler).await;
     let client = connect(&server).await;
     let reads = (0..500).map(|_| {
         let client = client.clone();
@@ -61,9 +61,9 @@ async fn many_requests_of_many_handles_are_in_flight_at_once() {
     assert!(results.iter().all(Result::is_ok));
 }
 
-/// Sends an event right after whatever sets a watch.
-fn eventful(seen: &server::Seen<'_>, out: &mut Vec<u8>) -> Reaction {
-    obliging(seen, out);
+/// As [`basic_handler`], but fires each watch as soon as it is set.
+fn firing_handler(seen: &server::Seen<'_>, out: &mut Vec<u8>) -> Reaction {
+    basic_handler(seen, out);
     let watches = matches!(
         seen.request(),
         Request::GetData { watch: true, .. } | Request::AddWatch { .. } | Request::SetWatches(_)
@@ -77,12 +77,12 @@ fn eventful(seen: &server::Seen<'_>, out: &mut Vec<u8>) -> Reaction {
         }
         .encode(Zxid(2), out);
     }
-    Reaction::Go
+    Reaction::Continue
 }
 
 #[tokio::test]
 async fn a_one_shot_watch_yields_one_event_and_ends() {
-    let server = FakeServer::start(eventful).await;
+    let server = FakeServer::start(firing_handler).await;
     let client = connect(&server).await;
     let mut events = client.events().await;
     let (_, watch) = client.get_data_and_watch("/a").await.unwrap();
@@ -96,13 +96,13 @@ async fn a_one_shot_watch_yields_one_event_and_ends() {
 }
 
 #[tokio::test]
-async fn a_watch_that_stays_outlives_its_connection() {
+async fn a_persistent_watch_survives_a_reconnect() {
     let server = FakeServer::start(|seen, out| {
-        eventful(seen, out);
+        firing_handler(seen, out);
         if matches!(seen.request(), Request::Sync { .. }) {
             return Reaction::HangUp;
         }
-        Reaction::Go
+        Reaction::Continue
     })
     .await;
     let client = connect(&server).await;
@@ -122,8 +122,8 @@ async fn a_watch_that_stays_outlives_its_connection() {
 }
 
 #[tokio::test]
-async fn a_watch_that_stays_is_removed_when_its_stream_is_dropped() {
-    let mut server = FakeServer::start(obliging).await;
+async fn a_persistent_watch_is_removed_when_its_stream_is_dropped() {
+    let mut server = FakeServer::start(basic_handler).await;
     let client = connect(&server).await;
     let watch = client
         .add_watch("/a", AddWatchMode::Persistent)
@@ -135,8 +135,8 @@ async fn a_watch_that_stays_is_removed_when_its_stream_is_dropped() {
 }
 
 #[tokio::test]
-async fn a_watch_nobody_waits_for_any_more_is_removed_when_its_answer_comes() {
-    let mut server = FakeServer::start(obliging).await;
+async fn the_watch_of_a_cancelled_request_is_removed() {
+    let mut server = FakeServer::start(basic_handler).await;
     let client = connect(&server).await;
     let adding = client.add_watch("/a", AddWatchMode::Persistent);
     assert!(futures::poll!(std::pin::pin!(adding)).is_pending());
@@ -145,8 +145,8 @@ async fn a_watch_nobody_waits_for_any_more_is_removed_when_its_answer_comes() {
 }
 
 #[tokio::test]
-async fn closing_tells_the_server_and_ends_every_stream() {
-    let mut server = FakeServer::start(obliging).await;
+async fn closing_sends_close_session_and_ends_every_stream() {
+    let mut server = FakeServer::start(basic_handler).await;
     let client = connect(&server).await;
     let mut events = client.events().await;
     let mut watch = client
@@ -166,7 +166,7 @@ async fn closing_tells_the_server_and_ends_every_stream() {
 
 #[tokio::test]
 async fn the_session_ends_with_its_last_handle() {
-    let mut server = FakeServer::start(obliging).await;
+    let mut server = FakeServer::start(basic_handler).await;
     let client = connect(&server).await;
     let other = client.clone();
     drop(client);
@@ -177,8 +177,8 @@ async fn the_session_ends_with_its_last_handle() {
 }
 
 #[tokio::test]
-async fn a_server_that_is_not_there_is_passed_over() {
-    let server = FakeServer::start(obliging).await;
+async fn an_unreachable_server_is_skipped() {
+    let server = FakeServer::start(basic_handler).await;
     let absent = FakeServer::absent().await;
     let addresses = format!("{absent},{}", server.address());
     for _ in 0..4 {
@@ -190,7 +190,7 @@ async fn a_server_that_is_not_there_is_passed_over() {
 }
 
 #[tokio::test]
-async fn no_server_at_all_is_an_error_in_time() {
+async fn open_fails_without_a_reachable_server() {
     let absent = FakeServer::absent().await;
     let connect_within = Duration::from_millis(50);
     let options = ConnectSettings {
@@ -215,7 +215,7 @@ async fn reason(servers: &str) -> Reason {
 }
 
 #[tokio::test]
-async fn the_reason_of_each_server_is_named_at_once() {
+async fn open_reports_a_reason_for_each_server() {
     let absent = FakeServer::absent().await;
     assert_eq!(reason(&absent).await, Reason::Refused);
     // No resolver is asked for a label that is too long.
@@ -250,7 +250,7 @@ async fn the_reason_of_each_server_is_named_at_once() {
 }
 
 #[tokio::test]
-async fn a_silent_port_and_a_short_time_have_a_reason_too() {
+async fn open_reports_a_silent_server_even_with_a_short_timeout() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let silent = listener.local_addr().unwrap().to_string();
     assert_eq!(reason(&silent).await, Reason::NoAnswer);
@@ -267,15 +267,15 @@ async fn a_client_goes_on_trying_after_all_servers_failed() {
     let absent = FakeServer::absent().await;
     let client = Client::start(&absent, ConnectSettings::default()).unwrap();
     client.connected().await.unwrap_err();
-    let server = FakeServer::start_at(&absent, obliging).await;
+    let server = FakeServer::start_at(&absent, basic_handler).await;
     assert!(client.get_data("/a").await.is_ok());
     assert_eq!(client.faults().await, []);
     drop(server);
 }
 
 #[tokio::test]
-async fn no_password_is_shown() {
-    let server = FakeServer::start(obliging).await;
+async fn debug_output_omits_passwords() {
+    let server = FakeServer::start(basic_handler).await;
     let client = connect(&server).await;
     assert_eq!(client.session().password, [7; 16]);
     let shown = format!("{client:?} {:?}", client.session());
@@ -298,14 +298,14 @@ async fn a_refused_session_is_an_error() {
 }
 
 #[tokio::test]
-async fn the_part_that_spoiled_a_multi_is_named() {
+async fn a_multi_error_names_the_failed_operation() {
     let server = FakeServer::start(|seen, out| {
         let results = [
             zk_proto::OpResult::RolledBack,
             zk_proto::OpResult::Failed(ErrorCode::BadVersion),
         ];
         reply::multi(out, seen.xid, Zxid(1), &results);
-        Reaction::Go
+        Reaction::Continue
     })
     .await;
     let client = connect(&server).await;
@@ -332,7 +332,7 @@ async fn the_part_that_spoiled_a_multi_is_named() {
 }
 
 /// A server that has no quorum at first, and ends the first session at its first write.
-fn unsteady(seen: &server::Seen<'_>, out: &mut Vec<u8>) -> Reaction {
+fn flaky_handler(seen: &server::Seen<'_>, out: &mut Vec<u8>) -> Reaction {
     static HAS_QUORUM: AtomicBool = AtomicBool::new(false);
     static HAS_ENDED: AtomicBool = AtomicBool::new(false);
     let request = seen.request();
@@ -353,12 +353,12 @@ fn unsteady(seen: &server::Seen<'_>, out: &mut Vec<u8>) -> Reaction {
     } else {
         reply::error(out, seen.xid, Zxid(1), ErrorCode::SessionExpired);
     }
-    Reaction::Go
+    Reaction::Continue
 }
 
 #[tokio::test]
 async fn a_kept_node_waits_for_a_quorum_and_for_the_next_session() {
-    let server = FakeServer::start(unsteady).await;
+    let server = FakeServer::start(flaky_handler).await;
     let client = connect(&server).await;
     let node = KeptNode::create(&client, "/here", b"", &Acl::open()).await;
     assert!(node.unwrap().is_there());
@@ -393,7 +393,7 @@ fn paging(seen: &server::Seen<'_>, out: &mut Vec<u8>) -> Reaction {
     } else {
         reply::void(out, seen.xid, Zxid(1));
     }
-    Reaction::Go
+    Reaction::Continue
 }
 
 #[tokio::test]
@@ -416,7 +416,7 @@ fn unpaged(seen: &server::Seen<'_>, out: &mut Vec<u8>, refusal: ErrorCode) -> Re
     } else {
         return paging(seen, out);
     }
-    Reaction::Go
+    Reaction::Continue
 }
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! Watches and session events as streams.
 
-use crate::below::narrow_event;
+use crate::below::strip_event_chroot;
 use client_core::{Chroot, Ticket, WatchedEvent};
 use futures::Stream;
 use std::pin::Pin;
@@ -23,7 +23,7 @@ pub struct Watch {
 }
 
 impl Watch {
-    /// How many events may wait to be taken.
+    /// The number of events that a stream buffers.
     pub const EVENTS_MAX: usize = 1024;
 
     pub(crate) fn new(
@@ -51,7 +51,7 @@ impl Stream for Watch {
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<WatchedEvent>> {
         let event = self.events.poll_recv(cx);
-        event.map(|event| event.map(|event| narrow_event(&self.root, event)))
+        event.map(|event| event.map(|event| strip_event_chroot(&self.root, event)))
     }
 }
 
@@ -82,6 +82,6 @@ impl Stream for Events {
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<WatchedEvent>> {
         let event = self.events.poll_recv(cx);
-        event.map(|event| event.map(|event| narrow_event(&self.root, event)))
+        event.map(|event| event.map(|event| strip_event_chroot(&self.root, event)))
     }
 }

@@ -46,7 +46,7 @@ async fn missing_ancestors_are_created_and_others_stay() {
 }
 
 #[tokio::test]
-async fn ancestors_that_may_not_be_read_are_there() {
+async fn ensure_path_treats_unreadable_ancestors_as_existing() {
     let ensemble = Ensemble::start(1).await.unwrap();
     let client = connect(&ensemble).await;
     let closed = [Acl::world(Perms::CREATE)];
@@ -57,7 +57,7 @@ async fn ancestors_that_may_not_be_read_are_there() {
 }
 
 #[tokio::test]
-async fn the_root_that_the_connection_string_names_is_created_as_well() {
+async fn a_missing_chroot_node_is_created_too() {
     let ensemble = Ensemble::start(1).await.unwrap();
     let below = async |root: &str| {
         let address = ensemble.connect_string() + root;
@@ -106,7 +106,7 @@ async fn nodes_that_another_client_deletes_count_as_deleted() {
 }
 
 #[tokio::test]
-async fn updates_at_once_all_count() {
+async fn concurrent_updates_are_all_applied() {
     let ensemble = Ensemble::start(1).await.unwrap();
     let client = connect(&ensemble).await;
     create(&client, "/count", b"0").await;
@@ -161,7 +161,7 @@ async fn repeated_reads_outlast_the_death_of_their_server() {
 }
 
 #[tokio::test]
-async fn a_user_is_proved_by_sasl_and_a_wrong_password_is_named() {
+async fn sasl_accepts_the_right_password_and_rejects_a_wrong_one() {
     let builder = Ensemble::builder(1).adjust(|settings| {
         let password = Password("secret".to_owned());
         let sasl = SaslRules {

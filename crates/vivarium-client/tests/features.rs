@@ -1,4 +1,4 @@
-//! What the optional features add.
+//! Tests of the optional Cargo features.
 #![cfg(all(feature = "json", feature = "metrics", feature = "tracing"))]
 
 use crate::connect;
@@ -153,9 +153,9 @@ impl Recorder for Seen {
 async fn requests_have_spans_and_metrics() {
     let ensemble = Ensemble::start(1).await.unwrap();
     let client = connect(&ensemble).await;
-    let (spans, figures) = (Seen::default(), Seen::default());
+    let (spans, recorded) = (Seen::default(), Seen::default());
     let subscribed = tracing::subscriber::set_default(spans.clone());
-    assert!(metrics::set_global_recorder(figures.clone()).is_ok());
+    assert!(metrics::set_global_recorder(recorded.clone()).is_ok());
     client.get_data("/missing").await.unwrap_err();
     drop(subscribed);
     let spans = spans.0.lock().unwrap().join(" ");
@@ -163,12 +163,12 @@ async fn requests_have_spans_and_metrics() {
         spans.contains("operation=\"get_data\" path=\"/missing\""),
         "{spans}"
     );
-    let figures = figures.0.lock().unwrap().join(" ");
+    let recorded = recorded.0.lock().unwrap().join(" ");
     for name in [
         "zookeeper_client_request_seconds",
         "zookeeper_client_errors_total",
     ] {
-        assert!(figures.contains(name), "{figures}");
+        assert!(recorded.contains(name), "{recorded}");
     }
 }
 
@@ -176,14 +176,14 @@ async fn requests_have_spans_and_metrics() {
 async fn requests_of_recipes_have_spans_and_metrics() {
     let ensemble = Ensemble::start(1).await.unwrap();
     let client = connect(&ensemble).await;
-    let (spans, figures) = (Seen::default(), Seen::default());
+    let (spans, recorded) = (Seen::default(), Seen::default());
     let _subscribed = tracing::subscriber::set_default(spans.clone());
-    let _recording = metrics::set_default_local_recorder(&figures);
+    let _recording = metrics::set_default_local_recorder(&recorded);
     Queue::new(&client, "/queue").put(b"").await.unwrap();
     let spans = spans.0.lock().unwrap().join(" ");
     let expected = "operation=\"create\" path=\"/queue/entries/entry-100-\"";
     assert!(spans.contains(expected), "{spans}");
-    let figures = figures.0.lock().unwrap().join(" ");
+    let recorded = recorded.0.lock().unwrap().join(" ");
     let expected = "zookeeper_client_request_seconds, [operation = create]";
-    assert!(figures.contains(expected), "{figures}");
+    assert!(recorded.contains(expected), "{recorded}");
 }

@@ -39,7 +39,7 @@ async fn a_session_moves_to_the_servers_that_the_program_names() {
 }
 
 #[tokio::test]
-async fn faults_name_the_present_servers_alone() {
+async fn faults_list_only_the_current_servers() {
     let mut ensemble = Ensemble::start(3).await.unwrap();
     ensemble.kill(1);
     ensemble.kill(2);
@@ -72,7 +72,7 @@ async fn a_session_that_follows_the_members_outlasts_all_its_first_servers() {
     assert_eq!(client.servers(), addresses(&ensemble, &[1, 2, 3, 4, 5]));
 
     let operator = connect(&ensemble).await;
-    // The answer is lost where the change ends the leader's turn.
+    // The reply may be lost if the reconfiguration removes the leader.
     let removed = operator.reconfig(None, Some("1,2"), None).await;
     assert!(
         removed
@@ -87,8 +87,8 @@ async fn a_session_that_follows_the_members_outlasts_all_its_first_servers() {
             client.exists("/").await.unwrap();
         }
     };
-    let patience = Duration::from_secs(20);
-    tokio::time::timeout(patience, followed).await.unwrap();
+    let timeout = Duration::from_secs(20);
+    tokio::time::timeout(timeout, followed).await.unwrap();
     ensemble.kill(1);
     ensemble.kill(2);
     let stat = client.exists("/here").await.unwrap().unwrap();

@@ -9,7 +9,7 @@ use vivarium_client::recipes::{
 use vivarium_client::{Acl, Client, ConnectSettings, CreateMode, Perms};
 use vivarium_server::Ensemble;
 
-/// A client whose session ends soon after the last request.
+/// A client with a short session timeout.
 async fn short_lived(ensemble: &Ensemble) -> Client {
     let mut options = ConnectSettings::default();
     options.session_timeout = Duration::from_millis(400);
@@ -22,7 +22,7 @@ fn names(members: &[Member]) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn a_lock_goes_to_whoever_waits_longest() {
+async fn a_lock_is_granted_in_fifo_order() {
     let ensemble = Ensemble::start(1).await.unwrap();
     let client = connect(&ensemble).await;
     let lock = |name| Lock::new(&client, "/locks/a").named(name);
@@ -36,8 +36,8 @@ async fn a_lock_goes_to_whoever_waits_longest() {
     while waiting.contenders().await.unwrap().len() < 3 {}
     let order = waiting.contenders().await.unwrap();
     assert_eq!(order[0], "first");
-    let patience = Duration::from_millis(1);
-    assert!(waiting.acquire_within(patience).await.unwrap().is_none());
+    let timeout = Duration::from_millis(1);
+    assert!(waiting.acquire_within(timeout).await.unwrap().is_none());
 
     let fence = first.fence();
     first.release().await;
@@ -57,7 +57,7 @@ async fn a_lock_goes_to_whoever_waits_longest() {
 }
 
 #[tokio::test]
-async fn an_inner_section_leaves_the_lock_to_the_outer_one() {
+async fn releasing_a_cloned_guard_keeps_the_lock() {
     let ensemble = Ensemble::start(1).await.unwrap();
     let client = connect(&ensemble).await;
     let lock = Lock::new(&client, "/lock").named("outer");
@@ -71,7 +71,7 @@ async fn an_inner_section_leaves_the_lock_to_the_outer_one() {
 }
 
 #[tokio::test]
-async fn a_holder_is_asked_for_the_lock_and_notices_its_loss() {
+async fn a_holder_notices_revocation_and_loss() {
     let ensemble = Ensemble::start(1).await.unwrap();
     let client = connect(&ensemble).await;
     let lock = Lock::new(&client, "/lock");
@@ -79,7 +79,7 @@ async fn a_holder_is_asked_for_the_lock_and_notices_its_loss() {
     let guard = lock.acquire().await.unwrap();
     assert!(lock.revoke().await.unwrap());
     guard.revoked().await;
-    assert!(guard.is_held(), "nobody is forced");
+    assert!(guard.is_held(), "revocation is only a request");
     client.multi(vec![guard.check()]).await.unwrap();
     client.delete_recursive("/lock").await.unwrap();
     guard.lost().await;
@@ -131,12 +131,12 @@ async fn a_holder_that_only_reads_stays_certain_of_its_lock() {
             client.exists("/").await.unwrap();
         }
     };
-    let patience = Duration::from_secs(20);
-    tokio::time::timeout(patience, certain_later).await.unwrap();
+    let timeout = Duration::from_secs(20);
+    tokio::time::timeout(timeout, certain_later).await.unwrap();
 }
 
 #[tokio::test]
-async fn one_question_to_the_leader_serves_all_locks_of_a_session() {
+async fn one_sync_renews_all_locks_of_a_session() {
     let mut ensemble = Ensemble::start(1).await.unwrap();
     let mut options = ConnectSettings::default();
     options.session_timeout = Duration::from_secs(2);
@@ -162,7 +162,7 @@ async fn one_question_to_the_leader_serves_all_locks_of_a_session() {
 }
 
 #[tokio::test]
-async fn a_lock_is_waited_for_whose_holder_may_not_be_read() {
+async fn a_contender_waits_for_a_holder_whose_node_it_may_not_read() {
     let ensemble = Ensemble::start(1).await.unwrap();
     let (client, other) = (connect(&ensemble).await, connect(&ensemble).await);
     client.ensure_path("/lock", &Acl::open()).await.unwrap();
@@ -174,14 +174,14 @@ async fn a_lock_is_waited_for_whose_holder_may_not_be_read() {
     };
     let guard = Lock::new(&client, "/lock").acl(&[own]).acquire().await;
     let lock = Lock::new(&other, "/lock");
-    let patience = Duration::from_millis(20);
-    assert!(lock.acquire_within(patience).await.unwrap().is_none());
+    let timeout = Duration::from_millis(20);
+    assert!(lock.acquire_within(timeout).await.unwrap().is_none());
     let (next, ()) = futures::join!(lock.acquire(), guard.unwrap().release());
     assert!(next.unwrap().is_held());
 }
 
 #[tokio::test]
-async fn a_lock_is_given_back_although_its_client_has_too_much_to_ask() {
+async fn a_lock_is_released_even_at_the_request_limit() {
     let mut ensemble = Ensemble::start(1).await.unwrap();
     let other = connect(&ensemble).await;
     let mut options = ConnectSettings::default();
@@ -192,13 +192,16 @@ async fn a_lock_is_given_back_although_its_client_has_too_much_to_ask() {
     ensemble.pause(1);
     let mut reading = std::pin::pin!(client.exists("/"));
     assert!(futures::poll!(reading.as_mut()).is_pending());
-    let patience = Duration::from_millis(50);
-    let released = tokio::time::timeout(patience, guard.release()).await;
-    assert!(released.is_err(), "no server has heard of the release");
+    let timeout = Duration::from_millis(50);
+    let released = tokio::time::timeout(timeout, guard.release()).await;
+    assert!(
+        released.is_err(),
+        "the paused server cannot confirm the release"
+    );
     ensemble.resume(1);
     reading.await.unwrap();
-    let patience = Duration::from_secs(20);
-    let next = Lock::new(&other, "/lock").acquire_within(patience).await;
+    let timeout = Duration::from_secs(20);
+    let next = Lock::new(&other, "/lock").acquire_within(timeout).await;
     assert!(next.unwrap().is_some());
 }
 
@@ -311,7 +314,7 @@ async fn members_come_and_go_with_their_sessions() {
 }
 
 #[tokio::test]
-async fn a_member_follows_its_own_earlier_session() {
+async fn joining_waits_for_an_earlier_session_with_the_same_name() {
     let ensemble = Ensemble::start(1).await.unwrap();
     let (before, client) = (connect(&ensemble).await, connect(&ensemble).await);
     let crashed = Group::new(&before, "/group").join("a", b"1").await.unwrap();

@@ -12,7 +12,7 @@ use vivarium_client::{
 use vivarium_server::Ensemble;
 
 #[tokio::test]
-async fn a_semaphore_has_so_many_leases() {
+async fn a_semaphore_limits_the_number_of_leases() {
     let ensemble = Ensemble::start(1).await.unwrap();
     let client = connect(&ensemble).await;
     for semaphore in [Semaphore::new, Semaphore::of_curator] {
@@ -20,8 +20,8 @@ async fn a_semaphore_has_so_many_leases() {
         let first = semaphore.acquire().await.unwrap();
         let second = semaphore.acquire().await.unwrap();
         assert!(first.is_held() && second.is_held());
-        let patience = Duration::from_millis(20);
-        let third = semaphore.acquire_within(patience).await.unwrap();
+        let timeout = Duration::from_millis(20);
+        let third = semaphore.acquire_within(timeout).await.unwrap();
         assert!(third.is_none());
         let (third, ()) = futures::join!(semaphore.acquire(), first.release());
         assert!(third.unwrap().is_held());
@@ -32,7 +32,7 @@ async fn a_semaphore_has_so_many_leases() {
 }
 
 #[tokio::test]
-async fn a_client_whose_place_before_a_semaphore_is_deleted_hears_of_a_missing_node() {
+async fn acquire_fails_with_no_node_if_its_queue_node_is_deleted() {
     let ensemble = Ensemble::start(1).await.unwrap();
     let (client, other) = (connect(&ensemble).await, connect(&ensemble).await);
     let lease = Semaphore::new(&other, "/semaphore", 1).acquire().await;
@@ -57,12 +57,8 @@ async fn a_barrier_holds_others_up_until_it_is_removed() {
     barrier.wait().await.unwrap();
     barrier.set_up().await.unwrap();
     let waiting = Barrier::new(&other, "/barrier");
-    let patience = Duration::from_millis(20);
-    assert!(
-        tokio::time::timeout(patience, waiting.wait())
-            .await
-            .is_err()
-    );
+    let timeout = Duration::from_millis(20);
+    assert!(tokio::time::timeout(timeout, waiting.wait()).await.is_err());
     let (passed, removed) = futures::join!(waiting.wait(), barrier.remove());
     passed.unwrap();
     assert!(removed.unwrap() && !barrier.remove().await.unwrap());
@@ -74,8 +70,8 @@ async fn all_enter_a_double_barrier_together_and_leave_together() {
     let client = connect(&ensemble).await;
     let barrier = DoubleBarrier::new(&client, "/rounds", 2).named("worker");
     for _ in 0..3 {
-        let patience = Duration::from_millis(10);
-        let alone = tokio::time::timeout(patience, barrier.enter()).await;
+        let timeout = Duration::from_millis(10);
+        let alone = tokio::time::timeout(timeout, barrier.enter()).await;
         assert!(alone.is_err());
         let (one, other) = futures::join!(barrier.enter(), barrier.enter());
         let (one, other) = (one.unwrap(), other.unwrap());
@@ -122,7 +118,7 @@ async fn additions_of_all_clients_count() {
 }
 
 #[tokio::test]
-async fn a_transaction_is_done_as_a_whole_and_leaves_no_mark() {
+async fn a_transaction_is_atomic_and_removes_its_marker() {
     let ensemble = Ensemble::start(1).await.unwrap();
     let client = connect(&ensemble).await;
     let (mode, open) = (CreateMode::Persistent, Acl::open());
@@ -194,8 +190,8 @@ async fn a_kept_node_is_deleted_also_when_all_servers_are_gone() {
     let node = KeptNode::create(&client, "/here", b"", &Acl::open()).await;
     let node = node.unwrap();
     drop(ensemble);
-    let patience = Duration::from_secs(20);
-    let deleted = tokio::time::timeout(patience, node.delete()).await;
+    let timeout = Duration::from_secs(20);
+    let deleted = tokio::time::timeout(timeout, node.delete()).await;
     assert!(deleted.is_ok(), "the node goes with its session");
 }
 
@@ -211,14 +207,14 @@ async fn next_owner(client: &Client, path: &str, before: SessionId) -> SessionId
 }
 
 #[tokio::test]
-async fn kept_nodes_go_on_in_one_session_with_its_identities() {
+async fn kept_nodes_share_a_successor_session_that_inherits_the_credentials() {
     let mut ensemble = Ensemble::start(1).await.unwrap();
     let mut options = ConnectSettings::default();
     options.session_timeout = Duration::from_millis(400);
     let client = Client::open(&ensemble.connect_string(), options).await;
     let client = client.unwrap();
     client.add_auth("digest", b"ann:secret").await;
-    // Only a client that has proved who it is can create such a node.
+    // Only an authenticated client can create a node with this ACL.
     let own = [Acl {
         perms: Perms::ALL,
         scheme: "auth".to_owned(),

@@ -1,4 +1,4 @@
-//! The beginning of a session, and of the next one.
+//! Starts a session, and its successors.
 
 use super::Client;
 use crate::driver::{Command, Driver, Known};
@@ -12,26 +12,25 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc, watch};
 use zk_types::Instant;
 
-/// What a session began with, and what the next one takes over.
+/// The settings that a session's handles share, and that a successor session inherits.
 #[derive(Debug)]
 pub(super) struct Origin {
     addresses: Addresses,
-    /// The present servers of this session, and of those before and after it.
+    /// The server list, shared with predecessor and successor sessions.
     roster: watch::Sender<Roster>,
     settings: ConnectSettings,
     /// The runtime of the session's task.
     pub(super) runtime: Handle,
-    /// The identities of the settings, and those that were proven later.
+    /// The credentials from the settings and from [`Client::add_auth`].
     auths: Mutex<Vec<Auth>>,
     next: Mutex<Option<Next>>,
-    /// One permit, for whoever asks the leader whether the session lives. With a mutex of tokio in its place, programs could
-    /// not use the client where they catch panics.
+    /// A single permit, which serialises session lease renewals. A tokio mutex would make `Client` not unwind safe.
     asking: Semaphore,
-    /// When the leader last answered the holder of that permit.
+    /// When the last renewal was answered.
     answered: Mutex<Option<Instant>>,
 }
 
-/// The session in which the recipes of a session go on. It ends with the last of them.
+/// A weak handle on the successor session that recipes share. It closes with its last recipe.
 #[derive(Debug)]
 struct Next {
     commands: mpsc::WeakSender<Command>,
@@ -62,10 +61,10 @@ impl Origin {
         &self.roster
     }
 
-    /// Notes an identity for later sessions.
-    pub(super) fn note(&self, auth: &Auth) {
+    /// Stores credentials for later sessions.
+    pub(super) fn remember_auth(&self, auth: &Auth) {
         let mut auths = lock(&self.auths);
-        // A connection has one user by SASL.
+        // A connection has only one SASL user.
         let is_replaced = |known: &Auth| known.scheme == SASL && auth.scheme == SASL;
         auths.retain(|known| known != auth && !is_replaced(known));
         auths.push(auth.clone());
@@ -84,10 +83,9 @@ impl Client {
         Ok(Client::run(origin))
     }
 
-    /// Begins another session with the same servers and settings, for a program whose session has ended. The new client
-    /// looks for a server in the background. It proves the identities of [`Client::add_auth`], too, unless this session
-    /// ended because one was refused. It uses this session's [runtime](crate::runtime); with tokio, it prefers
-    /// the caller's.
+    /// Starts a new session with the same servers and settings, typically after this one has ended. It connects in the
+    /// background. It inherits the credentials from [`Client::add_auth`], unless this session failed to authenticate.
+    /// It uses this session's [runtime](crate::runtime); with tokio, it prefers the caller's.
     #[must_use]
     pub fn new_session(&self) -> Self {
         let mut settings = self.origin.settings.clone();
@@ -97,11 +95,11 @@ impl Client {
         let runtime = self.runtime().clone();
         let (addresses, roster) = (self.origin.addresses.clone(), self.origin.roster.clone());
         let origin = Origin::new(addresses, roster, settings, runtime);
-        self.beside(Client::run(origin))
+        self.with_same_view(Client::run(origin))
     }
 
-    /// The session after this one, for recipes that outlast sessions. All of them go on in the same session, because
-    /// servers take few connections from one address.
+    /// The successor session, for recipes that survive expiry. They all share it, because servers limit the connections
+    /// per address.
     pub(crate) fn next_session(&self) -> Self {
         let mut next = lock(&self.origin.next);
         let client = match next.as_ref().and_then(Next::client) {
@@ -119,23 +117,23 @@ impl Client {
                 client
             }
         };
-        self.beside(client)
+        self.with_same_view(client)
     }
 
-    /// Waits until nobody else asks the leader whether this session lives.
-    pub(crate) async fn turn_to_ask(&self) -> SemaphorePermit<'_> {
+    /// Waits until no other task is renewing the session lease.
+    pub(crate) async fn renewal_permit(&self) -> SemaphorePermit<'_> {
         let turn = self.origin.asking.acquire().await;
         turn.expect("the semaphore is never closed")
     }
 
     /// When the leader last confirmed this session to a holder of a lock or lease.
-    pub(crate) fn leader_answered(&self) -> MutexGuard<'_, Option<Instant>> {
+    pub(crate) fn last_renewal(&self) -> MutexGuard<'_, Option<Instant>> {
         let answered = self.origin.answered.lock();
         answered.unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A handle on the session of `client` that sees the tree as this one does.
-    fn beside(&self, client: Client) -> Client {
+    /// Gives `client` this handle's chroot and retry setting.
+    fn with_same_view(&self, client: Client) -> Client {
         Client {
             root: self.root.clone(),
             repeats_reads: self.repeats_reads,
@@ -164,7 +162,7 @@ impl Client {
             received,
         );
         runtime.spawn(driver.run());
-        // A session is taken up once.
+        // Successor sessions must not resume the saved session again.
         origin.settings.session = None;
         Client {
             commands,
@@ -198,5 +196,5 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 /// The scheme of [`Auth::sasl`].
 const SASL: &str = "sasl";
 
-/// Requests on their way from handles to the task.
+/// The capacity of the channel from the handles to the driver.
 const COMMANDS_MAX: usize = 1024;

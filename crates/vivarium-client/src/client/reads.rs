@@ -7,7 +7,7 @@ use client_core::{
 };
 use zk_types::{Acl, ErrorCode, Identity, Stat};
 
-/// Names of one page.
+/// The number of names per page.
 const PAGE_NAMES: usize = 10_000;
 
 /// The most children that are listed without pages: names may be long.
@@ -23,7 +23,7 @@ impl Client {
             path: path.to_owned(),
             watch: None,
         };
-        let Response::Exists(stat) = self.ask("exists", path, request).await? else {
+        let Response::Exists(stat) = self.call("exists", path, request).await? else {
             mismatch()
         };
         Ok(stat)
@@ -38,7 +38,7 @@ impl Client {
             path: path.to_owned(),
             watch: None,
         };
-        self.ask("get_data", path, request).await.map(node)
+        self.call("get_data", path, request).await.map(node)
     }
 
     /// Lists the children of a node.
@@ -50,11 +50,11 @@ impl Client {
             path: path.to_owned(),
             watch: None,
         };
-        self.ask("get_children", path, request).await.map(children)
+        self.call("get_children", path, request).await.map(children)
     }
 
-    /// Lists the children of a node without a limit: in pages, where the server knows pages and the children are
-    /// many. A child that exists during the whole listing is listed once.
+    /// Lists any number of children, with pagination if there are many and the server supports it. A child that exists
+    /// during the whole listing is listed exactly once.
     ///
     /// # Errors
     /// See [`Error`].
@@ -76,9 +76,9 @@ impl Client {
         })
     }
 
-    /// Lists a page of children: `names_max`, or fewer where the answer would be too long. Children of one
-    /// transaction share a page. Servers that do not [know pages](Client::knows_children_pages) give the error
-    /// `Unimplemented`.
+    /// Lists a page of `names_max` children, or fewer if the reply would be too large. Children created by one
+    /// transaction share a page. Fails with `Unimplemented` if the server does not [support
+    /// pagination](Client::knows_children_pages).
     ///
     /// # Errors
     /// See [`Error`].
@@ -93,7 +93,7 @@ impl Client {
             names_max,
             after,
         };
-        // Servers take requests for pages only after a request for their features on the same connection.
+        // Servers accept page requests only after a features request on the same connection.
         if !self.knows_children_pages().await? {
             return Err(Error {
                 operation: "get_children_page",
@@ -101,11 +101,11 @@ impl Client {
                 cause: ClientError::Server(ErrorCode::Unimplemented),
             });
         }
-        let mut answer = self.ask("get_children_page", path, request.clone()).await;
+        let mut answer = self.call("get_children_page", path, request.clone()).await;
         if matches!(&answer, Err(error) if error.code() == Some(ErrorCode::Unimplemented)) {
-            // The connection that had asked was lost just before.
+            // The client has reconnected since the features request.
             self.knows_children_pages().await?;
-            answer = self.ask("get_children_page", path, request).await;
+            answer = self.call("get_children_page", path, request).await;
         }
         let Response::Page { names, stat, end } = answer? else {
             mismatch()
@@ -119,7 +119,7 @@ impl Client {
     /// See [`Error`].
     pub async fn knows_children_pages(&self) -> Result<bool, Error> {
         let asked = self
-            .ask("features", "", ClientRequest::ServerFeatures)
+            .call("features", "", ClientRequest::ServerFeatures)
             .await;
         match asked.map(node) {
             Ok(node) => Ok(node
@@ -134,7 +134,7 @@ impl Client {
         }
     }
 
-    /// Reads a node's access list.
+    /// Reads a node's ACL.
     ///
     /// # Errors
     /// See [`Error`].
@@ -142,7 +142,7 @@ impl Client {
         let request = ClientRequest::GetAcl {
             path: path.to_owned(),
         };
-        let Response::Acl { acl, stat } = self.ask("get_acl", path, request).await? else {
+        let Response::Acl { acl, stat } = self.call("get_acl", path, request).await? else {
             mismatch()
         };
         Ok((acl, stat))
@@ -156,10 +156,10 @@ impl Client {
         let request = ClientRequest::Sync {
             path: path.to_owned(),
         };
-        self.ask("sync", path, request).await.map(drop)
+        self.call("sync", path, request).await.map(drop)
     }
 
-    /// Several reads; each succeeds or fails for itself.
+    /// Runs several reads, which succeed or fail independently.
     ///
     /// # Errors
     /// See [`Error`].
@@ -168,7 +168,7 @@ impl Client {
         ops: Vec<MultiReadOp>,
     ) -> Result<Vec<Result<PartResponse, PartError>>, Error> {
         let Response::Multi(parts) = self
-            .ask("multi_read", "", ClientRequest::MultiRead(ops))
+            .call("multi_read", "", ClientRequest::MultiRead(ops))
             .await?
         else {
             mismatch()
@@ -184,7 +184,8 @@ impl Client {
         let request = ClientRequest::GetEphemerals {
             prefix: prefix.to_owned(),
         };
-        let Response::Ephemerals(paths) = self.ask("get_ephemerals", prefix, request).await? else {
+        let Response::Ephemerals(paths) = self.call("get_ephemerals", prefix, request).await?
+        else {
             mismatch()
         };
         Ok(paths)
@@ -198,7 +199,7 @@ impl Client {
         let request = ClientRequest::GetAllChildrenNumber {
             path: path.to_owned(),
         };
-        let Response::Number(number) = self.ask("get_all_children_number", path, request).await?
+        let Response::Number(number) = self.call("get_all_children_number", path, request).await?
         else {
             mismatch()
         };
@@ -210,7 +211,7 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn who_am_i(&self) -> Result<Vec<Identity>, Error> {
-        let Response::WhoAmI(identities) = self.ask("who_am_i", "", ClientRequest::WhoAmI).await?
+        let Response::WhoAmI(identities) = self.call("who_am_i", "", ClientRequest::WhoAmI).await?
         else {
             mismatch()
         };

@@ -6,20 +6,20 @@ use crate::{AddressError, Addresses};
 use tokio::sync::oneshot;
 
 impl Client {
-    /// Replaces the servers by those of `addresses`, as Java's `updateServerList`. The chroot stays, whatever `addresses`
-    /// says. The list is shared with all sessions that descend from the same first one by [`Client::new_session`].
+    /// Replaces the server list, like Java's `updateServerList`. A chroot in `addresses` is ignored. All sessions
+    /// related through [`Client::new_session`] share the list.
     ///
-    /// The session stays with its server if the list has it under the same name. Otherwise the session moves to a server of
-    /// the list, and requests without an answer fail as with any lost connection.
+    /// The session stays on its server if that is still listed under the same name. Otherwise it moves, and requests in
+    /// flight fail with a connection loss.
     ///
     /// # Errors
-    /// When `addresses` is no connection string. The list stays as it is.
+    /// If `addresses` is not a valid connect string. The list is then unchanged.
     pub async fn set_servers(&self, addresses: &str) -> Result<(), AddressError> {
         let servers = Addresses::parse(addresses)?.servers;
         let roster = self.origin.roster();
         roster.send_modify(|roster| roster.replace(&servers));
         let (done, is_done) = oneshot::channel();
-        // Without a task the session is over, and the list serves the next one.
+        // If the driver has stopped, the list still applies to the next session.
         let _ = self.commands.send(Command::Settle(done)).await;
         let _ = is_done.await;
         Ok(())

@@ -1,4 +1,4 @@
-//! Requests about several nodes of one tree.
+//! Recursive operations on subtrees.
 
 use super::Client;
 use crate::error::{Error, MultiError};
@@ -31,7 +31,7 @@ impl Client {
         Ok(())
     }
 
-    /// A server refuses to tell anything of a node that the client may not read. Such a node exists.
+    /// `NoAuth` means that the node exists, but may not be read.
     async fn is_missing(&self, path: &str) -> Result<bool, Error> {
         match self.exists(path).await {
             Err(error) if error.code() == Some(ErrorCode::NoAuth) => Ok(false),
@@ -68,7 +68,7 @@ impl Client {
         Ok(found)
     }
 
-    /// Deletes a node and its descendants, at most 1 000 in a transaction. Returns the number of nodes.
+    /// Deletes a node and its descendants, at most 1,000 per transaction. Returns the number of nodes.
     ///
     /// # Errors
     /// See [`MultiError`]. Some of the descendants may be deleted then.
@@ -117,7 +117,7 @@ impl Client {
     }
 }
 
-/// How many of the first paths fit into one request: long paths would pass the limit of a frame.
+/// How many of the leading paths fit into one request without exceeding the frame limit.
 fn batch_length(paths: &[String], at_once: usize) -> usize {
     let mut bytes = 0;
     let fitting = paths.iter().take(at_once).take_while(|path| {

@@ -1,12 +1,12 @@
-//! Changes that are computed from the data of a node.
+//! Optimistic read-modify-write.
 
 use super::Client;
 use crate::error::Error;
 use zk_types::{ErrorCode, Stat};
 
 impl Client {
-    /// Replaces a node's data by what `change` makes of the data. If another client changes the node in the meantime, `change`
-    /// is called again with the new data.
+    /// Replaces a node's data with `change(data)`. If another client changes the node in the meantime, `change` is
+    /// called again with the new data.
     ///
     /// # Errors
     /// See [`Error`]. After [`Error::is_outcome_unknown`] the change may have been made: read the node before another try.

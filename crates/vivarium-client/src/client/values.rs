@@ -24,12 +24,12 @@ pub enum ValueError {
     /// The request failed.
     #[error(transparent)]
     Request(#[from] Error),
-    /// The data is no JSON of this type, or the value has no form in JSON.
+    /// The value could not be converted to or from JSON.
     #[error("cannot convert the value of {path} to or from JSON: {source}")]
     Json {
         /// The node.
         path: String,
-        /// The place and the reason.
+        /// The underlying error.
         source: serde_json::Error,
     },
 }

@@ -17,7 +17,7 @@ impl Client {
             path: path.to_owned(),
             watch,
         };
-        let (Response::Exists(stat), watch) = self.ask_and_watch("exists", path, request).await?
+        let (Response::Exists(stat), watch) = self.call_and_watch("exists", path, request).await?
         else {
             mismatch()
         };
@@ -34,7 +34,7 @@ impl Client {
             path: path.to_owned(),
             watch,
         };
-        let (response, watch) = self.ask_and_watch("get_data", path, request).await?;
+        let (response, watch) = self.call_and_watch("get_data", path, request).await?;
         Ok((node(response), watch))
     }
 
@@ -49,11 +49,11 @@ impl Client {
             path: path.to_owned(),
             watch,
         };
-        let (response, watch) = self.ask_and_watch("get_children", path, request).await?;
+        let (response, watch) = self.call_and_watch("get_children", path, request).await?;
         Ok((children(response), watch))
     }
 
-    /// Sets a watch that stays until it is dropped; the node need not exist.
+    /// Sets a persistent watch, which lasts until it is dropped. The node need not exist.
     ///
     /// # Errors
     /// See [`Error`].
@@ -64,7 +64,7 @@ impl Client {
             mode,
             watcher,
         };
-        Ok(self.ask_and_watch("add_watch", path, request).await?.1)
+        Ok(self.call_and_watch("add_watch", path, request).await?.1)
     }
 
     /// Removes the client's watches of one kind from a node. The streams of the watches end.
@@ -76,7 +76,7 @@ impl Client {
             path: path.to_owned(),
             kind,
         };
-        self.ask("remove_watches", path, request).await.map(drop)
+        self.call("remove_watches", path, request).await.map(drop)
     }
 
     /// Asks whether the server knows of watches; [`zk_types::ErrorCode::NoWatcher`] if not.
@@ -88,6 +88,6 @@ impl Client {
             path: path.to_owned(),
             kind,
         };
-        self.ask("check_watches", path, request).await.map(drop)
+        self.call("check_watches", path, request).await.map(drop)
     }
 }

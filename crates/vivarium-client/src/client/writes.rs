@@ -1,7 +1,7 @@
 //! Requests that change something.
 
 use super::{Client, Created, Node, mismatch, node};
-use crate::error::{Error, MultiError, whole};
+use crate::error::{Error, MultiError, multi_result};
 use client_core::{
     ClientRequest, Create, CreateMode, CreateReply, MultiOp, PartResponse, Response,
 };
@@ -26,7 +26,7 @@ impl Client {
             mode,
             reply: CreateReply::PathAndStat,
         });
-        let response = self.ask("create", path, request).await?;
+        let response = self.call("create", path, request).await?;
         let Response::Created {
             path,
             stat: Some(stat),
@@ -46,7 +46,7 @@ impl Client {
             path: path.to_owned(),
             version,
         };
-        self.ask("delete", path, request).await.map(drop)
+        self.call("delete", path, request).await.map(drop)
     }
 
     /// Sets a node's data.
@@ -65,12 +65,12 @@ impl Client {
             data,
             version,
         };
-        self.ask("set_data", path, request)
+        self.call("set_data", path, request)
             .await
             .map(|response| set(&response))
     }
 
-    /// Sets a node's access list; `version` is that of the list.
+    /// Sets a node's ACL. `version` is the expected ACL version.
     ///
     /// # Errors
     /// See [`Error`].
@@ -86,22 +86,22 @@ impl Client {
             acl,
             version,
         };
-        self.ask("set_acl", path, request)
+        self.call("set_acl", path, request)
             .await
             .map(|response| set(&response))
     }
 
-    /// Does several writes as a whole, or changes nothing. Returns the results in order.
+    /// Applies several writes atomically. Returns the results in order.
     ///
     /// # Errors
     /// See [`MultiError`].
     pub async fn multi(&self, ops: Vec<MultiOp>) -> Result<Vec<PartResponse>, MultiError> {
         let paths: Vec<String> = ops.iter().map(|op| path_of(op).to_owned()).collect();
-        let response = self.ask("multi", "", ClientRequest::Multi(ops)).await?;
+        let response = self.call("multi", "", ClientRequest::Multi(ops)).await?;
         let Response::Multi(parts) = response else {
             mismatch()
         };
-        whole(parts, |index| {
+        multi_result(parts, |index| {
             paths.into_iter().nth(index).unwrap_or_default()
         })
     }
@@ -123,7 +123,7 @@ impl Client {
             members: None,
             version,
         };
-        self.ask("reconfig", "", request).await.map(node)
+        self.call("reconfig", "", request).await.map(node)
     }
 
     /// Replaces the whole configuration by `members`, as `server.N=` lines.
@@ -141,7 +141,7 @@ impl Client {
             members: Some(members.to_owned()),
             version,
         };
-        self.ask("reconfig", "", request).await.map(node)
+        self.call("reconfig", "", request).await.map(node)
     }
 }
 

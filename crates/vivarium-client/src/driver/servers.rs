@@ -5,7 +5,7 @@ use client_core::{Roster, Transport};
 use tokio::sync::watch;
 use zk_types::Membership;
 
-/// The servers as the session's machine knows them.
+/// The roster as the session's state machine last saw it.
 pub(super) struct Servers {
     roster: Roster,
     shared: watch::Sender<Roster>,
@@ -46,7 +46,7 @@ impl Servers {
         self.shared.send_if_modified(follow);
     }
 
-    /// Waits for a change, and copies it. Dropping the future loses nothing.
+    /// Waits for a change, and copies it. Cancel safe.
     pub(super) async fn changed(&mut self) {
         self.changes.changed().await.expect(SENDER_KEPT);
         self.copy();

@@ -1,6 +1,6 @@
-//! Barriers: a gate that somebody removes, and a double barrier, through which clients enter and leave together.
+//! Barriers and double barriers.
 
-use super::play::Play;
+use super::task::RecipeHandle;
 use super::{failed, token};
 use crate::{Client, Error};
 use client_core::ClientError;
@@ -8,8 +8,7 @@ use recipes::{Attendance, Gate, Participant};
 use std::fmt;
 use zk_types::{Acl, ErrorCode};
 
-/// A barrier that holds up other clients until a client removes it. The barrier outlasts the session of the client that
-/// set it up.
+/// A barrier that blocks waiting clients until it is removed. It outlives the session that set it up.
 ///
 /// kazoo's `Barrier` and Curator's `DistributedBarrier` at the same path are the same barrier.
 #[derive(Clone, Debug)]
@@ -47,23 +46,23 @@ impl Barrier {
         }
     }
 
-    /// Waits until somebody removes the barrier, if it is up.
+    /// Waits until the barrier is removed, if it is up.
     ///
     /// # Errors
     /// When the session ends, or a request is refused.
     pub async fn wait(&self) -> Result<(), Error> {
-        let waiting = Waiting(Play::start(&self.client, Gate::new(&self.path)));
+        let waiting = Waiting(RecipeHandle::start(&self.client, Gate::new(&self.path)));
         let passed = waiting.0.until(Gate::outcome).await;
         let passed = passed.unwrap_or(Err(ClientError::Closed));
         passed.map_err(|cause| failed("wait", &self.path, cause))
     }
 }
 
-struct Waiting(Play<Gate>);
+struct Waiting(RecipeHandle<Gate>);
 
 impl Drop for Waiting {
     fn drop(&mut self) {
-        self.0.touch(Gate::give_up);
+        self.0.update(Gate::give_up);
     }
 }
 
@@ -91,7 +90,7 @@ pub struct DoubleBarrier {
 }
 
 impl DoubleBarrier {
-    /// The barrier at `path` for so many clients.
+    /// The barrier at `path`, for this many clients.
     pub fn new(client: &Client, path: &str, clients: usize) -> DoubleBarrier {
         DoubleBarrier {
             client: client.clone(),
@@ -108,7 +107,7 @@ impl DoubleBarrier {
         self
     }
 
-    /// Waits until all clients have come. Dropping the future takes the client away from the barrier.
+    /// Waits until all clients have arrived. Dropping the future withdraws this client.
     ///
     /// # Errors
     /// When the session ends, or a request is refused.
@@ -116,7 +115,7 @@ impl DoubleBarrier {
         let (name, acl) = (self.name.clone().into_bytes(), Acl::open().to_vec());
         let participant = Participant::new(&self.path, self.clients, &token(), name, acl);
         let inside = Inside {
-            play: Play::start(&self.client, participant),
+            recipe: RecipeHandle::start(&self.client, participant),
             path: self.path.clone(),
         };
         let attendance = inside.wait_while(Attendance::Waiting).await;
@@ -129,7 +128,7 @@ impl DoubleBarrier {
 
 /// A client between the entrance and the exit of a [`DoubleBarrier`]. Dropping the value lets the other clients leave.
 pub struct Inside {
-    play: Play<Participant>,
+    recipe: RecipeHandle<Participant>,
     path: String,
 }
 
@@ -139,7 +138,7 @@ impl Inside {
     /// # Errors
     /// When the session ended before.
     pub async fn leave(self) -> Result<(), Error> {
-        self.play.touch(Participant::leave);
+        self.recipe.update(Participant::leave);
         let attendance = self.wait_while(Attendance::Leaving).await;
         if attendance == Attendance::Left {
             return Ok(());
@@ -152,9 +151,9 @@ impl Inside {
             let now = participant.attendance();
             (now != attendance).then_some(now)
         };
-        // Without an answer the runtime that ran the participant has ended.
+        // `None` means that the runtime has shut down.
         let closed = Attendance::Failed(ClientError::Closed);
-        self.play.until(changed).await.unwrap_or(closed)
+        self.recipe.until(changed).await.unwrap_or(closed)
     }
 }
 
@@ -168,7 +167,7 @@ impl fmt::Debug for Inside {
 
 impl Drop for Inside {
     fn drop(&mut self) {
-        self.play.touch(Participant::leave);
+        self.recipe.update(Participant::leave);
     }
 }
 

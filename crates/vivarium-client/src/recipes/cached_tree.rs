@@ -1,13 +1,13 @@
-//! A copy of a part of the tree.
+//! A local cache of a subtree.
 
 use super::failed;
-use super::play::Play;
+use super::task::RecipeHandle;
 use crate::{Client, Error};
 use client_core::ClientError;
 use recipes::{Cache, CachedNode};
 use std::fmt;
 
-/// A copy of a node and its descendants that follows their changes. Reads of the copy ask no server.
+/// A local copy of a node and its descendants, which is kept up to date. Reading it sends no request.
 ///
 /// ```no_run
 /// use vivarium_client::recipes::CachedTree;
@@ -23,9 +23,9 @@ use std::fmt;
 /// # }
 /// ```
 pub struct CachedTree {
-    play: Play<Cache>,
+    recipe: RecipeHandle<Cache>,
     path: String,
-    /// How many changes the caller knows of.
+    /// The change count that was last reported to the caller.
     seen: u64,
 }
 
@@ -56,7 +56,7 @@ impl CachedTree {
 
     async fn to_depth(client: &Client, path: &str, depth: usize) -> Result<CachedTree, Error> {
         let mut tree = CachedTree {
-            play: Play::start(client, Cache::new(path, depth)),
+            recipe: RecipeHandle::start(client, Cache::new(path, depth)),
             path: path.to_owned(),
             seen: 0,
         };
@@ -64,22 +64,23 @@ impl CachedTree {
             None => cache.is_complete().then_some(Ok(())),
             Some(error) => Some(Err(error)),
         };
-        let complete = tree.play.until(complete).await;
+        let complete = tree.recipe.until(complete).await;
         let complete = complete.unwrap_or(Err(ClientError::Closed));
         complete.map_err(|cause| failed("cache", path, cause))?;
-        tree.seen = tree.play.look(Cache::changes);
+        tree.seen = tree.recipe.inspect(Cache::changes);
         Ok(tree)
     }
 
     /// A node of the copy.
     pub fn get(&self, path: &str) -> Option<CachedNode> {
-        self.play.look(|cache| cache.get(path).cloned())
+        self.recipe.inspect(|cache| cache.get(path).cloned())
     }
 
     /// All nodes of the copy with their paths, in the order of the paths.
     pub fn nodes(&self) -> Vec<(String, CachedNode)> {
         let owned = |(path, node): (&str, &CachedNode)| (path.to_owned(), node.clone());
-        self.play.look(|cache| cache.nodes().map(owned).collect())
+        self.recipe
+            .inspect(|cache| cache.nodes().map(owned).collect())
     }
 
     /// Waits until a node of the copy has changed since the last call of this method, or since the copy was made.
@@ -95,7 +96,7 @@ impl CachedTree {
                 is_new.then(|| Ok(cache.changes()))
             }
         };
-        let changed = self.play.until(changed).await;
+        let changed = self.recipe.until(changed).await;
         let changed = changed.unwrap_or(Err(ClientError::Closed));
         self.seen = changed.map_err(|cause| failed("cache", &self.path, cause))?;
         Ok(())
@@ -104,13 +105,13 @@ impl CachedTree {
 
 impl Drop for CachedTree {
     fn drop(&mut self) {
-        self.play.touch(Cache::close);
+        self.recipe.update(Cache::close);
     }
 }
 
 impl fmt::Debug for CachedTree {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let nodes = self.play.look(|cache| cache.nodes().count());
+        let nodes = self.recipe.inspect(|cache| cache.nodes().count());
         f.debug_struct("CachedTree")
             .field("path", &self.path)
             .field("nodes", &nodes)

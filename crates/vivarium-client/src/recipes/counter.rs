@@ -1,14 +1,13 @@
-//! A counter of an ensemble.
+//! A distributed counter.
 
-use super::play::Play;
+use super::task::RecipeHandle;
 use super::{failed, token};
 use crate::{Client, Error};
 use client_core::ClientError;
 use recipes::{Addition, Form, Sum};
 use zk_types::{Acl, ErrorCode};
 
-/// A number that clients of the ensemble change together. Each addition counts exactly once, also when a connection is lost
-/// before the answer.
+/// A shared counter. Each addition is applied exactly once, even if its reply is lost.
 ///
 /// ```no_run
 /// use vivarium_client::recipes::Counter;
@@ -33,10 +32,10 @@ pub enum CounterError {
     /// The request failed. After [`Error::is_outcome_unknown`] the addition may have been done.
     #[error(transparent)]
     Request(#[from] Error),
-    /// The node has other data.
+    /// The node's data is not a counter in this encoding.
     #[error("{0} does not contain a counter in the expected format")]
     NoNumber(String),
-    /// The sum does not fit the form of the counter. Nothing was added.
+    /// The sum overflows the counter's encoding. Nothing was added.
     #[error("the counter {0} would overflow")]
     TooLarge(String),
 }
@@ -65,7 +64,7 @@ impl Counter {
         }
     }
 
-    /// The number. An unused counter is zero.
+    /// The current value. An unused counter is zero.
     ///
     /// # Errors
     /// See [`CounterError`].
@@ -86,8 +85,8 @@ impl Counter {
     pub async fn add(&self, by: i64) -> Result<i64, CounterError> {
         let acl = Acl::open().to_vec();
         let addition = Addition::new(&self.path, self.form, by, &token(), acl);
-        let play = Play::start(&self.client, addition);
-        let cause = match play.until(Addition::sum).await {
+        let recipe = RecipeHandle::start(&self.client, addition);
+        let cause = match recipe.until(Addition::sum).await {
             Some(Sum::Is(sum)) => return Ok(sum),
             Some(Sum::NoNumber) => return Err(CounterError::NoNumber(self.path.clone())),
             Some(Sum::TooLarge) => return Err(CounterError::TooLarge(self.path.clone())),

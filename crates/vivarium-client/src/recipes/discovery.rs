@@ -53,7 +53,7 @@ pub struct Instance<P = Value> {
     /// Its port for TLS.
     #[serde(default)]
     pub ssl_port: Option<u16>,
-    /// What else the instance tells. Java programs read an object only if it has a member `@class`.
+    /// Application data. Java programs can read an object only if it has an `@class` member.
     #[serde(default = "nothing")]
     pub payload: Option<P>,
     /// When it was registered, in milliseconds since 1970.
@@ -62,7 +62,7 @@ pub struct Instance<P = Value> {
     /// `DYNAMIC` for an instance whose node disappears with the program.
     #[serde(default = "dynamic")]
     pub service_type: String,
-    /// How Curator makes a URI of the instance.
+    /// Curator's URI template for the instance.
     #[serde(default)]
     pub uri_spec: Option<Value>,
     /// Whether the instance takes requests.
@@ -71,7 +71,7 @@ pub struct Instance<P = Value> {
 }
 
 impl Instance {
-    /// An instance with an id by chance, registered now.
+    /// An instance with a random ID, and the current time as its registration time.
     pub fn new(name: &str, address: &str, port: u16) -> Instance {
         Instance {
             name: name.to_owned(),
@@ -87,7 +87,7 @@ impl Instance {
         }
     }
 
-    /// The same instance with a payload of the program's own.
+    /// The same instance with a payload.
     #[must_use]
     pub fn with_payload<P>(self, payload: P) -> Instance<P> {
         Instance {
@@ -174,7 +174,7 @@ impl Discovery {
         instances(&cache)
     }
 
-    /// Waits until the instances of a service are others than `known`, and returns them.
+    /// Waits until a service's instances differ from `known`, and returns them.
     ///
     /// # Errors
     /// See [`ValueError`].
@@ -202,7 +202,7 @@ impl Discovery {
         self.in_any_session(copy).await
     }
 
-    /// Repeats a read in the next session as long as it fails for the end of a session.
+    /// Runs a read, and retries it in the next session after each expiry.
     async fn in_any_session<T, F>(&self, read: impl Fn(Client) -> F) -> Result<T, Error>
     where
         F: Future<Output = Result<T, Error>>,
@@ -221,7 +221,7 @@ impl Discovery {
     }
 }
 
-/// The first node of the copy is the service itself.
+/// Decodes the cached nodes, except the first, which is the service itself.
 fn instances<P: DeserializeOwned>(cache: &CachedTree) -> Result<Vec<Instance<P>>, ValueError> {
     let nodes = cache.nodes().into_iter().skip(1);
     let instances = nodes.map(|(path, node)| {
@@ -250,7 +250,7 @@ impl Registration {
     /// Replaces the data of the instance. Its name and id stay.
     ///
     /// # Errors
-    /// [`ValueError::Json`] when the payload has no form in JSON.
+    /// [`ValueError::Json`] if the payload cannot be serialized.
     pub fn update<P: Serialize>(&self, instance: &Instance<P>) -> Result<(), ValueError> {
         self.node.set_data(&data_of(&self.path, instance)?);
         Ok(())

@@ -1,4 +1,4 @@
-//! The election of a leader among programs.
+//! Leader election.
 
 use super::lock::{Lock, LockGuard};
 use crate::{Client, Error};
@@ -36,15 +36,15 @@ impl Election {
         Election { lock }
     }
 
-    /// What [`Election::leader`] calls this candidate.
+    /// Sets the name that [`Election::leader`] returns for this candidate.
     #[must_use]
     pub fn named(self, name: &str) -> Election {
         let lock = self.lock.named(name);
         Election { lock }
     }
 
-    /// Waits until this candidate leads. The leadership is a lock: the guard tells whether it still holds, and has a
-    /// number that rises with each leader.
+    /// Waits until this candidate leads. Leadership is a lock, so the guard reports whether it is still held, and
+    /// provides a fencing token.
     ///
     /// # Errors
     /// As [`Lock::acquire`].

@@ -1,8 +1,8 @@
-//! The members of a group, and the instances of a service.
+//! Group membership.
 
 use super::cached_tree::CachedTree;
 use super::failed;
-use super::play::Play;
+use super::task::RecipeHandle;
 use crate::{Client, Error};
 use client_core::ClientError;
 use recipes::{Presence, Recipe, Seat};
@@ -38,7 +38,7 @@ pub struct Group {
 pub struct Member {
     /// The member's name.
     pub name: String,
-    /// What the member tells about itself.
+    /// The data that the member joined with.
     pub data: Vec<u8>,
 }
 
@@ -52,7 +52,7 @@ impl Group {
         }
     }
 
-    /// The access list of the nodes that the group creates. Without it everybody may do everything.
+    /// Sets the ACL of the nodes that the group creates. The default is the open ACL.
     #[must_use]
     pub fn acl(mut self, acl: &[Acl]) -> Group {
         self.acl = acl.to_vec();
@@ -65,24 +65,24 @@ impl Group {
     /// # Errors
     /// When the session ends, or a request is refused.
     pub async fn join(&self, name: &str, data: &[u8]) -> Result<Membership, Error> {
-        // The answer proves that the client has a session, and a sync needs no right to read.
+        // Wait for a session ID. A sync needs no read permission.
         self.client.repeating_reads().sync("/").await?;
         let path = format!("{}/{name}{SUFFIX}", self.path);
         let session = self.client.session().id;
         let presence = Presence::new(&path, data.to_vec(), self.acl.clone(), session);
         let membership = Membership {
-            play: Play::start(&self.client, presence),
+            recipe: RecipeHandle::start(&self.client, presence),
         };
         let settled = |presence: &Presence| {
             let seat = presence.seat();
             let is_open = matches!(seat, Seat::Missing | Seat::Occupied);
             (!is_open).then_some(seat)
         };
-        let seat = membership.play.until(settled).await;
+        let seat = membership.recipe.until(settled).await;
         if seat == Some(Seat::Present) {
             return Ok(membership);
         }
-        // Without a reason, the runtime that ran the member has ended.
+        // If there is no error, the runtime has shut down.
         let cause = if let Some(Seat::Failed(error)) = seat {
             error
         } else {
@@ -100,7 +100,7 @@ impl Group {
         Ok(members(&cache, &self.path))
     }
 
-    /// Waits until the members are others than `known`, and returns them.
+    /// Waits until the members differ from `known`, and returns them.
     ///
     /// # Errors
     /// See [`Error`].
@@ -128,30 +128,30 @@ fn members(cache: &CachedTree, group: &str) -> Vec<Member> {
     members.collect()
 }
 
-/// The place of a session in a group. Dropping it leaves the group.
+/// A session's membership of a group. Dropping it leaves the group.
 pub struct Membership {
-    play: Play<Presence>,
+    recipe: RecipeHandle<Presence>,
 }
 
 impl Membership {
     /// Leaves the group, and waits until the other members can see it.
     pub async fn leave(self) {
-        self.play.touch(Presence::leave);
+        self.recipe.update(Presence::leave);
         let over = |presence: &Presence| presence.is_over().then_some(());
-        self.play.until(over).await;
+        self.recipe.until(over).await;
     }
 }
 
 impl fmt::Debug for Membership {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let seat = self.play.look(Presence::seat);
+        let seat = self.recipe.inspect(Presence::seat);
         f.debug_struct("Membership").field("seat", &seat).finish()
     }
 }
 
 impl Drop for Membership {
     fn drop(&mut self) {
-        self.play.touch(Presence::leave);
+        self.recipe.update(Presence::leave);
     }
 }
 

@@ -1,7 +1,7 @@
 //! An ephemeral node that outlasts sessions.
 
-use super::certainty::hear_leader;
-use super::play::Play;
+use super::renewal::sync_with_leader;
+use super::task::RecipeHandle;
 use super::{ends_session, failed};
 use crate::{Client, Error};
 use client_core::ClientError;
@@ -14,8 +14,8 @@ use zk_types::{Acl, ErrorCode};
 /// An ephemeral node that exists as long as this program runs. A deleted node is created again. After the end of a
 /// session, the node is created in the next session. Curator calls this a `PersistentNode`.
 ///
-/// If an earlier session still has the node, such as that of the same program before a crash, the node follows as soon as
-/// that session has expired.
+/// If an earlier session still owns the path, for example after a crash, the node is created once that session has
+/// expired.
 pub struct KeptNode {
     path: String,
     desired: watch::Sender<Desired>,
@@ -29,8 +29,7 @@ struct Desired {
 }
 
 impl KeptNode {
-    /// Creates the node `path` with missing parents, and waits until the node exists. Everybody may do everything with
-    /// the node unless `acl` says otherwise.
+    /// Creates the node `path` and its missing parents with `acl`, and waits until the node exists.
     ///
     /// # Errors
     /// When a request is refused, or the client was closed.
@@ -65,7 +64,7 @@ impl KeptNode {
         }
     }
 
-    /// Replaces the data of the node. Data that the servers refuse, such as more than a request may have, change nothing.
+    /// Replaces the node's data. If the new data is rejected, for example as too large, the old data stays.
     pub fn set_data(&self, data: &[u8]) {
         self.desired
             .send_modify(|desired| desired.data = data.to_vec());
@@ -103,7 +102,7 @@ impl fmt::Debug for KeptNode {
     }
 }
 
-/// The task of a node.
+/// The background task that maintains the node.
 struct Keeper {
     client: Client,
     path: String,
@@ -123,57 +122,57 @@ impl Keeper {
 
     /// Keeps the node for one session. Returns how it ended.
     async fn keep(&mut self) -> Seat {
-        // Before this the session has no node to delete, so whoever does not want the node any more waits for no server.
+        // There is no node to delete yet, so a deletion need not wait for a server.
         let reached = tokio::select! {
             biased;
-            () = unwanted(&mut self.updates) => return self.tell(Seat::Left),
+            () = unwanted(&mut self.updates) => return self.publish(Seat::Left),
             reached = reach_ensemble(&self.client) => reached,
         };
         if let Err(error) = reached {
-            return self.tell(Seat::Failed(error));
+            return self.publish(Seat::Failed(error));
         }
         let session = self.client.session().id;
         let Desired { data, is_kept } = self.updates.borrow_and_update().clone();
         if !is_kept {
-            return self.tell(Seat::Left);
+            return self.publish(Seat::Left);
         }
         let presence = Presence::new(&self.path, data, self.acl.clone(), session);
         let presence = presence.or_older(self.accepted.take());
-        let play = Play::start(&self.client, presence);
+        let recipe = RecipeHandle::start(&self.client, presence);
         let mut known = Seat::Missing;
         loop {
-            // One look for both: the machine may end on another thread between two looks.
-            let news = |presence: &Presence| {
+            // Read both under one lock: the recipe may finish on another thread in between.
+            let change = |presence: &Presence| {
                 let (seat, is_over) = (presence.seat(), presence.is_over());
                 (seat != known || is_over).then_some((seat, is_over))
             };
             tokio::select! {
                 biased;
-                news = play.until(news) => {
-                    let (seat, is_over) = news.unwrap_or((Seat::Failed(ClientError::Closed), true));
-                    known = self.tell(seat);
+                change = recipe.until(change) => {
+                    let (seat, is_over) = change.unwrap_or((Seat::Failed(ClientError::Closed), true));
+                    known = self.publish(seat);
                     if is_over {
                         let accepted = |presence: &Presence| presence.accepted().map(<[u8]>::to_vec);
-                        self.accepted = play.look(accepted);
+                        self.accepted = recipe.inspect(accepted);
                         return known;
                     }
                 }
                 changed = self.updates.changed() => {
                     let desired = self.updates.borrow_and_update().clone();
                     if changed.is_err() || !desired.is_kept {
-                        play.touch(Presence::leave);
+                        recipe.update(Presence::leave);
                         let over = |presence: &Presence| presence.is_over().then(|| presence.seat());
-                        let seat = play.until(over).await;
-                        return self.tell(seat.unwrap_or(Seat::Left));
+                        let seat = recipe.until(over).await;
+                        return self.publish(seat.unwrap_or(Seat::Left));
                     }
-                    play.touch(|presence| presence.set_data(desired.data));
+                    recipe.update(|presence| presence.set_data(desired.data));
                 }
             }
         }
     }
 
-    /// Publishes where the node stands. The end of a session is followed by another session.
-    fn tell(&self, seat: Seat) -> Seat {
+    /// Publishes the node's state. Expiry is shown as `Missing`, because a new session follows.
+    fn publish(&self, seat: Seat) -> Seat {
         let shown = if ended_with_session(seat) {
             Seat::Missing
         } else {
@@ -184,32 +183,30 @@ impl Keeper {
     }
 }
 
-/// Waits until the client has a session with the ensemble. An answer of the leader proves it, and needs no right to read.
-/// A server without a quorum may serve the client meanwhile, but its sessions have no nodes.
+/// Waits for a session with a quorum, which a sync confirms without needing read permission. Sessions on a read-only
+/// server cannot own nodes.
 async fn reach_ensemble(client: &Client) -> Result<(), ClientError> {
     loop {
-        match hear_leader(client).await {
+        match sync_with_leader(client).await {
             Err(ClientError::Server(ErrorCode::NotReadOnly)) => {
-                client.runtime().sleep(WITHOUT_QUORUM).await;
+                client.runtime().sleep(READ_ONLY_RETRY_DELAY).await;
             }
             reached => return reached,
         }
     }
 }
 
-/// Whether the node went with its session.
 fn ended_with_session(seat: Seat) -> bool {
     matches!(seat, Seat::Failed(error) if ends_session(error))
 }
 
-/// Comes back once the node is deleted or dropped.
+/// Waits until the [`KeptNode`] is deleted or dropped.
 async fn unwanted(updates: &mut watch::Receiver<Desired>) {
     // The desired state of a dropped node no longer changes.
     let _ = updates.wait_for(|desired| !desired.is_kept).await;
 }
 
-/// How soon a server without a quorum is asked again.
-const WITHOUT_QUORUM: Duration = Duration::from_millis(500);
+const READ_ONLY_RETRY_DELAY: Duration = Duration::from_millis(500);
 
 #[cfg(test)]
 mod tests {
@@ -220,7 +217,7 @@ mod tests {
     use std::task::{Context, Wake, Waker};
     use vivarium_server::Ensemble;
 
-    /// Ends the session while the keeper publishes a seat, and holds the keeper up until the node's machine is over.
+    /// Closes the session while the keeper publishes a state, and blocks the keeper until the recipe has finished.
     struct Closer(Client);
 
     impl Wake for Closer {
@@ -239,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_of_a_session_right_after_a_seat_is_not_missed() {
+    fn a_session_close_right_after_a_state_change_is_not_missed() {
         let ensemble = Ensemble::start_blocking(1).unwrap();
         let zk = BlockingClient::open(&ensemble.connect_string(), ConnectSettings::default());
         let zk = zk.unwrap();
@@ -249,8 +246,8 @@ mod tests {
         });
         let (seats, mut seat) = watch::channel(Seat::Missing);
         let waker = Waker::from(Arc::new(Closer(zk.clone())));
-        let mut told = pin!(seat.changed());
-        let polled = told.as_mut().poll(&mut Context::from_waker(&waker));
+        let mut changed = pin!(seat.changed());
+        let polled = changed.as_mut().poll(&mut Context::from_waker(&waker));
         assert!(polled.is_pending());
         let mut keeper = Keeper {
             client: zk.clone(),

@@ -1,7 +1,7 @@
-//! A lock of an ensemble.
+//! A distributed lock.
 
-use super::certainty::Certainty;
-use super::play::Play;
+use super::renewal::LeaseRenewal;
+use super::task::RecipeHandle;
 use super::{failed, token};
 use crate::{Client, Error};
 use client_core::{ClientError, MultiOp};
@@ -24,7 +24,7 @@ pub struct Lock {
 }
 
 impl Lock {
-    /// The lock at `path`. The node is created when somebody acquires the lock.
+    /// The lock at `path`. The node is created on first use.
     pub fn new(client: &Client, path: &str) -> Lock {
         Lock::claiming(client, path, Claim::Lock)
     }
@@ -39,14 +39,14 @@ impl Lock {
         }
     }
 
-    /// What [`Lock::contenders`] calls this contender.
+    /// Sets the name that [`Lock::contenders`] returns for this contender.
     #[must_use]
     pub fn named(mut self, name: &str) -> Lock {
         name.clone_into(&mut self.name);
         self
     }
 
-    /// The access list of the nodes that the lock creates. Without it everybody may do everything.
+    /// Sets the ACL of the nodes that the lock creates. The default is the open ACL.
     #[must_use]
     pub fn acl(mut self, acl: &[Acl]) -> Lock {
         self.acl = acl.to_vec();
@@ -67,18 +67,18 @@ impl Lock {
             acl: self.acl.clone(),
         };
         let mut held = Held {
-            play: Play::start(&self.client, Contender::new(place)),
-            certainty: Certainty::new(&self.client),
+            recipe: RecipeHandle::start(&self.client, Contender::new(place)),
+            renewal: LeaseRenewal::new(&self.client),
         };
         let settled = |contender: &Contender| {
             let standing = contender.standing();
             (standing != Standing::Waiting).then_some(standing)
         };
-        let standing = held.play.until(settled).await;
+        let standing = held.recipe.until(settled).await;
         if let Some(Standing::Held { fence, .. }) = standing {
             let node = |contender: &Contender| contender.node().map(str::to_owned);
-            let node = held.play.look(node).unwrap_or_default();
-            let kept = held.certainty.keep().await;
+            let node = held.recipe.inspect(node).unwrap_or_default();
+            let kept = held.renewal.start().await;
             kept.map_err(|cause| failed("acquire", &self.path, cause))?;
             let held = Arc::new(held);
             return Ok(LockGuard { held, fence, node });
@@ -86,13 +86,13 @@ impl Lock {
         Err(failed("acquire", &self.path, cause(standing)))
     }
 
-    /// Waits for the lock for a while; `None` if the lock did not become free.
+    /// As [`Lock::acquire`], but returns `None` after `timeout`.
     ///
     /// # Errors
     /// As [`Lock::acquire`].
-    pub async fn acquire_within(&self, patience: Duration) -> Result<Option<LockGuard>, Error> {
+    pub async fn acquire_within(&self, timeout: Duration) -> Result<Option<LockGuard>, Error> {
         let runtime = self.client.runtime();
-        runtime.timeout(patience, self.acquire()).await.transpose()
+        runtime.timeout(timeout, self.acquire()).await.transpose()
     }
 
     /// The names of the holder and of the waiting clients, in the order of the queue.
@@ -150,17 +150,17 @@ pub struct LockGuard {
 }
 
 struct Held {
-    play: Play<Contender>,
-    certainty: Certainty,
+    recipe: RecipeHandle<Contender>,
+    renewal: LeaseRenewal,
 }
 
 impl LockGuard {
     /// Whether the lock is held for certain at this moment. Without a connection the answer becomes false before the
     /// session can expire, and true again once the leader has confirmed the session.
     pub fn is_held(&self) -> bool {
-        let (now, certain_until) = self.held.certainty.now();
+        let (now, certain_until) = self.held.renewal.now();
         let holds = |contender: &Contender| contender.holds(now, certain_until);
-        self.held.play.look(holds)
+        self.held.recipe.inspect(holds)
     }
 
     /// The fencing token: a number that rises with each holder of the lock. Send the token with each write to another
@@ -169,8 +169,8 @@ impl LockGuard {
         self.fence
     }
 
-    /// A part for [`Client::multi`] or [`super::Transaction`], which fails as a whole if the lock is lost. So writes to the
-    /// ensemble itself need no fencing number.
+    /// An operation that aborts a [`Client::multi`] or [`super::Transaction`] if the lock is lost. With it, writes to
+    /// the ensemble itself need no fencing token.
     pub fn check(&self) -> MultiOp {
         MultiOp::Check {
             path: self.node.clone(),
@@ -184,10 +184,10 @@ impl LockGuard {
             let is_held = matches!(contender.standing(), Standing::Held { .. });
             (!is_held).then_some(())
         };
-        self.held.play.until(lost).await;
+        self.held.recipe.until(lost).await;
     }
 
-    /// Waits until somebody asks for the lock by [`Lock::revoke`] or Curator's `Revoker`, or the lock is lost.
+    /// Waits until the lock is lost, or revoked through [`Lock::revoke`] or Curator's `Revoker`.
     pub async fn revoked(&self) {
         let revoked = |contender: &Contender| {
             let is_kept = matches!(
@@ -199,7 +199,7 @@ impl LockGuard {
             );
             (!is_kept).then_some(())
         };
-        self.held.play.until(revoked).await;
+        self.held.recipe.until(revoked).await;
     }
 
     /// Gives the lock back, and waits until the next contender can have it. While other clones of the guard exist, they
@@ -208,9 +208,9 @@ impl LockGuard {
         let Some(held) = Arc::into_inner(self.held) else {
             return;
         };
-        held.play.touch(Contender::release);
+        held.recipe.update(Contender::release);
         let over = |contender: &Contender| contender.is_over().then_some(());
-        held.play.until(over).await;
+        held.recipe.until(over).await;
     }
 }
 
@@ -225,7 +225,7 @@ impl fmt::Debug for LockGuard {
 
 impl Drop for Held {
     fn drop(&mut self) {
-        self.play.touch(Contender::release);
+        self.recipe.update(Contender::release);
     }
 }
 

@@ -3,7 +3,7 @@
 mod backlog;
 
 use self::backlog::Backlog;
-use super::play::Play;
+use super::task::RecipeHandle;
 use super::{failed, token};
 use crate::{Client, Error};
 use client_core::ClientError;
@@ -52,14 +52,14 @@ impl Queue {
         }
     }
 
-    /// The access list of the nodes that the queue creates. Without it everybody may do everything.
+    /// Sets the ACL of the nodes that the queue creates. The default is the open ACL.
     #[must_use]
     pub fn acl(mut self, acl: &[Acl]) -> Queue {
         self.acl = acl.to_vec();
         self
     }
 
-    /// Puts an item at the end. If a connection is lost at the wrong moment, the queue has the item twice.
+    /// Appends an item. If the reply is lost, the item may be queued twice.
     ///
     /// # Errors
     /// When the session ends, or the request is refused.
@@ -73,16 +73,16 @@ impl Queue {
     /// As [`Queue::put`].
     pub async fn put_with_priority(&self, data: &[u8], priority: u16) -> Result<(), Error> {
         let producer = Producer::new(&self.path, priority, data.to_vec(), self.acl.clone());
-        let play = Play::start(&self.client, producer);
-        let outcome = play.until(|producer| producer.outcome().cloned()).await;
+        let recipe = RecipeHandle::start(&self.client, producer);
+        let outcome = recipe.until(|producer| producer.outcome().cloned()).await;
         let outcome = outcome.unwrap_or(Err(ClientError::Closed));
         outcome
             .map(drop)
             .map_err(|cause| failed("put", &self.path, cause))
     }
 
-    /// Waits for an item: the oldest of those with the lowest number as their priority. An item that was given back may
-    /// wait behind a hundred others. Dropping the future ends the wait.
+    /// Waits for the oldest item with the lowest priority number. A returned item may be overtaken by up to 100 others.
+    /// Dropping the future ends the wait.
     ///
     /// # Errors
     /// When the session ends, or a request is refused.
@@ -90,7 +90,7 @@ impl Queue {
         let backlog = mem::take(&mut *self.backlog());
         let (free, puts) = backlog.check(&self.client, &self.path).await;
         let consumer = Consumer::with_free(&self.path, &token(), self.acl.clone(), free);
-        let taking = Taking(Play::start(&self.client, consumer));
+        let taking = Taking(RecipeHandle::start(&self.client, consumer));
         let settled = |consumer: &Consumer| {
             let delivery = consumer.delivery();
             (delivery != recipes::Delivery::Waiting).then_some(delivery)
@@ -98,7 +98,7 @@ impl Queue {
         let delivery = taking.0.until(settled).await;
         if let Some(recipes::Delivery::Taken(item)) = delivery {
             let backlog = |consumer: &Consumer| Backlog::new(consumer.free(), puts);
-            *self.backlog() = taking.0.look(backlog);
+            *self.backlog() = taking.0.inspect(backlog);
             let (data, path) = (item.data, self.path.clone());
             return Ok(Delivery { taking, data, path });
         }
@@ -117,7 +117,7 @@ pub struct Delivery {
     path: String,
 }
 
-struct Taking(Play<Consumer>);
+struct Taking(RecipeHandle<Consumer>);
 
 impl Delivery {
     /// The data of the item.
@@ -130,7 +130,7 @@ impl Delivery {
     /// # Errors
     /// When the session ended before. Another consumer may get the item.
     pub async fn acknowledge(self) -> Result<(), Error> {
-        self.taking.0.touch(Consumer::acknowledge);
+        self.taking.0.update(Consumer::acknowledge);
         let delivery = self.end().await;
         if delivery == Some(recipes::Delivery::Acknowledged) {
             return Ok(());
@@ -140,7 +140,7 @@ impl Delivery {
 
     /// Gives the item back, and waits until other consumers can take the item.
     pub async fn give_back(self) {
-        self.taking.0.touch(Consumer::give_back);
+        self.taking.0.update(Consumer::give_back);
         self.end().await;
     }
 
@@ -161,7 +161,7 @@ impl fmt::Debug for Delivery {
 
 impl Drop for Taking {
     fn drop(&mut self) {
-        self.0.touch(Consumer::give_back);
+        self.0.update(Consumer::give_back);
     }
 }
 

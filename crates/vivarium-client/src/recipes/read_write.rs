@@ -22,7 +22,7 @@ impl ReadWriteLock {
         }
     }
 
-    /// Waits until no writer holds the lock or came before.
+    /// Acquires the read lock, once no writer is ahead in the queue.
     ///
     /// # Errors
     /// As [`Lock::acquire`].
@@ -31,7 +31,7 @@ impl ReadWriteLock {
         lock.acquire().await
     }
 
-    /// Waits until nobody holds the lock or came before.
+    /// Acquires the write lock, once no other client is ahead in the queue.
     ///
     /// # Errors
     /// As [`Lock::acquire`].

@@ -1,7 +1,7 @@
-//! A semaphore of an ensemble.
+//! A distributed semaphore.
 
-use super::certainty::Certainty;
-use super::play::Play;
+use super::renewal::LeaseRenewal;
+use super::task::RecipeHandle;
 use super::{failed, token};
 use crate::{Client, Error};
 use client_core::ClientError;
@@ -34,12 +34,12 @@ pub struct Semaphore {
 }
 
 impl Semaphore {
-    /// The semaphore with so many leases at `path`, shared with kazoo's `Semaphore`.
+    /// The semaphore with this many leases at `path`, shared with kazoo's `Semaphore`.
     pub fn new(client: &Client, path: &str, leases: usize) -> Semaphore {
         Semaphore::with_pool(client, Pool::new(path, leases))
     }
 
-    /// The semaphore with so many leases at `path`, shared with Curator's `InterProcessSemaphoreV2`.
+    /// The semaphore with this many leases at `path`, shared with Curator's `InterProcessSemaphoreV2`.
     pub fn of_curator(client: &Client, path: &str, leases: usize) -> Semaphore {
         Semaphore::with_pool(client, Pool::of_curator(path, leases))
     }
@@ -60,7 +60,7 @@ impl Semaphore {
         self
     }
 
-    /// The access list of the nodes that the semaphore creates. Without it everybody may do everything.
+    /// Sets the ACL of the nodes that the semaphore creates. The default is the open ACL.
     #[must_use]
     pub fn acl(mut self, acl: &[Acl]) -> Semaphore {
         self.acl = acl.to_vec();
@@ -76,15 +76,15 @@ impl Semaphore {
         let name = self.name.clone().into_bytes();
         let lease = recipes::Lease::new(&self.pool, &token(), name, self.acl.clone());
         let mut lease = Lease {
-            play: Play::start(&self.client, lease),
-            certainty: Certainty::new(&self.client),
+            recipe: RecipeHandle::start(&self.client, lease),
+            renewal: LeaseRenewal::new(&self.client),
         };
         let settled = |lease: &recipes::Lease| {
             let tenure = lease.tenure();
             (tenure != Tenure::Waiting).then_some(tenure)
         };
-        let cause = match lease.play.until(settled).await {
-            Some(Tenure::Held) => match lease.certainty.keep().await {
+        let cause = match lease.recipe.until(settled).await {
+            Some(Tenure::Held) => match lease.renewal.start().await {
                 Ok(()) => return Ok(lease),
                 Err(error) => error,
             },
@@ -96,52 +96,52 @@ impl Semaphore {
         Err(failed("acquire", self.pool.directory(), cause))
     }
 
-    /// As [`Semaphore::acquire`], but gives up after `patience`, with `None`.
+    /// As [`Semaphore::acquire`], but gives up after `timeout`, with `None`.
     ///
     /// # Errors
     /// As [`Semaphore::acquire`].
-    pub async fn acquire_within(&self, patience: Duration) -> Result<Option<Lease>, Error> {
+    pub async fn acquire_within(&self, timeout: Duration) -> Result<Option<Lease>, Error> {
         let runtime = self.client.runtime();
-        runtime.timeout(patience, self.acquire()).await.transpose()
+        runtime.timeout(timeout, self.acquire()).await.transpose()
     }
 }
 
 /// A lease of a semaphore. Dropping it returns it.
 pub struct Lease {
-    play: Play<recipes::Lease>,
-    certainty: Certainty,
+    recipe: RecipeHandle<recipes::Lease>,
+    renewal: LeaseRenewal,
 }
 
 impl Lease {
     /// Whether the lease is held for certain at this moment; see [`super::LockGuard::is_held`].
     pub fn is_held(&self) -> bool {
-        let (now, certain_until) = self.certainty.now();
-        self.play.look(|lease| lease.holds(now, certain_until))
+        let (now, certain_until) = self.renewal.now();
+        self.recipe.inspect(|lease| lease.holds(now, certain_until))
     }
 
     /// Waits until the lease is lost: the session ended, or another client deleted the lease's node.
     pub async fn lost(&self) {
         let lost = |lease: &recipes::Lease| (lease.tenure() != Tenure::Held).then_some(());
-        self.play.until(lost).await;
+        self.recipe.until(lost).await;
     }
 
     /// Returns the lease, and waits until another client can have it.
     pub async fn release(self) {
-        self.play.touch(recipes::Lease::give_back);
+        self.recipe.update(recipes::Lease::give_back);
         let over = |lease: &recipes::Lease| lease.is_over().then_some(());
-        self.play.until(over).await;
+        self.recipe.until(over).await;
     }
 }
 
 impl fmt::Debug for Lease {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let tenure = self.play.look(recipes::Lease::tenure);
+        let tenure = self.recipe.inspect(recipes::Lease::tenure);
         f.debug_struct("Lease").field("tenure", &tenure).finish()
     }
 }
 
 impl Drop for Lease {
     fn drop(&mut self) {
-        self.play.touch(recipes::Lease::give_back);
+        self.recipe.update(recipes::Lease::give_back);
     }
 }

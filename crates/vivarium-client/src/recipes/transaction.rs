@@ -1,6 +1,6 @@
 //! A transaction whose outcome is known.
 
-use super::play::Play;
+use super::task::RecipeHandle;
 use super::{failed, token};
 use crate::Client;
 use crate::error::MultiError;
@@ -8,10 +8,10 @@ use client_core::{ClientError, Create, CreateMode, CreateReply, MultiOp, PartRes
 use recipes::Verdict;
 use zk_types::{Acl, Zxid};
 
-/// Several writes that are done together or not at all, also when a connection is lost before the answer: the
-/// transaction finds out whether it was done, and otherwise tries again.
+/// Atomic writes that are applied exactly once. After a lost reply, the transaction checks whether it was committed,
+/// and retries if it was not.
 ///
-/// For that purpose it creates an ephemeral node in a directory of marks, and deletes the node afterwards.
+/// For that check it creates an ephemeral marker node, which it deletes afterwards.
 ///
 /// ```no_run
 /// use vivarium_client::recipes::Transaction;
@@ -33,18 +33,18 @@ pub struct Transaction {
     ops: Vec<MultiOp>,
 }
 
-/// A transaction that was done.
+/// A committed transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Committed {
-    /// The number of the transaction, which is the `czxid` of the created nodes.
+    /// The transaction's zxid, which is the `czxid` of the created nodes.
     pub zxid: Zxid,
-    /// The answers to the writes; empty if the answer was lost.
+    /// The result of each write; empty if the reply was lost.
     pub parts: Vec<PartResponse>,
 }
 
 impl Transaction {
-    /// A transaction without writes. `marks` is the directory of marks, which is made if missing.
+    /// An empty transaction. `marks` is the directory for marker nodes, and is created if missing.
     pub fn new(client: &Client, marks: &str) -> Transaction {
         Transaction {
             client: client.clone(),
@@ -85,7 +85,7 @@ impl Transaction {
         self.and(MultiOp::Delete { path, version })
     }
 
-    /// Does nothing unless the node exists in this version.
+    /// Aborts the transaction unless the node exists with this version.
     pub fn check(self, path: &str, version: Option<i32>) -> Transaction {
         let path = path.to_owned();
         self.and(MultiOp::Check { path, version })
@@ -100,8 +100,8 @@ impl Transaction {
         let paths = ops.iter().map(crate::client::path_of).map(str::to_owned);
         let mut paths = paths.collect::<Vec<_>>().into_iter();
         let transaction = recipes::Transaction::new(&marks, &token(), ops, Acl::open().to_vec());
-        let play = Play::start(&client, transaction);
-        let verdict = play.until(|transaction| transaction.verdict().cloned());
+        let recipe = RecipeHandle::start(&client, transaction);
+        let verdict = recipe.until(|transaction| transaction.verdict().cloned());
         let cause = match verdict.await {
             Some(Verdict::Committed { zxid, parts }) => return Ok(Committed { zxid, parts }),
             Some(Verdict::Refused { part, code }) => {

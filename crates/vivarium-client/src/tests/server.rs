@@ -1,4 +1,4 @@
-//! A server that knows frames and handshakes, and leaves the rest to the test.
+//! A fake server that handles framing and handshakes, and passes requests to the test's handler.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -22,7 +22,7 @@ pub(super) const STAT: Stat = Stat {
     pzxid: Zxid(1),
 };
 
-/// A request at the server.
+/// A request that the server received.
 pub(super) struct Seen<'a> {
     pub(super) xid: Xid,
     opcode: i32,
@@ -37,7 +37,7 @@ impl Seen<'_> {
 
 /// What the server does after a request.
 pub(super) enum Reaction {
-    Go,
+    Continue,
     HangUp,
 }
 
@@ -54,12 +54,12 @@ impl FakeServer {
         FakeServer::serve(Some(handler)).await
     }
 
-    /// A server that knows no session.
+    /// A server that rejects every session.
     pub(super) async fn refusing() -> Self {
         FakeServer::serve(None).await
     }
 
-    /// The address of no server.
+    /// An address on which nothing listens.
     pub(super) async fn absent() -> String {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         listener.local_addr().unwrap().to_string()
@@ -70,13 +70,13 @@ impl FakeServer {
         FakeServer::listen(address, Some(handler)).await
     }
 
-    /// The address of a server that greets each connection, answers `srvr` and closes.
-    pub(super) async fn unserving(greeting: &'static str, srvr: &'static str) -> String {
+    /// The address of a server that sends `banner`, answers `srvr`, and closes the connection.
+    pub(super) async fn unserving(banner: &'static str, srvr: &'static str) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
         tokio::spawn(async move {
             while let Ok((mut stream, _)) = listener.accept().await {
-                stream.write_all(greeting.as_bytes()).await.unwrap();
+                stream.write_all(banner.as_bytes()).await.unwrap();
                 let mut asked = [0; 4_096];
                 let count = stream.read(&mut asked).await.unwrap();
                 if &asked[..count] == b"srvr" {
@@ -120,21 +120,21 @@ async fn connection(
 ) {
     let mut decoder = FrameDecoder::for_requests(0xfffff);
     let mut read = vec![0; 4096];
-    let mut greeted = false;
+    let mut has_session = false;
     while let Ok(count @ 1..) = stream.read(&mut read).await {
         let mut bytes = &read[..count];
         let mut out = Vec::new();
-        let mut reaction = Reaction::Go;
+        let mut reaction = Reaction::Continue;
         while let Some(Incoming::Frame(frame)) = decoder.next(&mut bytes).unwrap() {
             match handler {
-                Some(handler) if greeted => reaction = answer(frame, handler, &seen, &mut out),
+                Some(handler) if has_session => reaction = answer(frame, handler, &seen, &mut out),
                 Some(_) => grant(&mut out),
                 None => ConnectResponse::refusal(Some(false)).encode(&mut out),
             }
-            greeted = true;
+            has_session = true;
         }
         match reaction {
-            Reaction::Go => stream.write_all(&out).await.unwrap(),
+            Reaction::Continue => stream.write_all(&out).await.unwrap(),
             Reaction::HangUp => return,
         }
     }
@@ -159,9 +159,9 @@ fn answer(
     let (header, body) = RequestHeader::decode(frame).unwrap();
     if header.xid == Xid::PING {
         reply::void(out, Xid::PING, Zxid(1));
-        return Reaction::Go;
+        return Reaction::Continue;
     }
-    // The test may have stopped looking.
+    // The test may have dropped the receiver.
     let _ = seen.send(OpCode::from_code(header.opcode).unwrap());
     handler(
         &Seen {

@@ -1,14 +1,14 @@
-//! The names that a queue remembers from one item to the next, so that a long queue is not listed for each item.
+//! Caches item names between takes, so that a long queue is not listed for each item.
 
 use crate::Client;
 use std::collections::VecDeque;
 use zk_types::{Stat, Zxid};
 
-/// The free items behind the item that was taken last.
+/// The unclaimed items after the one that was taken last.
 #[derive(Debug, Default)]
 pub(super) struct Backlog {
     free: VecDeque<String>,
-    /// The order of `free` takes these puts into account.
+    /// The put count at which `free` was last known to be in order.
     puts: Option<Puts>,
 }
 
@@ -16,7 +16,7 @@ pub(super) struct Backlog {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Puts {
     directory: Zxid,
-    /// Wraps around.
+    /// Twice the number of puts, with wraparound.
     doubled: u32,
 }
 
@@ -26,8 +26,8 @@ impl Backlog {
         Backlog { free, puts }
     }
 
-    /// The remembered names, or none if a newer item may come before one of them; and the puts so far. After an error the
-    /// consumer lists the queue, and meets the error itself if it lasts.
+    /// Returns the cached names, unless a newer item may precede one of them, and the current put count. Errors only
+    /// empty the cache: the consumer then lists the queue, and reports them.
     pub(super) async fn check(
         self,
         client: &Client,
@@ -42,7 +42,7 @@ impl Backlog {
         (free, Some(Puts::of(&stat)))
     }
 
-    /// Whether all newer items stand behind the remembered ones. Servers that list children in pages name the newest items.
+    /// Whether all newer items sort after the cached ones. A paginated listing returns the newest first.
     async fn is_first(&self, client: &Client, entries: &str, stat: &Stat) -> bool {
         let (Some(last), Some(before)) = (self.free.back(), self.puts) else {
             return false;
@@ -53,7 +53,7 @@ impl Backlog {
             Some(new) if is_long && new <= NEW_MAX => new,
             Some(_) | None => return false,
         };
-        // Producers go on meanwhile.
+        // Leave a margin for concurrent puts.
         let Ok(page) = client.get_children_page(entries, 2 * new + 8, None).await else {
             return false;
         };
@@ -64,7 +64,7 @@ impl Backlog {
 }
 
 impl Puts {
-    /// A creation raises the version of the children and their number. A deletion raises the one and lowers the other.
+    /// A create increments both `cversion` and `num_children`, and a delete leaves their sum unchanged.
     fn of(stat: &Stat) -> Puts {
         Puts {
             directory: stat.czxid,
@@ -75,16 +75,16 @@ impl Puts {
         }
     }
 
-    /// `None` for a directory that was made again.
+    /// The number of puts since `before`; `None` if the directory was recreated.
     fn since(self, before: Puts) -> Option<usize> {
         let new = usize::try_from(self.doubled.wrapping_sub(before.doubled) / 2).ok();
         new.filter(|_| self.directory == before.directory)
     }
 }
 
-/// Names that a queue remembers.
+/// The maximum number of cached names.
 const FREE_MAX: usize = 100;
-/// Most new items that are read by a page.
+/// With more new items than this, the cache is dropped unchecked.
 const NEW_MAX: usize = 1_000;
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
-//! The task that runs a recipe's machine over a client.
+//! Runs a recipe's state machine as a background task.
 
-use super::CROWDED;
+use super::THROTTLE_DELAY;
 use crate::Client;
 use crate::driver::Answer;
 use client_core::{ClientError, WatchedEvent};
@@ -13,58 +13,57 @@ use tokio::sync::{Notify, watch};
 use tokio::task::unconstrained;
 use zk_types::ErrorCode;
 
-/// A machine that runs as a separate task until its end.
-pub(super) struct Play<M> {
+/// A handle on a running recipe. The task continues until the recipe finishes.
+pub(super) struct RecipeHandle<M> {
     machine: Arc<Mutex<M>>,
-    /// Tells the task that the machine was changed from outside.
-    touched: Arc<Notify>,
-    /// Tells of each change of the machine.
+    /// Wakes the task after [`RecipeHandle::update`].
+    updated: Arc<Notify>,
+    /// Signals each change of the state machine.
     changed: watch::Receiver<()>,
 }
 
-impl<M: Recipe + Send + 'static> Play<M> {
+impl<M: Recipe + Send + 'static> RecipeHandle<M> {
     /// Runs a machine. The session stays open as long as the machine runs.
-    pub(super) fn start(client: &Client, machine: M) -> Play<M> {
+    pub(super) fn start(client: &Client, machine: M) -> RecipeHandle<M> {
         let machine = Arc::new(Mutex::new(machine));
-        let touched = Arc::new(Notify::new());
+        let updated = Arc::new(Notify::new());
         let (changes, changed) = watch::channel(());
-        let stage = Stage {
+        let task = RecipeTask {
             client: client.clone(),
             machine: Arc::clone(&machine),
-            touched: Arc::clone(&touched),
+            updated: Arc::clone(&updated),
             changes,
             forgotten: BTreeSet::new(),
             watches: BTreeMap::new(),
         };
-        client.runtime().spawn(stage.run());
-        Play {
+        client.runtime().spawn(task.run());
+        RecipeHandle {
             machine,
-            touched,
+            updated,
             changed,
         }
     }
 
-    /// Reads something of the machine.
-    pub(super) fn look<T>(&self, read: impl FnOnce(&M) -> T) -> T {
+    pub(super) fn inspect<T>(&self, read: impl FnOnce(&M) -> T) -> T {
         read(&lock(&self.machine))
     }
 
-    /// Changes the machine from outside.
-    pub(super) fn touch(&self, change: impl FnOnce(&mut M)) {
+    /// Changes the state machine, and wakes its task.
+    pub(super) fn update(&self, change: impl FnOnce(&mut M)) {
         change(&mut lock(&self.machine));
-        self.touched.notify_one();
+        self.updated.notify_one();
     }
 
-    /// Waits until `read` finds something; `None` when the machine's task is gone.
+    /// Waits until `read` returns `Some`. Returns `None` if the task ends first.
     pub(super) async fn until<T>(&self, mut read: impl FnMut(&M) -> Option<T>) -> Option<T> {
         let mut changed = self.changed.clone();
         loop {
             changed.mark_unchanged();
-            if let Some(found) = self.look(&mut read) {
+            if let Some(found) = self.inspect(&mut read) {
                 return Some(found);
             }
             if changed.changed().await.is_err() {
-                return self.look(read);
+                return self.inspect(read);
             }
         }
     }
@@ -74,18 +73,18 @@ fn lock<M>(machine: &Mutex<M>) -> MutexGuard<'_, M> {
     machine.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// What the task of a machine owns.
-struct Stage<M> {
+/// Sends a recipe's requests, and feeds it their replies and watch events.
+struct RecipeTask<M> {
     client: Client,
     machine: Arc<Mutex<M>>,
-    touched: Arc<Notify>,
+    updated: Arc<Notify>,
     changes: watch::Sender<()>,
-    /// Requests under way whose watch the machine wants no longer.
+    /// In-flight requests whose watch the recipe has already cancelled.
     forgotten: BTreeSet<Ask>,
     watches: BTreeMap<Ask, AbortHandle>,
 }
 
-impl<M: Recipe> Stage<M> {
+impl<M: Recipe> RecipeTask<M> {
     async fn run(mut self) {
         let mut answers = FuturesUnordered::new();
         let mut events = SelectAll::new();
@@ -101,8 +100,8 @@ impl<M: Recipe> Stage<M> {
                                 | ClientError::Server(ErrorCode::ThrottledOp),
                             ) = answer.result
                             {
-                                // The machine repeats the request at once.
-                                client.runtime().sleep(CROWDED).await;
+                                // Back off here, because the recipe retries immediately.
+                                client.runtime().sleep(THROTTLE_DELAY).await;
                             }
                             (ask, answer)
                         });
@@ -119,15 +118,15 @@ impl<M: Recipe> Stage<M> {
             }
             tokio::select! {
                 biased;
-                Some((ask, answer)) = answers.next() => events.extend(self.answered(ask, answer)),
+                Some((ask, answer)) = answers.next() => events.extend(self.on_reply(ask, answer)),
                 Some((ask, event)) = events.next() => {
-                    // An answer that was sent before the event is read before it.
+                    // Deliver the replies that preceded this event first.
                     while let Some(Some((ask, answer))) = unconstrained(answers.next()).now_or_never() {
-                        events.extend(self.answered(ask, answer));
+                        events.extend(self.on_reply(ask, answer));
                     }
-                    self.told(ask, event.as_ref());
+                    self.on_event(ask, event.as_ref());
                 }
-                () = self.touched.notified() => {}
+                () = self.updated.notified() => {}
             }
         }
     }
@@ -137,7 +136,7 @@ impl<M: Recipe> Stage<M> {
     }
 
     /// Passes an answer on. Returns the events of the request's watch.
-    fn answered(&mut self, ask: Ask, answer: Answer) -> Option<Events> {
+    fn on_reply(&mut self, ask: Ask, answer: Answer) -> Option<Events> {
         let Answer { result, watch } = answer;
         let is_wanted = !self.forgotten.remove(&ask);
         lock(&self.machine).handle(Input::Answer { ask, result });
@@ -149,7 +148,7 @@ impl<M: Recipe> Stage<M> {
         Some(Abortable::new(events.boxed(), registration))
     }
 
-    fn told(&mut self, ask: Ask, event: Option<&WatchedEvent>) {
+    fn on_event(&mut self, ask: Ask, event: Option<&WatchedEvent>) {
         let input = match event {
             Some(event) => Input::Event { ask, event },
             None => {
