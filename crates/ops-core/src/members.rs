@@ -29,7 +29,7 @@ pub const CONFIG_PATH: &str = "/zookeeper/config";
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The answer to the last request, or the passing of time.
+/// The response to the last request, or a timeout.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Input {
@@ -45,7 +45,7 @@ pub enum Input {
     Timeout,
 }
 
-/// What the driver has to do. At most one request is outstanding, and the driver answers it in bounded time.
+/// An action for the driver. At most one request is outstanding, and the driver answers it in bounded time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Output {
@@ -66,9 +66,9 @@ pub enum Output {
     AskStatus(String),
     /// Send [`server_metrics::status::ENSEMBLE_QUERY`] to this address. Answered by [`Input::Ensemble`].
     AskEnsemble(String),
-    /// Tell the operator about progress. Not a request.
+    /// Print a progress message. Needs no response.
     Log(String),
-    /// The result of `list` as data, just before the same as text, or before the error if it is incomplete. Not a request.
+    /// The rows of `list`, emitted just before [`Output::Finished`], even if they are incomplete. Needs no response.
     Listed(Vec<ListedMember>),
     /// The command has ended, with the text for standard output or with an error message.
     Finished(Result<String, String>),
@@ -136,10 +136,10 @@ impl Members {
         })
     }
 
-    /// Takes an input.
+    /// Handles one input.
     ///
     /// # Panics
-    /// For an answer while no request is outstanding.
+    /// If a response arrives while no request is outstanding.
     pub fn handle(&mut self, now: Instant, input: Input) {
         if let State::Listing(listing) = &mut self.state
             && input != Input::Timeout
@@ -190,7 +190,7 @@ impl Members {
                 self.has_session = true;
                 self.read();
             }
-            // A server without a leader gives no session, but can say so.
+            // A server without a leader rejects sessions, but still reports its view of the ensemble.
             (State::Starting, Err(reason)) if self.request == Request::List => {
                 self.list(Err(reason));
             }

@@ -1,4 +1,4 @@
-//! Whose data `vivarium refound` accepts.
+//! Checks that `vivarium refound` can bootstrap an ensemble from a server's data.
 
 use zk_types::{Membership, PeerRole, ServerId};
 
@@ -12,7 +12,7 @@ use zk_types::{Membership, PeerRole, ServerId};
 #[non_exhaustive]
 pub struct CannotLead(ServerId);
 
-/// Checks that the ensemble of `members` can elect `me`. An empty list stands for plain voters.
+/// Checks that the ensemble of `members` can elect `me`. A server that is not listed counts as an ordinary voter.
 ///
 /// # Errors
 /// If `me` is an observer or has weight 0.

@@ -16,13 +16,13 @@ use core::time::Duration;
 use zk_types::{ErrorCode, Instant, mutant};
 use znode_tree::{Restoration, RestoreCounts, RestoreStep, Tree};
 
-/// The answer to the last request, or the passing of time.
+/// The response to the last request, or a timeout.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum Input<'a> {
     /// The server's tree, for [`Output::ReadTree`].
     Tree(&'a Tree),
-    /// The server did not show its tree, for this reason.
+    /// The tree could not be read, for this reason.
     Unavailable(&'a str),
     /// The server has applied the last batch.
     Applied,
@@ -34,11 +34,11 @@ pub enum Input<'a> {
     Timeout,
 }
 
-/// What the driver has to do.
+/// An action for the driver.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Output {
-    /// Show the server's tree. Clients wait while the machine reads it.
+    /// Pass the server's tree in as [`Input::Tree`]. Clients wait while the machine reads it.
     ReadTree {
         /// How many znodes are done.
         done: usize,
@@ -80,7 +80,7 @@ impl Default for Limits {
     }
 }
 
-/// What is known to be applied.
+/// The changes that are known to be applied.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Progress {
@@ -96,7 +96,7 @@ pub struct Progress {
 pub struct Failure {
     /// The cause.
     pub reason: String,
-    /// What is known to be applied.
+    /// The changes that are known to be applied.
     pub progress: Progress,
     /// Whether one more batch may be applied, now or later.
     pub is_uncertain: bool,
@@ -125,7 +125,7 @@ pub struct Restore {
     attempts: u32,
     /// The steps of the batch that are not for markers.
     changes: usize,
-    /// The steps that end the last batch.
+    /// The steps that delete the incomplete-restore markers, appended to the last batch.
     unmarking: Vec<RestoreStep>,
     is_dry_run: bool,
     progress: Progress,
@@ -179,7 +179,7 @@ impl Restore {
         }
     }
 
-    /// Takes an input. An answer that comes after its timeout is ignored.
+    /// Handles one input. A response that arrives after its timeout is ignored.
     pub fn handle(&mut self, now: Instant, input: Input<'_>) {
         match (self.state, input) {
             (State::Comparing, Input::Tree(tree)) => {
@@ -248,7 +248,7 @@ impl Restore {
         self.enter(submitted, Output::Submit(self.batch.clone()));
     }
 
-    /// Applying a batch twice is harmless: its steps state their results.
+    /// Schedules the batch again. Its steps are idempotent, so applying it twice is harmless.
     fn retry(&mut self, now: Instant) {
         self.is_uncertain = !self.batch.is_empty();
         if self.attempts >= self.limits.attempts {

@@ -23,7 +23,7 @@ pub enum Error {
     NoSession(String),
 }
 
-/// What stands in the way of the next step.
+/// A condition that blocks the next step.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Obstacle {
@@ -106,7 +106,7 @@ pub enum Obstacle {
         /// A note about addresses that belong to one server, or nothing.
         aliases: String,
     },
-    /// Nothing tells how many old servers there are.
+    /// The number of old servers cannot be determined.
     #[error(
         "cannot tell whether --old names every old server: /zookeeper/config lists no members, and no leader \
          answered mntr; add the old leader to --old, and mntr to its 4lw.commands.whitelist"

@@ -1,4 +1,4 @@
-//! One run of the command: which server is asked what, and when.
+//! The state machine that polls the servers and requests the cutover.
 //!
 //! ```text
 //! +-> srvr (new) -> srvr (old) -> mntr (old leader) -> cons (old) -> write the cutover znode -+
@@ -18,7 +18,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 use zk_types::{Instant, mutant};
 
-/// The pause between two rounds of questions.
+/// The pause between two rounds of polling.
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// Responses to a four-letter word, by address.
@@ -39,7 +39,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// No old server is down.
+    /// Creates options with no old server declared down.
     pub fn new(new: Vec<String>, old: Vec<String>, timeout: Duration) -> Options {
         Options {
             new,
@@ -50,7 +50,7 @@ impl Options {
     }
 }
 
-/// What the driver tells the machine. The driver answers every request exactly once, if need be with a timeout.
+/// An input from the driver, which answers every request exactly once, if necessary with a timeout error.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Input {
@@ -65,7 +65,7 @@ pub enum Input {
     Timeout,
 }
 
-/// Why repeating a write is of no use.
+/// A write failure that a retry cannot fix.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum WriteError {
@@ -75,7 +75,7 @@ pub enum WriteError {
     NoSession(String),
 }
 
-/// What the machine asks of its driver. Requests that are pending together may run concurrently.
+/// An action for the driver. Requests that are pending together may run concurrently.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Output {
@@ -98,7 +98,7 @@ pub enum Output {
         /// The request.
         write: Write,
     },
-    /// Tell the operator.
+    /// Print a progress message.
     Progress(&'static str),
     /// The command is over.
     Finished(Result<(), Error>),
@@ -116,7 +116,7 @@ pub enum Write {
     Delete,
 }
 
-/// What the machine is waiting for.
+/// The response or timer that the machine is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
     NewSrvr,
@@ -142,7 +142,7 @@ pub struct Finish {
     is_first_round: bool,
     /// The servers that have yet to answer in this phase.
     pending: BTreeSet<String>,
-    /// The answers of this phase. Of [`Phase::Identities`], only the failures.
+    /// This phase's responses. In [`Phase::Identities`] it holds only the failures.
     responses: Responses,
     new: Vec<Answer<NewServer>>,
     old_srvr: Vec<Answer<String>>,
@@ -173,7 +173,7 @@ impl Finish {
         finish
     }
 
-    /// Takes one input.
+    /// Handles one input.
     ///
     /// # Panics
     /// If the input answers no pending request.
@@ -255,7 +255,7 @@ impl Finish {
             Phase::OldCons => {
                 let old = self.old_servers(&responses);
                 let step = self.plan.with_old_servers(&self.new, &old);
-                self.take(now, step);
+                self.execute(now, step);
             }
             Phase::OldEpochs => {
                 self.old_srvr = responses.into_iter().collect();
@@ -276,7 +276,7 @@ impl Finish {
         };
         self.new = responses.into_iter().map(parse).collect();
         match self.plan.with_new_servers(&self.new) {
-            Some(step) => self.take(now, step),
+            Some(step) => self.execute(now, step),
             None => self.ask_old_srvr(now, Phase::OldSrvr),
         }
     }
@@ -329,10 +329,10 @@ impl Finish {
     }
 
     fn blocked(&mut self, now: Instant, obstacle: Obstacle) {
-        self.take(now, self.plan.blocked(obstacle));
+        self.execute(now, self.plan.blocked(obstacle));
     }
 
-    fn take(&mut self, now: Instant, step: Step) {
+    fn execute(&mut self, now: Instant, step: Step) {
         match step {
             Step::Cutover { version } => {
                 self.outputs

@@ -1,8 +1,8 @@
-//! Whether the servers that were asked are the whole old ensemble.
+//! Checks that `--old` names every server of the old ensemble.
 //!
-//! Addresses cannot tell: a server has many, and its `server.N` line need not state a client port. By default Apache
-//! answers no four-letter word but `srvr`, which does not state the server's id either. A session id does, in its top
-//! byte.
+//! Comparing addresses does not work: a server has many, and its `server.N` line need not include a client port. By
+//! default Apache only answers `srvr`, which omits the server id. So we open a session on each server and read the
+//! server id from the session id's top byte.
 
 use super::error::Obstacle;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -11,7 +11,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use zk_types::SessionId;
 
-/// What a session on an old server reveals.
+/// An old server's id and member list, learned by opening a session on it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
     /// The low byte of the server's id.
@@ -58,8 +58,8 @@ impl OldEnsemble {
         (first != address).then_some(first)
     }
 
-    /// Checks that every member was asked or is declared to be `down`. `mntr` is the leader's response, which counts
-    /// its learners. That is all there is to know in Apache 3.4; in later versions it reveals unlisted observers.
+    /// Checks that every member was queried or is declared `down`. `mntr` is the leader's response, which counts its
+    /// learners. Apache 3.4 offers only that count; in later versions it reveals unlisted observers.
     pub(super) fn check(
         &self,
         down: &[u64],

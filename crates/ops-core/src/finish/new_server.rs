@@ -10,7 +10,7 @@ use zk_types::ServerId;
 /// Starts the line of `key=value` fields. Readers ignore keys that they do not know.
 const FIELDS_LABEL: &str = "Migration state: ";
 
-/// How far a new server has come.
+/// A new server's progress through the migration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Stage {
@@ -112,9 +112,9 @@ impl<'a> Fields<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct NewServer {
-    /// How far it has come.
+    /// Its migration stage.
     pub stage: Stage,
-    /// Servers that report only a phrase do not state it.
+    /// `None` for older releases, which report only the phrase.
     pub(super) id: Option<u64>,
     pub(super) zxid: Option<u64>,
 }

@@ -21,7 +21,7 @@ const LATE: Stage = Stage::Late {
     servers: 2,
 };
 
-/// Released binaries parse the phrases, so they are as fixed as the fields.
+/// Each stage with its phrase and its fields. Released binaries parse both, so neither may change.
 const REPORTS: [(Stage, &str, &str); 7] = [
     (Stage::Disconnected, "apart", "stage=disconnected"),
     (
@@ -175,7 +175,7 @@ impl Servers {
                 Some(Output::Progress(_)) => continue,
                 Some(Output::Finished(result)) => return result.map_err(|error| error.to_string()),
                 None => {
-                    now = finish.next_deadline().expect("it waits for something");
+                    now = finish.next_deadline().expect("a deadline is set");
                     Input::Timeout
                 }
             };
@@ -276,7 +276,7 @@ fn a_forbidden_write_ends_the_command() {
 }
 
 #[test]
-fn a_server_that_never_migrated_is_told_by_its_epoch() {
+fn a_server_that_never_migrated_is_detected_by_its_epoch() {
     let new = |zxid: u64| {
         let srvr = format!("Zxid: {zxid:#x}\nMode: leader\n");
         [("n1".to_string(), NewServer::parse(&srvr))]

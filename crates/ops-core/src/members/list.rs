@@ -34,7 +34,7 @@ pub struct ListedMember {
 /// A listing in progress.
 #[derive(Clone, Debug)]
 pub(super) struct Listing {
-    /// The members, or why no server gave a session.
+    /// The members, or the reason why no session could be opened.
     members: Result<Membership, String>,
     /// The named servers that were not asked for their view yet.
     unasked: VecDeque<String>,
@@ -56,7 +56,7 @@ impl Listing {
         }
     }
 
-    /// Takes the answer to the last request.
+    /// Records the response to the last request.
     pub(super) fn on_answer(&mut self, answer: Input) {
         match (self.awaited.take(), answer) {
             (Some(id), Input::Answered(text)) => _ = self.statuses.insert(id, Status::parse(&text)),
@@ -82,13 +82,15 @@ impl Listing {
         if let Some(server) = self.unasked.pop_front() {
             return Some(Output::AskEnsemble(server));
         }
-        let is_open = |id| {
-            let role = self.viewed(id).map_or(MemberRole::Unknown, |it| it.role);
+        let needs_query = |id| {
+            let role = self
+                .member_view(id)
+                .map_or(MemberRole::Unknown, |it| it.role);
             !self.statuses.contains_key(&id)
                 && matches!(role, MemberRole::Unknown | MemberRole::Unreachable)
         };
         let (id, address) = (self.members.as_ref().ok()?.iter())
-            .filter(|(id, _)| is_open(*id))
+            .filter(|(id, _)| needs_query(*id))
             .find_map(|(id, member)| Some((id, client_address(member, None)?)))?;
         self.awaited = Some(id);
         Some(Output::AskStatus(address))
@@ -108,36 +110,36 @@ impl Listing {
         (view.members.iter().map(row_of).collect(), Some(reason))
     }
 
-    fn viewed(&self, id: ServerId) -> Option<&MemberView> {
+    fn member_view(&self, id: ServerId) -> Option<&MemberView> {
         self.view.as_ref()?.member(id)
     }
 
     fn row(&self, id: ServerId, member: &Member) -> ListedMember {
-        let viewed = self.viewed(id);
-        let address = client_address(member, None).or_else(|| viewed?.address.clone());
+        let member_view = self.member_view(id);
+        let address = client_address(member, None).or_else(|| member_view?.address.clone());
         let mut row = ListedMember {
             role: member.role,
             address: address.unwrap_or_else(|| member.addresses[0].to_string()),
-            ..viewed.map_or_else(|| unknown(id), row_of)
+            ..member_view.map_or_else(|| unknown(id), row_of)
         };
         match self.statuses.get(&id) {
             Some(Some(Status { mode, zxid })) => {
                 let asked = self.statuses.values().flatten().map(|it| it.zxid);
-                let viewed = self.view.iter().flat_map(|view| &view.members);
-                let viewed = viewed.filter_map(|it| Some(it.zxid?.0));
-                let newest = asked.chain(viewed).max().unwrap_or_default();
+                let member_view = self.view.iter().flat_map(|view| &view.members);
+                let member_view = member_view.filter_map(|it| Some(it.zxid?.0));
+                let newest = asked.chain(member_view).max().unwrap_or_default();
                 (row.mode, row.zxid) = (mode.clone(), Some(*zxid));
                 row.behind = (zxid >> 32 == newest >> 32).then(|| newest - zxid);
             }
             Some(None) => (row.mode, row.zxid) = ("down".to_owned(), None),
             // Without a table from the leader, a server knows its zxid but not its lag.
-            None if row.behind.is_none() => row.behind = self.behind_the_asked(row.zxid),
+            None if row.behind.is_none() => row.behind = self.lag_behind_queried_members(row.zxid),
             None => {}
         }
         row
     }
 
-    fn behind_the_asked(&self, zxid: Option<u64>) -> Option<u64> {
+    fn lag_behind_queried_members(&self, zxid: Option<u64>) -> Option<u64> {
         let newest = self.statuses.values().flatten().map(|it| it.zxid).max()?;
         let zxid = zxid.filter(|zxid| zxid >> 32 >= newest >> 32)?;
         Some(newest.saturating_sub(zxid))

@@ -41,8 +41,8 @@ impl fmt::Display for Goal {
     }
 }
 
-/// The step towards the first goal that is not met. Goals that were met before are checked again, so that an old server
-/// is not removed after somebody else has removed its replacement.
+/// The step towards the first unmet goal. Earlier goals are checked again, so that an old server is not removed after a
+/// concurrent command has removed its replacement.
 ///
 /// # Errors
 /// A message, if the operator has to act first.

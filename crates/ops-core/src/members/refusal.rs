@@ -7,7 +7,7 @@ use alloc::format;
 use alloc::string::String;
 use zk_types::{ErrorCode, Member, Membership, PeerRole, ServerId, ServerLineError};
 
-/// The reason to retry the change.
+/// Explains a rejection. `Ok` means that the change should be retried.
 ///
 /// # Errors
 /// A message, if retrying cannot help.
@@ -57,7 +57,7 @@ const EXPLANATIONS: [(ErrorCode, Result<&str, &str>); 5] = [
     ),
 ];
 
-/// What is wrong with the change, in the order of the leader's checks.
+/// Finds the cause of `BadArguments`, checking in the same order as the leader.
 fn bad_argument(change: &Change, members: &Membership) -> Option<String> {
     let (id, member) = match change {
         Change::Leave(id) => return too_few_without(*id, members),
@@ -96,7 +96,7 @@ fn ports(member: &Member) -> impl Iterator<Item = (&str, u16)> {
     })
 }
 
-/// Why the ensemble may need this server's vote.
+/// An error message if too few voters would remain without `server`.
 fn too_few_without(server: ServerId, members: &Membership) -> Option<String> {
     members.voters().find(|(id, _)| *id == server)?;
     match members.voters().count() {

@@ -1,4 +1,4 @@
-//! What a member reports in its answer to `srvr`.
+//! Parses a member's response to `srvr`.
 
 use alloc::borrow::ToOwned;
 use alloc::format;

@@ -10,13 +10,13 @@ fn started(command: &Command) -> Members {
 }
 
 /// The last output after an input at second `at`.
-fn give(members: &mut Members, at: u64, input: Input) -> Option<Output> {
+fn feed(members: &mut Members, at: u64, input: Input) -> Option<Output> {
     members.handle(Instant::from_millis(at * 1_000), input);
     core::iter::from_fn(|| members.poll_output()).last()
 }
 
 fn answer(members: &mut Members, text: &str) -> Option<Output> {
-    give(members, 0, Input::Answered(text.to_owned()))
+    feed(members, 0, Input::Answered(text.to_owned()))
 }
 
 fn failed() -> Input {
@@ -37,13 +37,13 @@ fn a_member_without_a_client_port_is_not_listed_as_down() {
     let view = answer(&mut members, "server.1=a:1:2\nserver.2=b:1:2;3");
     assert_eq!(view, Some(Output::AskEnsemble("a:3".to_owned())));
     // A server of an earlier release closes the connection.
-    let status = give(&mut members, 0, failed());
+    let status = feed(&mut members, 0, failed());
     assert_eq!(status, Some(Output::AskStatus("b:3".to_owned())));
     let table = "SERVER  ROLE         MODE        BEHIND   ADDRESS\n\
                  1       participant  not known            a:1:2\n\
                  2       participant  down                 b:3\n";
     let finished = Output::Finished(Ok(table.to_owned()));
-    assert_eq!(give(&mut members, 0, failed()), Some(finished));
+    assert_eq!(feed(&mut members, 0, failed()), Some(finished));
 }
 
 #[test]
@@ -52,9 +52,9 @@ fn an_old_server_stays_when_its_replacement_was_removed_meanwhile() {
     let mut members = started(&Command::Replace { old: 1, new });
     let first = answer(&mut members, &format!("{TWO}server.3=c:1:2;3\nversion=7"));
     assert_eq!(first, Some(removal("1", Some(7))));
-    give(&mut members, 0, Input::Rejected(ErrorCode::BadVersion));
+    feed(&mut members, 0, Input::Rejected(ErrorCode::BadVersion));
     assert_eq!(
-        give(&mut members, 1, Input::Timeout),
+        feed(&mut members, 1, Input::Timeout),
         Some(Output::ReadConfig)
     );
     let adds_again = Output::Reconfig {
@@ -73,8 +73,8 @@ fn a_version_that_the_leader_does_not_know_is_not_sent_again() {
     let mut members = started(&Command::Remove(2));
     let config = format!("{TWO}version=7");
     assert_eq!(answer(&mut members, &config), Some(removal("2", Some(7))));
-    give(&mut members, 0, Input::Rejected(ErrorCode::BadVersion));
-    give(&mut members, 1, Input::Timeout);
+    feed(&mut members, 0, Input::Rejected(ErrorCode::BadVersion));
+    feed(&mut members, 1, Input::Timeout);
     assert_eq!(answer(&mut members, &config), Some(removal("2", None)));
 }
 
@@ -82,13 +82,13 @@ fn a_version_that_the_leader_does_not_know_is_not_sent_again() {
 fn after_a_lost_answer_the_members_are_tried_but_no_other_ensemble_is_changed() {
     let mut members = started(&Command::Remove(1));
     answer(&mut members, TWO);
-    give(&mut members, 0, failed());
+    feed(&mut members, 0, failed());
     let connect = |servers: &str| Some(Output::Connect(servers.to_owned()));
-    assert_eq!(give(&mut members, 1, Input::Timeout), connect("a:3"));
-    assert_eq!(give(&mut members, 1, failed()), connect("a:3,b:3"));
+    assert_eq!(feed(&mut members, 1, Input::Timeout), connect("a:3"));
+    assert_eq!(feed(&mut members, 1, failed()), connect("a:3,b:3"));
     answer(&mut members, "");
     let other = Input::Answered("server.1=x:1:2;3\nserver.2=y:1:2;3".to_owned());
-    let Some(Output::Finished(Err(message))) = give(&mut members, 5, other) else {
+    let Some(Output::Finished(Err(message))) = feed(&mut members, 5, other) else {
         panic!("the command has timed out");
     };
     assert!(message.contains("another ensemble"), "{message}");

@@ -24,7 +24,7 @@ fn empty() -> Tree {
 }
 
 /// The first output after `input` that does not ask for the tree. Deadlines pass at once.
-fn give(restore: &mut Restore, input: Input<'_>) -> Output {
+fn feed(restore: &mut Restore, input: Input<'_>) -> Output {
     restore.handle(Instant::ZERO, input);
     loop {
         match restore.poll_output() {
@@ -45,13 +45,13 @@ fn message(output: Output) -> String {
 #[test]
 fn a_batch_is_repeated_until_its_outcome_is_known_and_counts_once() {
     let mut restore = started();
-    let batch = give(&mut restore, Input::Applied);
-    assert_eq!(give(&mut restore, Input::Timeout), batch);
+    let batch = feed(&mut restore, Input::Applied);
+    assert_eq!(feed(&mut restore, Input::Timeout), batch);
     let progress = Progress {
         transactions: 1,
         changes: 1,
     };
-    let Output::Finished(Ok((reported, counts))) = give(&mut restore, Input::Applied) else {
+    let Output::Finished(Ok((reported, counts))) = feed(&mut restore, Input::Applied) else {
         panic!("the restore has not completed");
     };
     assert_eq!((reported, counts.changed), (progress, 1));
@@ -60,25 +60,25 @@ fn a_batch_is_repeated_until_its_outcome_is_known_and_counts_once() {
 #[test]
 fn a_server_without_a_leader_changes_nothing() {
     let mut restore = started();
-    give(&mut restore, Input::Unknown);
-    let message = message(give(&mut restore, Input::Unknown));
+    feed(&mut restore, Input::Unknown);
+    let message = message(feed(&mut restore, Input::Unknown));
     assert!(message.ends_with("nothing was changed"), "{message}");
 }
 
 #[test]
 fn a_rejection_does_not_hide_an_earlier_attempt_with_an_unknown_outcome() {
     let mut restore = started();
-    give(&mut restore, Input::Applied);
-    give(&mut restore, Input::Unknown);
-    let message = message(give(&mut restore, Input::Rejected(ErrorCode::NoNode)));
+    feed(&mut restore, Input::Applied);
+    feed(&mut restore, Input::Unknown);
+    let message = message(feed(&mut restore, Input::Rejected(ErrorCode::NoNode)));
     assert!(message.contains("may be partly restored"), "{message}");
 }
 
 #[test]
 fn a_full_memory_is_named_as_the_cause() {
     let mut restore = started();
-    give(&mut restore, Input::Applied);
-    let message = message(give(
+    feed(&mut restore, Input::Applied);
+    let message = message(feed(
         &mut restore,
         Input::Rejected(ErrorCode::QuotaExceeded),
     ));
@@ -91,7 +91,7 @@ fn a_dry_run_counts_and_submits_nothing() {
     backup.age_root(5);
     let restoration = Restoration::new(backup, "/").unwrap();
     let mut restore = Restore::dry_run(Instant::ZERO, restoration, Limits::default());
-    let Output::Finished(Ok((progress, counts))) = give(&mut restore, Input::Timeout) else {
+    let Output::Finished(Ok((progress, counts))) = feed(&mut restore, Input::Timeout) else {
         panic!("the dry run has not completed");
     };
     assert_eq!((progress, counts.changed), (Progress::default(), 1));
