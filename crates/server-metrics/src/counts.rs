@@ -131,7 +131,7 @@ impl Latency {
     }
 }
 
-/// Smallest, largest and last of a size; none yet prints as −1.
+/// The last, smallest and largest of a series of sizes.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Sizes {
     seen: Option<(u64, u64, u64)>,

@@ -8,7 +8,7 @@ use zk_types::WallTime;
 /// `number` divided by ten to the power of `decimals`, printed as Java prints a double.
 pub fn decimal(number: u64, decimals: u32) -> String {
     let whole = 10_u64.pow(decimals);
-    let width = usize::try_from(decimals).expect("a few");
+    let width = usize::try_from(decimals).expect("the width fits in usize");
     let mut text = format!("{}.{:0width$}", number / whole, number % whole);
     while text.ends_with('0') && !text.ends_with(".0") {
         text.pop();

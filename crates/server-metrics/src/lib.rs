@@ -48,29 +48,29 @@ use zk_types::Instant;
 #[derive(Clone)]
 pub struct Report {
     started: Instant,
-    /// Since when this server looks for a leader.
+    /// When the current election began.
     looking: Option<Instant>,
-    /// Since when clients are not served.
+    /// When the server stopped serving clients.
     not_serving: Option<Instant>,
-    /// Since when this server leads.
+    /// When this server became the leader.
     leading: Option<Instant>,
-    /// Since when this server catches up with a leader.
+    /// When this server began to synchronise with a leader.
     syncing: Option<Instant>,
-    /// The records that the start read from the log, until the first batch ends.
+    /// The number of log records replayed at startup; cleared when the first batch of inputs ends.
     recovered: Option<usize>,
     roles: RoleCounts,
     /// The stages of writes.
     pub pipeline: Pipeline,
     /// Open file descriptors, and the limit.
     descriptors: (u64, u64),
-    /// What `gtmk` shows; nothing is traced.
+    /// The mask that `gtmk` reports. It has no other effect.
     trace_mask: i64,
 }
 
 /// Counts of elections and synchronisations, with times in milliseconds.
 #[derive(Clone, Debug, Default)]
 struct RoleCounts {
-    looked: u64,
+    elections_started: u64,
     /// Learners synchronised from the log.
     diffs: u64,
     /// Learners synchronised from a snapshot.
@@ -103,7 +103,8 @@ impl Report {
         }
     }
 
-    /// A batch of inputs ends. The first one shows how long the start took, during which the clock is not read.
+    /// Records the end of a batch of inputs. The first call measures the startup time, because the clock is not read
+    /// during recovery.
     #[inline]
     pub fn on_batch_end(&mut self, now: Instant) {
         if let Some(records) = self.recovered.take() {
@@ -130,7 +131,7 @@ impl Report {
         self.leading = None;
         match role {
             Role::Looking => {
-                self.roles.looked += 1;
+                self.roles.elections_started += 1;
                 self.looking.get_or_insert(now);
                 self.not_serving.get_or_insert(now);
                 return;
@@ -200,12 +201,12 @@ impl Report {
         durations(server)
     }
 
-    /// What `gtmk` shows.
+    /// The mask that `gtmk` reports.
     pub fn trace_mask(&self) -> i64 {
         self.trace_mask
     }
 
-    /// Sets what `gtmk` shows.
+    /// Sets the mask that `gtmk` reports.
     pub fn set_trace_mask(&mut self, mask: i64) {
         self.trace_mask = mask;
     }

@@ -1,4 +1,4 @@
-//! What a metric is.
+//! The metric types, and constructors for the rows in `table`.
 
 use super::summary::{Percentiles, PercentilesByKey};
 use super::times::{Durations, Times};
@@ -55,26 +55,26 @@ pub struct Distribution {
     pub min: u64,
     /// The largest measurement, or 0.
     pub max: u64,
-    /// The 500th, 950th, 990th and 999th permille; empty for a basic summary.
+    /// p50, p95, p99 and p99.9 for `mntr`, as (thousandths, value); empty for a basic summary.
     pub permilles: Vec<(u32, u64)>,
-    /// The permilles that Prometheus shows: the 500th and, unless the summary is basic, 900, 950, 990 and 999.
+    /// The quantiles for Prometheus, in the same form: p50 and, unless the summary is basic, p90, p95, p99 and p99.9.
     pub quantiles: Vec<(u32, u64)>,
 }
 
 impl Distribution {
-    fn basic(of: &Percentiles) -> Distribution {
-        Distribution::new(of, &[], &[500])
+    fn basic(samples: &Percentiles) -> Distribution {
+        Distribution::new(samples, &[], &[500])
     }
 
-    fn advanced(of: &Percentiles) -> Distribution {
-        Distribution::new(of, &[500, 950, 990, 999], &[500, 900, 950, 990, 999])
+    fn advanced(samples: &Percentiles) -> Distribution {
+        Distribution::new(samples, &[500, 950, 990, 999], &[500, 900, 950, 990, 999])
     }
 
-    fn new(of: &Percentiles, permilles: &[u32], quantiles: &[u32]) -> Distribution {
-        let summary = of.summary();
+    fn new(samples: &Percentiles, permilles: &[u32], quantiles: &[u32]) -> Distribution {
+        let summary = samples.summary();
         let spread = |shares: &[u32]| {
             let shares = shares.iter();
-            let values = shares.map(|share| (*share, of.permille(u64::from(*share))));
+            let values = shares.map(|share| (*share, samples.permille(u64::from(*share))));
             values.collect()
         };
         Distribution {
@@ -125,60 +125,61 @@ pub(super) fn counter(
     row(name, unit, help, MetricValue::Counter(value))
 }
 
-/// What Apache calls a basic summary.
+/// Apache's basic summary: count, sum, minimum and maximum.
 pub(super) fn basic(
     name: &'static str,
     unit: &'static str,
     help: &'static str,
-    of: &Percentiles,
+    samples: &Percentiles,
 ) -> Metric {
-    let of = Distribution::basic(of);
-    row(name, unit, help, MetricValue::Distribution(of))
+    let samples = Distribution::basic(samples);
+    row(name, unit, help, MetricValue::Distribution(samples))
 }
 
-/// What Apache calls an advanced summary.
+/// Apache's advanced summary, which adds percentiles.
 pub(super) fn advanced(
     name: &'static str,
     unit: &'static str,
     help: &'static str,
-    of: &Percentiles,
+    samples: &Percentiles,
 ) -> Metric {
-    let of = Distribution::advanced(of);
-    row(name, unit, help, MetricValue::Distribution(of))
+    let samples = Distribution::advanced(samples);
+    row(name, unit, help, MetricValue::Distribution(samples))
 }
 
-/// What Apache calls a basic summary set.
+/// Apache's basic summary set: one basic summary per key.
 pub(super) fn basic_by_key(
     name: &'static str,
     unit: &'static str,
     help: &'static str,
-    of: &PercentilesByKey,
+    samples: &PercentilesByKey,
 ) -> Metric {
-    row(name, unit, help, by_key(of, Distribution::basic))
+    row(name, unit, help, by_key(samples, Distribution::basic))
 }
 
-/// What Apache calls an advanced summary set.
+/// Apache's advanced summary set: one advanced summary per key.
 pub(super) fn advanced_by_key(
     name: &'static str,
     unit: &'static str,
     help: &'static str,
-    of: &PercentilesByKey,
+    samples: &PercentilesByKey,
 ) -> Metric {
-    row(name, unit, help, by_key(of, Distribution::advanced))
+    row(name, unit, help, by_key(samples, Distribution::advanced))
 }
 
-fn by_key(of: &PercentilesByKey, summarise: fn(&Percentiles) -> Distribution) -> MetricValue {
-    let all =
-        of.0.iter()
-            .map(|(key, of)| (key.to_string(), summarise(of)));
+fn by_key(samples: &PercentilesByKey, summarise: fn(&Percentiles) -> Distribution) -> MetricValue {
+    let all = samples
+        .0
+        .iter()
+        .map(|(key, samples)| (key.to_string(), summarise(samples)));
     MetricValue::DistributionByKey(all.collect())
 }
 
-pub(super) fn histogram(name: &'static str, help: &'static str, of: &Times) -> Metric {
+pub(super) fn histogram(name: &'static str, help: &'static str, samples: &Times) -> Metric {
     row(
         name,
         "seconds",
         help,
-        MetricValue::Durations(of.durations()),
+        MetricValue::Durations(samples.durations()),
     )
 }

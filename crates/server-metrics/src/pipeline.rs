@@ -1,6 +1,7 @@
 //! Times the stages of a write: the log, acknowledgements and the commit.
 //!
-//! A record costs a few stores. Times are taken once per batch of inputs, because the clock is read only that often.
+//! Each log record costs only a few memory writes. Timestamps are per batch of inputs, because the clock is read only
+//! that often.
 
 use crate::namespaces::Namespaces;
 use crate::summary::{Percentiles, PercentilesByKey};
@@ -10,7 +11,7 @@ use zab_core::io::{Input, Message};
 use zab_core::{LinkId, Role, Ticket};
 use zk_types::{Instant, ServerId, Txn, TxnHeader, WallTime, Zxid};
 
-/// The writes on their way through one server.
+/// Tracks the writes in flight on one server.
 #[derive(Clone, Debug)]
 pub struct Pipeline {
     role: Role,
@@ -48,7 +49,7 @@ pub(crate) struct PipelineCounts {
     pub(crate) writes: Namespaces,
 }
 
-/// The clocks of two servers may differ in either direction.
+/// Clamps to zero, because `earlier` may come from another server's clock.
 fn ms_since(wall: WallTime, earlier: WallTime) -> u64 {
     u64::try_from(wall.0.saturating_sub(earlier.0)).unwrap_or(0)
 }
@@ -98,7 +99,7 @@ impl Pipeline {
         }
     }
 
-    /// The protocol is about to take an input.
+    /// Call this before passing `input` to the ZAB state machine.
     #[inline]
     pub fn on_zab_input(&mut self, (now, wall): (Instant, WallTime), input: &Input) {
         if let Input::Message {
@@ -108,7 +109,7 @@ impl Pipeline {
         {
             self.on_ack(now, *link, *zxid);
         } else if let Input::Persisted { ticket } = input {
-            self.on_persisted((now, wall), *ticket);
+            self.on_persisted(now, wall, *ticket);
         } else if let Input::Connected { link, peer } = input {
             self.learners.insert(*link, (*peer, None));
         } else if let Input::Disconnected { link } = input {
@@ -128,7 +129,7 @@ impl Pipeline {
         if let Some(weight) = counts.writes.sampler.count() {
             counts.writes.record_txn(txn, weight);
         }
-        // What a server replays or catches up on may be arbitrarily old.
+        // Transactions applied during recovery or synchronisation may be arbitrarily old, so they are skipped.
         if let Role::Leading { .. } | Role::Following { .. } = self.role {
             counts.propagation.record(ms_since(wall, header.time));
         }
@@ -139,7 +140,7 @@ impl Pipeline {
         }
     }
 
-    /// A second has passed.
+    /// Starts a new sampling interval. Call this once a second.
     pub fn restart_sampling(&mut self) {
         self.counts.writes.sampler.restart();
     }
@@ -153,7 +154,7 @@ impl Pipeline {
         }
     }
 
-    fn on_persisted(&mut self, (now, wall): (Instant, WallTime), ticket: Ticket) {
+    fn on_persisted(&mut self, now: Instant, wall: WallTime, ticket: Ticket) {
         // Promises and truncations have tickets too.
         let Some(last) = self.unsynced.iter().position(|it| it.1.ticket == ticket) else {
             return;

@@ -71,7 +71,7 @@ impl<'n> Page<'n> {
         self.text
     }
 
-    /// One metric of a server. A word becomes the label of a metric that is always 1.
+    /// Appends a metric. A text value becomes the label of a gauge that is always 1.
     pub fn metric(&mut self, metric: &Metric) {
         let (kind, name) = match metric.value {
             MetricValue::Text(_) => ("gauge", format!("vivarium_{}", metric.name)),
@@ -79,7 +79,7 @@ impl<'n> Page<'n> {
                 ("gauge", metric.name.to_owned())
             }
             MetricValue::Counter(_) | MetricValue::CounterByNode(_) => {
-                (self.counter(), metric.name.to_owned())
+                (self.counter_type(), metric.name.to_owned())
             }
             MetricValue::Distribution(_) | MetricValue::DistributionByKey(_) => {
                 ("summary", metric.name.to_owned())
@@ -139,9 +139,9 @@ impl<'n> Page<'n> {
         }
     }
 
-    /// The type of Apache's counters. Their names have no `_total` at the end, without which
-    /// `OpenMetrics` has no counters, and dashboards know the names.
-    fn counter(&self) -> &'static str {
+    /// The type to declare for Apache's counters. `OpenMetrics` requires a counter's name to end in `_total`, but
+    /// dashboards depend on Apache's names, which do not.
+    fn counter_type(&self) -> &'static str {
         match self.format {
             Format::Text => "counter",
             Format::OpenMetrics => "unknown",
@@ -199,7 +199,7 @@ impl<'n> Page<'n> {
     }
 }
 
-/// Whether a wanted name means the metric or a sample of the metric: `rest` is the end of the wanted name.
+/// Whether `rest`, the part of a requested name after the metric's name, still selects that metric.
 fn is_suffix(rest: &str) -> bool {
     ["", "_count", "_sum", "_bucket", "_total"].contains(&rest)
 }

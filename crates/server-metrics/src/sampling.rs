@@ -56,7 +56,7 @@ impl<const N: u32> Sampler<N> {
 /// A sampled request.
 #[derive(Clone, Debug)]
 pub struct PathSample {
-    /// Who sent it.
+    /// The session that sent it.
     pub session: SessionId,
     /// The path that it names.
     pub path: Box<str>,

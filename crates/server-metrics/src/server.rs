@@ -1,4 +1,4 @@
-//! A view of a server at one moment. Parts that are expensive to collect are filled in only for the words that print them.
+//! A point-in-time view of a server. Expensive parts are filled in only for the four-letter words that print them.
 
 use crate::counts::{Answers, ClientCounts, LeaderCounts, OrderCounts, StateCounts};
 use alloc::collections::VecDeque;
@@ -167,7 +167,7 @@ pub struct MemoryShown {
     pub watches: usize,
 }
 
-/// Data watches. As in Apache, the words about watches ignore the other kinds.
+/// Data watches. As in Apache, `wchs`, `wchc` and `wchp` ignore the other kinds.
 #[derive(Default)]
 pub struct WatchesShown<'s> {
     /// The numbers of watching connections, watched paths and watches, for `wchs`.

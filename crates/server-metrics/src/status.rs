@@ -1,4 +1,4 @@
-//! What servers tell each other and operators about the ensemble and its load.
+//! Ensemble status and load reports, which servers send to each other and to operators.
 //!
 //! Each type has a binary form for the wire and, through the same `Serialize`, a JSON form for people.
 

@@ -1,4 +1,4 @@
-//! Distributions of measured numbers, in a few words each.
+//! Compact summaries and percentiles of measurements.
 //!
 //! Source: Apache `AvgMinMaxCounter.java` and `AvgMinMaxPercentileCounter.java`, for the printed
 //! lines.
@@ -7,7 +7,7 @@ use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-/// Smallest, largest and mean of what was measured.
+/// The count, sum and range of a series of measurements.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Summary {
     count: u64,
@@ -24,12 +24,10 @@ impl Summary {
         self.range = Some((min.min(value), max.max(value)));
     }
 
-    /// How many were taken.
     pub(crate) fn count(&self) -> u64 {
         self.count
     }
 
-    /// All of them together.
     pub(crate) fn sum(&self) -> u64 {
         self.sum
     }
@@ -47,8 +45,8 @@ impl Summary {
 
 /// The count, sum, range and percentiles of a series of measurements.
 ///
-/// Values below 64 are kept apart; above, 32 buckets share each power of two, so a percentile is
-/// at most one part in 32 too low. The buckets take at most 8 KiB.
+/// Each value below 64 has its own bucket. Above that, 32 buckets share each power of two, so a percentile is at most
+/// one part in 32 too low. The buckets take at most 8 KiB.
 #[derive(Clone, Debug, Default)]
 pub struct Percentiles {
     summary: Summary,
@@ -74,12 +72,11 @@ impl Percentiles {
             self.buckets[bucket].saturating_add(times.try_into().unwrap_or(u32::MAX));
     }
 
-    /// The measurements without their spread.
     pub(crate) fn summary(&self) -> &Summary {
         &self.summary
     }
 
-    /// The value below which so many of a thousand measurements lie, or 0.
+    /// The quantile `share / 1000`, or 0 without measurements.
     pub(crate) fn permille(&self, share: u64) -> u64 {
         let all: u64 = self.buckets.iter().map(|count| u64::from(*count)).sum();
         let wanted = all.saturating_mul(share).div_ceil(1_000).max(1);
@@ -87,7 +84,7 @@ impl Percentiles {
         for (bucket, count) in self.buckets.iter().enumerate() {
             seen += u64::from(*count);
             if seen >= wanted {
-                return least_of(bucket);
+                return lower_bound(bucket);
             }
         }
         0
@@ -126,11 +123,11 @@ fn bucket_of(value: u64) -> usize {
         let within = (value >> (octave - PER_OCTAVE_BITS)) - PER_OCTAVE;
         EXACT + u64::from(octave - EXACT_BITS) * PER_OCTAVE + within
     };
-    usize::try_from(bucket).expect("there are fewer than two thousand")
+    usize::try_from(bucket).expect("there are under 2,000 buckets")
 }
 
-fn least_of(bucket: usize) -> u64 {
-    let bucket = u64::try_from(bucket).expect("there are fewer than two thousand");
+fn lower_bound(bucket: usize) -> u64 {
+    let bucket = u64::try_from(bucket).expect("there are under 2,000 buckets");
     let Some(above) = bucket.checked_sub(EXACT) else {
         return bucket;
     };
@@ -171,8 +168,8 @@ mod tests {
     #[test]
     fn every_bucket_begins_where_the_one_before_ends() {
         for bucket in 0..1_900 {
-            assert_eq!(bucket_of(least_of(bucket)), bucket);
-            let before = least_of(bucket + 1) - 1;
+            assert_eq!(bucket_of(lower_bound(bucket)), bucket);
+            let before = lower_bound(bucket + 1) - 1;
             assert_eq!(bucket_of(before), bucket);
         }
     }

@@ -1,4 +1,4 @@
-//! Durations counted by their length, for histograms.
+//! Histograms of durations.
 
 use alloc::vec::Vec;
 

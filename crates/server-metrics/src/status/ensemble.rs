@@ -11,14 +11,14 @@ use zk_types::{Epoch, Member, ServerId, Zxid, is_wildcard_host};
 /// answer. It is too short for a handshake, so other servers close the connection.
 pub const ENSEMBLE_QUERY: &[u8] = b"\0\0\0\x11vivarium-ensemble";
 
-/// What one server knows about all members.
+/// One server's view of all members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EnsembleView {
     /// The server that answers.
     pub server: ServerId,
     /// The leader, if there is one and this server knows which.
     pub leader: Option<ServerId>,
-    /// For how long this server has had no leader. What it says about other members is at least that old.
+    /// How long this server has had no leader. Its data about other members is at least that old.
     pub leaderless_ms: Option<u64>,
     /// The members, by ID. A standalone server lists itself.
     #[serde(with = "wire::list")]
@@ -39,7 +39,7 @@ pub struct MemberView {
     pub address: Option<String>,
     /// Its quorum address.
     pub quorum_address: Option<String>,
-    /// What it is doing.
+    /// Its current role.
     pub role: MemberRole,
     /// Its last zxid.
     #[serde(serialize_with = "wire::optional_id")]
@@ -51,11 +51,11 @@ pub struct MemberView {
     pub status: Option<MemberStatus>,
 }
 
-/// What a member is doing. The wire format has no room for more variants.
+/// A member's current role. The wire format has no room for more variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MemberRole {
-    /// The server that answers cannot tell.
+    /// The responding server does not know.
     Unknown,
     /// The leader has no connection to it.
     Unreachable,
@@ -98,7 +98,7 @@ impl MemberRole {
     }
 }
 
-/// What a server reports about itself.
+/// A server's own status report.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberStatus {
     /// The version, as in `srvr`.
@@ -177,8 +177,8 @@ impl EnsembleView {
     }
 }
 
-/// A member's client address: from its `server.N` line, or else its quorum host with the port that it reported. A
-/// wildcard is no address, because it would reach the operator's own machine.
+/// A member's client address: from its `server.N` line, or else its quorum host with the port that it reported.
+/// Wildcard hosts are skipped, because they would reach the operator's own machine.
 pub fn client_address(member: &Member, reported_port: Option<u16>) -> Option<String> {
     let client = member.client.as_ref();
     let port = client.map(|client| client.port).or(reported_port)?;

@@ -41,7 +41,7 @@ pub struct Top {
     pub subtrees_estimated: bool,
 }
 
-/// What a member has contributed to [`Top`].
+/// One member's contribution to [`Top`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerSample {
     /// The member.
@@ -125,7 +125,7 @@ impl ServerLoad {
         describe: &dyn Fn(&mut SessionLoad),
     ) -> ServerLoad {
         let session_count = sessions.len() as u64;
-        keep_leading(&mut sessions, SESSIONS_MAX);
+        keep_top_sessions(&mut sessions, SESSIONS_MAX);
         let mut by_session: BTreeMap<(SessionId, &str), u64> = BTreeMap::new();
         for sample in samples {
             *by_session
@@ -170,7 +170,7 @@ impl Top {
         };
         let sessions = loads.values().flat_map(|load| &load.sessions);
         let mut sessions: Vec<SessionLoad> = sessions.cloned().collect();
-        keep_leading(&mut sessions, usize::MAX);
+        keep_top_sessions(&mut sessions, usize::MAX);
         let paths = loads.values().flat_map(|load| &load.paths);
         let mut paths = paths.map(|one| (&*one.path, one.reads_per_second, one.writes_per_second));
         Top {
@@ -183,12 +183,13 @@ impl Top {
 
     /// Keeps at most `count` sessions: the busiest ones, and those with the most bytes, watches and ephemerals.
     pub fn keep_sessions(&mut self, count: usize) {
-        keep_leading(&mut self.sessions, count);
+        keep_top_sessions(&mut self.sessions, count);
     }
 }
 
-/// Sorts sessions by request rate, and keeps `count`: a quarter for each other measure, and the busiest.
-fn keep_leading(sessions: &mut Vec<SessionLoad>, count: usize) {
+/// Keeps at most `count` sessions, a quarter each by ephemerals, watches, traffic and request rate, and sorts them by
+/// request rate.
+fn keep_top_sessions(sessions: &mut Vec<SessionLoad>, count: usize) {
     let measures: [fn(&SessionLoad) -> u64; 4] = [
         |one| one.ephemerals,
         |one| one.watches,
@@ -200,7 +201,7 @@ fn keep_leading(sessions: &mut Vec<SessionLoad>, count: usize) {
     ];
     if sessions.len() > count {
         for (index, measure) in measures.into_iter().enumerate() {
-            // Ties go to the busiest, so that a measure without any leaders wastes no places.
+            // Break ties by request rate, so that a measure on which all sessions are equal wastes no slots.
             let key =
                 |one: &SessionLoad| (Reverse((measure(one), one.requests_per_second)), one.id);
             sessions[index * (count / 4)..].select_nth_unstable_by_key(count / 4, key);

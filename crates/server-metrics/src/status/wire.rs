@@ -1,4 +1,4 @@
-//! A binary form that can grow: a record's new fields go at its end.
+//! An extensible binary encoding: new fields are appended to a record.
 //!
 //! An older reader skips them. A newer reader takes missing ones as zero, `false`, `None` or empty. For this to work, a
 //! record inside another one is prefixed with its length: use [`list`] and [`optional`] for such fields.

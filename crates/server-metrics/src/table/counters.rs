@@ -24,7 +24,7 @@ pub(super) fn counters(report: &Report, server: &Server<'_>) -> Vec<Metric> {
         counter("response_bytes", "bytes", "Size of all replies and watch events.", order.response_bytes),
         counter("connection_drop_count", "connections", "Connections closed by their clients.", clients.dropped),
         counter("cnxn_closed_without_zk_server_running", "connections", "Connections closed while not serving.", clients.unserved),
-        counter("looking_count", "elections", "Elections started.", roles.looked),
+        counter("looking_count", "elections", "Elections started.", roles.elections_started),
         counter("connection_request_count", "connections", "Incoming client connections.", clients.connected),
         counter("connection_rejected", "connections", "Connections rejected by a connection limit.", clients.rejected),
         counter("connection_revalidate_count", "sessions", "Sessions resumed on this server.", clients.resumed),

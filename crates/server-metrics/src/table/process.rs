@@ -1,4 +1,4 @@
-//! What happens outside the replica: on the admin port, and in TLS handshakes.
+//! Metrics from outside the replica: the admin port and TLS handshakes.
 
 use crate::metric::{Metric, basic, counter};
 use crate::summary::Percentiles;

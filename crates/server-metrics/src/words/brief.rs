@@ -6,7 +6,7 @@ use alloc::format;
 use alloc::string::String;
 use core::fmt::Write;
 
-/// Bounds the length of an answer.
+/// The maximum number of incomplete restores listed, which bounds the response's length.
 const RESTORES_MAX: usize = 16;
 
 /// Whether the connections are listed.
@@ -16,7 +16,7 @@ pub(super) enum Clients {
     Listed,
 }
 
-/// The server in brief.
+/// The response to `srvr`, or to `stat` if clients are listed.
 pub(super) fn server(server: &Server<'_>, clients: Clients) -> String {
     let mut text = format!("Zookeeper version: {}\n", server.config.facts.version);
     if server.mode == Mode::ReadOnly {
@@ -25,7 +25,7 @@ pub(super) fn server(server: &Server<'_>, clients: Clients) -> String {
     if clients == Clients::Listed {
         text.push_str("Clients:\n");
         for connection in &server.connections {
-            let line = head_of_line(connection);
+            let line = connection_prefix(connection);
             let _ = writeln!(text, "{line})");
         }
         text.push('\n');
@@ -64,11 +64,11 @@ pub(super) fn server(server: &Server<'_>, clients: Clients) -> String {
     text
 }
 
-/// Every connection in full.
+/// The response to `cons`.
 pub(super) fn connections(server: &Server<'_>) -> String {
     let mut text = String::new();
     for connection in &server.connections {
-        text.push_str(&head_of_line(connection));
+        text.push_str(&connection_prefix(connection));
         if let Some(session) = connection.session {
             let answers = &connection.answers;
             let _ = write!(
@@ -96,7 +96,7 @@ pub(super) fn connections(server: &Server<'_>) -> String {
     text
 }
 
-fn head_of_line(connection: &ConnectionShown) -> String {
+fn connection_prefix(connection: &ConnectionShown) -> String {
     let interest = u8::from(connection.is_reading);
     format!(
         " /{}:{}[{interest}](queued={},recved={},sent={}",

@@ -22,7 +22,7 @@ pub(super) fn all(metrics: &[Metric]) -> String {
                     lines.distribution(&format!("{key}_{name}"), of);
                 }
             }
-            // Apache has no such metric, and programs know the lines of `mntr`.
+            // Apache's `mntr` has no histograms, and monitoring tools depend on its format.
             MetricValue::Durations(_) => {}
             MetricValue::GaugeByNode(numbers) => lines.by_node(name, numbers),
             MetricValue::CounterByNode(counts) => lines.by_node(name, counts),

@@ -1,4 +1,4 @@
-//! Four-letter words as texts. Source: `client-protocol.md` §12.
+//! Responses to four-letter words. Source: `client-protocol.md` §12.
 
 mod brief;
 mod metrics;
@@ -13,7 +13,7 @@ use zk_proto::FourLetterWord;
 
 const NOT_SERVING: &str = "This ZooKeeper instance is not currently serving requests\n";
 
-/// Whether the answer to a word says something of single connections.
+/// Whether the response to `word` needs [`Server::connections`].
 pub fn lists_connections(word: FourLetterWord) -> bool {
     matches!(
         word,
@@ -25,7 +25,6 @@ pub fn lists_connections(word: FourLetterWord) -> bool {
     )
 }
 
-/// The text that answers a word.
 pub(super) fn text(report: &Report, word: FourLetterWord, server: &Server<'_>) -> String {
     let serves = server.mode != Mode::Closed;
     match word {

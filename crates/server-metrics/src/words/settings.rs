@@ -10,7 +10,7 @@ pub(super) fn configuration(server: &Server<'_>) -> String {
     let facts = &config.facts;
     let (log_bytes, data_bytes) = server.state.disk_bytes;
     let mut text = String::new();
-    // A server that stands alone has no number in Apache's view.
+    // Apache reports server id 0 in standalone mode.
     let number = if server.is_standalone() {
         0
     } else {
