@@ -21,13 +21,13 @@ const LONG: [&[&str]; 2] = [
 ];
 
 /// Runs all checks, also after a failure.
-pub(crate) fn run(words: Parser) -> Result<ExitCode> {
+pub(crate) fn run(args: Parser) -> Result<ExitCode> {
     let mut is_long = false;
-    let is_wanted = read_options(words, HELP, |name, _| {
+    let should_run = read_options(args, HELP, |name, _| {
         is_long |= name == "long";
         Ok(name == "long")
     })?;
-    if !is_wanted {
+    if !should_run {
         return Ok(ExitCode::SUCCESS);
     }
     let mut failed = Vec::new();
@@ -39,8 +39,8 @@ pub(crate) fn run(words: Parser) -> Result<ExitCode> {
     for search in LONG.iter().filter(|_| is_long) {
         let command = format!("cargo xtask {}", search.join(" "));
         println!("ci: {command}");
-        let words: Vec<_> = search.iter().map(Into::into).collect();
-        if workbench(&words)? != ExitCode::SUCCESS {
+        let args: Vec<_> = search.iter().map(Into::into).collect();
+        if workbench(&args)? != ExitCode::SUCCESS {
             failed.push(command);
         }
     }

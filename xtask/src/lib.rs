@@ -1,18 +1,20 @@
-//! Functions to build and run programs from the root of the workspace.
+//! Helpers shared by the development tools: building and running programs, and a client protocol codec.
+
+pub mod codec;
 
 use anyhow::{Context, Result, bail, ensure};
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// The folder of the workspace's manifest.
+/// The workspace root.
 pub fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .parent()
-        .expect("xtask lies in the workspace")
+        .expect("xtask is in the workspace")
 }
 
-/// Where cargo builds.
+/// Cargo's target directory.
 pub fn target() -> PathBuf {
     match std::env::var_os("CARGO_TARGET_DIR") {
         Some(directory) => root().join(directory),
@@ -20,7 +22,7 @@ pub fn target() -> PathBuf {
     }
 }
 
-/// The cargo that runs this.
+/// A command for the cargo binary that launched this program.
 pub fn cargo() -> Command {
     program(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
 }
@@ -32,7 +34,7 @@ pub fn program(name: impl AsRef<OsStr>) -> Command {
     command
 }
 
-/// Runs a program to its end; an error when it fails.
+/// Runs a command to completion, and fails if it does.
 pub fn run(command: &mut Command) -> Result<()> {
     let status = command
         .status()
@@ -50,18 +52,18 @@ pub fn output(command: &mut Command) -> Result<String> {
         .output()
         .with_context(|| format!("cannot start {}", shown(command)))?;
     if !output.status.success() {
-        let said = String::from_utf8_lossy(&output.stderr);
+        let stderr_text = String::from_utf8_lossy(&output.stderr);
         bail!(
             "{} failed with {}\n{}",
             shown(command),
             output.status,
-            said.trim_end()
+            stderr_text.trim_end()
         );
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// Whether a program can be started at all.
+/// Whether a program is on the `PATH`.
 pub fn exists(name: &str) -> bool {
     program("sh")
         .args(["-c", "command -v \"$0\"", name])
@@ -71,17 +73,17 @@ pub fn exists(name: &str) -> bool {
         .is_ok_and(|status| status.success())
 }
 
-/// Builds a binary of the workspace in release and says where it is.
+/// Builds a binary with the `release` profile, and returns its path.
 pub fn build(package: &str, binary: &str) -> Result<PathBuf> {
     build_as("release", package, binary)
 }
 
-/// As [`build`], as it is given to people.
+/// Like [`build`], with the fully optimised `dist` profile.
 pub fn build_fastest(package: &str, binary: &str) -> Result<PathBuf> {
     build_as("dist", package, binary)
 }
 
-/// As [`build_fastest`], for the compiler with further flags and in a folder of its own.
+/// Like [`build_fastest`], with extra rustc flags and a separate target directory.
 pub fn build_with(flags: &[String], folder: &Path, binary: &str) -> Result<PathBuf> {
     eprintln!("building {binary} with {}", flags.join(" "));
     let mut command = build_command("dist", binary, binary);
@@ -154,7 +156,7 @@ pub fn build_mutants() -> Result<PathBuf> {
     build_simulator(Search::Long, true)
 }
 
-/// Makes a command of cargo build our mutants in, in a folder of their own.
+/// Makes a cargo command compile the mutants, in a separate target directory.
 pub fn with_mutants(cargo: &mut Command) -> &mut Command {
     // Warnings appear in the ordinary build.
     let flags = "--cfg\u{1f}mutants\u{1f}-Awarnings";
@@ -162,7 +164,7 @@ pub fn with_mutants(cargo: &mut Command) -> &mut Command {
     cargo.env("CARGO_ENCODED_RUSTFLAGS", flags)
 }
 
-/// A program of LLVM that belongs to the compiler.
+/// The path of a tool from the toolchain's `llvm-tools` component.
 pub fn llvm_tool(name: &str) -> Result<PathBuf> {
     let sysroot = output(program("rustc").args(["--print", "target-libdir"]))?;
     let tool = Path::new(sysroot.trim())

@@ -1,7 +1,7 @@
 //! Development tasks, under a single command: `cargo xtask <command>`.
 //!
-//! This program builds in seconds. What drives real servers, or hunts mutants, is the package
-//! `workbench`, built when it is asked for.
+//! This binary builds in seconds. Commands that drive real servers or search for mutants are in the `workbench`
+//! package, which is built on demand.
 #![expect(clippy::print_stdout, reason = "these commands print their results")]
 #![allow(
     clippy::disallowed_methods,
@@ -61,8 +61,8 @@ fn main() -> ExitCode {
 }
 
 fn run() -> Result<ExitCode> {
-    let mut words = Parser::from_env();
-    let command = match words.next()? {
+    let mut args = Parser::from_env();
+    let command = match args.next()? {
         Some(Arg::Value(command)) => command.string()?,
         None | Some(Arg::Short('h') | Arg::Long("help")) => {
             println!("{HELP}");
@@ -71,37 +71,37 @@ fn run() -> Result<ExitCode> {
         Some(other) => return Err(other.unexpected().into()),
     };
     match &*command {
-        "ci" => ci::run(words),
-        "tidy" => tidy::run(words),
-        "test" => test::run(words),
-        "package" => package::run(words),
-        "simulate" => simulate::run(&words.raw_args()?.collect::<Vec<_>>()),
+        "ci" => ci::run(args),
+        "tidy" => tidy::run(args),
+        "test" => test::run(args),
+        "package" => package::run(args),
+        "simulate" => simulate::run(&args.raw_args()?.collect::<Vec<_>>()),
         _ => {
-            let mut told = vec![command.into()];
-            told.extend(words.raw_args()?);
-            workbench(&told)
+            let mut forwarded = vec![command.into()];
+            forwarded.extend(args.raw_args()?);
+            workbench(&forwarded)
         }
     }
 }
 
-/// Reads the options of a command; `take` says whether it knows one, by its long name. Where help is
-/// asked for, prints it and gives false: there is nothing more to do.
+/// Parses a command's options. `accept` receives each long option's name, and returns whether it is known. Returns
+/// false after printing the help, in which case the command should not run.
 fn read_options(
-    mut words: Parser,
+    mut args: Parser,
     help: &str,
-    mut take: impl FnMut(&str, &mut Parser) -> Result<bool, lexopt::Error>,
+    mut accept: impl FnMut(&str, &mut Parser) -> Result<bool, lexopt::Error>,
 ) -> Result<bool, lexopt::Error> {
-    while let Some(word) = words.next()? {
-        let name = match word {
+    while let Some(arg) = args.next()? {
+        let name = match arg {
             Arg::Short('h') => "help".to_owned(),
             Arg::Long(name) => name.to_owned(),
-            Arg::Short(_) | Arg::Value(_) => return Err(word.unexpected()),
+            Arg::Short(_) | Arg::Value(_) => return Err(arg.unexpected()),
         };
         if name == "help" {
             println!("{help}");
             return Ok(false);
         }
-        if !take(&name, &mut words)? {
+        if !accept(&name, &mut args)? {
             return Err(Arg::Long(&name).unexpected());
         }
     }
@@ -109,7 +109,7 @@ fn read_options(
 }
 
 /// Builds the package `workbench`, runs it with these arguments, and returns its exit code.
-fn workbench(words: &[OsString]) -> Result<ExitCode> {
+fn workbench(args: &[OsString]) -> Result<ExitCode> {
     // In the caller's directory: arguments may contain relative paths.
     let mut command = Command::new(cargo().get_program());
     command.args([
@@ -119,7 +119,7 @@ fn workbench(words: &[OsString]) -> Result<ExitCode> {
         "workbench",
         "--manifest-path",
     ]);
-    command.arg(root().join("Cargo.toml")).arg("--").args(words);
+    command.arg(root().join("Cargo.toml")).arg("--").args(args);
     let status = command.status().context("cannot start cargo")?;
     let code = status.code().and_then(|code| u8::try_from(code).ok());
     Ok(ExitCode::from(code.unwrap_or(1)))

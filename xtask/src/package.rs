@@ -14,8 +14,8 @@ Usage: cargo xtask package
 
 Needs dpkg-deb and Python 3.9 or newer. See xtask/packaging/README.md.";
 
-pub(crate) fn run(words: Parser) -> Result<ExitCode> {
-    if !read_options(words, HELP, |_, _| Ok(false))? {
+pub(crate) fn run(args: Parser) -> Result<ExitCode> {
+    if !read_options(args, HELP, |_, _| Ok(false))? {
         return Ok(ExitCode::SUCCESS);
     }
     ensure!(exists("dpkg-deb"), "dpkg-deb not found: install dpkg");

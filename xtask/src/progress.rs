@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 const EVERY: Duration = Duration::from_secs(20);
 
 /// Runs `work` and prints `state()` with the elapsed time every twenty seconds.
-pub(crate) fn telling<T>(state: impl Fn() -> String + Sync, work: impl FnOnce() -> T) -> T {
+pub(crate) fn with_progress<T>(state: impl Fn() -> String + Sync, work: impl FnOnce() -> T) -> T {
     let started = Instant::now();
     thread::scope(|scope| {
         let (working, is_done) = mpsc::channel::<()>();

@@ -1,78 +1,75 @@
 //! Builds the simulator and passes the arguments on.
 
-use crate::progress::telling;
+use crate::progress::with_progress;
 use crate::workbench;
 use anyhow::{Context, Result};
 use std::ffi::OsString;
 use std::process::{Command, ExitCode};
 use xtask::{Search, build_simulator};
 
-/// Commands of the package `workbench`, not of the simulator.
-const OUTSIDE: [&str; 3] = ["mutants", "coverage", "real"];
+/// Subcommands that `workbench` implements instead of the simulator.
+const WORKBENCH_COMMANDS: [&str; 3] = ["mutants", "coverage", "real"];
 /// The most seeds for which a fully optimised build does not pay off.
 const SHORT_SEEDS_MAX: u64 = 1_000;
 /// The exit code after a signal ended the simulator.
-const HARNESS: u8 = 15;
+const HARNESS_FAILURE: u8 = 15;
 
 /// Runs the simulator and returns its exit code.
-pub(crate) fn run(words: &[OsString]) -> Result<ExitCode> {
-    if is_outside(words) {
-        return workbench(words);
+pub(crate) fn run(args: &[OsString]) -> Result<ExitCode> {
+    if is_for_workbench(args) {
+        return workbench(args);
     }
     let building = || "simulate: building".to_owned();
-    let simulator = telling(building, || {
-        build_simulator(search(words), has_mutant(words))
-    })?;
+    let simulator = with_progress(building, || build_simulator(search(args), has_mutant(args)))?;
     // In the caller's directory: arguments may contain relative paths.
-    let status = Command::new(simulator).args(words).status();
+    let status = Command::new(simulator).args(args).status();
     let status = status.context("cannot start the simulator")?;
     let code = status.code().and_then(|code| u8::try_from(code).ok());
-    Ok(ExitCode::from(code.unwrap_or(HARNESS)))
+    Ok(ExitCode::from(code.unwrap_or(HARNESS_FAILURE)))
 }
 
-fn is_outside(words: &[OsString]) -> bool {
-    words
-        .first()
-        .is_some_and(|word| OUTSIDE.iter().any(|outside| word == outside))
+fn is_for_workbench(args: &[OsString]) -> bool {
+    args.first()
+        .is_some_and(|arg| WORKBENCH_COMMANDS.iter().any(|name| arg == name))
 }
 
-fn search(words: &[OsString]) -> Search {
-    let words: Vec<&str> = words.iter().filter_map(|word| word.to_str()).collect();
-    let seed_count = |word: &&str| {
-        let (start, end) = word.trim_start_matches("--seeds=").split_once("..")?;
+fn search(args: &[OsString]) -> Search {
+    let args: Vec<&str> = args.iter().filter_map(|arg| arg.to_str()).collect();
+    let seed_count = |arg: &&str| {
+        let (start, end) = arg.trim_start_matches("--seeds=").split_once("..")?;
         end.parse::<u64>().ok()?.checked_sub(start.parse().ok()?)
     };
-    let has_many_seeds = words
+    let has_many_seeds = args
         .iter()
         .filter_map(seed_count)
         .any(|count| count > SHORT_SEEDS_MAX);
-    let is_long = has_many_seeds || matches!(words.first(), Some(&"fleet" | &"sweep" | &"faults"));
-    if is_long && !words.contains(&"--help") {
+    let is_long = has_many_seeds || matches!(args.first(), Some(&"fleet" | &"sweep" | &"faults"));
+    if is_long && !args.contains(&"--help") {
         Search::Long
     } else {
         Search::Short
     }
 }
 
-fn has_mutant(words: &[OsString]) -> bool {
-    let mut words = words.iter().map(|word| word.to_string_lossy());
-    words.any(|word| word == "--mutant" || word.starts_with("--mutant="))
+fn has_mutant(args: &[OsString]) -> bool {
+    let mut args = args.iter().map(|arg| arg.to_string_lossy());
+    args.any(|arg| arg == "--mutant" || arg.starts_with("--mutant="))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn words(text: &str) -> Vec<OsString> {
+    fn args(text: &str) -> Vec<OsString> {
         text.split(' ').map(OsString::from).collect()
     }
 
     #[test]
-    fn only_what_is_done_around_the_simulator_is_not_for_it() {
-        assert!(is_outside(&words("mutants --quick")));
-        assert!(!is_outside(&words("--seed 3")));
-        assert!(!is_outside(&words("fleet --help")));
-        assert!(!is_outside(&[]));
+    fn only_workbench_commands_go_to_the_workbench() {
+        assert!(is_for_workbench(&args("mutants --quick")));
+        assert!(!is_for_workbench(&args("--seed 3")));
+        assert!(!is_for_workbench(&args("fleet --help")));
+        assert!(!is_for_workbench(&[]));
     }
 
     #[test]
@@ -84,21 +81,21 @@ mod tests {
             "fleet --help",
             "--scenario ../a",
         ] {
-            assert_eq!(search(&words(short)), Search::Short, "{short}");
+            assert_eq!(search(&args(short)), Search::Short, "{short}");
         }
         for long in [
             "--seeds 0..1001",
             "twice --seeds=0..5000",
             "fleet --minutes 60",
         ] {
-            assert_eq!(search(&words(long)), Search::Long, "{long}");
+            assert_eq!(search(&args(long)), Search::Long, "{long}");
         }
     }
 
     #[test]
-    fn a_mutant_takes_a_simulator_that_has_them() {
-        assert!(has_mutant(&words("--seed 3 --mutant ack-early")));
-        assert!(has_mutant(&words("shrink --mutant=ack-early")));
-        assert!(!has_mutant(&words("--seeds 0..3")));
+    fn the_mutant_option_is_detected() {
+        assert!(has_mutant(&args("--seed 3 --mutant ack-early")));
+        assert!(has_mutant(&args("shrink --mutant=ack-early")));
+        assert!(!has_mutant(&args("--seeds 0..3")));
     }
 }

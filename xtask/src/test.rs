@@ -1,6 +1,6 @@
-//! Every test, with the counts at the end.
+//! `cargo xtask test`: runs all tests and a range of simulation seeds, and prints the totals.
 
-use crate::progress::telling;
+use crate::progress::with_progress;
 use crate::read_options;
 use anyhow::{Context, Result};
 use lexopt::{Parser, ValueExt};
@@ -18,10 +18,10 @@ Usage: cargo xtask test [--seeds A..B]
 
   --seeds A..B   Seeds for short simulation runs; 0..0 skips them [default: 0..200]";
 
-/// Default seeds of the simulated worlds.
+/// The default simulation seeds.
 pub(crate) const SEEDS: &str = "0..200";
 
-/// What compiles the workspace's crates.
+/// The compiler for the workspace's crates.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Compiler {
     Rustc,
@@ -29,32 +29,29 @@ pub(crate) enum Compiler {
     Clippy,
 }
 
-/// What cargo counted.
 #[derive(Clone, Copy, Default, Debug, PartialEq, Eq)]
 struct Counts {
     passed: u64,
     failed: u64,
 }
 
-/// Reads which worlds to run, and runs everything.
-pub(crate) fn run(words: Parser) -> Result<ExitCode> {
+pub(crate) fn run(args: Parser) -> Result<ExitCode> {
     let mut seeds = SEEDS.to_owned();
-    let is_wanted = read_options(words, HELP, |name, words| {
+    let should_run = read_options(args, HELP, |name, args| {
         if name == "seeds" {
-            seeds = words.value()?.string()?;
+            seeds = args.value()?.string()?;
         }
         Ok(name == "seeds")
     })?;
-    if is_wanted {
+    if should_run {
         run_all(&seeds, Compiler::Rustc, Vec::new(), || Ok(true))
     } else {
         Ok(ExitCode::SUCCESS)
     }
 }
 
-/// Runs the tests, and then worlds by the simulator that was built with them. `tidy` runs beside them as soon as all
-/// tests are built, because they leave processor time unused. The commands that `failed` before are named and counted
-/// at the end.
+/// Runs the tests, then the simulation seeds. `tidy` runs concurrently once the tests are built, because they leave CPU
+/// time unused. `failed` lists earlier commands to include in the summary as failures.
 pub(crate) fn run_all(
     seeds: &str,
     compiler: Compiler,
@@ -64,7 +61,7 @@ pub(crate) fn run_all(
     let started = Instant::now();
     let (mut counts, is_tidy) = thread::scope(|scope| {
         let mut checks = None;
-        let counts = tests_and_worlds(seeds, compiler, || checks = Some(scope.spawn(&tidy)))?;
+        let counts = run_tests_and_seeds(seeds, compiler, || checks = Some(scope.spawn(&tidy)))?;
         let is_tidy = match checks {
             Some(checks) => checks.join().expect("the checks do not panic")?,
             // Not every test was built.
@@ -88,8 +85,8 @@ pub(crate) fn run_all(
     })
 }
 
-/// Counts the tests, and all worlds as one test. Calls `on_built` before the first test runs.
-fn tests_and_worlds(seeds: &str, compiler: Compiler, on_built: impl FnOnce()) -> Result<Counts> {
+/// The seeds together count as one test. Calls `on_built` before the first test runs.
+fn run_tests_and_seeds(seeds: &str, compiler: Compiler, on_built: impl FnOnce()) -> Result<Counts> {
     println!("test: running all tests and doctests");
     let (mut counts, all_ran) = cargo_test(compiler, on_built)?;
     if !all_ran && counts.failed == 0 {
@@ -98,7 +95,7 @@ fn tests_and_worlds(seeds: &str, compiler: Compiler, on_built: impl FnOnce()) ->
     }
     if seeds != "0..0" {
         println!("test: simulating seeds {seeds}");
-        if worlds(seeds)? {
+        if simulate(seeds)? {
             counts.passed += 1;
         } else {
             counts.failed += 1;
@@ -107,17 +104,17 @@ fn tests_and_worlds(seeds: &str, compiler: Compiler, on_built: impl FnOnce()) ->
     Ok(counts)
 }
 
-/// Runs worlds by the simulator that `cargo test` has just built; whether all of them passed.
-fn worlds(seeds: &str) -> Result<bool> {
+/// Runs the simulator that `cargo test` has just built, and returns whether all seeds passed.
+fn simulate(seeds: &str) -> Result<bool> {
     let mut command = program(target().join("debug").join("simulate"));
     command.args(["--profile", "lite", "--seeds", seeds]);
-    let status = telling(|| "test: still simulating".to_owned(), || command.status());
+    let status = with_progress(|| "test: still simulating".to_owned(), || command.status());
     let status = status.with_context(|| format!("cannot start {}", shown(&command)))?;
     Ok(status.success())
 }
 
-/// Runs cargo, prints what it prints, and adds up the results; whether it ended well comes along,
-/// because a crate that does not build has no result to add. Cargo lets others build from the call of `on_built` on.
+/// Runs `cargo test` and sums its results. Also returns whether cargo succeeded, because a build failure produces no
+/// counts. Calls `on_built` once cargo has released its build lock.
 fn cargo_test(compiler: Compiler, on_built: impl FnOnce()) -> Result<(Counts, bool)> {
     let mut command: Command = cargo();
     like_tests(command.args(["test", "--no-fail-fast"])).stdout(Stdio::piped());
@@ -139,7 +136,7 @@ fn cargo_test(compiler: Compiler, on_built: impl FnOnce()) -> Result<(Counts, bo
         0 => "test: building".to_owned(),
         passed => format!("test: {passed} tests passed so far"),
     };
-    telling(state, || {
+    with_progress(state, || {
         let mut counts = Counts::default();
         let mut on_built = Some(on_built);
         for line in BufReader::new(stdout).lines() {
@@ -149,7 +146,7 @@ fn cargo_test(compiler: Compiler, on_built: impl FnOnce()) -> Result<(Counts, bo
             {
                 on_built();
             }
-            if let Some(more) = result(&line) {
+            if let Some(more) = parse_counts(&line) {
                 counts.passed += more.passed;
                 counts.failed += more.failed;
             }
@@ -165,10 +162,10 @@ fn cargo_test(compiler: Compiler, on_built: impl FnOnce()) -> Result<(Counts, bo
 }
 
 /// The counts of a line like `test result: ok. 3 passed; 0 failed; …`.
-fn result(line: &str) -> Option<Counts> {
+fn parse_counts(line: &str) -> Option<Counts> {
     let (_, counts) = line.strip_prefix("test result: ")?.split_once(". ")?;
-    let count = |word: &str| {
-        let part = counts.split("; ").find(|part| part.ends_with(word))?;
+    let count = |suffix: &str| {
+        let part = counts.split("; ").find(|part| part.ends_with(suffix))?;
         part.split(' ').next()?.parse().ok()
     };
     Some(Counts {
@@ -182,17 +179,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_result_of_cargo_is_counted_and_other_lines_are_not() {
+    fn only_result_lines_are_counted() {
         let line = "test result: FAILED. 41 passed; 2 failed; 0 ignored; 0 measured; 0 filtered out; \
                     finished in 0.05s";
         assert_eq!(
-            result(line),
+            parse_counts(line),
             Some(Counts {
                 passed: 41,
                 failed: 2
             })
         );
-        assert_eq!(result("running 3 tests"), None);
-        assert_eq!(result("test result: nonsense"), None);
+        assert_eq!(parse_counts("running 3 tests"), None);
+        assert_eq!(parse_counts("test result: nonsense"), None);
     }
 }

@@ -10,7 +10,7 @@ mod scripts;
 mod sources;
 mod tools;
 
-use crate::progress::telling;
+use crate::progress::with_progress;
 use crate::read_options;
 use anyhow::Result;
 use lexopt::Parser;
@@ -24,7 +24,7 @@ Usage: cargo xtask tidy [--quick]
 
   --quick   Skip the checks that compile code.";
 
-/// Crates that know no clock, no socket, no file and no thread.
+/// The sans-IO crates, which may not use clocks, sockets, files or threads.
 const PURE: [&str; 18] = [
     "zk-types",
     "auth",
@@ -54,7 +54,6 @@ pub(crate) enum Depth {
     All,
 }
 
-/// What the checks found.
 #[derive(Default)]
 struct Findings {
     errors: u32,
@@ -76,22 +75,22 @@ impl Findings {
 type Check = fn(&mut Findings) -> Result<()>;
 
 /// Parses the options and runs the checks.
-pub(crate) fn run(words: Parser) -> Result<ExitCode> {
+pub(crate) fn run(args: Parser) -> Result<ExitCode> {
     let mut depth = Depth::All;
-    let is_wanted = read_options(words, HELP, |name, _| {
+    let should_run = read_options(args, HELP, |name, _| {
         if name == "quick" {
             depth = Depth::Quick;
         }
         Ok(name == "quick")
     })?;
-    Ok(if !is_wanted || check(depth)? {
+    Ok(if !should_run || check(depth)? {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE
     })
 }
 
-/// Checks the rules, also after one was broken; whether none was.
+/// Runs every check, even after a failure, and returns whether all passed.
 pub(crate) fn check(depth: Depth) -> Result<bool> {
     let quick: [(&str, Check); 9] = [
         ("formatting", tools::check_formatting),
@@ -118,7 +117,7 @@ pub(crate) fn check(depth: Depth) -> Result<bool> {
     let mut findings = Findings::default();
     for (name, check) in checks {
         println!("tidy: {name}");
-        telling(
+        with_progress(
             || format!("tidy: {name}, still running"),
             || check(&mut findings),
         )?;

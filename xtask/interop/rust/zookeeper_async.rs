@@ -3,7 +3,7 @@
 #[path = "common.rs"]
 mod common;
 
-use common::{PATIENCE, World, again, ask, eventually, run, server_of, soon};
+use common::{TIMEOUT, Fixture, retry, ask_runner, eventually, run, server_of, with_timeout};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -21,28 +21,28 @@ async fn main() {
     run(
         "zookeeper-async",
         &[
-            ("create in every mode", |world| Box::pin(modes(world))),
-            ("data is written by version and read with its stat", |world| {
-                Box::pin(data(world))
+            ("create in every mode", |fixture| Box::pin(modes(fixture))),
+            ("data is written by version and read with its stat", |fixture| {
+                Box::pin(data(fixture))
             }),
-            ("ACLs keep strangers out, and the digest lets in", |world| {
-                Box::pin(acls(world))
+            ("ACLs admit only authenticated clients", |fixture| {
+                Box::pin(acls(fixture))
             }),
-            ("each kind of watch fires once", |world| Box::pin(watches(world))),
-            ("subtrees are made, listed and removed", |world| Box::pin(subtrees(world))),
-            ("a chroot hides what is above it", |world| Box::pin(chroot(world))),
-            ("the queue gives in order", |world| Box::pin(queue(world))),
-            ("the cache shows the children", |world| Box::pin(cache(world))),
-            ("one latch leads, and another when it stops", |world| Box::pin(latch(world))),
-            ("the lock has one holder", |world| Box::pin(locks(world))),
-            ("a closed session takes its ephemerals with it", |world| {
-                Box::pin(closing(world))
+            ("each kind of watch fires once", |fixture| Box::pin(watches(fixture))),
+            ("subtrees are made, listed and removed", |fixture| Box::pin(subtrees(fixture))),
+            ("a chroot hides what is above it", |fixture| Box::pin(chroot(fixture))),
+            ("the queue gives in order", |fixture| Box::pin(queue(fixture))),
+            ("the cache shows the children", |fixture| Box::pin(cache(fixture))),
+            ("one latch leads, and another when it stops", |fixture| Box::pin(latch(fixture))),
+            ("the lock has one holder", |fixture| Box::pin(locks(fixture))),
+            ("a closed session takes its ephemerals with it", |fixture| {
+                Box::pin(closing(fixture))
             }),
-            ("a session goes on when its server is killed", |world| {
-                Box::pin(survival(world, Victim::Mine))
+            ("a session goes on when its server is killed", |fixture| {
+                Box::pin(failover(fixture, Victim::Mine))
             }),
-            ("a session goes on when the leader is killed", |world| {
-                Box::pin(survival(world, Victim::Leader))
+            ("a session goes on when the leader is killed", |fixture| {
+                Box::pin(failover(fixture, Victim::Leader))
             }),
         ],
     )
@@ -53,11 +53,11 @@ async fn connect_to(servers: &str) -> Arc<ZooKeeper> {
     let timeout = Duration::from_secs(10);
     let pause = Duration::from_millis(100);
     let opened = ZooKeeper::connect_with_retry_time(servers, timeout, |_: WatchedEvent| {}, pause);
-    Arc::new(soon("a session", opened).await.expect("a session"))
+    Arc::new(with_timeout("a session", opened).await.expect("a session"))
 }
 
-async fn connect(world: &World) -> Arc<ZooKeeper> {
-    connect_to(&world.servers).await
+async fn connect(fixture: &Fixture) -> Arc<ZooKeeper> {
+    connect_to(&fixture.servers).await
 }
 
 fn open() -> Vec<Acl> {
@@ -68,9 +68,9 @@ async fn make(zk: &ZooKeeper, path: &str, mode: CreateMode) -> ZkResult<String> 
     zk.create(path, b"x".to_vec(), open(), mode).await
 }
 
-async fn modes(world: World) {
-    let root = &world.root;
-    let zk = connect(&world).await;
+async fn modes(fixture: Fixture) {
+    let root = &fixture.root;
+    let zk = connect(&fixture).await;
     make(&zk, root, CreateMode::Persistent).await.expect("created");
     let twice = make(&zk, root, CreateMode::Persistent).await;
     assert_eq!(twice, Err(ZkError::NodeExists));
@@ -107,9 +107,9 @@ async fn modes(world: World) {
     .await;
 }
 
-async fn data(world: World) {
-    let root = &world.root;
-    let zk = connect(&world).await;
+async fn data(fixture: Fixture) {
+    let root = &fixture.root;
+    let zk = connect(&fixture).await;
     make(&zk, root, CreateMode::Persistent).await.expect("created");
     let stat = zk.set_data(root, b"one".to_vec(), Some(0)).await.expect("written");
     assert_eq!(stat.version, 1);
@@ -126,40 +126,40 @@ async fn data(world: World) {
     assert_eq!(zk.get_data(root, false).await.err(), Some(ZkError::NoNode));
 }
 
-async fn acls(world: World) {
-    let root = &world.root;
-    let (zk, stranger) = (connect(&world).await, connect(&world).await);
+async fn acls(fixture: Fixture) {
+    let root = &fixture.root;
+    let (zk, anonymous) = (connect(&fixture).await, connect(&fixture).await);
     zk.add_auth("digest", b"user:password".to_vec()).await.expect("accepted");
     let mine = Acl::creator_all().clone();
     zk.create(root, b"secret".to_vec(), mine, CreateMode::Persistent).await.expect("created");
     let (acls, stat) = zk.get_acl(root).await.expect("read");
     let all = Acl::new(Permission::ALL, "digest", "user:tpUq/4Pn5A64fVZyQ0gOJ8ZWqkY=");
     assert_eq!((acls, stat.aversion), (vec![all], 0));
-    assert_eq!(stranger.get_data(root, false).await.err(), Some(ZkError::NoAuth));
-    stranger.add_auth("digest", b"user:password".to_vec()).await.expect("accepted");
-    assert_eq!(stranger.get_data(root, false).await.expect("read").0, b"secret");
+    assert_eq!(anonymous.get_data(root, false).await.err(), Some(ZkError::NoAuth));
+    anonymous.add_auth("digest", b"user:password".to_vec()).await.expect("accepted");
+    assert_eq!(anonymous.get_data(root, false).await.expect("read").0, b"secret");
     let readers = Acl::read_unsafe().clone();
     let stale = zk.set_acl(root, readers.clone(), Some(5)).await;
     assert_eq!(stale.err(), Some(ZkError::BadVersion));
     assert_eq!(zk.set_acl(root, readers, Some(0)).await.expect("set").aversion, 1);
     let refused = zk.set_data(root, vec![], None).await;
     assert_eq!(refused.err(), Some(ZkError::NoAuth));
-    let nobody = vec![Acl::new(Permission::READ, "nobody", "x")];
+    let unknown_scheme = vec![Acl::new(Permission::READ, "nobody", "x")];
     let path = format!("{root}-x");
-    let refused = zk.create(&path, vec![], nobody, CreateMode::Persistent).await;
+    let refused = zk.create(&path, vec![], unknown_scheme, CreateMode::Persistent).await;
     assert_eq!(refused, Err(ZkError::InvalidACL));
 }
 
 type Events = UnboundedReceiver<(WatchedEventType, Option<String>)>;
 
 async fn next(events: &mut Events) -> (WatchedEventType, String) {
-    let (kind, path) = soon("an event", events.recv()).await.expect("an event");
+    let (kind, path) = with_timeout("an event", events.recv()).await.expect("an event");
     (kind, path.expect("a path"))
 }
 
-async fn watches(world: World) {
-    let root = &world.root;
-    let (zk, other) = (connect(&world).await, connect(&world).await);
+async fn watches(fixture: Fixture) {
+    let root = &fixture.root;
+    let (zk, other) = (connect(&fixture).await, connect(&fixture).await);
     make(&zk, root, CreateMode::Persistent).await.expect("created");
     let (sender, mut events) = unbounded_channel();
     let note = || {
@@ -188,9 +188,9 @@ async fn watches(world: World) {
     assert!(events.try_recv().is_err(), "an event too many");
 }
 
-async fn subtrees(world: World) {
-    let root = &world.root;
-    let zk = connect(&world).await;
+async fn subtrees(fixture: Fixture) {
+    let root = &fixture.root;
+    let zk = connect(&fixture).await;
     zk.ensure_path(&format!("{root}/a/b/c")).await.expect("created");
     zk.ensure_path_with_leaf_mode(&format!("{root}/a/d"), CreateMode::Container)
         .await
@@ -207,11 +207,11 @@ async fn subtrees(world: World) {
     assert!(zk.exists(root, false).await.expect("an answer").is_none());
 }
 
-async fn chroot(world: World) {
-    let zk = connect(&world).await;
-    let inside = format!("{}/inner", world.root);
+async fn chroot(fixture: Fixture) {
+    let zk = connect(&fixture).await;
+    let inside = format!("{}/inner", fixture.root);
     zk.ensure_path(&inside).await.expect("created");
-    let inner = connect_to(&format!("{}{inside}", world.servers)).await;
+    let inner = connect_to(&format!("{}{inside}", fixture.servers)).await;
     assert_eq!(make(&inner, "/a", CreateMode::Persistent).await, Ok("/a".to_owned()));
     let (sender, mut events) = unbounded_channel();
     let watcher = move |event: WatchedEvent| {
@@ -225,11 +225,11 @@ async fn chroot(world: World) {
     assert_eq!(children, ["a"]);
 }
 
-async fn queue(world: World) {
-    let zk = connect(&world).await;
-    make(&zk, &world.root, CreateMode::Persistent).await.expect("created");
-    let queue = DistributedQueue::new(world.root.clone(), zk);
-    let other = DistributedQueue::new(world.root.clone(), connect(&world).await);
+async fn queue(fixture: Fixture) {
+    let zk = connect(&fixture).await;
+    make(&zk, &fixture.root, CreateMode::Persistent).await.expect("created");
+    let queue = DistributedQueue::new(fixture.root.clone(), zk);
+    let other = DistributedQueue::new(fixture.root.clone(), connect(&fixture).await);
     for number in 0..5u8 {
         queue.put(vec![number]).await.expect("put in");
     }
@@ -239,9 +239,9 @@ async fn queue(world: World) {
     }
 }
 
-async fn cache(world: World) {
-    let root = &world.root;
-    let (zk, other) = (connect(&world).await, connect(&world).await);
+async fn cache(fixture: Fixture) {
+    let root = &fixture.root;
+    let (zk, other) = (connect(&fixture).await, connect(&fixture).await);
     make(&zk, root, CreateMode::Persistent).await.expect("created");
     let mut cache = PathChildrenCache::new(zk.clone(), root).await.expect("a cache");
     cache.start().expect("started");
@@ -259,11 +259,11 @@ async fn cache(world: World) {
     .await;
 }
 
-async fn latch(world: World) {
+async fn latch(fixture: Fixture) {
     let mut latches = Vec::new();
     for number in 0..3 {
-        let zk = connect(&world).await;
-        let latch = LeaderLatch::new(zk, format!("n{number}"), world.root.clone());
+        let zk = connect(&fixture).await;
+        let latch = LeaderLatch::new(zk, format!("n{number}"), fixture.root.clone());
         latch.start().await.expect("started");
         latches.push(latch);
     }
@@ -278,21 +278,21 @@ async fn latch(world: World) {
     }
 }
 
-/// With a third contender this crate looks for itself in a list that is sorted otherwise.
-async fn locks(world: World) {
-    let (zk, other) = (connect(&world).await, connect(&world).await);
-    let first = lock(zk, world.root.clone()).await.expect("the lock");
-    let mut second = tokio::spawn(lock(other, world.root.clone()));
+/// Uses only two contenders: with a third, this crate searches for its own znode in a differently sorted list.
+async fn locks(fixture: Fixture) {
+    let (zk, other) = (connect(&fixture).await, connect(&fixture).await);
+    let first = lock(zk, fixture.root.clone()).await.expect("the lock");
+    let mut second = tokio::spawn(lock(other, fixture.root.clone()));
     let early = tokio::time::timeout(Duration::from_millis(200), &mut second).await;
-    assert!(early.is_err(), "two hold it");
+    assert!(early.is_err(), "the lock has two holders");
     drop(first);
-    let second = soon("the lock", second).await.expect("no panic");
+    let second = with_timeout("the lock", second).await.expect("no panic");
     second.expect("the lock");
 }
 
-async fn closing(world: World) {
-    let root = &world.root;
-    let (zk, other) = (connect(&world).await, connect(&world).await);
+async fn closing(fixture: Fixture) {
+    let root = &fixture.root;
+    let (zk, other) = (connect(&fixture).await, connect(&fixture).await);
     make(&zk, root, CreateMode::Ephemeral).await.expect("created");
     zk.close().await.expect("closed");
     assert!(zk.exists(root, false).await.is_err(), "it is closed");
@@ -308,9 +308,9 @@ enum Victim {
     Leader,
 }
 
-async fn survival(world: World, victim: Victim) {
-    let root = &world.root;
-    let zk = connect(&world).await;
+async fn failover(fixture: Fixture, victim: Victim) {
+    let root = &fixture.root;
+    let zk = connect(&fixture).await;
     make(&zk, root, CreateMode::Persistent).await.expect("created");
     let ephemeral = format!("{root}/e");
     make(&zk, &ephemeral, CreateMode::Ephemeral).await.expect("created");
@@ -321,20 +321,20 @@ async fn survival(world: World, victim: Victim) {
         let _ = sender.send(state);
     });
     let server = match victim {
-        Victim::Mine => server_of(&world.servers, &format!("{session:#x}")),
-        Victim::Leader => ask("leader"),
+        Victim::Mine => server_of(&fixture.servers, &format!("{session:#x}")),
+        Victim::Leader => ask_runner("leader"),
     };
-    ask(&format!("kill {server}"));
+    ask_runner(&format!("kill {server}"));
     let lost = |error: &ZkError| *error == ZkError::ConnectionLoss;
-    let write = again(lost, || async {
+    let write = retry(lost, || async {
         let answer = zk.set_data(root, b"after".to_vec(), None);
-        tokio::time::timeout(PATIENCE, answer).await.unwrap_or(Err(ZkError::OperationTimeout))
+        tokio::time::timeout(TIMEOUT, answer).await.unwrap_or(Err(ZkError::OperationTimeout))
     });
     write.await.expect("written");
     while let Ok(state) = states.try_recv() {
         assert!(!matches!(state, ZkState::Closed), "the session is over");
     }
-    let other = connect(&world).await;
+    let other = connect(&fixture).await;
     eventually("the write", || async {
         matches!(other.get_data(root, false).await, Ok((data, _)) if data == b"after")
     })

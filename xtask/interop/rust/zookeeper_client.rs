@@ -3,7 +3,7 @@
 #[path = "common.rs"]
 mod common;
 
-use common::{World, again, ask, eventually, run, server_of, soon};
+use common::{Fixture, retry, ask_runner, eventually, run, server_of, with_timeout};
 use std::time::Duration;
 use zookeeper_client::{
     Acl, Acls, AddWatchMode, AuthId, Client, CreateMode, CreateOptions, Error, EventType,
@@ -18,60 +18,60 @@ async fn main() {
     run(
         "zookeeper-client",
         &[
-            ("create in every mode", |world| Box::pin(modes(world))),
-            ("data is written by version and read with its stat", |world| {
-                Box::pin(data(world))
+            ("create in every mode", |fixture| Box::pin(modes(fixture))),
+            ("data is written by version and read with its stat", |fixture| {
+                Box::pin(data(fixture))
             }),
-            ("children, descendants and ephemerals are listed", |world| {
-                Box::pin(lists(world))
+            ("children, descendants and ephemerals are listed", |fixture| {
+                Box::pin(lists(fixture))
             }),
-            ("ACLs keep strangers out, and the digest lets in", |world| {
-                Box::pin(acls(world))
+            ("ACLs admit only authenticated clients", |fixture| {
+                Box::pin(acls(fixture))
             }),
-            ("each kind of one-time watch fires, and can be removed", |world| {
-                Box::pin(watches(world))
+            ("each kind of one-time watch fires, and can be removed", |fixture| {
+                Box::pin(watches(fixture))
             }),
-            ("persistent watches go on, one level deep or all", |world| {
-                Box::pin(persistent(world))
+            ("persistent watches go on, one level deep or all", |fixture| {
+                Box::pin(persistent(fixture))
             }),
-            ("multi reads and writes", |world| Box::pin(multi(world))),
-            ("a checked write happens while the check holds", |world| {
-                Box::pin(checked(world))
+            ("multi reads and writes", |fixture| Box::pin(multi(fixture))),
+            ("a checked write happens while the check holds", |fixture| {
+                Box::pin(checked(fixture))
             }),
-            ("a chroot hides what is above it", |world| Box::pin(chroot(world))),
-            ("locks of all kinds exclude each other", |world| Box::pin(locks(world))),
-            ("the configuration can be read and watched", |world| {
-                Box::pin(config(world))
+            ("a chroot hides what is above it", |fixture| Box::pin(chroot(fixture))),
+            ("locks of all kinds exclude each other", |fixture| Box::pin(locks(fixture))),
+            ("the configuration can be read and watched", |fixture| {
+                Box::pin(config(fixture))
             }),
-            ("a session can be taken up by another client", |world| {
-                Box::pin(taken_up(world))
+            ("a session can be resumed by another client", |fixture| {
+                Box::pin(resume_session(fixture))
             }),
-            ("much at once is answered", |world| Box::pin(load(world))),
+            ("concurrent requests succeed", |fixture| Box::pin(load(fixture))),
             (
                 "a session, its ephemerals and its watches go on when its server is killed",
-                |world| Box::pin(survival(world, Victim::Mine)),
+                |fixture| Box::pin(failover(fixture, Victim::Mine)),
             ),
             (
                 "a session, its ephemerals and its watches go on when the leader is killed",
-                |world| Box::pin(survival(world, Victim::Leader)),
+                |fixture| Box::pin(failover(fixture, Victim::Leader)),
             ),
         ],
     )
     .await;
 }
 
-async fn connect(world: &World) -> Client {
+async fn connect(fixture: &Fixture) -> Client {
     let connector = Client::connector()
         .with_session_timeout(Duration::from_secs(10))
         .with_server_version(3, 9, 0);
-    soon("a session", connector.connect(&world.servers))
+    with_timeout("a session", connector.connect(&fixture.servers))
         .await
         .expect("a session")
 }
 
-async fn modes(world: World) {
-    let root = &world.root;
-    let zk = connect(&world).await;
+async fn modes(fixture: Fixture) {
+    let root = &fixture.root;
+    let zk = connect(&fixture).await;
     let (stat, _) = zk.create(root, b"0", &OPEN).await.expect("created");
     assert_eq!((stat.version, stat.ephemeral_owner), (0, 0));
     assert_eq!(zk.create(root, b"", &OPEN).await, Err(Error::NodeExists));
@@ -94,8 +94,8 @@ async fn modes(world: World) {
     }
     let container = CreateMode::Container.with_acls(Acls::anyone_all());
     zk.create(&format!("{root}/c"), b"", &container).await.expect("created");
-    let living = OPEN.with_ttl(Duration::from_secs(1));
-    zk.create(&format!("{root}/t"), b"", &living).await.expect("created");
+    let with_ttl = OPEN.with_ttl(Duration::from_secs(1));
+    zk.create(&format!("{root}/t"), b"", &with_ttl).await.expect("created");
     eventually("the short-lived one to go", || async {
         zk.check_stat(&format!("{root}/t")).await.expect("an answer").is_none()
     })
@@ -103,9 +103,9 @@ async fn modes(world: World) {
     zk.mkdir(&format!("{root}/x/y/z"), &OPEN).await.expect("created");
 }
 
-async fn data(world: World) {
-    let root = &world.root;
-    let zk = connect(&world).await;
+async fn data(fixture: Fixture) {
+    let root = &fixture.root;
+    let zk = connect(&fixture).await;
     zk.create(root, b"0", &OPEN).await.expect("created");
     let stat = zk.set_data(root, b"one", Some(0)).await.expect("written");
     let (found, read) = zk.get_data(root).await.expect("read");
@@ -119,9 +119,9 @@ async fn data(world: World) {
     assert_eq!(zk.check_stat(root).await, Ok(None));
 }
 
-async fn lists(world: World) {
-    let root = &world.root;
-    let zk = connect(&world).await;
+async fn lists(fixture: Fixture) {
+    let root = &fixture.root;
+    let zk = connect(&fixture).await;
     zk.mkdir(&format!("{root}/a/b"), &OPEN).await.expect("created");
     for name in ["e", "f"] {
         zk.create(&format!("{root}/{name}"), b"", &EPHEMERAL).await.expect("created");
@@ -138,9 +138,9 @@ async fn lists(world: World) {
     assert_eq!(zk.delete(root, None).await, Err(Error::NotEmpty));
 }
 
-async fn acls(world: World) {
-    let root = &world.root;
-    let (zk, stranger) = (connect(&world).await, connect(&world).await);
+async fn acls(fixture: Fixture) {
+    let root = &fixture.root;
+    let (zk, anonymous) = (connect(&fixture).await, connect(&fixture).await);
     zk.auth("digest", b"user:password").await.expect("accepted");
     let users = zk.list_auth_users().await.expect("listed");
     let users: Vec<_> = users.iter().map(|user| (user.scheme(), user.user())).collect();
@@ -150,56 +150,56 @@ async fn acls(world: World) {
     let (acls, stat) = zk.get_acl(root).await.expect("read");
     let id = AuthId::new("digest", "user:tpUq/4Pn5A64fVZyQ0gOJ8ZWqkY=");
     assert_eq!((acls, stat.aversion), (vec![Acl::new(Permission::ALL, id)], 0));
-    assert_eq!(stranger.get_data(root).await, Err(Error::NoAuth));
-    assert_eq!(stranger.set_data(root, b"", None).await, Err(Error::NoAuth));
-    stranger.auth("digest", b"user:password").await.expect("accepted");
-    assert_eq!(stranger.get_data(root).await.expect("read").0, b"secret");
+    assert_eq!(anonymous.get_data(root).await, Err(Error::NoAuth));
+    assert_eq!(anonymous.set_data(root, b"", None).await, Err(Error::NoAuth));
+    anonymous.auth("digest", b"user:password").await.expect("accepted");
+    assert_eq!(anonymous.get_data(root).await.expect("read").0, b"secret");
     let readers = [Acl::new(Permission::READ, AuthId::anyone())];
     let wrong = zk.set_acl(root, &readers, Some(5)).await;
     assert_eq!(wrong, Err(Error::BadVersion));
     let stat = zk.set_acl(root, &readers, Some(0)).await.expect("set");
     assert_eq!(stat.aversion, 1);
     assert_eq!(zk.set_data(root, b"", None).await, Err(Error::NoAuth));
-    let nobody = [Acl::new(Permission::READ, AuthId::new("nobody", "x"))];
-    let options = CreateMode::Persistent.with_acls(Acls::new(&nobody));
+    let unknown_scheme = [Acl::new(Permission::READ, AuthId::new("nobody", "x"))];
+    let options = CreateMode::Persistent.with_acls(Acls::new(&unknown_scheme));
     let refused = zk.create(&format!("{root}-x"), b"", &options).await;
     assert_eq!(refused, Err(Error::InvalidAcl));
-    let third = connect(&world).await;
+    let third = connect(&fixture).await;
     assert_eq!(third.auth("nobody", b"x").await, Err(Error::AuthFailed));
 }
 
-async fn watches(world: World) {
-    let root = &world.root;
-    let (zk, other) = (connect(&world).await, connect(&world).await);
-    let (stat, born) = zk.check_and_watch_stat(root).await.expect("watched");
+async fn watches(fixture: Fixture) {
+    let root = &fixture.root;
+    let (zk, other) = (connect(&fixture).await, connect(&fixture).await);
+    let (stat, creation) = zk.check_and_watch_stat(root).await.expect("watched");
     assert!(stat.is_none());
     let (created, _) = other.create(root, b"", &OPEN).await.expect("created");
-    let event = soon("an event", born.changed()).await;
+    let event = with_timeout("an event", creation.changed()).await;
     assert_eq!((event.event_type, event.path.as_str()), (EventType::NodeCreated, root.as_str()));
     assert_eq!(event.zxid, created.czxid);
     let (_, _, changed) = zk.get_and_watch_data(root).await.expect("watched");
     let (_, _, children) = zk.get_and_watch_children(root).await.expect("watched");
     let (_, listed) = zk.list_and_watch_children(root).await.expect("watched");
     let (_, removed) = zk.check_and_watch_stat(root).await.expect("watched");
-    #[expect(deprecated, reason = "it is how one sees that the server takes it off")]
-    removed.remove().await.expect("it is taken off");
+    #[expect(deprecated, reason = "only this call returns the server's reply")]
+    removed.remove().await.expect("watch removed");
     other.create(&format!("{root}/a"), b"", &OPEN).await.expect("created");
     other.set_data(root, b"1", None).await.expect("written");
-    let kind = soon("an event", children.changed()).await.event_type;
+    let kind = with_timeout("an event", children.changed()).await.event_type;
     assert_eq!(kind, EventType::NodeChildrenChanged);
-    let kind = soon("an event", listed.changed()).await.event_type;
+    let kind = with_timeout("an event", listed.changed()).await.event_type;
     assert_eq!(kind, EventType::NodeChildrenChanged);
-    let kind = soon("an event", changed.changed()).await.event_type;
+    let kind = with_timeout("an event", changed.changed()).await.event_type;
     assert_eq!(kind, EventType::NodeDataChanged);
     let (_, _, gone) = zk.get_and_watch_data(&format!("{root}/a")).await.expect("watched");
     other.delete(&format!("{root}/a"), None).await.expect("deleted");
-    let kind = soon("an event", gone.changed()).await.event_type;
+    let kind = with_timeout("an event", gone.changed()).await.event_type;
     assert_eq!(kind, EventType::NodeDeleted);
 }
 
-async fn persistent(world: World) {
-    let root = &world.root;
-    let (zk, other) = (connect(&world).await, connect(&world).await);
+async fn persistent(fixture: Fixture) {
+    let root = &fixture.root;
+    let (zk, other) = (connect(&fixture).await, connect(&fixture).await);
     zk.create(root, b"", &OPEN).await.expect("created");
     let mut flat = zk.watch(root, AddWatchMode::Persistent).await.expect("watched");
     let mut deep = zk.watch(root, AddWatchMode::PersistentRecursive).await.expect("watched");
@@ -213,7 +213,7 @@ async fn persistent(world: World) {
         (EventType::NodeChildrenChanged, root),
         (EventType::NodeDataChanged, root),
     ] {
-        let event = soon("an event", flat.changed()).await;
+        let event = with_timeout("an event", flat.changed()).await;
         assert_eq!((event.event_type, &event.path), (kind, path));
     }
     for (kind, path) in [
@@ -222,19 +222,19 @@ async fn persistent(world: World) {
         (EventType::NodeDataChanged, root),
         (EventType::NodeDeleted, &grandchild),
     ] {
-        let event = soon("an event", deep.changed()).await;
+        let event = with_timeout("an event", deep.changed()).await;
         assert_eq!((event.event_type, &event.path), (kind, path));
     }
-    #[expect(deprecated, reason = "it is how one sees that the server takes it off")]
-    flat.remove().await.expect("it is taken off");
+    #[expect(deprecated, reason = "only this call returns the server's reply")]
+    flat.remove().await.expect("watch removed");
     other.set_data(&child, b"1", None).await.expect("written");
-    let event = soon("an event", deep.changed()).await;
+    let event = with_timeout("an event", deep.changed()).await;
     assert_eq!((event.event_type, event.path), (EventType::NodeDataChanged, child));
 }
 
-async fn multi(world: World) {
-    let root = &world.root;
-    let zk = connect(&world).await;
+async fn multi(fixture: Fixture) {
+    let root = &fixture.root;
+    let zk = connect(&fixture).await;
     zk.create(root, b"0", &OPEN).await.expect("created");
     let mut writer = zk.new_multi_writer();
     writer.add_check_version(root, 0).expect("a path");
@@ -264,9 +264,9 @@ async fn multi(world: World) {
     assert_eq!(zk.check_stat(&format!("{root}/c")).await, Ok(None));
 }
 
-async fn checked(world: World) {
-    let root = &world.root;
-    let zk = connect(&world).await;
+async fn checked(fixture: Fixture) {
+    let root = &fixture.root;
+    let zk = connect(&fixture).await;
     zk.create(root, b"", &OPEN).await.expect("created");
     let mut writer = zk.new_check_writer(root, Some(0)).expect("a path");
     writer.add_create(&format!("{root}/a"), b"", &OPEN).expect("a path");
@@ -278,26 +278,26 @@ async fn checked(world: World) {
     assert!(zk.check_stat(&format!("{root}/a")).await.expect("an answer").is_some());
 }
 
-async fn chroot(world: World) {
-    let zk = connect(&world).await;
-    zk.mkdir(&format!("{}/inner", world.root), &OPEN).await.expect("created");
+async fn chroot(fixture: Fixture) {
+    let zk = connect(&fixture).await;
+    zk.mkdir(&format!("{}/inner", fixture.root), &OPEN).await.expect("created");
     let inner = Client::connector()
-        .connect(&format!("{}{}/inner", world.servers, world.root))
+        .connect(&format!("{}{}/inner", fixture.servers, fixture.root))
         .await
         .expect("a session");
     inner.create("/a", b"1", &OPEN).await.expect("created");
     let (_, _, changed) = inner.get_and_watch_data("/a").await.expect("watched");
-    let path = format!("{}/inner/a", world.root);
+    let path = format!("{}/inner/a", fixture.root);
     zk.set_data(&path, b"2", None).await.expect("written");
-    assert_eq!(soon("an event", changed.changed()).await.path, "/a");
+    assert_eq!(with_timeout("an event", changed.changed()).await.path, "/a");
     assert_eq!(inner.list_children("/").await, Ok(vec!["a".to_owned()]));
-    let same = zk.chroot(format!("{}/inner", world.root)).expect("a path");
+    let same = zk.chroot(format!("{}/inner", fixture.root)).expect("a path");
     assert_eq!(same.get_data("/a").await.expect("read").0, b"2");
 }
 
-async fn locks(world: World) {
-    let root = &world.root;
-    let (zk, other) = (connect(&world).await, connect(&world).await);
+async fn locks(fixture: Fixture) {
+    let root = &fixture.root;
+    let (zk, other) = (connect(&fixture).await, connect(&fixture).await);
     zk.mkdir(root, &OPEN).await.expect("created");
     for kind in ["curator", "shared", "custom"] {
         let dir = format!("{root}/{kind}");
@@ -313,51 +313,51 @@ async fn locks(world: World) {
         let second = other.lock(make().expect("a prefix"), b"", options());
         let mut second = std::pin::pin!(second);
         let early = tokio::time::timeout(Duration::from_millis(200), &mut second).await;
-        assert!(early.is_err(), "two hold it");
+        assert!(early.is_err(), "the lock has two holders");
         let path = format!("{dir}-data");
         first.create(&path, b"", &OPEN).await.expect("it is held");
         drop(first);
-        let second = soon("the lock", second).await.expect("free again");
+        let second = with_timeout("the lock", second).await.expect("free again");
         second.set_data(&path, b"1", None).await.expect("it is held");
         second.delete(&path, None).await.expect("it is held");
     }
 }
 
-async fn config(world: World) {
-    let zk = connect(&world).await;
+async fn config(fixture: Fixture) {
+    let zk = connect(&fixture).await;
     let (data, _, _watcher) = zk.get_and_watch_config().await.expect("read");
     assert_eq!(zk.get_config().await.expect("read").0, data);
     let text = String::from_utf8(data).expect("text");
     assert!(text.contains("server.1=") && text.contains("version="), "{text}");
 }
 
-async fn taken_up(world: World) {
-    let root = &world.root;
-    let other = connect(&world).await;
+async fn resume_session(fixture: Fixture) {
+    let root = &fixture.root;
+    let other = connect(&fixture).await;
     let connector = || Client::connector().with_server_version(3, 9, 0);
-    let first = connector().with_detached().connect(&world.servers);
-    let zk = soon("a session", first).await.expect("a session");
+    let first = connector().with_detached().connect(&fixture.servers);
+    let zk = with_timeout("a session", first).await.expect("a session");
     zk.create(root, b"", &EPHEMERAL).await.expect("created");
     let id = zk.session_id();
     let session = zk.into_session();
-    let second = connector().with_session(session).connect(&world.servers);
-    let twin = soon("the session", second).await.expect("taken up");
-    assert_eq!(twin.session_id(), id);
-    twin.set_data(root, b"twin", None).await.expect("written");
-    let session = twin.session().clone();
-    drop(twin);
+    let second = connector().with_session(session).connect(&fixture.servers);
+    let resumed = with_timeout("the session", second).await.expect("resumed");
+    assert_eq!(resumed.session_id(), id);
+    resumed.set_data(root, b"twin", None).await.expect("written");
+    let session = resumed.session().clone();
+    drop(resumed);
     eventually("the ephemeral to go", || async {
         other.check_stat(root).await.expect("an answer").is_none()
     })
     .await;
-    let late = connector().with_session(session).connect(&world.servers);
-    let refused = soon("a refusal", late).await.expect_err("it is over");
+    let late = connector().with_session(session).connect(&fixture.servers);
+    let refused = with_timeout("a refusal", late).await.expect_err("session closed");
     assert_eq!(refused, Error::SessionExpired);
 }
 
-async fn load(world: World) {
-    let root = &world.root;
-    let zk = connect(&world).await;
+async fn load(fixture: Fixture) {
+    let root = &fixture.root;
+    let zk = connect(&fixture).await;
     zk.create(root, b"", &OPEN).await.expect("created");
     let mut tasks = Vec::new();
     for number in 0..300 {
@@ -382,36 +382,36 @@ enum Victim {
     Leader,
 }
 
-async fn survival(world: World, victim: Victim) {
-    let root = &world.root;
-    let zk = connect(&world).await;
+async fn failover(fixture: Fixture, victim: Victim) {
+    let root = &fixture.root;
+    let zk = connect(&fixture).await;
     zk.create(root, b"", &OPEN).await.expect("created");
     zk.create(&format!("{root}/e"), b"", &EPHEMERAL).await.expect("created");
     let (_, _, children) = zk.get_and_watch_children(root).await.expect("watched");
     let later = format!("{root}/later");
-    let (_, born) = zk.check_and_watch_stat(&later).await.expect("watched");
+    let (_, creation) = zk.check_and_watch_stat(&later).await.expect("watched");
     let mut deep = zk.watch(root, AddWatchMode::PersistentRecursive).await.expect("watched");
     let id = zk.session_id();
     let server = match victim {
-        Victim::Mine => server_of(&world.servers, &id.to_string()),
-        Victim::Leader => ask("leader"),
+        Victim::Mine => server_of(&fixture.servers, &id.to_string()),
+        Victim::Leader => ask_runner("leader"),
     };
-    ask(&format!("kill {server}"));
+    ask_runner(&format!("kill {server}"));
     let lost = |error: &Error| *error == Error::ConnectionLoss;
-    let other = connect(&world).await;
-    again(lost, || other.sync(root)).await.expect("synced");
-    // The watches are there again once an answer has come behind them.
-    again(lost, || zk.check_stat(root)).await.expect("an answer");
-    let made = again(lost, || other.create(&later, b"", &OPEN)).await;
+    let other = connect(&fixture).await;
+    retry(lost, || other.sync(root)).await.expect("synced");
+    // The client restores its watches first, so they are active once any reply arrives.
+    retry(lost, || zk.check_stat(root)).await.expect("an answer");
+    let made = retry(lost, || other.create(&later, b"", &OPEN)).await;
     assert!(made.is_ok() || made == Err(Error::NodeExists), "{made:?}");
-    let kind = soon("an event", children.changed()).await.event_type;
+    let kind = with_timeout("an event", children.changed()).await.event_type;
     assert_eq!(kind, EventType::NodeChildrenChanged);
-    assert_eq!(soon("an event", born.changed()).await.event_type, EventType::NodeCreated);
-    // A lost connection is an event of this watch, too.
-    while soon("an event", deep.changed()).await.event_type == EventType::Session {}
-    again(lost, || zk.set_data(root, b"after", None)).await.expect("written");
+    assert_eq!(with_timeout("an event", creation.changed()).await.event_type, EventType::NodeCreated);
+    // Skip the session events that the disconnect caused.
+    while with_timeout("an event", deep.changed()).await.event_type == EventType::Session {}
+    retry(lost, || zk.set_data(root, b"after", None)).await.expect("written");
     assert_eq!(zk.session_id(), id);
-    again(lost, || other.sync(root)).await.expect("synced");
+    retry(lost, || other.sync(root)).await.expect("synced");
     let stat = other.check_stat(&format!("{root}/e")).await.expect("an answer");
     let owner = stat.expect("the ephemeral").ephemeral_owner;
     assert_eq!(format!("{owner:#x}"), id.to_string());

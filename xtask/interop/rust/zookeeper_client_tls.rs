@@ -1,4 +1,4 @@
-//! Makes a znode by TLS with the crate `zookeeper-client`, and prints whose it is.
+//! Creates a znode over TLS with the `zookeeper-client` crate, and prints its ACL.
 //!
 //! usage: zookeeper-client-tls HOST:PORT AUTHORITY.pem [CERTIFICATE.pem]
 

@@ -1,4 +1,4 @@
-//! A connection that never blocks: bytes to send, bytes that came.
+//! A non-blocking connection with send and receive buffers, and optional TLS.
 
 use anyhow::{Context, Result, ensure};
 use mio::net::TcpStream;
@@ -7,11 +7,12 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::SocketAddr;
 use std::path::Path;
 use tls::{Connector, Session, Store, TlsOptions};
+use xtask::codec::Reader;
 
-/// How much of what comes fits at first, where much may come.
-pub(crate) const ROOM: usize = 64 * 1024;
+/// The initial receive buffer size of a busy connection.
+pub(crate) const BUFFER_BYTES: usize = 64 * 1024;
 
-/// A connector for TLS that trusts the authority in this file; `None` without a file.
+/// A TLS connector that trusts the CA in this file; `None` without a file.
 pub(crate) fn connector(authority: Option<&Path>) -> Result<Option<Connector>> {
     let Some(path) = authority else {
         return Ok(None);
@@ -28,7 +29,7 @@ pub(crate) struct Connection {
     pub(crate) to_send: Vec<u8>,
     sent: usize,
     received: Vec<u8>,
-    taken: usize,
+    consumed: usize,
     filled: usize,
 }
 
@@ -36,7 +37,7 @@ impl Connection {
     pub(crate) fn dial(
         address: SocketAddr,
         tls: Option<&Connector>,
-        room: usize,
+        capacity: usize,
         registry: &Registry,
         token: Token,
     ) -> Result<Self> {
@@ -49,14 +50,15 @@ impl Connection {
             session.shake_hands(&mut stream)?;
         }
         stream.set_nonblocking(true)?;
-        let mut connection = Connection::over(TcpStream::from_std(stream), room, registry, token)?;
+        let mut connection =
+            Connection::from_stream(TcpStream::from_std(stream), capacity, registry, token)?;
         connection.session = session;
         Ok(connection)
     }
 
-    pub(crate) fn over(
+    pub(crate) fn from_stream(
         mut stream: TcpStream,
-        room: usize,
+        capacity: usize,
         registry: &Registry,
         token: Token,
     ) -> Result<Self> {
@@ -67,20 +69,20 @@ impl Connection {
             session: None,
             to_send: Vec::new(),
             sent: 0,
-            received: vec![0; room],
-            taken: 0,
+            received: vec![0; capacity],
+            consumed: 0,
             filled: 0,
         })
     }
 
-    /// Makes room for more to come, once nothing is left of what came.
-    pub(crate) fn widen(&mut self, room: usize) {
-        if self.received.len() < room && self.taken == self.filled {
-            self.received = vec![0; room];
+    /// Grows the receive buffer to `capacity`, if it holds no unread bytes.
+    pub(crate) fn grow_buffer(&mut self, capacity: usize) {
+        if self.received.len() < capacity && self.consumed == self.filled {
+            self.received = vec![0; capacity];
         }
     }
 
-    /// Sends as much as the socket takes.
+    /// Sends until the socket would block.
     pub(crate) fn flush(&mut self) -> Result<()> {
         while self.sent < self.to_send.len() {
             let unsent = &self.to_send[self.sent..];
@@ -108,22 +110,22 @@ impl Connection {
 
     /// Reads from the socket once; returns whether more bytes may be waiting.
     pub(crate) fn fill(&mut self) -> Result<bool> {
-        if self.taken == self.filled {
-            (self.taken, self.filled) = (0, 0);
+        if self.consumed == self.filled {
+            (self.consumed, self.filled) = (0, 0);
         } else if self.received.len() - self.filled < self.received.len() / 4 {
-            self.received.copy_within(self.taken..self.filled, 0);
-            self.filled -= self.taken;
-            self.taken = 0;
+            self.received.copy_within(self.consumed..self.filled, 0);
+            self.filled -= self.consumed;
+            self.consumed = 0;
             if self.received.len() - self.filled < self.received.len() / 2 {
                 self.received.resize(self.received.len() * 2, 0);
             }
         }
         loop {
-            let room = &mut self.received[self.filled..];
-            let length = room.len();
+            let free = &mut self.received[self.filled..];
+            let length = free.len();
             let read = match &mut self.session {
-                None => self.stream.read(room),
-                Some(session) => session.read(&mut self.stream, room),
+                None => self.stream.read(free),
+                Some(session) => session.read(&mut self.stream, free),
             };
             match read {
                 Ok(0) => {
@@ -132,7 +134,7 @@ impl Connection {
                 }
                 Ok(count) => {
                     self.filled += count;
-                    // TLS gives a record at a time, however much the socket has.
+                    // A TLS read returns one record, even if the socket has more.
                     return Ok(count == length || self.session.is_some());
                 }
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(false),
@@ -144,10 +146,10 @@ impl Connection {
 
     /// The body of the next whole frame.
     pub(crate) fn next_frame(&mut self) -> Option<&[u8]> {
-        let body = super::wire::frame(&self.received[self.taken..self.filled])?;
-        let start = self.taken + 4;
+        let body = Reader(&self.received[self.consumed..self.filled]).buffer()??;
+        let start = self.consumed + 4;
         let end = start + body.len();
-        self.taken = end;
+        self.consumed = end;
         Some(&self.received[start..end])
     }
 }

@@ -1,8 +1,7 @@
-//! The load: connections with a number of requests under way, and the results.
+//! `load drive`: keeps a fixed number of requests in flight on each connection, and measures the results.
 
-use super::connection::{Connection, ROOM, connector};
-use super::outcome::{Counted, Meter};
-use super::wire;
+use super::connection::{BUFFER_BYTES, Connection, connector};
+use super::outcome::{Meter, Stats};
 use super::work::{self, Kind, Mix};
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
@@ -12,25 +11,25 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
+use xtask::codec;
 
-/// How to load what.
 #[derive(Args, Clone)]
 pub(crate) struct Options {
-    /// Where servers take clients, with commas; connections go round.
+    /// Client addresses, comma-separated; connections are assigned round-robin.
     #[arg(long, value_delimiter = ',', required = true)]
     pub(crate) servers: Vec<SocketAddr>,
-    /// The servers' processes, to be asked for their processor time.
+    /// The servers' process IDs, for measuring their CPU time.
     #[arg(long, value_delimiter = ',')]
     pub(crate) pids: Vec<u32>,
     #[arg(long, default_value_t = 32)]
     pub(crate) connections: usize,
-    /// Connect by TLS, and trust the authority in this file.
+    /// Connect over TLS, trusting the CA in this file.
     #[arg(long)]
     pub(crate) ca: Option<PathBuf>,
-    /// Requests under way per connection.
+    /// Requests in flight per connection.
     #[arg(long, default_value_t = 16)]
     pub(crate) depth: usize,
-    /// What to ask for: get, set, create, delete, multi and list, in percent.
+    /// The request mix: get, set, create, delete, multi and list, in percent.
     #[arg(long, default_value = "get=100")]
     pub(crate) mix: Mix,
     /// Bytes of a value.
@@ -39,7 +38,7 @@ pub(crate) struct Options {
     /// Nodes to read and change; missing nodes are created first.
     #[arg(long, default_value_t = 1_000)]
     pub(crate) nodes: u32,
-    /// Requests per second; as many as are answered when it is not said.
+    /// Requests per second; unlimited by default.
     #[arg(long)]
     pub(crate) rate: Option<u32>,
     /// How long to load before anything is counted, in milliseconds.
@@ -53,20 +52,20 @@ pub(crate) struct Options {
 /// How long a server may take to open a session.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 pub(crate) const SESSION_MS: i32 = 40_000;
-const CREATES_UNDER_WAY: usize = 500;
+const CREATES_IN_FLIGHT: usize = 500;
 const POLL_TIMEOUT: Duration = Duration::from_millis(100);
-/// How often a paced load looks whether more is due.
+/// How often a rate-limited load checks for due requests.
 const PACE_EVERY: Duration = Duration::from_millis(1);
 
 /// Loads the servers, and prints the results.
 pub(crate) fn run(options: &Options) -> Result<()> {
     let mut load = Load::connect(options)?;
     load.prepare()?;
-    load.go(Duration::from_millis(options.warm_up_ms))?;
-    load.counted = Counted::new()?;
+    load.run_for(Duration::from_millis(options.warm_up_ms))?;
+    load.stats = Stats::new()?;
     let meter = Meter::start(&options.pids)?;
-    load.go(Duration::from_millis(options.ms))?;
-    println!("{}", serde_json::to_string(&meter.stop(&load.counted)?)?);
+    load.run_for(Duration::from_millis(options.ms))?;
+    println!("{}", serde_json::to_string(&meter.stop(&load.stats)?)?);
     load.clear()
 }
 
@@ -74,7 +73,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
 struct Client {
     connection: Connection,
     is_open: bool,
-    asked: VecDeque<Instant>,
+    in_flight: VecDeque<Instant>,
     xid: i32,
     created: u64,
     deleted: u64,
@@ -85,34 +84,34 @@ struct Load<'o> {
     poll: Poll,
     clients: Vec<Client>,
     value: Vec<u8>,
-    dice: Cell<u64>,
-    counted: Counted,
-    is_asking: bool,
+    rng: Cell<u64>,
+    stats: Stats,
+    refills_pipelines: bool,
 }
 
-/// When requests are due.
+/// The schedule of a rate-limited load.
 struct Pace {
-    each: Duration,
+    interval: Duration,
     next: Instant,
     /// The connection that makes the next request.
-    turn: usize,
+    next_client: usize,
 }
 
 impl Pace {
     fn new(per_second: u32) -> Self {
         Pace {
-            each: Duration::from_secs(1) / per_second.max(1),
+            interval: Duration::from_secs(1) / per_second.max(1),
             next: Instant::now(),
-            turn: 0,
+            next_client: 0,
         }
     }
 
     /// The time at which the next request was due; `None` if no request is due. Latency counts from this time, so a
     /// request that is held up by a slow answer is charged for the delay, as its user would feel it.
-    fn take(&mut self, now: Instant) -> Option<Instant> {
+    fn pop_due(&mut self, now: Instant) -> Option<Instant> {
         let due = self.next;
         (due <= now).then(|| {
-            self.next += self.each;
+            self.next += self.interval;
             due
         })
     }
@@ -126,13 +125,14 @@ impl<'o> Load<'o> {
         for index in 0..options.connections.max(1) {
             let address = options.servers[index % options.servers.len()];
             let (tls, registry) = (tls.as_ref(), poll.registry());
-            let mut connection = Connection::dial(address, tls, ROOM, registry, Token(index))?;
-            wire::hello(&mut connection.to_send, SESSION_MS);
+            let mut connection =
+                Connection::dial(address, tls, BUFFER_BYTES, registry, Token(index))?;
+            codec::handshake(&mut connection.to_send, SESSION_MS);
             connection.flush()?;
             clients.push(Client {
                 connection,
                 is_open: false,
-                asked: VecDeque::new(),
+                in_flight: VecDeque::new(),
                 xid: 0,
                 created: 0,
                 deleted: 0,
@@ -143,14 +143,14 @@ impl<'o> Load<'o> {
             poll,
             clients,
             value: vec![b'x'; options.value],
-            dice: Cell::new(work::SEED),
-            counted: Counted::new()?,
-            is_asking: false,
+            rng: Cell::new(work::SEED),
+            stats: Stats::new()?,
+            refills_pipelines: false,
         };
         let deadline = Instant::now() + TIMEOUT;
         while !load.clients.iter().all(|client| client.is_open) {
             ensure!(Instant::now() < deadline, "a server opens no session");
-            load.turn(Duration::from_millis(100))?;
+            load.poll_once(Duration::from_millis(100))?;
         }
         Ok(load)
     }
@@ -160,27 +160,29 @@ impl<'o> Load<'o> {
         let mix = &self.options.mix;
         let mut paths = vec![work::ROOT.to_owned()];
         if mix.has(Kind::List) {
-            paths.push(work::listed());
-            paths.extend((0..work::CHILDREN).map(work::child));
+            paths.push(work::list_path());
+            paths.extend((0..work::CHILDREN).map(work::child_path));
         }
-        self.make(paths.into_iter())?;
+        self.create_all(paths.into_iter())?;
         let mut last = work::ROOT.to_owned();
         let mix = &self.options.mix;
         if [Kind::Get, Kind::Set, Kind::Multi]
             .iter()
             .any(|kind| mix.has(*kind))
         {
-            last = work::node(self.options.nodes.saturating_sub(1), self.options.value);
+            last = work::node_path(self.options.nodes.saturating_sub(1), self.options.value);
             // Nodes are made in order: if the last node exists, the earlier nodes do too.
-            if !self.knows(0, &last)? {
+            if !self.exists(0, &last)? {
                 let value = self.options.value;
-                self.make((0..self.options.nodes).map(|number| work::node(number, value)))?;
+                self.create_all(
+                    (0..self.options.nodes).map(|number| work::node_path(number, value)),
+                )?;
             }
         }
-        // Followers must know the nodes before the load reads them.
+        // Wait until the znodes have reached every follower.
         for index in 0..self.clients.len().min(self.options.servers.len()) {
             let deadline = Instant::now() + TIMEOUT;
-            while !self.knows(index, &last)? {
+            while !self.exists(index, &last)? {
                 ensure!(
                     Instant::now() < deadline,
                     "a server does not come to know {last}"
@@ -190,79 +192,83 @@ impl<'o> Load<'o> {
         Ok(())
     }
 
-    fn make(&mut self, paths: impl Iterator<Item = String>) -> Result<()> {
+    fn create_all(&mut self, paths: impl Iterator<Item = String>) -> Result<()> {
         for path in paths {
-            self.ask(0, Kind::Create, &path, Instant::now());
-            if self.clients[0].asked.len() >= CREATES_UNDER_WAY {
-                self.settle()?;
+            self.send(0, Kind::Create, &path, Instant::now());
+            if self.clients[0].in_flight.len() >= CREATES_IN_FLIGHT {
+                self.await_replies()?;
             }
         }
-        self.settle()
+        self.await_replies()
     }
 
-    /// Deletes the remaining nodes of the load, so that the next load meets the same tree.
+    /// Deletes the znodes that the measured creates left behind, so that the next load starts from the same tree.
     fn clear(&mut self) -> Result<()> {
         for index in 0..self.clients.len() {
             while self.clients[index].deleted < self.clients[index].created {
                 self.delete_own(index, Instant::now());
-                if self.clients[index].asked.len() >= CREATES_UNDER_WAY {
-                    self.settle()?;
+                if self.clients[index].in_flight.len() >= CREATES_IN_FLIGHT {
+                    self.await_replies()?;
                 }
             }
         }
-        self.settle()
+        self.await_replies()
     }
 
-    /// Deletes the oldest node of a connection's own.
+    /// Deletes the oldest znode that this connection created.
     fn delete_own(&mut self, index: usize, due: Instant) {
         self.clients[index].deleted += 1;
-        let path = work::own(index, self.clients[index].deleted);
-        self.ask(index, Kind::Delete, &path, due);
+        let path = work::unique_path(index, self.clients[index].deleted);
+        self.send(index, Kind::Delete, &path, due);
     }
 
-    fn knows(&mut self, index: usize, path: &str) -> Result<bool> {
-        let before = self.counted.errors;
-        self.ask(index, Kind::Get, path, Instant::now());
-        self.settle()?;
-        Ok(self.counted.errors == before)
+    fn exists(&mut self, index: usize, path: &str) -> Result<bool> {
+        let before = self.stats.errors;
+        self.send(index, Kind::Get, path, Instant::now());
+        self.await_replies()?;
+        Ok(self.stats.errors == before)
     }
 
     /// Waits for every answer.
-    fn settle(&mut self) -> Result<()> {
+    fn await_replies(&mut self) -> Result<()> {
         for client in &mut self.clients {
             client.connection.flush()?;
         }
         let deadline = Instant::now() + TIMEOUT;
-        while self.clients.iter().any(|client| !client.asked.is_empty()) {
+        while self
+            .clients
+            .iter()
+            .any(|client| !client.in_flight.is_empty())
+        {
             ensure!(Instant::now() < deadline, "a server does not answer");
-            self.turn(POLL_TIMEOUT)?;
+            self.poll_once(POLL_TIMEOUT)?;
         }
         Ok(())
     }
 
-    fn go(&mut self, length: Duration) -> Result<()> {
+    fn run_for(&mut self, length: Duration) -> Result<()> {
         let until = Instant::now() + length;
         match self.options.rate.map(Pace::new) {
             Some(mut pace) => {
                 while Instant::now() < until {
-                    self.keep(&mut pace)?;
-                    self.turn(PACE_EVERY)?;
+                    self.send_due(&mut pace)?;
+                    self.poll_once(PACE_EVERY)?;
                 }
             }
             None => {
-                self.is_asking = true;
+                self.refills_pipelines = true;
                 (0..self.clients.len()).try_for_each(|index| self.top_up(index))?;
                 while Instant::now() < until {
-                    self.turn(POLL_TIMEOUT)?;
+                    self.poll_once(POLL_TIMEOUT)?;
                 }
             }
         }
-        self.is_asking = false;
-        // Requests still under way cost the servers as much as answered requests, so they count too.
-        self.settle()
+        self.refills_pipelines = false;
+        // Requests still in flight have cost the servers CPU time, so they count too.
+        self.await_replies()
     }
 
-    fn turn(&mut self, timeout: Duration) -> Result<()> {
+    fn poll_once(&mut self, timeout: Duration) -> Result<()> {
         let mut events = Events::with_capacity(1024);
         if let Err(error) = self.poll.poll(&mut events, Some(timeout)) {
             if error.kind() == std::io::ErrorKind::Interrupted {
@@ -274,12 +280,12 @@ impl<'o> Load<'o> {
             let index = event.token().0;
             loop {
                 let more = self.clients[index].connection.fill()?;
-                self.take(index)?;
+                self.read_replies(index)?;
                 if !more {
                     break;
                 }
             }
-            if self.is_asking {
+            if self.refills_pipelines {
                 self.top_up(index)?;
             }
             self.clients[index].connection.flush()?;
@@ -287,79 +293,82 @@ impl<'o> Load<'o> {
         Ok(())
     }
 
-    fn take(&mut self, index: usize) -> Result<()> {
+    fn read_replies(&mut self, index: usize) -> Result<()> {
         let now = Instant::now();
         let client = &mut self.clients[index];
         while let Some(body) = client.connection.next_frame() {
             if !client.is_open {
-                let granted = wire::int(body, 4).context("a short answer to the first frame")?;
+                let granted = codec::int(body, 4).context("a short answer to the first frame")?;
                 ensure!(granted > 0, "the server opens no session");
                 client.is_open = true;
                 continue;
             }
-            let xid = wire::int(body, 0).context("an answer without a number")?;
+            let xid = codec::int(body, 0).context("an answer without a number")?;
             if xid < 0 {
                 continue;
             }
-            let code = wire::int(body, 12).context("an answer without a code")?;
-            let asked = client.asked.pop_front().context("an answer to nothing")?;
-            self.counted.errors += u64::from(code != 0);
-            self.counted.answer(asked, now);
+            let code = codec::int(body, 12).context("an answer without a code")?;
+            let sent_at = client
+                .in_flight
+                .pop_front()
+                .context("an answer to nothing")?;
+            self.stats.errors += u64::from(code != 0);
+            self.stats.record(sent_at, now);
         }
         Ok(())
     }
 
     fn top_up(&mut self, index: usize) -> Result<()> {
-        while self.clients[index].asked.len() < self.options.depth {
-            self.ask_any(index, Instant::now());
+        while self.clients[index].in_flight.len() < self.options.depth {
+            self.send_random(index, Instant::now());
         }
         self.clients[index].connection.flush()
     }
 
-    /// Makes the due requests, in turn on the connections with room.
-    fn keep(&mut self, pace: &mut Pace) -> Result<()> {
+    /// Sends the due requests round-robin, skipping connections whose pipeline is full.
+    fn send_due(&mut self, pace: &mut Pace) -> Result<()> {
         let now = Instant::now();
         let count = self.clients.len();
         let mut full = 0;
         while full < count {
-            let index = pace.turn;
-            if self.clients[index].asked.len() < self.options.depth {
-                let Some(due) = pace.take(now) else { break };
-                self.ask_any(index, due);
+            let index = pace.next_client;
+            if self.clients[index].in_flight.len() < self.options.depth {
+                let Some(due) = pace.pop_due(now) else { break };
+                self.send_random(index, due);
                 full = 0;
             } else {
                 full += 1;
             }
-            pace.turn = (index + 1) % count;
+            pace.next_client = (index + 1) % count;
         }
         let mut clients = self.clients.iter_mut();
         clients.try_for_each(|client| client.connection.flush())
     }
 
-    /// Asks for what the mix has next.
-    fn ask_any(&mut self, index: usize, due: Instant) {
-        let percent = work::draw(&self.dice, 100);
+    /// Sends a random request from the mix.
+    fn send_random(&mut self, index: usize, due: Instant) {
+        let percent = work::random_below(&self.rng, 100);
         let mut kind = self.options.mix.pick(percent);
         let client = &mut self.clients[index];
         if kind == Kind::Delete && client.deleted == client.created {
             kind = Kind::Create;
         }
         let path = match kind {
-            Kind::Get | Kind::Set | Kind::Multi => work::node(
-                work::draw(&self.dice, self.options.nodes),
+            Kind::Get | Kind::Set | Kind::Multi => work::node_path(
+                work::random_below(&self.rng, self.options.nodes),
                 self.options.value,
             ),
-            Kind::List => work::listed(),
+            Kind::List => work::list_path(),
             Kind::Create => {
                 client.created += 1;
-                work::own(index, client.created)
+                work::unique_path(index, client.created)
             }
             Kind::Delete => return self.delete_own(index, due),
         };
-        self.ask(index, kind, &path, due);
+        self.send(index, kind, &path, due);
     }
 
-    fn ask(&mut self, index: usize, kind: Kind, path: &str, due: Instant) {
+    fn send(&mut self, index: usize, kind: Kind, path: &str, due: Instant) {
         let client = &mut self.clients[index];
         client.xid = client.xid.checked_add(1).unwrap_or(1);
         work::write(
@@ -369,6 +378,6 @@ impl<'o> Load<'o> {
             path,
             &self.value,
         );
-        client.asked.push_back(due);
+        client.in_flight.push_back(due);
     }
 }

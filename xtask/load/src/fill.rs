@@ -1,10 +1,9 @@
 //! Fills a server with znodes or watches as fast as it accepts them.
 
-use super::connection::{Connection, ROOM};
+use super::connection::{BUFFER_BYTES, Connection};
 use super::drive::SESSION_MS;
 use super::processes::resident;
 use super::shape::Shape;
-use super::wire::{self, Frame, opcode};
 use super::work::{self, Kind};
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
@@ -13,6 +12,7 @@ use serde_json::json;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
+use xtask::codec::{self, Frame, opcode};
 
 /// Larger multis are hardly faster, and would delay other clients by themselves.
 const CREATES_PER_MULTI: usize = 200;
@@ -64,14 +64,9 @@ pub(crate) fn znodes(options: &Options) -> Result<()> {
         paths.peek()?;
         let mut multi = Frame::request(buffer, xid, opcode::MULTI);
         for path in paths.by_ref().take(CREATES_PER_MULTI) {
-            let create = multi.int(opcode::CREATE).bool(false).int(-1);
-            multi = create
-                .bytes(path.as_bytes())
-                .bytes(&value)
-                .open_acl()
-                .int(0);
+            multi = multi.multi_op(opcode::CREATE).create(&path, &value, 0);
         }
-        multi.int(-1).bool(true).int(-1).end();
+        multi.multi_done().end();
         Some(())
     })?;
     let (last, zxid) = (shape.path(options.to - 1), pipeline.zxid);
@@ -120,8 +115,8 @@ impl Pipeline {
         let poll = Poll::new()?;
         let open = |index| {
             let mut connection =
-                Connection::dial(address, None, ROOM, poll.registry(), Token(index))?;
-            wire::hello(&mut connection.to_send, SESSION_MS);
+                Connection::dial(address, None, BUFFER_BYTES, poll.registry(), Token(index))?;
+            codec::handshake(&mut connection.to_send, SESSION_MS);
             Ok(Session {
                 connection,
                 is_open: false,
@@ -182,9 +177,9 @@ impl Pipeline {
                 if session.is_open {
                     let code = error_code(body).context("a reply is too short")?;
                     ensure!(code == expected, "a request failed with error {code}");
-                    self.zxid = wire::long(body, 4).expect("the zxid precedes the code");
+                    self.zxid = codec::long(body, 4).expect("the zxid precedes the code");
                 } else {
-                    let timeout = wire::int(body, 4).unwrap_or(0);
+                    let timeout = codec::int(body, 4).unwrap_or(0);
                     ensure!(timeout > 0, "the server refused a session");
                     session.is_open = true;
                 }
@@ -200,13 +195,13 @@ impl Pipeline {
 fn error_code(reply: &[u8]) -> Option<i32> {
     const HEADER_BYTES: usize = 16;
     const FAILED_OPERATION_BYTES: usize = 13;
-    let code = wire::int(reply, 12)?;
-    if code != OK || wire::int(reply, HEADER_BYTES) != Some(-1) {
+    let code = codec::int(reply, 12)?;
+    if code != OK || codec::int(reply, HEADER_BYTES) != Some(-1) {
         return Some(code);
     }
     // The operations before the one that failed report success.
     let operations = reply[HEADER_BYTES..].chunks(FAILED_OPERATION_BYTES);
-    let mut codes = operations.filter_map(|operation| wire::int(operation, 5));
+    let mut codes = operations.filter_map(|operation| codec::int(operation, 5));
     codes.find(|code| *code != OK)
 }
 

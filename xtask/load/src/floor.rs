@@ -1,9 +1,8 @@
-//! The floor: a server without state. It reads the frames of requests and answers each with as many
-//! bytes as a server would; writes and new sessions it also logs, a whole batch with one sync, before
-//! it answers. A change is told to all watchers, whatever their paths.
+//! The floor: a stateless server that gives benchmarks a lower bound on cost. Its replies are as long as a real
+//! server's. It logs writes and new sessions before replying, with one fsync per batch. Any `setData` triggers all
+//! watches, whatever their paths.
 
-use super::connection::{Connection, ROOM};
-use super::wire::{self, Frame, opcode};
+use super::connection::{BUFFER_BYTES, Connection};
 use super::work;
 use anyhow::{Context, Result};
 use clap::Args;
@@ -15,22 +14,22 @@ use std::io::Write as _;
 use std::net::SocketAddr;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
+use xtask::codec::{self, Frame, opcode};
 
-/// How to be a floor.
 #[derive(Args)]
 pub(crate) struct Options {
     #[arg(long)]
     listen: SocketAddr,
-    /// Where writes are logged; a file of zeros is made there first.
+    /// The log file, which is preallocated with zeros.
     #[arg(long)]
     log: PathBuf,
 }
 
 const LISTENER: Token = Token(usize::MAX);
 const STAT: [u8; 68] = [0; 68];
-/// Until a connection asks for something: fresh memory for more would cost as much as the session.
-const OPENING_ROOM: usize = 256;
-/// At this length the log begins again.
+/// The buffer size until the first request. Allocating more would cost as much as opening the session.
+const HANDSHAKE_BUFFER_BYTES: usize = 256;
+/// The log wraps around at this length.
 const LOG_BYTES: usize = 64 << 20;
 
 /// Serves until it is killed.
@@ -55,25 +54,30 @@ pub(crate) fn run(options: &Options) -> Result<()> {
             while let Ok((stream, _)) = listener.accept() {
                 let token = Token(next);
                 next += 1;
-                let connection = Connection::over(stream, OPENING_ROOM, poll.registry(), token)?;
+                let connection = Connection::from_stream(
+                    stream,
+                    HANDSHAKE_BUFFER_BYTES,
+                    poll.registry(),
+                    token,
+                )?;
                 connections.insert(token, (connection, false));
             }
         }
         for token in &ready {
             if let Some((connection, is_open)) = connections.get_mut(token)
-                && floor.answer(*token, connection, is_open).is_err()
+                && floor.handle_readable(*token, connection, is_open).is_err()
             {
                 connections.remove(token);
             }
         }
         floor.sync()?;
-        let told = std::mem::take(&mut floor.told);
-        for token in &told {
+        let to_notify = std::mem::take(&mut floor.to_notify);
+        for token in &to_notify {
             if let Some((connection, _)) = connections.get_mut(token) {
                 connection.to_send.extend_from_slice(&floor.event);
             }
         }
-        for token in told.iter().chain(&ready) {
+        for token in to_notify.iter().chain(&ready) {
             if let Some((connection, _)) = connections.get_mut(token)
                 && connection.flush().is_err()
             {
@@ -85,13 +89,13 @@ pub(crate) fn run(options: &Options) -> Result<()> {
 
 struct Floor {
     value: Vec<u8>,
-    names: Vec<Vec<u8>>,
+    child_names: Vec<Vec<u8>>,
     log: File,
-    at: usize,
+    log_offset: usize,
     to_log: Vec<u8>,
     watchers: Vec<Token>,
-    /// The watchers to tell of a change after the sync.
-    told: Vec<Token>,
+    /// The watchers to notify after the next fsync.
+    to_notify: Vec<Token>,
     event: Vec<u8>,
 }
 
@@ -104,7 +108,7 @@ impl Floor {
             .truncate(true)
             .open(&options.log)
             .context("cannot make the floor's log")?;
-        // The pieces are as small as a server's, because a sync looks at every block of a piece.
+        // Write in chunks as small as a real server's, because an fsync visits every block of a dirty chunk.
         let zeros = vec![0; 16 << 10];
         for _ in 0..LOG_BYTES / zeros.len() {
             log.write_all(&zeros)?;
@@ -112,37 +116,37 @@ impl Floor {
         log.sync_all()?;
         Ok(Floor {
             value: Vec::new(),
-            names: (0..work::CHILDREN)
+            child_names: (0..work::CHILDREN)
                 .map(|number| format!("c{number:09}").into_bytes())
                 .collect(),
             log,
-            at: 0,
+            log_offset: 0,
             to_log: Vec::new(),
             watchers: Vec::new(),
-            told: Vec::new(),
+            to_notify: Vec::new(),
             event: Vec::new(),
         })
     }
 
-    fn answer(
+    fn handle_readable(
         &mut self,
         token: Token,
         connection: &mut Connection,
         is_open: &mut bool,
     ) -> Result<()> {
         if *is_open {
-            connection.widen(ROOM);
+            connection.grow_buffer(BUFFER_BYTES);
         }
-        let mut answers = std::mem::take(&mut connection.to_send);
+        let mut replies = std::mem::take(&mut connection.to_send);
         loop {
             let more = connection.fill()?;
             while let Some(body) = connection.next_frame() {
                 if *is_open {
-                    self.one(token, body, &mut answers)?;
+                    self.handle_request(token, body, &mut replies)?;
                 } else {
                     *is_open = true;
                     self.to_log.extend_from_slice(body);
-                    let frame = Frame::begin(&mut answers).int(0).int(40_000).long(1);
+                    let frame = Frame::begin(&mut replies).int(0).int(40_000).long(1);
                     frame.bytes(&[0; 16]).bool(false).end();
                 }
             }
@@ -150,27 +154,27 @@ impl Floor {
                 break;
             }
         }
-        connection.to_send = answers;
+        connection.to_send = replies;
         Ok(())
     }
 
-    fn one(&mut self, token: Token, body: &[u8], answers: &mut Vec<u8>) -> Result<()> {
-        let xid = wire::int(body, 0).context("a request has a number")?;
-        let frame = Frame::begin(answers).int(xid).long(1).int(0);
-        let frame = match wire::int(body, 4).context("a request has an opcode")? {
+    fn handle_request(&mut self, token: Token, body: &[u8], replies: &mut Vec<u8>) -> Result<()> {
+        let xid = codec::int(body, 0).context("a request has a number")?;
+        let frame = Frame::begin(replies).int(xid).long(1).int(0);
+        let frame = match codec::int(body, 4).context("a request has an opcode")? {
             opcode::GET_DATA => {
-                if let Some(length) = work::value_of(path(body)?) {
+                if let Some(length) = work::data_size_of(path(body)?) {
                     self.value.resize(length, b'x');
                 }
-                // It ends with whether to watch.
+                // The last byte is the watch flag.
                 if body.ends_with(&[1]) {
                     self.watchers.push(token);
                 }
                 frame.bytes(&self.value).raw(&STAT)
             }
             opcode::GET_CHILDREN => {
-                let count = i32::try_from(self.names.len())?;
-                self.names
+                let count = i32::try_from(self.child_names.len())?;
+                self.child_names
                     .iter()
                     .fold(frame.int(count), |frame, name| frame.bytes(name))
             }
@@ -181,9 +185,9 @@ impl Floor {
             opcode::SET_DATA => {
                 self.to_log.extend_from_slice(body);
                 if !self.watchers.is_empty() {
-                    self.told.append(&mut self.watchers);
+                    self.to_notify.append(&mut self.watchers);
                     self.event.clear();
-                    let event = Frame::begin(&mut self.event).int(wire::EVENT);
+                    let event = Frame::begin(&mut self.event).int(codec::EVENT_XID);
                     // Data changed (3), and the client is connected (3).
                     let event = event.long(1).int(0).int(3).int(3);
                     event.bytes(path(body)?).end();
@@ -203,19 +207,19 @@ impl Floor {
         if self.to_log.is_empty() {
             return Ok(());
         }
-        if self.at + self.to_log.len() > LOG_BYTES {
-            self.at = 0;
+        if self.log_offset + self.to_log.len() > LOG_BYTES {
+            self.log_offset = 0;
         }
         self.log
-            .write_all_at(&self.to_log, u64::try_from(self.at)?)?;
+            .write_all_at(&self.to_log, u64::try_from(self.log_offset)?)?;
         self.log.sync_data()?;
-        self.at += self.to_log.len();
+        self.log_offset += self.to_log.len();
         self.to_log.clear();
         Ok(())
     }
 }
 
 fn path(body: &[u8]) -> Result<&[u8]> {
-    let length = usize::try_from(wire::int(body, 8).context("a path")?)?;
+    let length = usize::try_from(codec::int(body, 8).context("a path")?)?;
     body.get(12..12 + length).context("a whole path")
 }

@@ -6,15 +6,14 @@
 )]
 
 mod connection;
-mod crowd;
 mod drive;
 mod fill;
 mod floor;
 mod outcome;
 #[path = "../../workbench/src/processes.rs"]
 mod processes;
+mod sessions;
 mod shape;
-mod wire;
 mod work;
 
 use anyhow::Result;
@@ -36,37 +35,37 @@ enum Command {
     /// Set many watches, and print one JSON object.
     FillWatches(fill::Options),
     /// Open many sessions, hold them open, and print one JSON object.
-    Sessions(crowd::Options),
+    Sessions(sessions::Options),
     /// Have many connections watch a node, change it, and print one JSON object.
-    Watch(crowd::Options),
-    /// Be a server without state: it moves the bytes of requests and answers, and logs writes.
+    Watch(sessions::Options),
+    /// Run a stateless server that only does socket I/O and logs writes.
     Floor(floor::Options),
 }
 
 fn main() -> Result<()> {
     let command = Arguments::parse().command;
     if !matches!(command, Command::Floor(_)) {
-        stand_apart()?;
+        detach_from_session()?;
     }
-    // Thousands of connections take as many descriptors; where that fails, connecting says so.
+    // Each connection needs a file descriptor. If this fails, connecting reports the error later.
     let _ = rlimit::increase_nofile_limit(u64::MAX);
     match command {
         Command::Drive(options) => drive::run(&options),
         Command::Fill(options) => fill::znodes(&options),
         Command::FillWatches(options) => fill::watches(&options),
-        Command::Sessions(options) => crowd::sessions(&options),
-        Command::Watch(options) => crowd::watch(&options),
+        Command::Sessions(options) => sessions::sessions(&options),
+        Command::Watch(options) => sessions::watch(&options),
         Command::Floor(options) => floor::run(&options),
     }
 }
 
-/// Moves the load to a session of its own, so that the system schedules the load and the servers as strangers, like
-/// real clients. In a common session the system wakes idle processors for both, and a single write at a time takes half
-/// as long again. The load still ends with its parent process.
-fn stand_apart() -> Result<()> {
+/// Calls `setsid`, so that the kernel schedules the load generator independently of the servers, like a real client. In
+/// a shared session it wakes idle CPUs for both, and unpipelined writes take 50% longer. The process still exits with
+/// its parent.
+fn detach_from_session() -> Result<()> {
     #[cfg(target_os = "linux")]
     process::set_parent_process_death_signal(Some(process::Signal::TERM))?;
-    // Whoever leads a group of processes, as what a shell starts does, cannot leave its session.
+    // `setsid` fails for a process group leader, such as a command started from a shell.
     if process::getpgrp() != process::getpid() {
         process::setsid()?;
     }

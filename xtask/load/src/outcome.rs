@@ -1,6 +1,6 @@
 //! The results of a load, and its cost.
 
-use super::processes::{processor_time, resident};
+use super::processes::{cpu_time, resident};
 use anyhow::{Result, ensure};
 use hdrhistogram::Histogram;
 use serde::Serialize;
@@ -25,33 +25,32 @@ pub(crate) struct Outcome {
     p99: u64,
     p999: u64,
     max: u64,
-    /// Of each server at the end.
+    /// Each server's resident memory at the end, in bytes.
     resident: Vec<u64>,
 }
 
-/// Answers, and how long they took.
+/// Reply latencies and the error count.
 #[derive(Clone)]
-pub(crate) struct Counted {
+pub(crate) struct Stats {
     latencies: Histogram<u64>,
     pub(crate) errors: u64,
 }
 
-impl Counted {
+impl Stats {
     pub(crate) fn new() -> Result<Self> {
-        Ok(Counted {
+        Ok(Stats {
             latencies: Histogram::new_with_bounds(1, 60_000_000, 3)?,
             errors: 0,
         })
     }
 
-    /// An answer that came now.
-    pub(crate) fn answer(&mut self, asked: Instant, now: Instant) {
-        let took = micros(now - asked);
+    pub(crate) fn record(&mut self, sent_at: Instant, now: Instant) {
+        let took = micros(now - sent_at);
         self.latencies.saturating_record(took.max(1));
     }
 }
 
-/// The CPU time of servers and load, from when it was made.
+/// Measures the CPU time that the servers and the load generator use after [`Meter::start`].
 pub(crate) struct Meter<'p> {
     pids: &'p [u32],
     servers: u64,
@@ -64,25 +63,25 @@ impl<'p> Meter<'p> {
     pub(crate) fn start(pids: &'p [u32]) -> Result<Self> {
         Ok(Meter {
             pids,
-            servers: processor_times(pids)?,
+            servers: cpu_times(pids)?,
             server_threads: server_thread_times(pids)?,
-            load: processor_times(&[std::process::id()])?,
+            load: cpu_times(&[std::process::id()])?,
             started: Instant::now(),
         })
     }
 
     /// Ends the measurement; returns the results and the cost of the counted operations.
-    pub(crate) fn stop(self, counted: &Counted) -> Result<Outcome> {
+    pub(crate) fn stop(self, stats: &Stats) -> Result<Outcome> {
         let seconds = self.started.elapsed().as_secs_f64();
-        let servers = processor_times(self.pids)? - self.servers;
+        let servers = cpu_times(self.pids)? - self.servers;
         let server_threads = server_thread_times(self.pids)? - self.server_threads;
-        let load = processor_times(&[std::process::id()])? - self.load;
-        let operations = counted.latencies.len();
+        let load = cpu_times(&[std::process::id()])? - self.load;
+        let operations = stats.latencies.len();
         ensure!(operations > 0, "no answer came");
-        let at = |quantile| counted.latencies.value_at_quantile(quantile);
+        let at = |quantile| stats.latencies.value_at_quantile(quantile);
         Ok(Outcome {
             operations,
-            errors: counted.errors,
+            errors: stats.errors,
             seconds,
             per_second: float(operations) / seconds,
             server_us: float(servers) / float(operations),
@@ -92,17 +91,15 @@ impl<'p> Meter<'p> {
             p90: at(0.9),
             p99: at(0.99),
             p999: at(0.999),
-            max: counted.latencies.max(),
+            max: stats.latencies.max(),
             resident: residents(self.pids)?,
         })
     }
 }
 
 /// The total CPU time of the processes, in microseconds.
-pub(crate) fn processor_times(pids: &[u32]) -> Result<u64> {
-    pids.iter()
-        .map(|pid| processor_time(*pid).map(micros))
-        .sum()
+pub(crate) fn cpu_times(pids: &[u32]) -> Result<u64> {
+    pids.iter().map(|pid| cpu_time(*pid).map(micros)).sum()
 }
 
 fn server_thread_times(pids: &[u32]) -> Result<u64> {
@@ -133,7 +130,7 @@ fn micros(duration: Duration) -> u64 {
     u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
 }
 
-#[expect(clippy::cast_precision_loss, reason = "a figure for people")]
+#[expect(clippy::cast_precision_loss, reason = "only used in reports")]
 fn float(count: u64) -> f64 {
     count as f64
 }

@@ -26,7 +26,7 @@ impl Shape {
 
     pub(crate) fn path(self, number: u32) -> String {
         match self {
-            Shape::Flat => work::node(number, self.value_bytes()),
+            Shape::Flat => work::node_path(number, self.value_bytes()),
             Shape::Clickhouse if number.is_multiple_of(5) => {
                 // Blocks are named by a hash, so they do not arrive in order.
                 let hash = u64::from(number).wrapping_mul(work::SEED);

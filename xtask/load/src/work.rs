@@ -1,8 +1,8 @@
-//! What a load asks for.
+//! The request mix of a load, the paths that it uses, and the encoding of its requests.
 
-use super::wire::{Frame, opcode};
 use std::cell::Cell;
 use std::str::FromStr;
+use xtask::codec::{Frame, opcode};
 
 /// A kind of request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,18 +13,18 @@ pub(crate) enum Kind {
     Delete,
     /// Ten sets in one transaction.
     Multi,
-    /// The names of a hundred children.
+    /// `getChildren` on a znode with 100 children.
     List,
 }
 
-/// Shares of kinds, in percent.
+/// The percentage of each kind of request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Mix(Vec<(Kind, u32)>);
 
 impl FromStr for Mix {
     type Err = String;
 
-    /// `get=90,set=10`.
+    /// Parses text such as `get=90,set=10`.
     fn from_str(text: &str) -> Result<Self, String> {
         let mut shares = Vec::new();
         for part in text.split(',') {
@@ -55,15 +55,15 @@ impl FromStr for Mix {
 }
 
 impl Mix {
-    /// The kind for a number below a hundred.
-    pub(crate) fn pick(&self, mut drawn: u32) -> Kind {
+    /// Maps a random number in `0..100` to a request kind.
+    pub(crate) fn pick(&self, mut random: u32) -> Kind {
         for (kind, share) in &self.0 {
-            if drawn < *share {
+            if random < *share {
                 return *kind;
             }
-            drawn -= share;
+            random -= share;
         }
-        unreachable!("the shares come to a hundred")
+        unreachable!("the shares sum to 100")
     }
 
     /// Whether a kind occurs.
@@ -76,16 +76,17 @@ impl Mix {
 
 /// Children of the node that is listed.
 pub(crate) const CHILDREN: u32 = 100;
-const PARTS: u32 = 10;
+const SETS_PER_MULTI: u32 = 10;
 pub(crate) const ROOT: &str = "/load";
 
-/// A node with a value of `value` bytes. Loads with values of other lengths use separate nodes.
-pub(crate) fn node(number: u32, value: usize) -> String {
+/// The path of a znode with `value` bytes of data. The path includes that size, so that the stateless floor server can
+/// recover it and loads with other sizes use other znodes.
+pub(crate) fn node_path(number: u32, value: usize) -> String {
     format!("{ROOT}/v{value}n{number:09}")
 }
 
-/// How long the value of a node is that [`node`] names.
-pub(crate) fn value_of(path: &[u8]) -> Option<usize> {
+/// Extracts the data size from a path built by [`node_path`].
+pub(crate) fn data_size_of(path: &[u8]) -> Option<usize> {
     let path = std::str::from_utf8(path).ok()?;
     let (value, _) = path
         .strip_prefix(ROOT)?
@@ -94,34 +95,34 @@ pub(crate) fn value_of(path: &[u8]) -> Option<usize> {
     value.parse().ok()
 }
 
-pub(crate) fn listed() -> String {
+pub(crate) fn list_path() -> String {
     format!("{ROOT}/list")
 }
 
-pub(crate) fn child(number: u32) -> String {
+pub(crate) fn child_path(number: u32) -> String {
     format!("{ROOT}/list/c{number:09}")
 }
 
-/// A node for a single connection, unused by earlier loads.
-pub(crate) fn own(connection: usize, number: u64) -> String {
+/// A path for a connection to create. The process id keeps it distinct from those of earlier runs.
+pub(crate) fn unique_path(connection: usize, number: u64) -> String {
     let process = std::process::id();
     format!("{ROOT}/own{process:07}-{connection:05}-{number:010}")
 }
 
-/// Where draws begin.
+/// The initial state of the random number generator.
 pub(crate) const SEED: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// A number below `bound` (xorshift).
-pub(crate) fn draw(dice: &Cell<u64>, bound: u32) -> u32 {
-    let mut drawn = dice.get();
-    drawn ^= drawn << 13;
-    drawn ^= drawn >> 7;
-    drawn ^= drawn << 17;
-    dice.set(drawn);
-    u32::try_from(drawn % u64::from(bound)).expect("it is below the bound")
+/// A random number below `bound` (xorshift).
+pub(crate) fn random_below(rng: &Cell<u64>, bound: u32) -> u32 {
+    let mut random = rng.get();
+    random ^= random << 13;
+    random ^= random >> 7;
+    random ^= random << 17;
+    rng.set(random);
+    u32::try_from(random % u64::from(bound)).expect("it is below the bound")
 }
 
-/// Writes a request of this kind.
+/// Appends a request frame to `buffer`.
 pub(crate) fn write(buffer: &mut Vec<u8>, xid: i32, kind: Kind, path: &str, value: &[u8]) {
     match kind {
         Kind::Get => Frame::request(buffer, xid, opcode::GET_DATA)
@@ -138,10 +139,7 @@ pub(crate) fn write(buffer: &mut Vec<u8>, xid: i32, kind: Kind, path: &str, valu
             .int(-1)
             .end(),
         Kind::Create => Frame::request(buffer, xid, opcode::CREATE)
-            .bytes(path.as_bytes())
-            .bytes(value)
-            .open_acl()
-            .int(0)
+            .create(path, value, 0)
             .end(),
         Kind::Delete => Frame::request(buffer, xid, opcode::DELETE)
             .bytes(path.as_bytes())
@@ -149,16 +147,14 @@ pub(crate) fn write(buffer: &mut Vec<u8>, xid: i32, kind: Kind, path: &str, valu
             .end(),
         Kind::Multi => {
             let mut frame = Frame::request(buffer, xid, opcode::MULTI);
-            for _ in 0..PARTS {
+            for _ in 0..SETS_PER_MULTI {
                 frame = frame
-                    .int(opcode::SET_DATA)
-                    .bool(false)
-                    .int(-1)
+                    .multi_op(opcode::SET_DATA)
                     .bytes(path.as_bytes())
                     .bytes(value)
                     .int(-1);
             }
-            frame.int(-1).bool(true).int(-1).end();
+            frame.multi_done().end();
         }
     }
 }
@@ -168,13 +164,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_says_how_long_its_value_is() {
-        assert_eq!(value_of(node(7, 1_024).as_bytes()), Some(1_024));
-        assert_eq!(value_of(b"/load/list"), None);
+    fn a_path_encodes_its_data_size() {
+        assert_eq!(data_size_of(node_path(7, 1_024).as_bytes()), Some(1_024));
+        assert_eq!(data_size_of(b"/load/list"), None);
     }
 
     #[test]
-    fn a_mix_comes_to_a_hundred_and_every_number_has_a_kind() {
+    fn a_mix_must_have_known_kinds_that_sum_to_100() {
         let mix: Mix = "get=90,set=10".parse().expect("a mix");
         assert_eq!(mix.pick(0), Kind::Get);
         assert_eq!(mix.pick(99), Kind::Set);

@@ -1,4 +1,4 @@
-//! The names and lengths of files, and texts that are forbidden everywhere.
+//! Checks file lengths, forbidden strings, READMEs, and that every test file is compiled.
 
 use super::Findings;
 use anyhow::Result;
@@ -8,7 +8,7 @@ use xtask::{output, program, root};
 const LINES_WARNED: usize = 600;
 const LINES_MAX: usize = 800;
 
-/// Texts that tie a file to a machine or to a mirror, cut in two so that this file passes.
+/// Strings that tie a file to one machine or mirror. They are split so that this file passes the check.
 const FORBIDDEN: [(&str, &str); 9] = [
     (concat!("/roo", "t/"), "a machine-specific path"),
     (concat!("/hom", "e/"), "a machine-specific path"),
@@ -80,7 +80,7 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
     Ok(())
 }
 
-/// Cargo does not look for tests where `tests/main.rs` names the files: a forgotten one never runs.
+/// A crate with `tests/main.rs` turns off test discovery, so a file that is not listed there never runs.
 fn check_tests(folder: &str, names: &[String], findings: &mut Findings) -> Result<()> {
     let main = fs::read_to_string(root().join(folder).join("tests/main.rs"))?;
     let manifest = fs::read_to_string(root().join(folder).join("Cargo.toml"))?;

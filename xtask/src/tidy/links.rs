@@ -1,4 +1,4 @@
-//! Links between Markdown files lead to a file and a heading that exist.
+//! Checks that links in Markdown files point to existing files and headings.
 
 use super::Findings;
 use super::files::tracked;

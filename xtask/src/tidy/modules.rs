@@ -1,4 +1,5 @@
-//! The dependencies between the modules of a crate: no circles, and no machine of a server uses another machine.
+//! Checks that a crate's modules have no import cycles, and that the state machines in `replica` do not import each
+//! other.
 //!
 //! A module and its child modules may import from each other. Paths are read from `use` and `mod` items; a name that the root
 //! of the crate exports counts as its module.
@@ -11,7 +12,7 @@ use std::fs;
 use xtask::root;
 
 /// Crates whose modules are checked.
-const ORDERED: [&str; 14] = [
+const CHECKED_CRATES: [&str; 14] = [
     "replica",
     "znode-tree",
     "zab-core",
@@ -28,8 +29,7 @@ const ORDERED: [&str; 14] = [
     "zoo-cfg",
 ];
 
-/// The machines of a server: folders of `replica`, and the struct of each with its state. Only
-/// `replica.rs` knows every machine.
+/// The directory and struct name of each state machine in `replica`. Only `replica.rs` may connect them.
 const MACHINES: [(&str, &str); 5] = [
     ("endpoints", "Endpoints"),
     ("clients", "Clients"),
@@ -43,7 +43,7 @@ type Module = Vec<String>;
 
 pub(super) fn check(findings: &mut Findings) -> Result<()> {
     let names = tracked()?;
-    for name in ORDERED {
+    for name in CHECKED_CRATES {
         let folder = format!("crates/{name}/src/");
         let mut sources = BTreeMap::new();
         for file in names.iter().filter(|file| file.ends_with(".rs")) {
@@ -52,19 +52,18 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
             }
         }
         let uses = uses(&sources);
-        for circle in circles(&uses) {
-            findings.error(format!("crates/{name}: {circle}"));
+        for cycle in cycles(&uses) {
+            findings.error(format!("crates/{name}: {cycle}"));
         }
         if name == "replica" {
-            for fault in faults_of_machines(&uses, &sources) {
-                findings.error(format!("crates/{name}: {fault}"));
+            for message in isolation_errors(&uses, &sources) {
+                findings.error(format!("crates/{name}: {message}"));
             }
         }
     }
     Ok(())
 }
 
-/// The module that a file is.
 fn module_of(file: &str) -> Module {
     let path = file.strip_suffix(".rs").unwrap_or(file);
     let mut parts: Module = path.split('/').map(str::to_owned).collect();
@@ -102,7 +101,7 @@ fn uses(sources: &BTreeMap<Module, String>) -> BTreeMap<Module, BTreeSet<Module>
     uses
 }
 
-/// The module that a path leads into; `None` for another crate, and for the crate's root.
+/// The module that a path refers to; `None` for another crate or the crate root.
 fn resolve(module: &Module, path: &[String], sources: &BTreeMap<Module, String>) -> Option<Module> {
     let mut target = module.clone();
     let mut rest = path;
@@ -129,11 +128,11 @@ fn resolve(module: &Module, path: &[String], sources: &BTreeMap<Module, String>)
             break;
         }
     }
-    let leads_somewhere = is_relative || target.len() > start;
-    (leads_somewhere && !target.is_empty()).then_some(target)
+    let is_local = is_relative || target.len() > start;
+    (is_local && !target.is_empty()).then_some(target)
 }
 
-/// The paths in the `use` and `mod` items of a source, those of its tests left out.
+/// The paths in a file's `use` and `mod` items, excluding its tests.
 fn paths(text: &str) -> Vec<Vec<String>> {
     let text = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or("");
     let mut paths = Vec::new();
@@ -163,7 +162,7 @@ fn paths(text: &str) -> Vec<Vec<String>> {
     paths
 }
 
-/// Takes a tree of paths, such as `a::{b, c::d}`, apart.
+/// Expands a use tree such as `a::{b, c::d}` into full paths.
 fn flatten(tree: &str, before: &[String], paths: &mut Vec<Vec<String>>) {
     let mut depth = 0_usize;
     let branches = tree.split(|letter| {
@@ -187,9 +186,9 @@ fn flatten(tree: &str, before: &[String], paths: &mut Vec<Vec<String>>) {
     }
 }
 
-/// Circles of imports, by module.
-fn circles(uses: &BTreeMap<Module, BTreeSet<Module>>) -> Vec<String> {
-    let leads_to = |from: &Module, to: &Module| {
+/// An error message for each import that is part of a cycle.
+fn cycles(uses: &BTreeMap<Module, BTreeSet<Module>>) -> Vec<String> {
+    let reaches = |from: &Module, to: &Module| {
         let (mut seen, mut open) = (BTreeSet::new(), vec![from]);
         while let Some(module) = open.pop() {
             // A child that uses its parent does not thereby use the parent's other modules.
@@ -205,20 +204,20 @@ fn circles(uses: &BTreeMap<Module, BTreeSet<Module>>) -> Vec<String> {
         }
         false
     };
-    let mut circles = Vec::new();
+    let mut cycles = Vec::new();
     for (module, used) in uses {
-        let is_family = |other: &Module| module.starts_with(other) || other.starts_with(module);
-        for other in used.iter().filter(|other| !is_family(other)) {
-            if leads_to(other, module) {
+        let is_nested = |other: &Module| module.starts_with(other) || other.starts_with(module);
+        for other in used.iter().filter(|other| !is_nested(other)) {
+            if reaches(other, module) {
                 let (module, other) = (module.join("::"), other.join("::"));
-                circles.push(format!("{module} and {other} form an import cycle"));
+                cycles.push(format!("{module} and {other} form an import cycle"));
             }
         }
     }
-    circles
+    cycles
 }
 
-fn faults_of_machines(
+fn isolation_errors(
     uses: &BTreeMap<Module, BTreeSet<Module>>,
     sources: &BTreeMap<Module, String>,
 ) -> Vec<String> {
@@ -226,14 +225,14 @@ fn faults_of_machines(
         let mut machines = MACHINES.iter().map(|(folder, _)| *folder);
         machines.find(|folder| module.first().is_some_and(|first| first == folder))
     };
-    let mut faults = Vec::new();
+    let mut errors = Vec::new();
     for (module, used) in uses {
         let Some(own) = machine_of(module) else {
             continue;
         };
         for other in used.iter().filter_map(machine_of) {
             if other != own {
-                faults.push(format!(
+                errors.push(format!(
                     "{} imports `{other}`: pass what it needs through replica.rs",
                     module.join("::")
                 ));
@@ -245,46 +244,46 @@ fn faults_of_machines(
         let source = source.map_or("", String::as_str);
         let fields = source.split_once(&format!("pub(crate) struct {name} {{"));
         match fields.and_then(|(_, rest)| rest.split_once("\n}")) {
-            None => faults.push(format!("{folder}/mod.rs has no struct {name}")),
+            None => errors.push(format!("{folder}/mod.rs has no struct {name}")),
             Some((fields, _)) if fields.contains("\n    pub") => {
-                faults.push(format!("a field of {name} is not private"));
+                errors.push(format!("a field of {name} is not private"));
             }
             Some(_) => {}
         }
     }
-    faults
+    errors
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn circles_of(files: &[(&str, &str)]) -> Vec<String> {
+    fn cycles_of(files: &[(&str, &str)]) -> Vec<String> {
         let sources = files.iter();
         let sources = sources.map(|(file, text)| (module_of(file), (*text).to_owned()));
-        circles(&uses(&sources.collect()))
+        cycles(&uses(&sources.collect()))
     }
 
     #[test]
-    fn a_circle_is_found_through_groups_exports_and_folders() {
+    fn cycles_are_found_through_groups_reexports_and_submodules() {
         let parent = ("a/mod.rs", "mod x;\nmod y;\nuse x::X;\n");
         let child = ("a/x.rs", "use super::A;\nuse crate::b::{B, c::C};\n");
         let y = ("a/y.rs", "");
         let lib = ("lib.rs", "mod a;\nmod b;\npub use a::A;\n");
-        let innocent = ("b/mod.rs", "pub(crate) mod c;\n");
-        let files = [lib, parent, child, y, innocent, ("b/c.rs", "")];
-        assert_eq!(circles_of(&files), Vec::<String>::new());
+        let no_imports = ("b/mod.rs", "pub(crate) mod c;\n");
+        let files = [lib, parent, child, y, no_imports, ("b/c.rs", "")];
+        assert_eq!(cycles_of(&files), Vec::<String>::new());
         let files = [
             lib,
             parent,
             child,
             y,
-            innocent,
+            no_imports,
             ("b/c.rs", "use crate::{A,\n    Z};\n"),
         ];
-        let found = circles_of(&files);
+        let found = cycles_of(&files);
         assert!(
-            found.iter().any(|circle| circle.contains("b::c")),
+            found.iter().any(|cycle| cycle.contains("b::c")),
             "{found:?}"
         );
         let siblings = [
@@ -292,6 +291,6 @@ mod tests {
             ("a/x.rs", "use super::y::Y;\n"),
             ("a/y.rs", "use super::x::X;"),
         ];
-        assert_eq!(circles_of(&siblings).len(), 2);
+        assert_eq!(cycles_of(&siblings).len(), 2);
     }
 }

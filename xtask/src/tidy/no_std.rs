@@ -48,7 +48,7 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
     Ok(())
 }
 
-/// Makes a sysroot of copies of the libraries that stand below std.
+/// Creates a sysroot that contains only [`LIBRARIES`].
 fn strip(toolchain: &Path, host: &str, sysroot: &Path) -> Result<()> {
     let folder = libraries(sysroot, host);
     if folder.exists() {
@@ -106,7 +106,7 @@ mod tests {
             .arg(&folder)
             .arg(&file);
         let compiled = output(&mut command).is_ok();
-        fs::remove_dir_all(&folder).expect("the temporary folder goes");
+        fs::remove_dir_all(&folder).expect("the temporary directory is removed");
         compiled
     }
 

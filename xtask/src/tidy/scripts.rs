@@ -36,7 +36,7 @@ enum Language {
 pub(super) fn check(findings: &mut Findings) -> Result<()> {
     let mut scripts: BTreeMap<Language, Vec<String>> = BTreeMap::new();
     for name in tracked()? {
-        // A file that is not text is no script.
+        // Binary files are treated as empty.
         let text = fs::read_to_string(root().join(&name)).unwrap_or_default();
         if let Some(language) = language_of(&name, &text)
             && !EXEMPT.lines().any(|exempt| exempt == name)
@@ -185,7 +185,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_language_is_told_by_extension_or_interpreter() {
+    fn the_language_is_detected_by_extension_or_interpreter() {
         for (name, text, language) in [
             ("a/b.py", "", Some(Language::Python)),
             ("a/b.mjs", "", Some(Language::JavaScript)),
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn tests_are_told_by_their_paths() {
+    fn tests_are_detected_by_path() {
         for name in ["a/tests/b.py", "test_b.py", "a/b.test.js", "conftest.py"] {
             assert!(is_test(name), "{name}");
         }

@@ -1,4 +1,4 @@
-//! What stands, or must not stand, in the sources.
+//! Checks Rust sources for required attributes and forbidden constructs.
 
 use super::files::tracked;
 use super::{Findings, PURE};
@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use std::fs;
 use xtask::root;
 
-/// Unfinished or switched off. The texts are cut in two, so that this file passes.
+/// Markers of unfinished or disabled code. They are split so that this file passes the check.
 const FORBIDDEN: [(&str, &str); 4] = [
     (
         concat!("#[igno", "re"),
@@ -23,8 +23,8 @@ const FORBIDDEN: [(&str, &str); 4] = [
 /// Ways to wait for time instead of an event.
 const SLEEPS: [&str; 2] = [concat!("thread::sl", "eep("), concat!("time::sl", "eep(")];
 
-/// What a pure crate cannot reach at compile time, named here for a better message.
-const AMBIENT: [&str; 6] = [
+/// Parts of std that pure crates may not use. The compiler rejects them too, but with a worse message.
+const IMPURE_PATHS: [&str; 6] = [
     concat!("std::ti", "me"),
     concat!("std::n", "et"),
     concat!("std::f", "s"),
@@ -35,7 +35,7 @@ const AMBIENT: [&str; 6] = [
 
 pub(super) fn check(findings: &mut Findings) -> Result<()> {
     for name in PURE {
-        check_head(name, findings)?;
+        check_attributes(name, findings)?;
     }
     let mut sources = Vec::new();
     for name in tracked()?.into_iter().filter(|name| name.ends_with(".rs")) {
@@ -56,12 +56,12 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
                 .iter()
                 .any(|pure| name.starts_with(&format!("crates/{pure}/src/")))
         {
-            for finding in ambient(text) {
+            for finding in impure_uses(text) {
                 findings.error(format!("{name}:{finding}"));
             }
         }
         if !is_test && name.starts_with("sim/src/oracles") {
-            for finding in worldly(text) {
+            for finding in simulator_imports(text) {
                 findings.error(format!("{name}:{finding}"));
             }
         }
@@ -69,8 +69,7 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
     Ok(())
 }
 
-/// The modules in files of their own that a source declares for tests only, as paths without
-/// `.rs`.
+/// The paths, without `.rs`, of the test-only modules that a file declares.
 fn test_modules(name: &str, text: &str) -> Vec<String> {
     let stem = name.strip_suffix(".rs").unwrap_or(name);
     let folder = match stem.rsplit_once('/') {
@@ -92,14 +91,14 @@ fn test_modules(name: &str, text: &str) -> Vec<String> {
     modules
 }
 
-/// Whether a file is a module or lies below it.
+/// Whether the file is `module` or one of its submodules.
 fn belongs(name: &str, module: &str) -> bool {
     name.strip_prefix(module)
         .is_some_and(|rest| rest == ".rs" || rest.starts_with('/'))
 }
 
-/// Every pure crate says so at the top, in the words the compiler understands.
-fn check_head(name: &str, findings: &mut Findings) -> Result<()> {
+/// Checks that a pure crate's `lib.rs` starts with the required attributes.
+fn check_attributes(name: &str, findings: &mut Findings) -> Result<()> {
     let path = root().join("crates").join(name).join("src/lib.rs");
     let text = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
     for line in ["#![no_std]", "#![forbid(unsafe_code)]"] {
@@ -121,7 +120,7 @@ fn unfinished(text: &str) -> impl Iterator<Item = String> {
     })
 }
 
-/// Sleeps in tests: in a file of tests, or below the line that opens a module of them.
+/// Finds sleeps in test files and test modules.
 fn sleeping_tests<'a>(name: &str, text: &'a str) -> impl Iterator<Item = String> + 'a {
     let all_tests = name.contains("/tests/") || name.ends_with("/tests.rs");
     // Simulated time costs nothing, and is exact.
@@ -138,21 +137,21 @@ fn sleeping_tests<'a>(name: &str, text: &'a str) -> impl Iterator<Item = String>
         })
 }
 
-/// The ambient world in a pure crate, its tests left out.
-fn ambient(text: &str) -> impl Iterator<Item = String> {
+/// Finds uses of [`IMPURE_PATHS`] outside tests.
+fn impure_uses(text: &str) -> impl Iterator<Item = String> {
     numbered(text)
         .take_while(|(_, line)| line.trim() != "mod tests {")
         .filter(|(_, line)| !line.trim_start().starts_with("//"))
         .flat_map(|(number, line)| {
-            AMBIENT
+            IMPURE_PATHS
                 .iter()
                 .filter(move |what| line.contains(*what))
                 .map(move |what| format!("{number}: {what} inside a pure crate"))
         })
 }
 
-/// What an oracle imports of simulated worlds, its tests left out: oracles judge real servers, too.
-fn worldly(text: &str) -> impl Iterator<Item = String> {
+/// Finds an oracle's imports from the rest of the simulator, outside tests. Oracles must also work on real servers.
+fn simulator_imports(text: &str) -> impl Iterator<Item = String> {
     numbered(text)
         .take_while(|(_, line)| line.trim() != "mod tests {")
         .filter(|(_, line)| line.contains("crate::") && !line.contains("crate::oracle"))
@@ -193,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn modules_for_tests_are_found_where_they_lie() {
+    fn test_modules_resolve_to_their_paths() {
         let text = "mod log;\n#[cfg(test)]\nmod cluster;\n";
         assert_eq!(
             test_modules("crates/a/src/lib.rs", text),
@@ -211,16 +210,16 @@ mod tests {
     }
 
     #[test]
-    fn an_oracle_that_knows_worlds_is_found() {
+    fn an_oracle_that_imports_the_simulator_is_found() {
         let text = "use crate::oracle::wire::Tap;\nuse crate::world::World;\n";
-        let found: Vec<String> = worldly(text).collect();
+        let found: Vec<String> = simulator_imports(text).collect();
         assert!(found.len() == 1 && found[0].starts_with("2: "), "{found:?}");
     }
 
     #[test]
     fn the_clock_is_found_outside_of_tests() {
-        let line = format!("use {}::Instant;\n", AMBIENT[0]);
-        assert_eq!(ambient(&line).count(), 1);
-        assert_eq!(ambient(&format!("mod tests {{\n{line}}}\n")).count(), 0);
+        let line = format!("use {}::Instant;\n", IMPURE_PATHS[0]);
+        assert_eq!(impure_uses(&line).count(), 1);
+        assert_eq!(impure_uses(&format!("mod tests {{\n{line}}}\n")).count(), 0);
     }
 }

@@ -1,4 +1,4 @@
-//! The checks by other programs.
+//! Checks that run cargo subcommands.
 
 use super::Findings;
 use anyhow::Result;
@@ -39,8 +39,9 @@ pub(super) fn check_without_tls(findings: &mut Findings) -> Result<()> {
 pub(super) fn check_packages(findings: &mut Findings) -> Result<()> {
     let mut command = cargo();
     command.args(["package", "--quiet", "--workspace", "--no-verify"]);
-    // `workbench` depends on `xtask`, which is not published.
-    command.args(["--allow-dirty", "--offline", "--exclude", "workbench"]);
+    command.args(["--allow-dirty", "--offline"]);
+    // These depend on `xtask`, which is not published.
+    command.args(["--exclude", "workbench", "--exclude", "load"]);
     if run(&mut command).is_err() {
         findings.error("cargo package fails");
     }

@@ -120,7 +120,7 @@ impl Options {
     }
 }
 
-/// What every benchmark needs.
+/// The context shared by all benchmarks.
 struct Bench {
     programs: Programs,
     ms: u64,
@@ -217,8 +217,8 @@ mod tests {
     }
 
     fn cases(arguments: &str) -> Vec<Case> {
-        let words = ["bench"].into_iter().chain(arguments.split_whitespace());
-        Arguments::parse_from(words).options.cases()
+        let args = ["bench"].into_iter().chain(arguments.split_whitespace());
+        Arguments::parse_from(args).options.cases()
     }
 
     #[test]

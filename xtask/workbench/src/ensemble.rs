@@ -1,7 +1,7 @@
-//! Real servers of this repository as processes: configuration, start, signals, status.
+//! Runs Vivarium or Apache servers as child processes: configuration, startup, signals and status.
 
 use crate::process::{build, program, target};
-use crate::zk::four_letters;
+use crate::zk::four_letter_word;
 use anyhow::{Context, Result, bail, ensure};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
@@ -16,14 +16,15 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 const POLL: Duration = Duration::from_millis(2);
-const WORD_PATIENCE: Duration = Duration::from_millis(500);
+const SRVR_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Servers with a folder each. Dropping the value kills the servers.
 pub(crate) struct Ensemble {
-    /// The command that starts a server, without the last word, which is the server's `zoo.cfg`.
+    /// The command that starts a server when followed by the path of its `zoo.cfg`.
     command: Vec<OsString>,
     folder: PathBuf,
     servers: Vec<Server>,
+    remove_on_drop: bool,
 }
 
 /// A server: its addresses and its folder, and the process while the server runs.
@@ -44,7 +45,7 @@ pub(crate) enum Mode {
     Standalone,
 }
 
-/// What a server answers to `srvr`.
+/// A parsed response to `srvr`.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Status {
     pub(crate) mode: Mode,
@@ -66,11 +67,11 @@ impl Ensemble {
         size: usize,
         extra: &str,
     ) -> Result<Ensemble> {
-        Ensemble::prepare_of(binary()?, parent, name, size, extra)
+        Ensemble::prepare_binary(binary()?, parent, name, size, extra)
     }
 
-    /// As [`Ensemble::prepare_in`], with servers of this program.
-    pub(crate) fn prepare_of(
+    /// Like [`Ensemble::prepare_in`], with the given Vivarium binary.
+    pub(crate) fn prepare_binary(
         binary: PathBuf,
         parent: &Path,
         name: &str,
@@ -111,13 +112,14 @@ impl Ensemble {
             command,
             folder,
             servers,
+            remove_on_drop: false,
         };
         ensemble.configure(extra, |_, to| ensemble.peer_ports(to))?;
         Ok(ensemble)
     }
 
-    /// Writes every `zoo.cfg`. `ports` says where a server is told that it finds another's quorum
-    /// and election ports.
+    /// Writes every `zoo.cfg`. `ports(from, to)` returns the quorum and election ports at which server `from` reaches
+    /// server `to`, which may be those of a proxy.
     pub(crate) fn configure(
         &self,
         extra: &str,
@@ -166,8 +168,8 @@ impl Ensemble {
         self.spawn_with(&self.command.clone(), index)
     }
 
-    /// As [`Ensemble::spawn`], with another program of ours than the ensemble's.
-    pub(crate) fn spawn_of(&mut self, binary: PathBuf, index: usize) -> Result<()> {
+    /// Like [`Ensemble::spawn`], with a different Vivarium binary.
+    pub(crate) fn spawn_binary(&mut self, binary: PathBuf, index: usize) -> Result<()> {
         self.spawn_with(&[binary.into(), "serve".into()], index)
     }
 
@@ -183,9 +185,9 @@ impl Ensemble {
             .append(true)
             .open(server.folder.join("server.log"))
             .context("cannot open a server's log")?;
-        let (name, words) = command.split_first().context("nothing starts it")?;
+        let (name, args) = command.split_first().context("nothing starts it")?;
         let child = program(name)
-            .args(words)
+            .args(args)
             .arg(server.folder.join("zoo.cfg"))
             .current_dir(&server.folder)
             .stdout(log.try_clone()?)
@@ -201,23 +203,21 @@ impl Ensemble {
         self.servers.len()
     }
 
-    /// Where clients find a server.
+    /// A server's client address.
     pub(crate) fn client(&self, index: usize) -> SocketAddr {
         self.servers[index].client
     }
 
-    /// The servers' addresses for clients.
     pub(crate) fn clients(&self) -> Vec<SocketAddr> {
         self.servers.iter().map(|server| server.client).collect()
     }
 
-    /// The connect string of the ensemble.
     pub(crate) fn connect_string(&self) -> String {
         let all: Vec<String> = self.clients().iter().map(SocketAddr::to_string).collect();
         all.join(",")
     }
 
-    /// The two ports that peers use.
+    /// A server's quorum and election ports.
     pub(crate) fn peer_ports(&self, index: usize) -> [u16; 2] {
         [self.servers[index].quorum, self.servers[index].election]
     }
@@ -245,7 +245,7 @@ impl Ensemble {
         Ok(())
     }
 
-    /// Kills a server at once and takes what is left of it.
+    /// Sends `SIGKILL`, and waits for the process to exit.
     pub(crate) fn kill(&mut self, index: usize) -> Result<()> {
         self.signal(index, "KILL")?;
         self.reap(index).map(drop)
@@ -266,7 +266,7 @@ impl Ensemble {
         Ok(())
     }
 
-    /// Asks a server to end and waits for it.
+    /// Sends `SIGTERM`, and waits for the process to exit.
     pub(crate) fn terminate(&mut self, index: usize) -> Result<ExitStatus> {
         self.signal(index, "TERM")?;
         self.reap(index)
@@ -283,7 +283,7 @@ impl Ensemble {
     /// The status that a server reports; `None` while the server does not serve.
     pub(crate) fn status(&self, index: usize) -> Option<Status> {
         self.servers[index].process.as_ref()?;
-        parse_status(&four_letters(self.client(index), "srvr", WORD_PATIENCE).ok()?)
+        parse_status(&four_letter_word(self.client(index), "srvr", SRVR_TIMEOUT).ok()?)
     }
 
     /// The index of the leader; `None` without a leader.
@@ -295,10 +295,10 @@ impl Ensemble {
     }
 
     /// Waits until every running server serves.
-    pub(crate) fn wait_until_all_serve(&mut self, patience: Duration) -> Result<()> {
-        let deadline = Instant::now() + patience;
+    pub(crate) fn wait_until_all_serve(&mut self, timeout: Duration) -> Result<()> {
+        let deadline = Instant::now() + timeout;
         loop {
-            self.look_for_deaths()?;
+            self.check_running()?;
             let waiting: Vec<usize> = (0..self.size())
                 .filter(|index| self.pid(*index).is_some() && self.status(*index).is_none())
                 .collect();
@@ -307,50 +307,75 @@ impl Ensemble {
             }
             if Instant::now() >= deadline {
                 bail!(
-                    "server {} does not serve after {patience:?}; its log is {}",
+                    "server {} does not serve after {timeout:?}; {}",
                     waiting[0] + 1,
-                    self.home(waiting[0]).join("server.log").display()
+                    self.log_hint(waiting[0])
                 );
             }
             thread::sleep(POLL);
         }
     }
 
-    /// An error when a server ended by itself.
-    pub(crate) fn look_for_deaths(&mut self) -> Result<()> {
-        for (index, server) in self.servers.iter_mut().enumerate() {
-            if let Some(process) = &mut server.process
+    /// Fails if a server has exited unexpectedly.
+    pub(crate) fn check_running(&mut self) -> Result<()> {
+        for index in 0..self.size() {
+            if let Some(process) = &mut self.servers[index].process
                 && let Some(status) = process.try_wait()?
             {
                 bail!(
-                    "server {} ended by itself with {status}; its log is {}",
+                    "server {} ended by itself with {status}; {}",
                     index + 1,
-                    server.folder.join("server.log").display()
+                    self.log_hint(index)
                 );
             }
         }
         Ok(())
     }
 
-    /// Ends the servers and removes their folders: after a success the logs are not needed.
+    /// Kills the servers and removes their directories: after a success the logs are not needed.
     pub(crate) fn discard(mut self) {
-        self.end();
-        // What cannot be removed lies in the target folder, and the next `cargo clean` takes it.
-        let _ = fs::remove_dir_all(&self.folder);
+        self.remove_on_drop();
     }
 
-    fn end(&mut self) {
-        for index in 0..self.size() {
-            if self.pid(index).is_some() {
-                let _ = self.kill(index);
-            }
+    /// Makes dropping the ensemble remove its data and logs, even after a failure.
+    pub(crate) fn remove_on_drop(&mut self) {
+        self.remove_on_drop = true;
+    }
+
+    /// Copies the servers' logs to a directory that outlives the ensemble, and returns its path.
+    pub(crate) fn keep_logs(&self) -> Result<PathBuf> {
+        let name = self.folder.file_name().context("the folder has no name")?;
+        let kept = target().join("interop/logs").join(name);
+        fs::create_dir_all(&kept)?;
+        for (index, server) in self.servers.iter().enumerate() {
+            let log = kept.join(format!("{}.log", index + 1));
+            fs::copy(server.folder.join("server.log"), log)?;
         }
+        Ok(kept)
+    }
+
+    /// For error messages: the path of a server's log, or its last lines if the file is about to be removed.
+    fn log_hint(&self, index: usize) -> String {
+        let log = self.home(index).join("server.log");
+        if !self.remove_on_drop {
+            return format!("its log is {}", log.display());
+        }
+        let text = fs::read_to_string(&log).unwrap_or_default();
+        let lines: Vec<&str> = text.lines().collect();
+        let tail = lines[lines.len().saturating_sub(12)..].join(" | ");
+        format!("{} ended with: {tail}", log.display())
     }
 }
 
 impl Drop for Ensemble {
     fn drop(&mut self) {
-        self.end();
+        for process in self.servers.iter_mut().flat_map(|it| &mut it.process) {
+            let _ = process.kill();
+            let _ = process.wait();
+        }
+        if self.remove_on_drop {
+            let _ = fs::remove_dir_all(&self.folder);
+        }
     }
 }
 
@@ -358,11 +383,11 @@ fn configuration(server: &Server, peers: &[[u16; 2]], extra: &str) -> String {
     let mut text = String::new();
     for (name, value) in [("initLimit=", 10), ("syncLimit=", 5), ("tickTime=", 2000)] {
         if !extra.contains(name) {
-            writeln!(text, "{name}{value}").expect("a string takes all");
+            writeln!(text, "{name}{value}").expect("infallible");
         }
     }
-    writeln!(text, "dataDir={}", server.folder.join("data").display()).expect("a string takes all");
-    writeln!(text, "clientPort={}", server.client.port()).expect("a string takes all");
+    writeln!(text, "dataDir={}", server.folder.join("data").display()).expect("infallible");
+    writeln!(text, "clientPort={}", server.client.port()).expect("infallible");
     text.push_str("admin.enableServer=false\n");
     if !extra.contains("4lw.commands.whitelist=") {
         text.push_str("4lw.commands.whitelist=*\n");
@@ -370,8 +395,7 @@ fn configuration(server: &Server, peers: &[[u16; 2]], extra: &str) -> String {
     if peers.len() > 1 {
         for (index, [quorum, election]) in peers.iter().enumerate() {
             let id = index + 1;
-            writeln!(text, "server.{id}=127.0.0.1:{quorum}:{election}")
-                .expect("a string takes all");
+            writeln!(text, "server.{id}=127.0.0.1:{quorum}:{election}").expect("infallible");
         }
     }
     text.push_str(extra);
@@ -400,8 +424,8 @@ fn parse_status(text: &str) -> Option<Status> {
     Some(Status { mode, nodes, zxid })
 }
 
-/// The first port, and the number of ports. The ports lie below the system's range for outgoing connections: otherwise
-/// a client that dials a stopped server could be given the server's own port and meet itself.
+/// The first port and the number of ports. They are below the ephemeral range, because a client that dials a stopped
+/// server could otherwise be assigned that server's port and connect to itself.
 const PORTS: (u16, u16) = (12_000, 18_000);
 const ATTEMPTS: usize = 1000;
 
@@ -426,7 +450,7 @@ pub(crate) fn free_ports(count: usize) -> Result<Vec<u16>> {
 }
 
 /// The first port of `count` free ports in a row.
-pub(crate) fn free_run_of_ports(count: u16) -> Result<u16> {
+pub(crate) fn free_port_range(count: u16) -> Result<u16> {
     let mut ports_to_try = Ports::new();
     for _ in 0..ATTEMPTS {
         let first = ports_to_try.next();

@@ -1,10 +1,10 @@
-//! Clients of other makers, and their own tests, against real servers of ours.
+//! Runs third-party clients, and their own test suites, against real Vivarium servers.
 
 mod checks;
-mod conversation;
 mod dev;
 mod install;
 mod report;
+mod shell;
 pub(crate) mod stand_in;
 mod suites;
 mod transcript;
@@ -18,11 +18,11 @@ use std::ops::Range;
 use std::process::ExitCode;
 use std::time::Instant;
 
-/// Lines that every server gets: what some checks need, and quick expiry.
-const EXTRA: &str = "tickTime=500\nmaxClientCnxns=0\nextendedTypesEnabled=true\n\
+/// Common `zoo.cfg` lines: the features that some checks need, and fast expiry.
+const CONFIG_LINES: &str = "tickTime=500\nmaxClientCnxns=0\nextendedTypesEnabled=true\n\
                      znode.container.checkIntervalMs=500\n";
 
-/// Which suites, and how their results are told.
+/// Selects the suites and the output format.
 #[derive(Args)]
 pub(crate) struct Options {
     /// Run only these suites; may be repeated or comma-separated.
@@ -45,14 +45,13 @@ pub(crate) struct Options {
     differential: crate::differential::Campaigns,
 }
 
-/// Whose servers the suites run against.
+/// The server implementation under test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Against {
     Ours,
     Apache,
 }
 
-/// A client of another maker, or its tests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Suite {
     /// Checks written with kazoo, for Python.
@@ -205,7 +204,7 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
         let all: Vec<_> = reports.iter().map(Report::json).collect();
         println!("{}", serde_json::Value::from(all));
     }
-    Ok(if reports.iter().all(Report::good) {
+    Ok(if reports.iter().all(Report::is_success) {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE

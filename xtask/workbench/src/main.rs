@@ -13,8 +13,8 @@ mod ensemble;
 mod interop;
 mod mutants;
 mod processes;
+mod proxy;
 mod real;
-mod wires;
 mod zk;
 
 use anyhow::Result;
@@ -44,7 +44,7 @@ enum Command {
     Coverage(coverage::Options),
     /// Run a scenario on real Vivarium or Apache servers, and apply the simulator's checks.
     Real(real::Options),
-    /// What the tests of others find in the place of `java` and `zkServer.sh`.
+    /// Replaces `java` and `zkServer.sh` in third-party test suites.
     #[command(hide = true)]
     StandIn(interop::stand_in::Options),
 }

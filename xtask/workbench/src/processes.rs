@@ -1,4 +1,4 @@
-//! The cost of other processes, as counted by the system.
+//! Reads the CPU time and memory use of other processes.
 
 use anyhow::{Context, Result};
 use nix::time::{clock_getcpuclockid, clock_gettime};
@@ -7,7 +7,7 @@ use std::fs;
 use std::time::Duration;
 
 /// User and system time of a process with all its threads, including ended threads.
-pub(crate) fn processor_time(pid: u32) -> Result<Duration> {
+pub(crate) fn cpu_time(pid: u32) -> Result<Duration> {
     let clock = clock_getcpuclockid(Pid::from_raw(i32::try_from(pid)?))?;
     Ok(clock_gettime(clock)?.into())
 }

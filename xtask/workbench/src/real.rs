@@ -1,15 +1,16 @@
-//! A scenario against real servers. Here are the processes and the wires between them; a program of
-//! `sim` has the scenario, the clients and the judges, and says over a socket what is to be done.
+//! Runs a scenario against real servers. This module manages the server processes and the proxies between them. The
+//! player (`sim`'s `real` binary) runs the scenario, the clients and the oracles, and sends instructions over a socket.
 
-pub(crate) mod orders;
-pub(crate) mod wiring;
+pub(crate) mod instructions;
+pub(crate) mod network;
 
 use crate::apache;
 use crate::ensemble::{self, Ensemble};
 use crate::process::{build, target};
 use anyhow::{Context, Result, ensure};
 use clap::Args;
-use orders::Order;
+use instructions::Instruction;
+use network::Network;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, ErrorKind, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
@@ -18,9 +19,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitCode, Stdio};
 use std::thread;
 use std::time::Duration;
-use wiring::Wiring;
 
-/// The scenarios to play, and the servers.
+/// Selects the scenarios and the servers.
 #[derive(Args)]
 pub(crate) struct Options {
     /// Scenario files (see `docs/scenarios.md`), or saved evidence to check again.
@@ -47,13 +47,13 @@ pub(crate) struct Options {
     evidence: Option<PathBuf>,
 }
 
-/// The exit code of the judges' own failure.
-const HARNESS: u8 = 15;
-/// How long servers may take to serve, Java's on a busy machine too.
-const START_PATIENCE: Duration = Duration::from_secs(90);
+/// The exit code for a failure of the test harness itself.
+const HARNESS_FAILURE: u8 = 15;
+/// Long enough for Java on a busy machine.
+const START_TIMEOUT: Duration = Duration::from_secs(90);
 const POLL: Duration = Duration::from_millis(10);
 
-/// Plays all; the exit code is that of the first run that did not end as expected.
+/// Runs all scenarios, and returns the exit code of the first that failed.
 pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     let player = build("sim", "real")?;
     let command = if options.apache {
@@ -61,14 +61,21 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     } else {
         vec![ensemble::binary()?.into(), "serve".into()]
     };
-    let files = options.files.iter().map(|file| Played::File(file.clone()));
-    let seeds = options.seeds.clone().unwrap_or_default().map(Played::Seed);
+    let files = options
+        .files
+        .iter()
+        .map(|file| Scenario::File(file.clone()));
+    let seeds = options
+        .seeds
+        .clone()
+        .unwrap_or_default()
+        .map(Scenario::Seed);
     let mut failed = None;
-    for played in files.chain(seeds) {
+    for scenario in files.chain(seeds) {
         for _ in 0..options.rounds {
-            let code = play(options, &player, &command, &played)?;
+            let code = play(options, &player, &command, &scenario)?;
             if code != 0 {
-                failed.get_or_insert((again(options, &played), code));
+                failed.get_or_insert((rerun_command(options, &scenario), code));
             }
         }
     }
@@ -79,8 +86,7 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     Ok(ExitCode::from(code))
 }
 
-/// What is played.
-enum Played {
+enum Scenario {
     File(PathBuf),
     Seed(u64),
 }
@@ -91,69 +97,71 @@ pub(crate) fn range(text: &str) -> Result<Range<u64>> {
 }
 
 /// The command that repeats the scenario.
-fn again(options: &Options, played: &Played) -> String {
-    let mut words = match played {
-        Played::File(file) => format!("cargo xtask simulate real {}", file.display()),
-        Played::Seed(seed) => format!("cargo xtask simulate real --seeds {seed}..{}", seed + 1),
+fn rerun_command(options: &Options, scenario: &Scenario) -> String {
+    let mut invocation = match scenario {
+        Scenario::File(file) => format!("cargo xtask simulate real {}", file.display()),
+        Scenario::Seed(seed) => format!("cargo xtask simulate real --seeds {seed}..{}", seed + 1),
     };
     if options.apache {
-        words.push_str(" --apache");
+        invocation.push_str(" --apache");
     }
     if options.slower != 1 {
-        words.push_str(&format!(" --slower {}", options.slower));
+        invocation.push_str(&format!(" --slower {}", options.slower));
     }
-    words
+    invocation
 }
 
 fn play(
     options: &Options,
     player: &Path,
     command: &[std::ffi::OsString],
-    played: &Played,
+    scenario: &Scenario,
 ) -> Result<u8> {
-    let mut words = Command::new(player);
-    words.stdin(Stdio::null());
-    match played {
-        Played::File(file) => words.arg(file),
-        Played::Seed(seed) => words.args(["--seed", &seed.to_string()]),
+    let mut invocation = Command::new(player);
+    invocation.stdin(Stdio::null());
+    match scenario {
+        Scenario::File(file) => invocation.arg(file),
+        Scenario::Seed(seed) => invocation.args(["--seed", &seed.to_string()]),
     };
     if !options.json {
-        println!("== {}", again(options, played));
+        println!("== {}", rerun_command(options, scenario));
     }
     if options.apache {
-        words.arg("--apache");
+        invocation.arg("--apache");
     }
     if options.json {
-        words.arg("--json");
+        invocation.arg("--json");
     }
-    words.args(["--slower", &options.slower.to_string()]);
+    invocation.args(["--slower", &options.slower.to_string()]);
     if let Some(evidence) = &options.evidence {
-        words.arg("--evidence").arg(evidence);
+        invocation.arg("--evidence").arg(evidence);
     }
-    let is_kept =
-        matches!(played, Played::File(file) if file.extension().is_some_and(|is| is == "json"));
-    if is_kept {
-        return code_of(words.spawn().context("cannot start the player")?);
+    let is_saved_evidence =
+        matches!(scenario, Scenario::File(file) if file.extension().is_some_and(|is| is == "json"));
+    if is_saved_evidence {
+        return exit_code(invocation.spawn().context("cannot start the player")?);
     }
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
-    words.arg("--stage").arg(listener.local_addr()?.to_string());
-    let mut child = words.spawn().context("cannot start the player")?;
+    invocation
+        .arg("--stage")
+        .arg(listener.local_addr()?.to_string());
+    let mut child = invocation.spawn().context("cannot start the player")?;
     let Some(socket) = accept(&listener, &mut child)? else {
-        return code_of(child);
+        return exit_code(child);
     };
-    let mut stage = Stage {
+    let mut controller = Controller {
         command: command.to_vec(),
         is_apache: options.apache,
         servers: None,
     };
-    let served = stage.serve(&socket);
+    let served = controller.serve(&socket);
     drop(socket);
-    let code = code_of(child)?;
-    stage.end(code == 0);
+    let code = exit_code(child)?;
+    controller.end(code == 0);
     served.map(|()| code)
 }
 
-/// Waits for the player; `None` if the player ended without anything to play.
+/// Waits for the player to connect; `None` if it exits first.
 fn accept(listener: &TcpListener, child: &mut Child) -> Result<Option<TcpStream>> {
     listener.set_nonblocking(true)?;
     loop {
@@ -172,31 +180,32 @@ fn accept(listener: &TcpListener, child: &mut Child) -> Result<Option<TcpStream>
     }
 }
 
-fn code_of(mut child: Child) -> Result<u8> {
+fn exit_code(mut child: Child) -> Result<u8> {
     let code = child
         .wait()?
         .code()
         .and_then(|code| u8::try_from(code).ok());
-    Ok(code.unwrap_or(HARNESS))
+    Ok(code.unwrap_or(HARNESS_FAILURE))
 }
 
-/// Servers and wires, once they are wanted.
-struct Stage {
+/// Executes the player's instructions. The servers and proxies exist once it has sent `Prepare`.
+struct Controller {
     command: Vec<std::ffi::OsString>,
     is_apache: bool,
-    servers: Option<(Ensemble, Wiring)>,
+    servers: Option<(Ensemble, Network)>,
 }
 
-impl Stage {
-    /// Does what the player says until it has nothing more to say.
+impl Controller {
+    /// Handles instructions until the player disconnects.
     fn serve(&mut self, socket: &TcpStream) -> Result<()> {
         let mut answers = socket;
         for line in BufReader::new(socket).lines() {
             let Ok(line) = line else { break };
-            let answer = match Order::read(&line).and_then(|order| self.obey(order)) {
-                Ok(answer) => json!({ "ok": answer }),
-                Err(error) => json!({ "failed": format!("{error:#}") }),
-            };
+            let answer =
+                match Instruction::read(&line).and_then(|instruction| self.execute(instruction)) {
+                    Ok(answer) => json!({ "ok": answer }),
+                    Err(error) => json!({ "failed": format!("{error:#}") }),
+                };
             if answers.write_all(format!("{answer}\n").as_bytes()).is_err() {
                 break;
             }
@@ -204,28 +213,28 @@ impl Stage {
         Ok(())
     }
 
-    fn obey(&mut self, order: Order) -> Result<Value> {
-        if let Order::Prepare {
+    fn execute(&mut self, instruction: Instruction) -> Result<Value> {
+        if let Instruction::Prepare {
             servers,
             clients,
             lines,
-        } = order
+        } = instruction
         {
             return self.prepare(servers, clients, &lines);
         }
-        let (ensemble, wiring) = self.servers.as_mut().context("nothing is prepared")?;
-        match order {
-            Order::Kill(server) => ensemble.kill(server)?,
-            Order::Start(server) => ensemble.spawn(server)?,
-            Order::Wipe(server) => ensemble.wipe(server)?,
-            Order::Stop(server) => ensemble.signal(server, "STOP")?,
-            Order::Continue(server) => ensemble.signal(server, "CONT")?,
-            Order::Block(ways) => wiring.block(&ways),
-            Order::Look => {
-                let died = ensemble.look_for_deaths().err();
+        let (ensemble, network) = self.servers.as_mut().context("nothing is prepared")?;
+        match instruction {
+            Instruction::Kill(server) => ensemble.kill(server)?,
+            Instruction::Start(server) => ensemble.spawn(server)?,
+            Instruction::Wipe(server) => ensemble.wipe(server)?,
+            Instruction::Stop(server) => ensemble.signal(server, "STOP")?,
+            Instruction::Continue(server) => ensemble.signal(server, "CONT")?,
+            Instruction::Block(routes) => network.block(&routes),
+            Instruction::CheckRunning => {
+                let died = ensemble.check_running().err();
                 return Ok(died.map_or(Value::Null, |error| json!(format!("{error:#}"))));
             }
-            Order::Prepare { .. } => unreachable!("it was obeyed above"),
+            Instruction::Prepare { .. } => unreachable!("handled above"),
         }
         Ok(Value::Null)
     }
@@ -240,11 +249,11 @@ impl Stage {
         let parent = target().join("ensembles");
         let command = self.command.clone();
         let ensemble = Ensemble::prepare_with(command, &parent, "real", servers, &extra)?;
-        let wiring = Wiring::around(&ensemble, clients, &extra)?;
+        let network = Network::start_proxies(&ensemble, clients, &extra)?;
         if self.is_apache {
-            wiring.hide_addresses(&ensemble);
+            network.rewrite_election_addresses(&ensemble);
         }
-        let (ensemble, wiring) = self.servers.insert((ensemble, wiring));
+        let (ensemble, network) = self.servers.insert((ensemble, network));
         start(ensemble, self.is_apache)?;
         let addresses = |all: Vec<SocketAddr>| -> Vec<String> {
             all.iter().map(SocketAddr::to_string).collect()
@@ -252,35 +261,34 @@ impl Stage {
         let homes = (0..servers).map(|server| ensemble.home(server).join("data"));
         Ok(json!({
             "servers": addresses(ensemble.clients()),
-            "clients": (0..clients).map(|client| addresses(wiring.client(client))).collect::<Vec<_>>(),
+            "clients": (0..clients).map(|client| addresses(network.client(client))).collect::<Vec<_>>(),
             "homes": homes.collect::<Vec<_>>(),
         }))
     }
 
-    /// Ends the servers, and removes the folders after a success.
-    fn end(self, is_well: bool) {
-        let Some((ensemble, wiring)) = self.servers else {
+    /// Kills the servers, and removes their directories after a success.
+    fn end(self, succeeded: bool) {
+        let Some((ensemble, network)) = self.servers else {
             return;
         };
-        drop(wiring);
-        if is_well {
+        drop(network);
+        if succeeded {
             ensemble.discard();
         }
     }
 }
 
-/// Starts the servers so that the last server leads, as in a calm world. Vivarium's servers found an ensemble once all
-/// members are present. Apache's servers elect a leader as soon as they are a quorum, so the last server must be in the
-/// first quorum.
+/// Starts the servers so that the last one leads, as in a fault-free simulation. Vivarium bootstraps only once all
+/// members are up. Apache elects a leader as soon as it has a quorum, so the last server must be in the first quorum.
 fn start(ensemble: &mut Ensemble, is_apache: bool) -> Result<()> {
     let last = ensemble.size() - 1;
     let first = if is_apache { last.div_ceil(2) } else { last };
     for server in (0..first).chain([last]) {
         ensemble.spawn(server)?;
     }
-    ensemble.wait_until_all_serve(START_PATIENCE)?;
+    ensemble.wait_until_all_serve(START_TIMEOUT)?;
     for server in first..last {
         ensemble.spawn(server)?;
     }
-    ensemble.wait_until_all_serve(START_PATIENCE)
+    ensemble.wait_until_all_serve(START_TIMEOUT)
 }

@@ -1,33 +1,22 @@
-//! A blocking client of a few operations, written from the protocol alone: it shares no code with
-//! the servers it looks at.
+//! A minimal blocking ZooKeeper client, which shares no code with the servers under test.
 
 use anyhow::{Result, bail, ensure};
 use std::fmt;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
+use xtask::codec::{EVENT_XID, Frame, Reader, opcode};
 
-const CREATE: i32 = 1;
-const DELETE: i32 = 2;
-const EXISTS: i32 = 3;
-const GET_DATA: i32 = 4;
-const SET_DATA: i32 = 5;
-const GET_CHILDREN: i32 = 8;
-const MULTI: i32 = 14;
-
-const ADD_WATCH: i32 = 106;
-
-const EVENT_XID: i32 = -1;
 const ANY_VERSION: i32 = -1;
 
 const FRAME_BYTES_MAX: usize = 64 << 20;
 
-/// What a session takes with it to another server.
+/// The state needed to resume a session on another server.
 #[derive(Clone, Default)]
 pub(crate) struct Session {
     id: i64,
     password: Vec<u8>,
-    /// The largest zxid this session was shown.
+    /// The last zxid seen.
     zxid: i64,
 }
 
@@ -48,11 +37,11 @@ pub(crate) struct Zk {
 /// Why an operation did not succeed.
 #[derive(Debug)]
 pub(crate) enum Failure {
-    /// The server refused it; nothing happened.
+    /// The server returned this error code.
     Refused(i32),
-    /// The connection is gone; it may have happened.
+    /// The connection was lost, so the operation may or may not have been applied.
     Unknown(io::Error),
-    /// The session is over; it did not happen.
+    /// The session has expired.
     Expired,
 }
 
@@ -75,51 +64,50 @@ impl From<io::Error> for Failure {
 }
 
 impl Zk {
-    /// Connects and opens a session, or takes up the one given.
+    /// Connects and resumes `session`, or opens a new one if it is the default. `timeout` applies to socket operations.
     pub(crate) fn connect(
         address: SocketAddr,
-        patience: Duration,
+        timeout: Duration,
         session: Session,
     ) -> Result<Zk, Failure> {
-        Zk::connect_with(address, patience, session, Duration::from_secs(10))
+        Zk::connect_with(address, timeout, session, Duration::from_secs(10))
     }
 
-    /// As [`Zk::connect`], with the session timeout that is asked for.
+    /// Like [`Zk::connect`], with a chosen session timeout.
     pub(crate) fn connect_with(
         address: SocketAddr,
-        patience: Duration,
-        session: Session,
         timeout: Duration,
+        session: Session,
+        session_timeout: Duration,
     ) -> Result<Zk, Failure> {
-        let socket = TcpStream::connect_timeout(&address, patience)?;
+        let socket = TcpStream::connect_timeout(&address, timeout)?;
         socket.set_nodelay(true)?;
-        socket.set_read_timeout(Some(patience))?;
-        socket.set_write_timeout(Some(patience))?;
+        socket.set_read_timeout(Some(timeout))?;
+        socket.set_write_timeout(Some(timeout))?;
         let mut zk = Zk {
             socket,
             xid: 0,
             session,
         };
-        let mut request = Vec::new();
-        put_int(&mut request, 0);
-        put_long(&mut request, zk.session.zxid);
-        put_int(
-            &mut request,
-            i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX),
-        );
-        put_long(&mut request, zk.session.id);
-        let password = if zk.session.id == 0 {
-            vec![0; 16]
+        let password: &[u8] = if zk.session.is_new() {
+            &[0; 16]
         } else {
-            zk.session.password.clone()
+            &zk.session.password
         };
-        put_buffer(&mut request, &password);
-        request.push(0);
-        zk.send(&request)?;
-        let reply = zk.receive()?;
-        let mut reply = Body(&reply);
-        let (_version, granted, id) = (reply.int()?, reply.int()?, reply.long()?);
-        let password = reply.buffer()?.to_vec();
+        let mut request = Vec::new();
+        Frame::begin(&mut request)
+            .int(0)
+            .long(zk.session.zxid)
+            .int(i32::try_from(session_timeout.as_millis()).unwrap_or(i32::MAX))
+            .long(zk.session.id)
+            .bytes(password)
+            .bool(false)
+            .end();
+        zk.socket.write_all(&request)?;
+        let (granted, id, password) = decode(&zk.receive()?, |reply| {
+            let _version = reply.int()?;
+            Some((reply.int()?, reply.long()?, read_bytes(reply)?))
+        })?;
         if id == 0 || granted <= 0 {
             return Err(Failure::Expired);
         }
@@ -128,176 +116,157 @@ impl Zk {
         Ok(zk)
     }
 
-    /// Creates a znode that everybody may do everything with; its path as the server made it.
+    /// Creates a znode with the open ACL, and returns its actual path.
     pub(crate) fn create(
         &mut self,
         path: &str,
         data: &[u8],
         flags: i32,
     ) -> Result<String, Failure> {
-        let reply = self.call(CREATE, &create_body(path, data, flags))?;
-        Ok(String::from_utf8_lossy(Body(&reply).buffer()?).into_owned())
+        self.send(opcode::CREATE, |frame| frame.create(path, data, flags))?;
+        decode(&self.reply(self.xid)?, read_string)
     }
 
     /// Creates empty znodes in one multi.
     pub(crate) fn create_all(&mut self, paths: &[String]) -> Result<(), Failure> {
-        self.multi(CREATE, paths.iter().map(|path| create_body(path, &[], 0)))
+        self.multi(paths, |frame, path| {
+            frame.multi_op(opcode::CREATE).create(path, &[], 0)
+        })
     }
 
     /// Deletes znodes in one multi.
     pub(crate) fn delete_all(&mut self, paths: &[String]) -> Result<(), Failure> {
-        let body = |path: &String| {
-            let mut body = Vec::new();
-            put_buffer(&mut body, path.as_bytes());
-            put_int(&mut body, ANY_VERSION);
-            body
-        };
-        self.multi(DELETE, paths.iter().map(body))
+        self.multi(paths, |frame, path| {
+            let frame = frame.multi_op(opcode::DELETE);
+            frame.bytes(path.as_bytes()).int(ANY_VERSION)
+        })
     }
 
-    fn multi(&mut self, kind: i32, parts: impl Iterator<Item = Vec<u8>>) -> Result<(), Failure> {
-        const NO_KIND: i32 = -1;
-        let mut body = Vec::new();
-        for (kind, part) in parts
-            .map(|part| (kind, part))
-            .chain([(NO_KIND, Vec::new())])
-        {
-            put_int(&mut body, kind);
-            body.push(u8::from(kind == NO_KIND));
-            put_int(&mut body, -1);
-            body.extend(part);
-        }
-        let reply = self.call(MULTI, &body)?;
-        let mut results = Body(&reply);
-        // In a failed multi every result is an error, which is 0 before the operation that failed.
-        while results.int()? == NO_KIND && results.take(5)?[0] == 0 {
-            if let code @ ..0 = results.int()? {
-                return Err(Failure::Refused(code));
+    fn multi(
+        &mut self,
+        paths: &[String],
+        operation: for<'b> fn(Frame<'b>, &str) -> Frame<'b>,
+    ) -> Result<(), Failure> {
+        let paths = paths.iter().map(String::as_str);
+        self.send(opcode::MULTI, |frame| {
+            paths.fold(frame, operation).multi_done()
+        })?;
+        decode(&self.reply(self.xid)?, |results| {
+            // In a failed multi every result is an error, which is 0 before the operation that failed.
+            while results.int()? == opcode::ERROR && results.take(5)?[0] == 0 {
+                if let code @ ..0 = results.int()? {
+                    return Some(Err(Failure::Refused(code)));
+                }
             }
-        }
-        Ok(())
+            Some(Ok(()))
+        })?
     }
 
-    /// The data of a znode, and what it is made of as the server states it, byte for byte.
+    /// A znode's data and its encoded `Stat`.
     pub(crate) fn get(&mut self, path: &str) -> Result<(Vec<u8>, Vec<u8>), Failure> {
-        let reply = self.call(GET_DATA, &path_and_no_watch(path))?;
-        let mut body = Body(&reply);
-        let data = body.buffer()?.to_vec();
-        Ok((data, body.0.to_vec()))
+        self.send_get(path)?;
+        decode(&self.reply(self.xid)?, |body| {
+            Some((read_bytes(body)?, body.0.to_vec()))
+        })
     }
 
     /// The version of a znode's data.
     pub(crate) fn version(&mut self, path: &str) -> Result<i32, Failure> {
         const ZXIDS_AND_TIMES_BYTES: usize = 32;
         let (_, stat) = self.get(path)?;
-        let mut stat = Body(&stat);
-        stat.take(ZXIDS_AND_TIMES_BYTES)?;
-        Ok(stat.int()?)
+        decode(&stat, |stat| {
+            stat.take(ZXIDS_AND_TIMES_BYTES)?;
+            stat.int()
+        })
     }
 
     /// The names of a znode's children.
     pub(crate) fn children(&mut self, path: &str) -> Result<Vec<String>, Failure> {
-        let reply = self.call(GET_CHILDREN, &path_and_no_watch(path))?;
-        let mut body = Body(&reply);
-        let name = |body: &mut Body<'_>| Ok(String::from_utf8_lossy(body.buffer()?).into_owned());
-        (0..body.int()?).map(|_| name(&mut body)).collect()
+        self.send(opcode::GET_CHILDREN, |frame| {
+            frame.bytes(path.as_bytes()).bool(false)
+        })?;
+        decode(&self.reply(self.xid)?, |body| {
+            (0..body.int()?).map(|_| read_string(body)).collect()
+        })
     }
 
-    /// Sends a create without waiting for its answer.
+    /// Sends a `create`. Like all `send_*` methods, it leaves the reply to [`Zk::await_reply`].
     pub(crate) fn send_create(&mut self, path: &str, data: &[u8]) -> Result<(), Failure> {
-        self.xid += 1;
-        let xid = self.xid;
-        self.request(xid, CREATE, &create_body(path, data, 0))
+        self.send(opcode::CREATE, |frame| frame.create(path, data, 0))
     }
 
-    /// Sends a set without waiting for its answer.
     pub(crate) fn send_set(&mut self, path: &str, data: &[u8]) -> Result<(), Failure> {
         self.send_set_if(path, data, ANY_VERSION)
     }
 
-    /// As [`Zk::send_set`], for a set that fails unless the znode has this version.
+    /// Sends a `setData` that fails unless the znode has this version.
     pub(crate) fn send_set_if(
         &mut self,
         path: &str,
         data: &[u8],
         version: i32,
     ) -> Result<(), Failure> {
-        self.xid += 1;
-        let xid = self.xid;
-        let mut body = Vec::new();
-        put_buffer(&mut body, path.as_bytes());
-        put_buffer(&mut body, data);
-        put_int(&mut body, version);
-        self.request(xid, SET_DATA, &body)
+        self.send(opcode::SET_DATA, |frame| {
+            frame.bytes(path.as_bytes()).bytes(data).int(version)
+        })
     }
 
-    /// Sends a get without waiting for its answer.
     pub(crate) fn send_get(&mut self, path: &str) -> Result<(), Failure> {
-        self.xid += 1;
-        self.request(self.xid, GET_DATA, &path_and_no_watch(path))
+        self.send(opcode::GET_DATA, |frame| {
+            frame.bytes(path.as_bytes()).bool(false)
+        })
     }
 
-    /// Sends an exists with a watch, without waiting for its answer.
+    /// Sends an `exists` that sets a watch.
     pub(crate) fn send_watch(&mut self, path: &str) -> Result<(), Failure> {
-        self.xid += 1;
-        let mut body = Vec::new();
-        put_buffer(&mut body, path.as_bytes());
-        body.push(1);
-        self.request(self.xid, EXISTS, &body)
+        self.send(opcode::EXISTS, |frame| {
+            frame.bytes(path.as_bytes()).bool(true)
+        })
     }
 
-    /// Asks for every event below a path, without waiting for the answer.
+    /// Sends an `addWatch` for a persistent recursive watch.
     pub(crate) fn send_watch_below(&mut self, path: &str) -> Result<(), Failure> {
         const PERSISTENT_RECURSIVE: i32 = 1;
-        self.xid += 1;
-        let xid = self.xid;
-        let mut body = Vec::new();
-        put_buffer(&mut body, path.as_bytes());
-        put_int(&mut body, PERSISTENT_RECURSIVE);
-        self.request(xid, ADD_WATCH, &body)
+        self.send(opcode::ADD_WATCH, |frame| {
+            frame.bytes(path.as_bytes()).int(PERSISTENT_RECURSIVE)
+        })
     }
 
-    /// Takes the next event, before which no reply may come.
-    pub(crate) fn take_event(&mut self) -> Result<(), Failure> {
-        let frame = self.receive()?;
-        if Body(&frame).int()? != EVENT_XID {
-            return Err(
-                io::Error::new(ErrorKind::InvalidData, "a reply where none was due").into(),
-            );
+    /// Reads the next frame, which must be a watch event.
+    pub(crate) fn await_event(&mut self) -> Result<(), Failure> {
+        match decode(&self.receive()?, Reader::int)? {
+            EVENT_XID => Ok(()),
+            _ => Err(invalid("a reply where none was due")),
         }
-        Ok(())
     }
 
-    /// Takes the answer of an operation that was only sent; its xid must be `xid`.
-    pub(crate) fn take(&mut self, xid: i32) -> Result<(), Failure> {
+    /// Reads the next reply, which must have this xid. Watch events are skipped.
+    pub(crate) fn await_reply(&mut self, xid: i32) -> Result<(), Failure> {
         self.reply(xid).map(drop)
     }
 
-    /// The xid of the operation that was sent last.
+    /// The xid of the last request sent.
     pub(crate) fn last_xid(&self) -> i32 {
         self.xid
     }
 
-    fn call(&mut self, kind: i32, body: &[u8]) -> Result<Vec<u8>, Failure> {
+    fn send(
+        &mut self,
+        opcode: i32,
+        body: impl FnOnce(Frame<'_>) -> Frame<'_>,
+    ) -> Result<(), Failure> {
         self.xid += 1;
-        let xid = self.xid;
-        self.request(xid, kind, body)?;
-        self.reply(xid)
-    }
-
-    fn request(&mut self, xid: i32, kind: i32, body: &[u8]) -> Result<(), Failure> {
-        let mut request = Vec::with_capacity(8 + body.len());
-        put_int(&mut request, xid);
-        put_int(&mut request, kind);
-        request.extend_from_slice(body);
-        self.send(&request)
+        let mut request = Vec::new();
+        body(Frame::request(&mut request, self.xid, opcode)).end();
+        Ok(self.socket.write_all(&request)?)
     }
 
     fn reply(&mut self, xid: i32) -> Result<Vec<u8>, Failure> {
         loop {
             let frame = self.receive()?;
-            let mut head = Body(&frame);
-            let (got, zxid, code) = (head.int()?, head.long()?, head.int()?);
+            let (got, zxid, code, body) = decode(&frame, |reply| {
+                Some((reply.int()?, reply.long()?, reply.int()?, reply.0))
+            })?;
             if zxid > 0 {
                 self.session.zxid = zxid;
             }
@@ -305,20 +274,13 @@ impl Zk {
                 continue;
             }
             if got != xid {
-                let what = format!("reply {got} where {xid} was expected");
-                return Err(io::Error::new(ErrorKind::InvalidData, what).into());
+                return Err(invalid(&format!("reply {got} where {xid} was expected")));
             }
             if code != 0 {
                 return Err(Failure::Refused(code));
             }
-            return Ok(head.0.to_vec());
+            return Ok(body.to_vec());
         }
-    }
-
-    fn send(&mut self, request: &[u8]) -> Result<(), Failure> {
-        let mut frame = Vec::with_capacity(4 + request.len());
-        put_buffer(&mut frame, request);
-        Ok(self.socket.write_all(&frame)?)
     }
 
     fn receive(&mut self) -> Result<Vec<u8>, Failure> {
@@ -326,7 +288,7 @@ impl Zk {
         self.socket.read_exact(&mut length)?;
         let length = usize::try_from(i32::from_be_bytes(length)).unwrap_or(usize::MAX);
         if length > FRAME_BYTES_MAX {
-            return Err(io::Error::new(ErrorKind::InvalidData, "a frame of absurd length").into());
+            return Err(invalid("a frame of absurd length"));
         }
         let mut frame = vec![0; length];
         self.socket.read_exact(&mut frame)?;
@@ -334,11 +296,15 @@ impl Zk {
     }
 }
 
-/// Asks a server a word of four letters.
-pub(crate) fn four_letters(address: SocketAddr, word: &str, patience: Duration) -> Result<String> {
+/// Sends a four-letter word, and returns the response.
+pub(crate) fn four_letter_word(
+    address: SocketAddr,
+    word: &str,
+    timeout: Duration,
+) -> Result<String> {
     ensure!(word.len() == 4, "{word} has not four letters");
-    let mut socket = TcpStream::connect_timeout(&address, patience)?;
-    socket.set_read_timeout(Some(patience))?;
+    let mut socket = TcpStream::connect_timeout(&address, timeout)?;
+    socket.set_read_timeout(Some(timeout))?;
     socket.write_all(word.as_bytes())?;
     let mut answer = String::new();
     socket.read_to_string(&mut answer)?;
@@ -348,68 +314,23 @@ pub(crate) fn four_letters(address: SocketAddr, word: &str, patience: Duration) 
     Ok(answer)
 }
 
-fn create_body(path: &str, data: &[u8], flags: i32) -> Vec<u8> {
-    let mut body = Vec::with_capacity(64 + path.len() + data.len());
-    put_buffer(&mut body, path.as_bytes());
-    put_buffer(&mut body, data);
-    put_int(&mut body, 1);
-    put_int(&mut body, 31);
-    put_buffer(&mut body, b"world");
-    put_buffer(&mut body, b"anyone");
-    put_int(&mut body, flags);
-    body
+/// Runs `read` on `bytes`, and turns running out of bytes into an error.
+fn decode<'a, T>(
+    bytes: &'a [u8],
+    read: impl FnOnce(&mut Reader<'a>) -> Option<T>,
+) -> Result<T, Failure> {
+    read(&mut Reader(bytes)).ok_or_else(|| invalid("a reply is too short"))
 }
 
-fn path_and_no_watch(path: &str) -> Vec<u8> {
-    let mut body = Vec::new();
-    put_buffer(&mut body, path.as_bytes());
-    body.push(0);
-    body
+/// Reads a buffer, treating null as empty.
+fn read_bytes(reader: &mut Reader<'_>) -> Option<Vec<u8>> {
+    Some(reader.buffer()?.unwrap_or_default().to_vec())
 }
 
-fn put_int(out: &mut Vec<u8>, value: i32) {
-    out.extend_from_slice(&value.to_be_bytes());
+fn read_string(reader: &mut Reader<'_>) -> Option<String> {
+    Some(String::from_utf8_lossy(&read_bytes(reader)?).into_owned())
 }
 
-fn put_long(out: &mut Vec<u8>, value: i64) {
-    out.extend_from_slice(&value.to_be_bytes());
-}
-
-fn put_buffer(out: &mut Vec<u8>, bytes: &[u8]) {
-    put_int(out, i32::try_from(bytes.len()).expect("a request is short"));
-    out.extend_from_slice(bytes);
-}
-
-/// The rest of a reply.
-struct Body<'a>(&'a [u8]);
-
-impl<'a> Body<'a> {
-    fn take(&mut self, count: usize) -> io::Result<&'a [u8]> {
-        let Some((taken, rest)) = self.0.split_at_checked(count) else {
-            return Err(io::Error::new(
-                ErrorKind::InvalidData,
-                "a reply is too short",
-            ));
-        };
-        self.0 = rest;
-        Ok(taken)
-    }
-
-    fn int(&mut self) -> io::Result<i32> {
-        Ok(i32::from_be_bytes(
-            self.take(4)?.try_into().expect("four bytes were taken"),
-        ))
-    }
-
-    fn long(&mut self) -> io::Result<i64> {
-        Ok(i64::from_be_bytes(
-            self.take(8)?.try_into().expect("eight bytes were taken"),
-        ))
-    }
-
-    /// A buffer or a string; one that is null is empty.
-    fn buffer(&mut self) -> io::Result<&'a [u8]> {
-        let length = self.int()?;
-        self.take(usize::try_from(length).unwrap_or(0))
-    }
+fn invalid(message: &str) -> Failure {
+    io::Error::new(ErrorKind::InvalidData, message).into()
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 #[serde(rename_all = "snake_case")]
 pub(super) enum Figure {
     Throughput,
-    /// Of all servers together.
+    /// CPU time per operation, summed over all servers.
     CpuTime,
     ServerThread,
     P50,
@@ -21,25 +21,25 @@ pub(super) enum Figure {
     Fill,
     Snapshot,
     Start,
-    /// Of all threads.
+    /// CPU time of all threads during startup.
     StartCpuTime,
     CatchUp,
     ReadWait,
     WriteWait,
-    /// The most that any one client had in a failure.
+    /// The most writes over one second that any one client saw during a failure.
     LongWaits,
     /// Clients that saw an error or a disconnect in a failure.
     Disturbed,
     /// Resident memory per znode, watch or connection.
     BytesEach,
-    /// After a garbage collection.
+    /// Java heap per znode, after a garbage collection.
     JavaHeapEach,
     /// Resident memory of the largest server.
     Memory,
     PeakMemory,
-    /// Of the busiest server, in percent of one core.
+    /// The busiest server's CPU use, in percent of one core.
     CpuShare,
-    /// In percent of one core. The more it takes, the less is left for the servers.
+    /// The load generator's CPU use, in percent of one core. It competes with the servers.
     LoadCpuShare,
     /// Between the two variants of a workload: the cost of the first, divided by that of the second.
     Ratio,
@@ -116,7 +116,7 @@ pub(super) fn grouped(number: impl Into<f64>) -> String {
     digits
 }
 
-#[expect(clippy::cast_precision_loss, reason = "a figure for people")]
+#[expect(clippy::cast_precision_loss, reason = "only used in reports")]
 pub(super) fn as_float(count: u64) -> f64 {
     count as f64
 }

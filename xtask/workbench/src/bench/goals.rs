@@ -1,4 +1,4 @@
-//! Judges results against goals, and against another build.
+//! Compares results with goals, and with another build.
 
 use super::figures::{Figure, Figures, Spread, rounded};
 use super::programs::Kind;
@@ -57,7 +57,7 @@ impl Results {
     }
 }
 
-/// What Vivarium has to reach, as the median of the rounds unless stated otherwise.
+/// A target for Vivarium. It applies to the median of the rounds unless stated otherwise.
 #[derive(Clone, Copy)]
 pub(super) enum Goal {
     /// At least this many times better than a peer.
@@ -74,16 +74,16 @@ pub(super) enum Goal {
 pub(super) enum Outcome {
     Met,
     Missed,
-    /// The peer had no turn.
+    /// The server to compare with was not measured.
     Unknown,
 }
 
-/// A goal and what became of it.
+/// A goal and its outcome.
 pub(super) struct Verdict {
     pub(super) figure: Figure,
     pub(super) goal: String,
     pub(super) outcome: Outcome,
-    /// The value that was judged, and its range over the rounds.
+    /// The measured value, and its range over the rounds.
     result: String,
     range: String,
 }
@@ -123,7 +123,7 @@ impl Goal {
         }
     }
 
-    pub(super) fn judge(self, results: &Results) -> Verdict {
+    pub(super) fn evaluate(self, results: &Results) -> Verdict {
         let (figure, ours) = (self.figure(), Kind::Vivarium);
         let (goal, spread) = match self {
             Goal::Better(peer, _, times) if figure.more_is_better() => (
@@ -147,7 +147,7 @@ impl Goal {
                 results.spread(ours, figure),
             ),
         };
-        let judged = spread.map(|spread| match self {
+        let evaluated = spread.map(|spread| match self {
             Goal::Better(_, _, times) => (spread.median, spread.median >= times),
             Goal::NearFloor(_, limit) | Goal::AtMost(_, limit) => {
                 (spread.median, spread.median <= limit)
@@ -158,12 +158,12 @@ impl Goal {
         Verdict {
             figure,
             goal,
-            outcome: match judged {
+            outcome: match evaluated {
                 Some((_, true)) => Outcome::Met,
                 Some((_, false)) => Outcome::Missed,
                 None => Outcome::Unknown,
             },
-            result: judged
+            result: evaluated
                 .map(|(value, _)| unit.show(value))
                 .unwrap_or_default(),
             range: spread.map(Spread::range).unwrap_or_default(),
@@ -190,23 +190,24 @@ mod tests {
     #[test]
     fn a_goal_is_judged_by_the_median_of_the_ratios() {
         let values: [(_, &[f64]); 2] = [(Vivarium, &[3.0; 3]), (Apache, &[30.0, 60.0, 3.0])];
-        let judge = |figure| Goal::Better(Apache, figure, 10.0).judge(&results(figure, &values));
+        let evaluate =
+            |figure| Goal::Better(Apache, figure, 10.0).evaluate(&results(figure, &values));
         let expected = "CPU time, goal 10x less than Apache: met: 10x (1 to 20)";
-        assert_eq!(judge(CpuTime).sentence(), expected);
-        assert_eq!(judge(Throughput).short(), "MISSED: 0.1x");
+        assert_eq!(evaluate(CpuTime).sentence(), expected);
+        assert_eq!(evaluate(Throughput).short(), "MISSED: 0.1x");
     }
 
     #[test]
     fn a_goal_is_not_judged_without_its_peer() {
         let results = results(CpuTime, &[(Vivarium, &[3.0]), (Apache, &[3.0])]);
-        let verdict = Goal::NearFloor(CpuTime, 2.0).judge(&results);
+        let verdict = Goal::NearFloor(CpuTime, 2.0).evaluate(&results);
         assert_eq!(verdict.outcome, Outcome::Unknown);
     }
 
     #[test]
     fn one_bad_round_misses_only_a_goal_for_every_round() {
         let results = results(WriteWait, &[(Vivarium, &[150.0, 250.0, 120.0])]);
-        let short = |goal: Goal| goal.judge(&results).short();
+        let short = |goal: Goal| goal.evaluate(&results).short();
         assert_eq!(short(Goal::AtMost(WriteWait, 200.0)), "met: 150 ms");
         assert_eq!(short(Goal::Always(WriteWait, 200.0)), "MISSED: 250 ms");
     }

@@ -6,7 +6,7 @@ use crate::process::{output, program, target};
 use std::path::Path;
 use std::{env, fs};
 
-/// Names and values, beginning with the command. What the system does not reveal is left out.
+/// Names and values, beginning with the command. Unavailable values are omitted.
 pub(super) fn about(programs: &Programs) -> Vec<(&'static str, String)> {
     let ask = |name: &str, arguments: &[&str]| output(program(name).args(arguments)).ok();
     let folder = target().display().to_string();

@@ -131,7 +131,7 @@ impl Programs {
         match kind {
             Kind::Vivarium => Some(serve(&self.vivarium)),
             Kind::Other => self.other.as_deref().map(serve),
-            Kind::Apache => Some(apache::command_for_real(&self.apache.as_ref()?.1)),
+            Kind::Apache => Some(apache::bench_command(&self.apache.as_ref()?.1)),
             Kind::Etcd | Kind::Floor => None,
         }
     }

@@ -35,7 +35,7 @@ impl Row {
             }
             Method::Custom(_) => main_figures.extend(figures_in(&results)),
         }
-        let goals = case.goals.iter().map(|goal| goal.judge(&results));
+        let goals = case.goals.iter().map(|goal| goal.evaluate(&results));
         let regressions = main_figures.iter().filter_map(|it| results.regression(*it));
         Row {
             name: case.name.clone(),

@@ -20,41 +20,45 @@ const LENGTH: Length = Length {
 /// Builds the server for its usual loads, and returns the path. The profile is kept until the program changes.
 ///
 /// # Errors
-/// When the compiler's LLVM tools are missing, or a server does not bear its loads.
+/// If the LLVM tools are missing, or a server fails under load.
 pub(super) fn build(load: &Path) -> Result<PathBuf> {
     let merger = llvm_tool("llvm-profdata")?;
     let folder = target().join("trained");
-    let (counts, counted) = (folder.join("counts"), folder.join("counted.profdata"));
-    let flag = format!("-Cprofile-generate={}", counts.display());
-    let counting = build_with(&[flag], &folder.join("counting"), "vivarium")?;
-    let is_counted = counted.exists()
-        && fs::metadata(&counted)?.modified()? > fs::metadata(&counting)?.modified()?;
-    if !is_counted {
-        if counts.exists() {
-            fs::remove_dir_all(&counts)?;
+    let (raw_profiles, profile) = (folder.join("counts"), folder.join("counted.profdata"));
+    let flag = format!("-Cprofile-generate={}", raw_profiles.display());
+    let instrumented = build_with(&[flag], &folder.join("counting"), "vivarium")?;
+    let is_up_to_date = profile.exists()
+        && fs::metadata(&profile)?.modified()? > fs::metadata(&instrumented)?.modified()?;
+    if !is_up_to_date {
+        if raw_profiles.exists() {
+            fs::remove_dir_all(&raw_profiles)?;
         }
         eprintln!("profiling vivarium under load");
-        train(&Programs::alone(counting, load.to_owned()))?;
+        train(&Programs::alone(instrumented, load.to_owned()))?;
         let mut merge = program(merger);
-        run(merge.arg("merge").arg(&counts).arg("-o").arg(&counted))?;
+        run(merge
+            .arg("merge")
+            .arg(&raw_profiles)
+            .arg("-o")
+            .arg(&profile))?;
     }
-    let mut flags = vec![format!("-Cprofile-use={}", counted.display())];
+    let mut flags = vec![format!("-Cprofile-use={}", profile.display())];
     if cfg!(target_os = "linux") {
         // Code that a server never runs, such as the other commands, gets pages of its own and stays on the disk.
         flags.push("-Cllvm-args=-profile-summary-cold-count=0".to_owned());
         flags.push("-Clink-arg=-Wl,-z,keep-text-section-prefix".to_owned());
     }
     let built = build_with(&flags, &folder, "vivarium")?;
-    let given = target().join("vivarium");
+    let installed = target().join("vivarium");
     // A running program cannot be overwritten, but can be replaced.
-    if given.exists() {
-        fs::remove_file(&given)?;
+    if installed.exists() {
+        fs::remove_file(&installed)?;
     }
-    fs::copy(built, &given)?;
-    Ok(given)
+    fs::copy(built, &installed)?;
+    Ok(installed)
 }
 
-/// Puts the loads on servers, and restarts the servers on the written data. A server writes its profile when it ends.
+/// Runs the loads, then restarts the servers to profile recovery too. A server writes its profile when it exits.
 fn train(programs: &Programs) -> Result<()> {
     let mut loads: BTreeMap<_, Vec<Load>> = BTreeMap::new();
     for case in workloads::loads() {

@@ -1,21 +1,21 @@
-//! Two transcripts of one script, side by side.
+//! Compares Vivarium's and Apache's transcripts of one script.
 
-use super::rules::{self, Scene};
+use super::rules::{self, Mismatch};
 use super::script::{Script, Step};
 use super::transcript::Line;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// What comparing found.
+/// The result of a comparison.
 #[derive(Default)]
 pub(super) struct Verdict {
-    /// How often each declared difference was met.
+    /// How often each intended difference (see `rules.rs`) occurred.
     pub(super) declared: BTreeMap<&'static str, u64>,
-    /// The first difference that is not declared.
+    /// The first unintended difference.
     pub(super) difference: Option<Difference>,
 }
 
-/// A step after which two servers told different things.
+/// A step at which the two servers responded differently.
 #[derive(Clone, Debug)]
 pub(super) struct Difference {
     pub(super) step: String,
@@ -52,12 +52,12 @@ impl fmt::Display for Difference {
     }
 }
 
-/// Compares what two servers told, step by step.
+/// Compares the transcripts step by step.
 pub(super) fn compare(script: &Script, ours_lines: &[Line], apache_lines: &[Line]) -> Verdict {
     let mut verdict = Verdict::default();
     let all = ours_lines.iter().chain(apache_lines);
     let last = all.map(|line| line.step).max();
-    // What differs at first may only be named by what came later.
+    // Check the setup (step 0) last: zxids are rendered by rank, so a difference there may stem from a later step.
     for step in (1..=last.unwrap_or(0)).chain([0]) {
         let of_step = |lines: &[Line]| -> Vec<String> {
             let lines = lines.iter().filter(|line| line.step == step);
@@ -70,15 +70,15 @@ pub(super) fn compare(script: &Script, ours_lines: &[Line], apache_lines: &[Line
             continue;
         }
         let acted = step.checked_sub(1).and_then(|at| script.steps.get(at));
-        let scene = Scene {
+        let mismatch = Mismatch {
             script,
             at: step,
             step: acted,
             ours: &ours,
             apache: &apache,
-            later: [ours_lines, apache_lines],
+            transcripts: [ours_lines, apache_lines],
         };
-        if let Some(rule) = rules::that_allows(&scene) {
+        if let Some(rule) = rules::matching_rule(&mismatch) {
             *verdict.declared.entry(rule).or_default() += 1;
             continue;
         }

@@ -1,5 +1,5 @@
-//! What Apache's server has on its disk while scripts are played, imported again and again: each time another history, and
-//! often one that ends in the middle of a transaction.
+//! Tests `vivarium import` by repeatedly importing Apache's data directory while scripts run. Each copy holds a
+//! different history, which often ends in a partly written transaction.
 
 use crate::ensemble::binary;
 use crate::process::{program, target};
@@ -9,16 +9,16 @@ use std::fs;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-/// A page behind the end of a log. Byte by byte, the 64 MiB that Apache fills in advance would take a second.
+/// An unused log page. Scanning Apache's 64 MiB of preallocated zeros byte by byte would take a second.
 const ZEROS: [u8; 4096] = [0; 4096];
 
-/// Imports the data of a server until `is_over`, at least once; how many histories had the digest that Apache noted last.
+/// Imports `data` until `is_over` is set, and then once more. Returns how many imports matched Apache's last digest.
 ///
-/// Behind a multi that failed, Apache's leader notes wrong digests until all its proposals are applied. So a history whose
-/// digest differs is not counted. The last history holds every record of the earlier histories, so its digest must be right.
+/// After a failed multi, Apache's leader logs wrong digests until all its proposals are applied, so a mismatch is only
+/// left out of the count. The final import contains every earlier record, and must match.
 pub(super) fn import(data: &Path, is_over: &AtomicBool) -> Result<u64> {
     let binary = binary()?;
-    // The ensemble's folder goes with the ensemble, and a history that is imported wrongly is of use afterwards.
+    // Keep the copy outside the ensemble's temporary directory, so that a failed import can be examined.
     let copy = target().join("interop").join("history");
     let ours = data.with_extension("imported");
     let mut count = 0;
@@ -35,27 +35,27 @@ pub(super) fn import(data: &Path, is_over: &AtomicBool) -> Result<u64> {
             .arg("import")
             .arg(&copy)
             .args(["--myid", "1", "--to"]);
-        let said = import.arg(&ours).output().context("cannot start it")?;
-        let errors = String::from_utf8_lossy(&said.stderr);
+        let result = import.arg(&ours).output().context("cannot start it")?;
+        let errors = String::from_utf8_lossy(&result.stderr);
         if !is_last && errors.contains("holds no transaction") {
             // The server has just started.
             continue;
         }
-        let has_digest = !errors.contains("digest");
+        let digest_matches = !errors.contains("digest");
         ensure!(
-            said.status.success() && (has_digest || !is_last),
+            result.status.success() && (digest_matches || !is_last),
             "the data of Apache's server is imported wrongly: {errors}; it is in {}",
             copy.display()
         );
-        count += u64::from(has_digest);
+        count += u64::from(digest_matches);
         if is_last {
             return Ok(count);
         }
     }
 }
 
-/// Copies files that may grow meanwhile, without most of the zeros that Apache puts behind its logs. Snapshots come first, and
-/// later logs before earlier ones: so no transaction is missing between two copied files.
+/// Copies files that may still be growing, without the logs' trailing zeros. Snapshots are copied first, then logs from
+/// newest to oldest, so that no transaction is missing between two copied files.
 fn copy_files(from: &Path, to: &Path) -> Result<()> {
     fs::create_dir_all(to)?;
     let mut names = Vec::new();

@@ -1,44 +1,43 @@
-//! One connection of bytes and frames.
+//! A blocking connection that sends raw bytes and reads frames.
 
 use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-/// How long a server may take to answer, or to close what it must close.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// How long to wait for a reply or an expected close.
+const TIMEOUT: Duration = Duration::from_secs(20);
 const CHUNK_BYTES: usize = 64 << 10;
-/// Nothing a script asks for is answered with more.
+/// No script causes a larger reply.
 const FRAME_BYTES_MAX: usize = 64 << 20;
 
 pub(super) struct Link {
     stream: TcpStream,
-    /// What was read and is not taken yet.
+    /// The receive buffer, whose first `consumed` bytes have been returned already.
     bytes: Vec<u8>,
-    taken: usize,
+    consumed: usize,
 }
 
-/// What comes from a server.
+/// The result of a read.
 pub(super) enum Read {
     Frame(Vec<u8>),
     Closed,
-    /// Nothing came for as long as anybody would wait.
-    Silent,
+    TimedOut,
 }
 
 impl Link {
     pub(super) fn connect(address: SocketAddr) -> io::Result<Link> {
-        let stream = TcpStream::connect_timeout(&address, PATIENCE)?;
+        let stream = TcpStream::connect_timeout(&address, TIMEOUT)?;
         stream.set_nodelay(true)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
-        stream.set_write_timeout(Some(PATIENCE))?;
+        stream.set_read_timeout(Some(TIMEOUT))?;
+        stream.set_write_timeout(Some(TIMEOUT))?;
         Ok(Link {
             stream,
             bytes: Vec::new(),
-            taken: 0,
+            consumed: 0,
         })
     }
 
-    /// Sends bytes. That the server has closed is learned by reading.
+    /// Sends bytes. Errors are ignored, because the next read detects a closed connection.
     pub(super) fn send(&mut self, bytes: &[u8]) {
         let _ = self.stream.write_all(bytes);
     }
@@ -59,15 +58,15 @@ impl Link {
         let closed = loop {
             match self.fill() {
                 Ok(()) => {}
-                Err(Read::Silent) => break false,
+                Err(Read::TimedOut) => break false,
                 Err(Read::Closed | Read::Frame(_)) => break true,
             }
         };
-        (self.bytes.split_off(self.taken), closed)
+        (self.bytes.split_off(self.consumed), closed)
     }
 
     fn take_frame(&mut self) -> Option<Vec<u8>> {
-        let rest = &self.bytes[self.taken..];
+        let rest = &self.bytes[self.consumed..];
         let length = rest.first_chunk::<4>()?;
         let length = usize::try_from(i32::from_be_bytes(*length)).unwrap_or(usize::MAX);
         assert!(
@@ -75,10 +74,10 @@ impl Link {
             "a server announced a frame of {length} bytes"
         );
         let frame = rest.get(4..4 + length)?.to_vec();
-        self.taken += 4 + length;
-        if self.taken == self.bytes.len() {
+        self.consumed += 4 + length;
+        if self.consumed == self.bytes.len() {
             self.bytes.clear();
-            self.taken = 0;
+            self.consumed = 0;
         }
         Some(frame)
     }
@@ -93,7 +92,7 @@ impl Link {
             }
             Err(error) if error.kind() == ErrorKind::Interrupted => Ok(()),
             Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
-                Err(Read::Silent)
+                Err(Read::TimedOut)
             }
             Err(_) => Err(Read::Closed),
         }

@@ -1,6 +1,7 @@
-//! Proof that Vivarium answers like Apache ZooKeeper: seeds make scripts, which are played against both, and the
-//! answers are compared byte for byte once zxids, times and session ids have names.
+//! Differential testing: runs random scripts against Vivarium and Apache ZooKeeper, and compares every reply after
+//! normalising zxids, times and session ids.
 
+mod admin;
 mod compare;
 mod generate;
 mod histories;
@@ -15,7 +16,6 @@ mod script;
 mod shrink;
 mod tally;
 mod transcript;
-mod warden;
 mod wire;
 
 use crate::process::root;
@@ -33,16 +33,15 @@ use std::thread;
 use std::time::Instant;
 use tally::{Found, Tally};
 
-/// Scripts that are played at once, and where they mostly wait.
+/// The number of concurrent scripts. It is higher in profiles where they mostly wait for sessions to expire.
 const WORKERS: usize = 32;
 const WORKERS_WAITING: usize = 128;
-/// Differences after which a campaign ends: they have few causes.
+/// A campaign stops after this many differences, because they tend to share a few causes.
 const DIFFERENCES_MAX: usize = 8;
-/// Requests that a script has to send to be counted. Now and then a server closes a connection so
-/// early that fewer are sent.
+/// A script counts only if it sent this many requests. It may send fewer if a connection is closed early.
 const REQUESTS_MIN: usize = 30;
 
-/// What to play.
+/// Selects the campaigns to run. A campaign tests one profile at one ensemble size.
 #[derive(Args, Clone)]
 pub(crate) struct Campaigns {
     /// Number of differential scripts, spread over all profiles and ensemble sizes.
@@ -68,7 +67,7 @@ pub(crate) struct Campaigns {
     record: bool,
 }
 
-/// Plays scripts against both; whether nothing undeclared differed.
+/// Runs the campaigns, and returns whether all differences were intended ones.
 pub(crate) fn run(options: &Campaigns, json: bool) -> Result<bool> {
     if let Some(path) = &options.script {
         return play_one(path, options.record);
@@ -84,14 +83,14 @@ pub(crate) fn run(options: &Campaigns, json: bool) -> Result<bool> {
     let campaigns: Vec<(usize, Profile)> = sizes
         .iter()
         .flat_map(|size| profiles.iter().map(|profile| (*size, *profile)))
-        .filter(|(size, profile)| profile.is_for(*size))
+        .filter(|(size, profile)| profile.supports_size(*size))
         .collect();
     let each = options.scripts.div_ceil(campaigns.len().max(1) as u64);
     let started = Instant::now();
     let mut total = Tally::of(options.seed..options.seed);
     for (size, profile) in &campaigns {
         let seed = total.seeds.end;
-        total.add(campaign(profile, *size, (seed, each), options.histories)?);
+        total.add(campaign(profile, *size, seed, each, options.histories)?);
     }
     let seconds = started.elapsed().as_secs_f64();
     println!(
@@ -116,7 +115,8 @@ pub(crate) fn run(options: &Campaigns, json: bool) -> Result<bool> {
 fn campaign(
     profile: &Profile,
     servers: usize,
-    seeds: (u64, u64),
+    seed: u64,
+    scripts: u64,
     with_histories: bool,
 ) -> Result<Tally> {
     let mut pair = Pair::start(profile, servers)?;
@@ -126,12 +126,12 @@ fn campaign(
         let data = pair.apache_data();
         let imports =
             with_histories.then(|| scope.spawn(move || histories::import(&data, is_over)));
-        let tally = play_all(&pair, profile, servers, seeds);
+        let tally = play_all(&pair, profile, servers, seed, scripts);
         is_over.store(true, Relaxed);
         let imported = imports.map(|it| it.join().expect("importing does not panic"));
         (tally, imported.unwrap_or(Ok(0)))
     });
-    let died = pair.look_for_deaths();
+    let health = pair.check_running();
     if let Ok(tally) = &tally {
         let seconds = started.elapsed().as_secs_f64();
         println!(
@@ -142,29 +142,30 @@ fn campaign(
             println!("--- {found}");
         }
     }
-    if tally.is_err() || died.is_err() || histories.is_err() {
+    if tally.is_err() || health.is_err() || histories.is_err() {
         println!(
             "differential: the logs of Apache's side are in {}",
             pair.keep_logs()?.display()
         );
     }
-    died?;
+    health?;
     let mut tally = tally?;
     tally.histories = histories?;
     pair.end();
     Ok(tally)
 }
 
-/// Plays the kept scripts, and then seeds until `scripts` scripts have counted.
+/// Runs the saved scripts, then generated ones until `scripts` of them have counted.
 fn play_all(
     pair: &Pair,
     profile: &Profile,
     servers: usize,
-    (seed, scripts): (u64, u64),
+    seed: u64,
+    scripts: u64,
 ) -> Result<Tally> {
     let tally = Mutex::new(Tally::of(seed..seed));
     let mut comparer = pair.comparer();
-    for script in kept_for(profile, servers)? {
+    for script in saved_scripts_for(profile, servers)? {
         examine(&mut comparer, None, &script, &tally)?;
     }
     loop {
@@ -183,7 +184,7 @@ fn play_all(
     Ok(tally.into_inner().expect("no worker panics"))
 }
 
-/// Plays the scripts of some seeds, many at once, and then those that must be alone.
+/// Runs the scripts for `seeds` concurrently, and then those that must run alone.
 fn play_many(
     pair: &Pair,
     profile: &Profile,
@@ -193,7 +194,7 @@ fn play_many(
 ) -> Result<()> {
     let failure = Mutex::new(None);
     let next = AtomicU64::new(seeds.start);
-    let lonely = Mutex::new(Vec::new());
+    let exclusive = Mutex::new(Vec::new());
     let workers = if profile.expires {
         WORKERS_WAITING
     } else {
@@ -205,13 +206,13 @@ fn play_many(
                 let mut comparer = pair.comparer();
                 loop {
                     let seed = next.fetch_add(1, Relaxed);
-                    let enough = tally.lock().expect("no worker panics").found.len();
-                    if seed >= seeds.end || enough >= DIFFERENCES_MAX {
+                    let differences = tally.lock().expect("no worker panics").found.len();
+                    if seed >= seeds.end || differences >= DIFFERENCES_MAX {
                         return;
                     }
                     let script = generate::script(seed, profile, servers);
                     if script.alone {
-                        lonely
+                        exclusive
                             .lock()
                             .expect("no worker panics")
                             .push((seed, script));
@@ -228,9 +229,9 @@ fn play_many(
         return Err(error);
     }
     let mut comparer = pair.comparer();
-    let mut lonely = lonely.into_inner().expect("no worker panics");
-    lonely.sort_by_key(|(seed, _)| *seed);
-    for (seed, script) in lonely {
+    let mut exclusive = exclusive.into_inner().expect("no worker panics");
+    exclusive.sort_by_key(|(seed, _)| *seed);
+    for (seed, script) in exclusive {
         examine(&mut comparer, Some(seed), &script, tally)
             .with_context(|| format!("seed {seed}"))?;
         if !tally.lock().expect("no worker panics").found.is_empty() {
@@ -240,7 +241,7 @@ fn play_many(
     Ok(())
 }
 
-/// Plays one script, of a seed or kept; one that shows a difference of a new kind is made short.
+/// Runs one script, and shrinks it if it reveals a new kind of difference.
 fn examine(
     comparer: &mut Comparer<'_>,
     seed: Option<u64>,
@@ -302,8 +303,8 @@ fn examine(
     Ok(())
 }
 
-/// The scripts that are kept, and where: differences that were found.
-fn kept() -> Result<Vec<(PathBuf, Script)>> {
+/// The saved regression scripts, with their paths.
+fn saved_scripts() -> Result<Vec<(PathBuf, Script)>> {
     let mut paths = Vec::new();
     for entry in std::fs::read_dir(root().join("xtask/differential"))? {
         paths.push(entry?.path());
@@ -318,16 +319,15 @@ fn kept() -> Result<Vec<(PathBuf, Script)>> {
     paths.into_iter().map(read).collect()
 }
 
-/// The kept scripts for this profile and this number of servers.
-fn kept_for(profile: &Profile, servers: usize) -> Result<Vec<Script>> {
-    let all = kept()?.into_iter().map(|(_, script)| script);
+fn saved_scripts_for(profile: &Profile, servers: usize) -> Result<Vec<Script>> {
+    let all = saved_scripts()?.into_iter().map(|(_, script)| script);
     Ok(all
         .filter(|script| script.profile == profile.name && script.servers == servers)
         .collect())
 }
 
-/// Where the answers of Apache's side to a kept script are recorded.
-fn recorded(script: &Path) -> PathBuf {
+/// The file with Apache's recorded replies to a saved script.
+fn replies_path(script: &Path) -> PathBuf {
     script.with_extension("apache")
 }
 
@@ -336,16 +336,16 @@ fn play_one(path: &Path, record: bool) -> Result<bool> {
     let profile = Profile::named(&script.profile).context("there is no such profile")?;
     let mut pair = Pair::start(&profile, script.servers)?;
     let outcome = pair.comparer().run(&script, "one");
-    pair.look_for_deaths()?;
+    pair.check_running()?;
     let outcome = outcome?;
     pair.end();
     let mut text = String::new();
     for line in &outcome.apache {
-        writeln!(text, "{line}").expect("a string takes all");
+        writeln!(text, "{line}").expect("infallible");
     }
     print!("{text}");
     if record {
-        std::fs::write(recorded(path), text)?;
+        std::fs::write(replies_path(path), text)?;
     }
     match outcome.verdict.difference {
         None => Ok(true),
@@ -374,8 +374,8 @@ mod tests {
     #[test]
     fn kept_scripts_are_answered_as_apache_answered_them() {
         let binary = server();
-        for (path, script) in kept().expect("the scripts can be read") {
-            let apache = std::fs::read_to_string(recorded(&path)).expect("it was recorded");
+        for (path, script) in saved_scripts().expect("the scripts can be read") {
+            let apache = std::fs::read_to_string(replies_path(&path)).expect("it was recorded");
             let apache: Vec<Line> = apache.lines().filter_map(Line::parse).collect();
             let ours = pair::play_on_ours(binary.clone(), &script).expect("it can be played");
             assert!(apache.len() > script.steps.len(), "{}", path.display());

@@ -1,35 +1,35 @@
-//! Our servers and Apache's, set up alike, and scripts played against both.
+//! A Vivarium and an Apache ensemble with the same settings, and the runner that compares them.
 
+use super::admin::Admin;
 use super::compare::{Verdict, compare};
 use super::play::play;
 use super::profiles::Profile;
 use super::script::Script;
 use super::transcript::Line;
-use super::warden::Warden;
-use crate::apache::{self, Apache};
+use crate::apache;
 use crate::ensemble::Ensemble;
-use crate::zk::four_letters;
+use crate::zk::four_letter_word;
 use anyhow::{Context, Result};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-const WORD_PATIENCE: Duration = Duration::from_secs(2);
+const SRVR_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) struct Pair {
     ours: Ensemble,
-    apache: Apache,
-    /// Where clients find them; the first leads.
+    apache: Ensemble,
+    /// The client addresses of Vivarium and of Apache, each with the leader first.
     addresses: [Vec<SocketAddr>; 2],
 }
 
 /// Plays scripts, one at a time.
 pub(super) struct Comparer<'a> {
     addresses: &'a [Vec<SocketAddr>; 2],
-    wardens: Option<[Warden; 2]>,
+    admins: Option<[Admin; 2]>,
 }
 
-/// What both servers told.
+/// The result of running one script on both ensembles.
 pub(super) struct Outcome {
     pub(super) apache: Vec<Line>,
     /// Requests of the script that were sent to Apache's side.
@@ -42,15 +42,15 @@ impl Pair {
         let name = format!("differential-{}-{servers}", profile.name);
         let lines = profile.lines();
         // No container may be reaped in the middle of a script.
-        let seldom = ("znode.container.checkIntervalMs", "3600000");
-        let our_lines = format!("{lines}{}={}\n", seldom.0, seldom.1);
+        let reaper_interval = ("znode.container.checkIntervalMs", "3600000");
+        let our_lines = format!("{lines}{}={}\n", reaper_interval.0, reaper_interval.1);
         let mut ours = Ensemble::prepare_in(&apache::scratch(), &name, servers, &our_lines)?;
         ours.start_all()?;
         let settings = apache::Settings {
             lines: &lines,
-            properties: &[seldom],
+            properties: &[reaper_interval],
         };
-        let apache = Apache::start(&name, servers, settings)?;
+        let apache = apache::start(&name, servers, settings)?;
         let addresses = [
             leader_first(ours.clients())?,
             leader_first(apache.clients())?,
@@ -65,24 +65,24 @@ impl Pair {
     pub(super) fn comparer(&self) -> Comparer<'_> {
         Comparer {
             addresses: &self.addresses,
-            wardens: None,
+            admins: None,
         }
     }
 
-    /// The `dataDir` of a server of Apache's.
+    /// The first Apache server's `dataDir`.
     pub(super) fn apache_data(&self) -> PathBuf {
-        self.apache.data(0)
+        self.apache.home(0).join("data")
     }
 
-    /// Copies the logs of Apache's servers to a folder that stays.
+    /// Copies Apache's logs out of their temporary directory.
     pub(super) fn keep_logs(&self) -> Result<PathBuf> {
         self.apache.keep_logs()
     }
 
-    /// An error when a server ended by itself.
-    pub(super) fn look_for_deaths(&mut self) -> Result<()> {
-        self.ours.look_for_deaths()?;
-        self.apache.look_for_deaths()
+    /// Fails if a server has exited unexpectedly.
+    pub(super) fn check_running(&mut self) -> Result<()> {
+        self.ours.check_running()?;
+        self.apache.check_running()
     }
 
     pub(super) fn end(self) {
@@ -91,29 +91,29 @@ impl Pair {
 }
 
 impl Comparer<'_> {
-    /// Plays a script on both sides, in a subtree of this name if it is not alone there.
+    /// Runs a script on both ensembles, under `/name` unless it needs the whole tree.
     pub(super) fn run(&mut self, script: &Script, name: &str) -> Result<Outcome> {
         let prefix = if script.alone {
             String::new()
         } else {
             format!("/{name}")
         };
-        if self.wardens.is_none() {
+        if self.admins.is_none() {
             let [ours, apache] = self.addresses;
-            self.wardens = Some([Warden::new(ours[0])?, Warden::new(apache[0])?]);
+            self.admins = Some([Admin::new(ours[0])?, Admin::new(apache[0])?]);
         }
-        let wardens = self.wardens.as_mut().expect("they were just made");
+        let admins = self.admins.as_mut().expect("they were just made");
         let mut transcripts = Vec::new();
         let mut sent = 0;
-        for (side, warden) in wardens.iter_mut().enumerate() {
-            let played = play(script, &self.addresses[side], &prefix, warden);
+        for (side, admin) in admins.iter_mut().enumerate() {
+            let played = play(script, &self.addresses[side], &prefix, admin);
             match played.with_context(|| format!("on {}", ["our side", "Apache's side"][side])) {
                 Ok(recording) => {
                     sent = recording.sent;
                     transcripts.push(recording.lines());
                 }
                 Err(error) => {
-                    self.wardens = None;
+                    self.admins = None;
                     return Err(error);
                 }
             }
@@ -127,16 +127,17 @@ impl Comparer<'_> {
     }
 }
 
-/// What our servers tell after a script.
+/// Runs a script on Vivarium only, and returns the transcript.
 #[cfg(test)]
 pub(super) fn play_on_ours(binary: PathBuf, script: &Script) -> Result<Vec<Line>> {
     let profile = Profile::named(&script.profile).context("there is no such profile")?;
     let (name, lines) = (format!("kept-{}", profile.name), profile.lines());
-    let mut ours = Ensemble::prepare_of(binary, &apache::scratch(), &name, script.servers, &lines)?;
+    let mut ours =
+        Ensemble::prepare_binary(binary, &apache::scratch(), &name, script.servers, &lines)?;
     ours.start_all()?;
     let addresses = leader_first(ours.clients())?;
-    let mut warden = Warden::new(addresses[0])?;
-    let recording = play(script, &addresses, "/kept", &mut warden)?;
+    let mut admin = Admin::new(addresses[0])?;
+    let recording = play(script, &addresses, "/kept", &mut admin)?;
     ours.discard();
     Ok(recording.lines())
 }
@@ -144,7 +145,7 @@ pub(super) fn play_on_ours(binary: PathBuf, script: &Script) -> Result<Vec<Line>
 fn leader_first(mut addresses: Vec<SocketAddr>) -> Result<Vec<SocketAddr>> {
     let mut leader = 0;
     for (index, address) in addresses.iter().enumerate() {
-        let answer = four_letters(*address, "srvr", WORD_PATIENCE)?;
+        let answer = four_letter_word(*address, "srvr", SRVR_TIMEOUT)?;
         if answer.contains("Mode: leader") {
             leader = index;
         }

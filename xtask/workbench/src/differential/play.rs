@@ -1,18 +1,18 @@
 //! Plays a script against a server or an ensemble, so that only one outcome is legal: before a client acts, its server
 //! has applied all earlier changes.
 
+use super::admin::Admin;
 use super::link::{Link, Read};
 use super::opcodes;
 use super::profiles::Profile;
-use super::script::{Field, Hello, Name, Password, Request, Script, Step};
-use super::transcript::{Asked, Entry, Recording, What};
-use super::warden::Warden;
-use super::wire::{self, Meaning};
+use super::script::{Field, Handshake, Name, Password, Request, Script, Step};
+use super::transcript::{Entry, Observation, Recording, SentRequest};
+use super::wire::{self, Bindings};
 use anyhow::{Context, Result, bail};
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 
-/// Xids of what the player itself asks, far from those of scripts.
+/// The first xid for the player's own requests, far above those that scripts use.
 pub(super) const OWN_XIDS: i32 = 1_000_000_000;
 
 /// Plays one script.
@@ -35,7 +35,7 @@ struct Conn {
     server: usize,
     session: Name,
     xid: i32,
-    awaited: VecDeque<Asked>,
+    outstanding: VecDeque<SentRequest>,
     open: bool,
 }
 
@@ -46,12 +46,12 @@ struct Session {
     conn: Name,
 }
 
-/// Plays a script in a subtree of its own and leaves nothing of it.
+/// Runs a script under `prefix`, and removes its znodes afterwards.
 pub(super) fn play(
     script: &Script,
     servers: &[SocketAddr],
     prefix: &str,
-    warden: &mut Warden,
+    admin: &mut Admin,
 ) -> Result<Recording> {
     let local_sessions = Profile::named(&script.profile).is_some_and(|it| it.local_sessions);
     let mut player = Player {
@@ -65,26 +65,26 @@ pub(super) fn play(
         applied: vec![0; servers.len()],
         own_xid: OWN_XIDS,
     };
-    let created = warden.prepare(prefix, &mut player.recording);
+    let created = admin.prepare(prefix, &mut player.recording);
     created.context("the subtree cannot be prepared")?;
     player.applied[0] = 1;
     for step in &script.steps {
         player.step += 1;
-        player.take(step)?;
+        player.run_step(step)?;
     }
-    player.finish(warden)?;
+    player.finish(admin)?;
     Ok(player.recording)
 }
 
 impl Player<'_> {
-    fn take(&mut self, step: &Step) -> Result<()> {
-        self.settle_others(step);
+    fn run_step(&mut self, step: &Step) -> Result<()> {
+        self.await_other_clients(step);
         match step {
             Step::Open {
                 conn,
                 server,
-                hello,
-            } => self.open(*conn, *server, hello),
+                handshake,
+            } => self.open(*conn, *server, handshake),
             Step::Request {
                 conn,
                 pipelined,
@@ -93,13 +93,13 @@ impl Player<'_> {
                 let sent = self.request(*conn, request);
                 self.recording.sent += usize::from(sent);
                 if !pipelined {
-                    self.settle(*conn);
+                    self.await_replies(*conn);
                 }
                 if request.op == opcodes::CLOSE_SESSION && self.servers.len() > 1 {
                     // For Apache's leader, the children deleted with a session count until the leader has applied the
                     // session's end, even after the client was answered.
                     self.applied[0] = 0;
-                    self.catch_up_with_a_scout(0)?;
+                    self.catch_up_server(0)?;
                 }
                 Ok(())
             }
@@ -113,16 +113,20 @@ impl Player<'_> {
                 let mut link = Link::connect(self.servers[server])?;
                 link.send(bytes);
                 let (bytes, closed) = link.read_to_end();
-                self.note('-', What::Bytes(bytes));
-                let end = if closed { What::Closed } else { What::Silent };
-                self.note('-', end);
+                self.record('-', Observation::Bytes(bytes));
+                let end = if closed {
+                    Observation::Closed
+                } else {
+                    Observation::TimedOut
+                };
+                self.record('-', end);
                 Ok(())
             }
         }
     }
 
     /// Before a client acts, the requests of the other clients are answered.
-    fn settle_others(&mut self, step: &Step) {
+    fn await_other_clients(&mut self, step: &Step) {
         let actor = match step {
             Step::Request { conn, .. } => Some(*conn),
             Step::Open { .. } | Step::Cut { .. } | Step::Expire { .. } | Step::Raw { .. } => None,
@@ -130,90 +134,91 @@ impl Player<'_> {
         let others: Vec<Name> = self
             .conns
             .iter()
-            .filter(|(name, conn)| Some(**name) != actor && !conn.awaited.is_empty())
+            .filter(|(name, conn)| Some(**name) != actor && !conn.outstanding.is_empty())
             .map(|(name, _)| *name)
             .collect();
         for name in others {
-            self.settle(name);
+            self.await_replies(name);
         }
     }
 
-    /// A client that comes to another server, or without its password, loses its connection: the servers' treatment of
-    /// the old connection is a declared difference.
-    fn leave_behind(&mut self, server: usize, hello: &Hello) {
-        let Some(session) = hello.session.and_then(|name| self.sessions.get(&name)) else {
+    /// Drops a session's old connection before it resumes on another server or with a bad password. Vivarium and Apache
+    /// intentionally treat that connection differently.
+    fn drop_old_connection(&mut self, server: usize, handshake: &Handshake) {
+        let Some(session) = handshake.session.and_then(|name| self.sessions.get(&name)) else {
             return;
         };
-        if session.server != server || hello.password != Password::Good {
+        if session.server != server || handshake.password != Password::Good {
             self.conns.remove(&session.conn);
         }
     }
 
-    fn open(&mut self, conn: Name, server: usize, hello: &Hello) -> Result<()> {
+    fn open(&mut self, conn: Name, server: usize, handshake: &Handshake) -> Result<()> {
         let server = server % self.servers.len();
-        self.leave_behind(server, hello);
-        if hello.session.is_some() {
-            self.catch_up_with_a_scout(server)?;
+        self.drop_old_connection(server, handshake);
+        if handshake.session.is_some() {
+            self.catch_up_server(server)?;
         }
-        let taken_up = hello.session.and_then(|name| self.sessions.get(&name));
-        let (id, password) = match taken_up {
+        let resumed = handshake.session.and_then(|name| self.sessions.get(&name));
+        let (id, password) = match resumed {
             Some(session) => (session.id, session.password.clone()),
-            None if hello.session.is_some() => (self.nobodys_session(), vec![0; 16]),
+            None if handshake.session.is_some() => (self.unknown_session_id(), vec![0; 16]),
             None => (0, vec![0; 16]),
         };
         let mut link = Link::connect(self.servers[server])?;
-        link.send(&wire::hello(hello, id, &password));
+        link.send(&wire::handshake(handshake, id, &password));
         self.conns.remove(&conn);
         let Read::Frame(bytes) = link.read() else {
-            self.note(conn, What::Closed);
+            self.record(conn, Observation::Closed);
             return Ok(());
         };
         let (id, password) = granted(&bytes);
-        self.note(conn, What::Connected { bytes });
+        self.record(conn, Observation::Connected { bytes });
         if id == 0 {
             self.expect_close(conn, &mut link);
             return Ok(());
         }
-        let session = hello.session.unwrap_or(conn);
-        if hello.session.is_none() {
+        let session = handshake.session.unwrap_or(conn);
+        if handshake.session.is_none() {
             self.recording.sessions.insert(id, conn);
             if !self.recording.local_sessions {
                 // A session's creation is applied in order.
                 self.applied[server] = self.changes;
             }
         }
-        let facts = Session {
+        let session_state = Session {
             id,
             password,
             server,
             conn,
         };
-        self.sessions.insert(session, facts);
-        let conn_facts = Conn {
+        self.sessions.insert(session, session_state);
+        let conn_state = Conn {
             link,
             server,
             session,
             xid: 0,
-            awaited: VecDeque::new(),
+            outstanding: VecDeque::new(),
             open: true,
         };
-        self.conns.insert(conn, conn_facts);
+        self.conns.insert(conn, conn_state);
         Ok(())
     }
 
-    /// Only from here on the session's timeout is short, however long the script took so far.
+    /// Resumes the session with the minimum timeout, and waits for it to expire. Shortening the timeout only now keeps
+    /// a slow script from expiring early.
     fn expire(&mut self, name: Name) -> Result<()> {
         let Some(conn) = self.conns.remove(&name).filter(|conn| conn.open) else {
             return Ok(());
         };
-        let hello = Hello {
+        let handshake = Handshake {
             session: Some(conn.session),
             timeout: 0,
-            ..Hello::default()
+            ..Handshake::default()
         };
         let server = conn.server;
         drop(conn);
-        self.open(name, server, &hello)?;
+        self.open(name, server, &handshake)?;
         if let Some(mut conn) = self.conns.remove(&name) {
             self.expect_close(name, &mut conn.link);
             self.changes += 1;
@@ -222,7 +227,7 @@ impl Player<'_> {
     }
 
     /// The id of a session that does not exist; the id is unique to the script.
-    fn nobodys_session(&self) -> i64 {
+    fn unknown_session_id(&self) -> i64 {
         let bytes = self.prefix.bytes();
         bytes.fold(1, |id, byte| {
             (id << 8 ^ id >> 40 ^ i64::from(byte)) & 0xffff_ffff_ffff
@@ -237,12 +242,12 @@ impl Player<'_> {
         };
         conn.xid += 1;
         let xid = request.xid.unwrap_or(conn.xid);
-        let meaning = Meaning {
+        let bindings = Bindings {
             prefix: self.prefix,
             zxids: &self.recording.zxids,
         };
-        conn.link.send(&wire::frame(request, xid, &meaning));
-        conn.awaited.push_back(Asked {
+        conn.link.send(&wire::frame(request, xid, &bindings));
+        conn.outstanding.push_back(SentRequest {
             op: request.op,
             xid,
             step: self.step,
@@ -253,14 +258,13 @@ impl Player<'_> {
         true
     }
 
-    /// Brings the connection's server up to date by a write that fails: a failed write has its place among the writes
-    /// of all servers.
+    /// Brings the connection's server up to date with a [`barrier`].
     fn catch_up(&mut self, name: Name) {
         let Some(conn) = self.conns.get(&name).filter(|conn| conn.open) else {
             return;
         };
         let server = conn.server;
-        if self.applied[server] == self.changes || !conn.awaited.is_empty() {
+        if self.applied[server] == self.changes || !conn.outstanding.is_empty() {
             return;
         }
         let mut barrier = barrier();
@@ -269,60 +273,59 @@ impl Player<'_> {
         self.applied[server] = self.changes;
         self.request(name, &barrier);
         self.changes -= 1;
-        self.settle(name);
+        self.await_replies(name);
         if self.conns.get(&name).is_none_or(|conn| !conn.open) {
             self.applied[server] = 0;
         }
     }
 
-    /// Lets a server see what was done elsewhere, by a session of its own and a write that fails. For example, a server
-    /// that has yet to learn of a session's end would let a client resume the session, and then end the client's
-    /// connection.
-    fn catch_up_with_a_scout(&mut self, server: usize) -> Result<()> {
+    /// Brings a server up to date with a [`barrier`] on a temporary session. Otherwise a server that has not applied a
+    /// session's close would let a client resume the session, and then disconnect it.
+    fn catch_up_server(&mut self, server: usize) -> Result<()> {
         if self.applied[server] == self.changes {
             return Ok(());
         }
-        let mut scout = Link::connect(self.servers[server])?;
-        scout.send(&wire::hello(&Hello::default(), 0, &[0; 16]));
-        let meaning = Meaning {
+        let mut link = Link::connect(self.servers[server])?;
+        link.send(&wire::handshake(&Handshake::default(), 0, &[0; 16]));
+        let bindings = Bindings {
             prefix: "",
             zxids: &[],
         };
         let end = Request::new(opcodes::CLOSE_SESSION, Vec::new());
-        scout.send(&wire::frame(&barrier(), 1, &meaning));
-        scout.send(&wire::frame(&end, 2, &meaning));
-        for what in ["session", "answer", "end"] {
-            let Read::Frame(_) = scout.read() else {
-                bail!("a scout is given no {what}");
+        link.send(&wire::frame(&barrier(), 1, &bindings));
+        link.send(&wire::frame(&end, 2, &bindings));
+        for reply in ["session", "answer", "end"] {
+            let Read::Frame(_) = link.read() else {
+                bail!("a scout is given no {reply}");
             };
         }
         self.applied[server] = self.changes;
         Ok(())
     }
 
-    /// Reads what the server owes a connection.
-    fn settle(&mut self, name: Name) {
+    /// Reads the replies to all of a connection's outstanding requests.
+    fn await_replies(&mut self, name: Name) {
         let Some(mut conn) = self.conns.remove(&name) else {
             return;
         };
         let now = self.step;
-        while let Some(asked) = conn.awaited.front().filter(|_| conn.open) {
-            // What comes belongs to the request it comes after, or answers.
-            self.step = asked.step;
+        while let Some(sent_request) = conn.outstanding.front().filter(|_| conn.open) {
+            // Attribute each frame to the step of the oldest outstanding request.
+            self.step = sent_request.step;
             match conn.link.read() {
                 Read::Closed => {
-                    self.note(name, What::Closed);
+                    self.record(name, Observation::Closed);
                     conn.open = false;
                 }
-                Read::Silent => {
-                    self.note(name, What::Silent);
+                Read::TimedOut => {
+                    self.record(name, Observation::TimedOut);
                     conn.open = false;
                 }
                 Read::Frame(bytes) => self.on_frame(name, &mut conn, bytes),
             }
         }
         self.step = now;
-        conn.awaited.clear();
+        conn.outstanding.clear();
         if conn.open {
             self.applied[conn.server] = self.changes;
         }
@@ -331,60 +334,65 @@ impl Player<'_> {
 
     fn on_frame(&mut self, name: Name, conn: &mut Conn, bytes: Vec<u8>) {
         if super::transcript::is_event(&bytes) {
-            return self.note(name, What::Event { bytes });
+            return self.record(name, Observation::Event { bytes });
         }
-        let asked = conn.awaited.pop_front().expect("something is awaited");
-        let ending = super::transcript::ends_connection(&bytes, asked);
-        let is_barrier = asked.xid >= OWN_XIDS && asked.xid <= self.own_xid;
+        let sent_request = conn.outstanding.pop_front().expect("something is awaited");
+        let ending = super::transcript::after_reply(&bytes, sent_request);
+        let is_barrier = sent_request.xid >= OWN_XIDS && sent_request.xid <= self.own_xid;
         if !is_barrier {
-            self.note(name, What::Reply { bytes, asked });
+            self.record(
+                name,
+                Observation::Reply {
+                    bytes,
+                    sent_request,
+                },
+            );
         }
         match ending {
-            Ending::GoesOn => {}
-            Ending::Closes => {
+            AfterReply::StaysOpen => {}
+            AfterReply::Closes => {
                 self.expect_close(name, &mut conn.link);
                 conn.open = false;
             }
-            Ending::Unwatched => conn.open = false,
+            AfterReply::Ignored => conn.open = false,
         }
     }
 
     fn expect_close(&mut self, name: Name, link: &mut Link) {
-        let what = match link.read() {
-            Read::Closed => What::Closed,
-            Read::Silent => What::Silent,
-            Read::Frame(bytes) => What::Event { bytes },
+        let observation = match link.read() {
+            Read::Closed => Observation::Closed,
+            Read::TimedOut => Observation::TimedOut,
+            Read::Frame(bytes) => Observation::Event { bytes },
         };
-        self.note(name, what);
+        self.record(name, observation);
     }
 
-    /// Collects what connections are still owed, looks at the tree, ends all sessions, and looks
-    /// again.
-    fn finish(&mut self, warden: &mut Warden) -> Result<()> {
+    /// Collects pending events, records the tree, closes all sessions, and records the tree again.
+    fn finish(&mut self, admin: &mut Admin) -> Result<()> {
         self.step += 1;
         let names: Vec<Name> = self.conns.keys().copied().collect();
         for name in names {
             self.request(name, &Request::new(opcodes::PING, Vec::new()));
-            self.settle(name);
+            self.await_replies(name);
         }
         self.step += 1;
-        self.walk(warden)?;
+        self.walk(admin)?;
         self.step += 1;
         let sessions: Vec<Name> = self.sessions.keys().copied().collect();
         for session in sessions {
             self.end_session(session)?;
         }
         self.step += 1;
-        self.walk(warden)?;
-        warden.clean(self.prefix)
+        self.walk(admin)?;
+        admin.clean(self.prefix)
     }
 
-    fn walk(&mut self, warden: &mut Warden) -> Result<()> {
+    fn walk(&mut self, admin: &mut Admin) -> Result<()> {
         if self.applied[0] != self.changes {
-            warden.catch_up()?;
+            admin.catch_up()?;
             self.applied[0] = self.changes;
         }
-        warden.walk(self.prefix, self.step, &mut self.recording)
+        admin.walk(self.prefix, self.step, &mut self.recording)
     }
 
     fn end_session(&mut self, name: Name) -> Result<()> {
@@ -396,38 +404,42 @@ impl Player<'_> {
             .is_some_and(|it| it.open && it.session == name);
         if !is_live {
             conn = name.to_ascii_uppercase();
-            let hello = Hello {
+            let handshake = Handshake {
                 session: Some(name),
                 password: Password::Good,
-                ..Hello::default()
+                ..Handshake::default()
             };
-            self.open(conn, server, &hello)?;
+            self.open(conn, server, &handshake)?;
         }
         self.request(conn, &Request::new(opcodes::CLOSE_SESSION, Vec::new()));
-        self.settle(conn);
+        self.await_replies(conn);
         Ok(())
     }
 
-    fn note(&mut self, conn: Name, what: What) {
+    fn record(&mut self, conn: Name, observation: Observation) {
         let step = self.step;
-        self.recording.note(Entry { step, conn, what });
+        self.recording.record(Entry {
+            step,
+            conn,
+            observation,
+        });
     }
 }
 
-/// A write that fails.
+/// A write that always fails. It changes nothing, but its reply is ordered after all earlier writes.
 fn barrier() -> Request {
     let path = Field::text("/no parent/none");
     Request::new(opcodes::DELETE, vec![path, Field::Int(-1)])
 }
 
-/// What comes after a reply.
+/// The expected state of a connection after a reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Ending {
-    GoesOn,
+pub(super) enum AfterReply {
+    StaysOpen,
     /// The server must close.
     Closes,
-    /// The two servers are known to differ: nothing after it is looked at.
-    Unwatched,
+    /// The two servers are known to differ, so the rest of the connection is ignored.
+    Ignored,
 }
 
 /// The session id and the password that a server grants.

@@ -1,29 +1,29 @@
-//! How servers are set up.
+//! The server configurations under which scripts run.
 
-use super::warden::WARDEN_DIGEST;
+use super::admin::ADMIN_DIGEST;
 
-/// Settings of both servers, and what scripts may count on.
+/// Settings for both servers, and the features that scripts may use.
 #[derive(Clone, Copy)]
 pub(super) struct Profile {
     pub(super) name: &'static str,
     lines: &'static str,
     /// Whether scripts may be the super user.
-    pub(super) knows_super: bool,
+    pub(super) allows_super: bool,
     pub(super) enforces_quota: bool,
-    /// Whether sessions may be silent until they expire, and what is the shortest timeout: long
-    /// where a script must not be overtaken by it on a busy machine.
+    /// Whether scripts let sessions expire. Otherwise `timeout_min_ms` is long, so that none expires by accident on a
+    /// busy machine.
     pub(super) expires: bool,
     timeout_min_ms: u32,
-    /// Whether members can be changed by who is allowed to.
+    /// Whether `reconfigEnabled` is set.
     reconfigures: bool,
-    /// Whether sessions begin without a transaction, which only ensembles know.
+    /// Whether local sessions are enabled, which requires an ensemble.
     pub(super) local_sessions: bool,
 }
 
 const PLAIN: Profile = Profile {
     name: "default",
     lines: "4lw.commands.whitelist=srvr\n",
-    knows_super: false,
+    allows_super: false,
     enforces_quota: false,
     expires: false,
     timeout_min_ms: 15_000,
@@ -46,7 +46,7 @@ pub(super) const PROFILES: [Profile; 9] = [
     },
     Profile {
         name: "super",
-        knows_super: true,
+        allows_super: true,
         ..PLAIN
     },
     Profile {
@@ -81,11 +81,10 @@ pub(super) const PROFILES: [Profile; 9] = [
 ];
 
 impl Profile {
-    /// Whether scripts may be played on so many servers. Apache's leader judges by the usage that it
-    /// has applied, while the server that answered the last write is ahead of it. Where members can
-    /// be changed, its first configuration has a version of chance. In an ensemble, the time at which a silent session
-    /// ends, and the servers that know of the end, differ from run to run.
-    pub(super) fn is_for(&self, servers: usize) -> bool {
+    /// Whether the profile gives repeatable results with this many servers. In an Apache ensemble, quotas are checked
+    /// by a leader that may lag behind the server that acknowledged the last write; the first config version varies if
+    /// reconfiguration is enabled; and servers learn of an expiry at varying times.
+    pub(super) fn supports_size(&self, servers: usize) -> bool {
         if servers == 1 {
             !self.local_sessions
         } else {
@@ -100,7 +99,7 @@ impl Profile {
     /// Lines for both servers' `zoo.cfg`.
     pub(super) fn lines(&self) -> String {
         format!(
-            "maxClientCnxns=0\nDigestAuthenticationProvider.superDigest={WARDEN_DIGEST}\n\
+            "maxClientCnxns=0\nDigestAuthenticationProvider.superDigest={ADMIN_DIGEST}\n\
              minSessionTimeout={}\n{}",
             self.timeout_min_ms, self.lines
         )

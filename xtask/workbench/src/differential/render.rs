@@ -1,16 +1,17 @@
-//! Replies as text, with names for what no two runs have in common.
+//! Renders replies as text, replacing zxids, times and session ids with values that are equal in every run.
 
 use super::opcodes;
 use super::script::quoted;
-use super::transcript::{Asked, Recording, What, code_of, zxid_of};
+use super::transcript::{Observation, Recording, SentRequest, code_of, zxid_of};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use xtask::codec::Reader;
 
 const SHOWN_BYTES_MAX: usize = 200;
 
 pub(super) struct Renderer<'a> {
     recording: &'a Recording,
-    /// When each transaction happened, as the first node that tells says.
+    /// The time of each zxid, from the first `Stat` that mentioned it.
     times: BTreeMap<i64, i64>,
 }
 
@@ -22,24 +23,27 @@ impl<'a> Renderer<'a> {
         }
     }
 
-    pub(super) fn text(&mut self, what: &What) -> String {
-        match what {
-            What::Closed => "closed".to_owned(),
-            What::Silent => "silent".to_owned(),
-            What::Bytes(bytes) => format!("bytes {}", shown(bytes)),
-            What::Connected { bytes } => self
+    pub(super) fn text(&mut self, observation: &Observation) -> String {
+        match observation {
+            Observation::Closed => "closed".to_owned(),
+            Observation::TimedOut => "silent".to_owned(),
+            Observation::Bytes(bytes) => format!("bytes {}", shown(bytes)),
+            Observation::Connected { bytes } => self
                 .connected(bytes)
                 .unwrap_or_else(|| format!("connected, but {}", hex(bytes))),
-            What::Event { bytes } => self
+            Observation::Event { bytes } => self
                 .event(bytes)
                 .unwrap_or_else(|| format!("event, but {}", hex(bytes))),
-            What::Reply { bytes, asked } => self.reply(bytes, *asked),
-            What::Node { path, replies } => {
+            Observation::Reply {
+                bytes,
+                sent_request,
+            } => self.reply(bytes, *sent_request),
+            Observation::Node { path, replies } => {
                 let mut text = format!("node {}", self.path(path.as_bytes()));
                 let ops = [opcodes::GET_DATA, opcodes::GET_ACL, opcodes::GET_CHILDREN];
                 for (op, reply) in ops.into_iter().zip(replies) {
                     let body = self.body(op, reply);
-                    write!(text, " | {}{body}", code_of(reply)).expect("a string takes all");
+                    write!(text, " | {}{body}", code_of(reply)).expect("infallible");
                 }
                 text
             }
@@ -47,7 +51,7 @@ impl<'a> Renderer<'a> {
     }
 
     fn connected(&self, bytes: &[u8]) -> Option<String> {
-        let mut body = Body(bytes);
+        let mut body = Reader(bytes);
         let (version, timeout, id) = (body.int()?, body.int()?, body.long()?);
         let password = body.buffer()??;
         let is_zero = password.iter().all(|byte| *byte == 0);
@@ -72,39 +76,39 @@ impl<'a> Renderer<'a> {
     }
 
     fn event(&self, bytes: &[u8]) -> Option<String> {
-        let mut body = Body(bytes);
+        let mut body = Reader(bytes);
         let (_xid, zxid, code) = (body.int()?, body.long()?, body.int()?);
         let (kind, state) = (body.int()?, body.int()?);
         let path = self.string(body.buffer()?);
-        let rest = body.rest();
+        let rest = trailing(&body);
         Some(format!(
             "event {kind} {path} zxid={} err={code} state={state}{rest}",
             self.zxid(zxid)
         ))
     }
 
-    fn reply(&mut self, bytes: &[u8], asked: Asked) -> String {
+    fn reply(&mut self, bytes: &[u8], sent_request: SentRequest) -> String {
         if bytes.len() < 16 {
             return format!("reply, but {}", hex(bytes));
         }
         let xid = i32::from_be_bytes(bytes[..4].try_into().expect("it is long enough"));
-        let mut text = opcodes::name(asked.op);
-        if xid != asked.xid && !(asked.op == opcodes::PING && xid == -2) {
-            let off = i64::from(xid) - i64::from(asked.xid);
-            write!(text, " xid off by {off}").expect("a string takes all");
+        let mut text = opcodes::name(sent_request.op);
+        if xid != sent_request.xid && !(sent_request.op == opcodes::PING && xid == -2) {
+            let off = i64::from(xid) - i64::from(sent_request.xid);
+            write!(text, " xid off by {off}").expect("infallible");
         }
         let zxid = match zxid_of(bytes) {
             special @ (0 | -1) => special.to_string(),
             zxid => format!("#{}", self.rank(zxid)),
         };
-        let body = self.body(asked.op, bytes);
-        write!(text, " zxid={zxid} err={}{body}", code_of(bytes)).expect("a string takes all");
+        let body = self.body(sent_request.op, bytes);
+        write!(text, " zxid={zxid} err={}{body}", code_of(bytes)).expect("infallible");
         text
     }
 
-    /// What follows a reply's header.
+    /// Renders the part of a reply after its header.
     fn body(&mut self, op: i32, reply: &[u8]) -> String {
-        let mut body = Body(reply.get(16..).unwrap_or_default());
+        let mut body = Reader(reply.get(16..).unwrap_or_default());
         if body.0.is_empty() {
             return String::new();
         }
@@ -114,12 +118,12 @@ impl<'a> Renderer<'a> {
             None
         };
         match text {
-            Some(text) => format!(" {text}{}", body.rest()),
+            Some(text) => format!(" {text}{}", trailing(&body)),
             None => format!(" and {}", hex(reply.get(16..).unwrap_or_default())),
         }
     }
 
-    fn record(&mut self, op: i32, body: &mut Body<'_>) -> Option<String> {
+    fn record(&mut self, op: i32, body: &mut Reader<'_>) -> Option<String> {
         match op {
             opcodes::CREATE | opcodes::SYNC => Some(self.string(body.buffer()?)),
             opcodes::CREATE_2 | opcodes::CREATE_CONTAINER | opcodes::CREATE_TTL => {
@@ -155,7 +159,7 @@ impl<'a> Renderer<'a> {
         }
     }
 
-    fn parts(&mut self, body: &mut Body<'_>) -> Option<String> {
+    fn parts(&mut self, body: &mut Reader<'_>) -> Option<String> {
         let mut parts = Vec::new();
         loop {
             let (op, done, code) = (body.int()?, body.byte()?, body.int()?);
@@ -172,7 +176,7 @@ impl<'a> Renderer<'a> {
         }
     }
 
-    fn stat(&mut self, body: &mut Body<'_>) -> Option<String> {
+    fn stat(&mut self, body: &mut Reader<'_>) -> Option<String> {
         let (czxid, mzxid) = (body.long()?, body.long()?);
         let (ctime, mtime) = (body.long()?, body.long()?);
         let (version, cversion, aversion) = (body.int()?, body.int()?, body.int()?);
@@ -198,7 +202,7 @@ impl<'a> Renderer<'a> {
         Some(text)
     }
 
-    fn acl(&self, body: &mut Body<'_>) -> Option<String> {
+    fn acl(&self, body: &mut Reader<'_>) -> Option<String> {
         let count = body.int()?;
         if count < 0 {
             return Some(format!("acl {count}"));
@@ -212,7 +216,7 @@ impl<'a> Renderer<'a> {
         Some(format!("acl[{}]", entries.join(" ")))
     }
 
-    fn names(&self, body: &mut Body<'_>) -> Option<String> {
+    fn names(&self, body: &mut Reader<'_>) -> Option<String> {
         let count = body.int()?;
         let mut names = Vec::new();
         for _ in 0..count {
@@ -222,7 +226,7 @@ impl<'a> Renderer<'a> {
         Some(format!("[{}]", names.join(" ")))
     }
 
-    /// The number of the script's own transaction; `+` marks a later transaction of another client.
+    /// Renders a zxid as its rank among the script's writes. `+` marks another client's transaction after that write.
     fn zxid(&self, zxid: i64) -> String {
         match zxid {
             0 | -1 => zxid.to_string(),
@@ -267,7 +271,7 @@ impl<'a> Renderer<'a> {
     }
 }
 
-/// Data of a node. The ports of servers differ from run to run, but not in length.
+/// Renders znode data. Ports in a member list are omitted, because they differ between runs (their length does not).
 fn data(bytes: &[u8]) -> String {
     if !bytes.starts_with(b"server.") {
         return shown(bytes);
@@ -299,41 +303,11 @@ fn hex(bytes: &[u8]) -> String {
     format!("{} bytes {digits}", bytes.len())
 }
 
-/// What is left of a frame.
-pub(super) struct Body<'a>(pub(super) &'a [u8]);
-
-impl<'a> Body<'a> {
-    fn take(&mut self, count: usize) -> Option<&'a [u8]> {
-        let (taken, rest) = self.0.split_at_checked(count)?;
-        self.0 = rest;
-        Some(taken)
-    }
-
-    pub(super) fn byte(&mut self) -> Option<u8> {
-        Some(self.take(1)?[0])
-    }
-
-    pub(super) fn int(&mut self) -> Option<i32> {
-        Some(i32::from_be_bytes(self.take(4)?.try_into().ok()?))
-    }
-
-    pub(super) fn long(&mut self) -> Option<i64> {
-        Some(i64::from_be_bytes(self.take(8)?.try_into().ok()?))
-    }
-
-    /// A string or a buffer; the inner `None` is a null value.
-    pub(super) fn buffer(&mut self) -> Option<Option<&'a [u8]>> {
-        match self.int()? {
-            -1 => Some(None),
-            length => Some(Some(self.take(usize::try_from(length).ok()?)?)),
-        }
-    }
-
-    fn rest(&self) -> String {
-        if self.0.is_empty() {
-            String::new()
-        } else {
-            format!(" and {}", hex(self.0))
-        }
+/// Renders any unexpected bytes after a record.
+fn trailing(body: &Reader<'_>) -> String {
+    if body.0.is_empty() {
+        String::new()
+    } else {
+        format!(" and {}", hex(body.0))
     }
 }

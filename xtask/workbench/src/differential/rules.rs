@@ -4,23 +4,23 @@ use super::opcodes;
 use super::script::{Base, Field, Request, Script, Step};
 use super::transcript::Line;
 
-/// A step, and the answers of both servers to it.
-pub(super) struct Scene<'a> {
+/// One step at which the transcripts differ.
+pub(super) struct Mismatch<'a> {
     pub(super) script: &'a Script,
-    /// Counted from 1.
+    /// The step's number, counted from 1.
     pub(super) at: usize,
-    /// None before the first step and behind the last.
+    /// `None` during the setup and the final checks.
     pub(super) step: Option<&'a Step>,
     pub(super) ours: &'a [String],
     pub(super) apache: &'a [String],
-    /// Everything that was told, by us and by Apache's server.
-    pub(super) later: [&'a [Line]; 2],
+    /// The full transcripts of Vivarium and of Apache.
+    pub(super) transcripts: [&'a [Line]; 2],
 }
 
 /// An intended difference, and the test for it.
 struct Rule {
     name: &'static str,
-    allows: fn(&Scene<'_>) -> bool,
+    allows: fn(&Mismatch<'_>) -> bool,
 }
 
 const RULES: [Rule; 9] = [
@@ -62,40 +62,40 @@ const RULES: [Rule; 9] = [
     },
 ];
 
-/// The declared difference that covers the scene, if any.
-pub(super) fn that_allows(scene: &Scene<'_>) -> Option<&'static str> {
+/// The name of the rule that allows this mismatch, if any.
+pub(super) fn matching_rule(mismatch: &Mismatch<'_>) -> Option<&'static str> {
     RULES
         .iter()
-        .find(|rule| (rule.allows)(scene))
+        .find(|rule| (rule.allows)(mismatch))
         .map(|rule| rule.name)
 }
 
 /// Apache's server carries out operations that are reserved for servers.
-fn is_internal_operation(scene: &Scene<'_>) -> bool {
-    let is_one = request_of(scene).is_some_and(|request| {
+fn is_internal_operation(mismatch: &Mismatch<'_>) -> bool {
+    let is_internal = request_of(mismatch).is_some_and(|request| {
         matches!(
             request.op,
             opcodes::CREATE_SESSION | opcodes::DELETE_CONTAINER
         )
     });
-    is_one && replies(scene).is_some_and(|(ours, _)| ours.ends_with("zxid=-1 err=-6"))
+    is_internal && replies(mismatch).is_some_and(|(ours, _)| ours.ends_with("zxid=-1 err=-6"))
 }
 
 /// Apache's server appends the results that it had gathered before the refusal.
-fn is_body_of_refused_multi_read(scene: &Scene<'_>) -> bool {
-    let Some((ours, apache)) = replies(scene) else {
+fn is_body_of_refused_multi_read(mismatch: &Mismatch<'_>) -> bool {
+    let Some((ours, apache)) = replies(mismatch) else {
         return false;
     };
-    request_of(scene).is_some_and(|request| request.op == opcodes::MULTI_READ)
+    request_of(mismatch).is_some_and(|request| request.op == opcodes::MULTI_READ)
         && ours.ends_with(" err=-5")
         && apache
             .strip_prefix(ours)
             .is_some_and(|more| more.starts_with(" and "))
 }
 
-/// Apache's server keeps watches on what is no path, though they can never fire.
-fn is_watch_without_path(scene: &Scene<'_>) -> bool {
-    let Some(request) = request_of(scene) else {
+/// Apache accepts watches on invalid paths, although they can never fire.
+fn is_watch_without_path(mismatch: &Mismatch<'_>) -> bool {
+    let Some(request) = request_of(mismatch) else {
         return false;
     };
     let refusals: &[&str] = match request.op {
@@ -103,20 +103,20 @@ fn is_watch_without_path(scene: &Scene<'_>) -> bool {
         opcodes::CHECK_WATCHES | opcodes::REMOVE_WATCHES => &["err=-121", "err=-5"],
         _ => return false,
     };
-    let Some((ours, apache)) = replies(scene) else {
+    let Some((ours, apache)) = replies(mismatch) else {
         return false;
     };
-    !is_path(request.fields.first())
+    !is_valid_path(request.fields.first())
         && refusals.iter().any(|refusal| ours.ends_with(refusal))
         && (apache.contains(" err=0") || apache.ends_with(" err=-121"))
 }
 
-/// Apache's server tells about nodes that the client may not read when it sets its watches again.
-fn is_unreadable_catch_up(scene: &Scene<'_>) -> bool {
-    let sets_watches = request_of(scene)
+/// On `setWatches`, Apache sends events even for znodes that the client may not read.
+fn is_unreadable_catch_up(mismatch: &Mismatch<'_>) -> bool {
+    let sets_watches = request_of(mismatch)
         .is_some_and(|request| matches!(request.op, opcodes::SET_WATCHES | opcodes::SET_WATCHES_2));
-    let mut ours = scene.ours.iter().peekable();
-    let dropped: Vec<&String> = scene
+    let mut ours = mismatch.ours.iter().peekable();
+    let dropped: Vec<&String> = mismatch
         .apache
         .iter()
         .filter(|line| ours.next_if_eq(line).is_none())
@@ -127,61 +127,63 @@ fn is_unreadable_catch_up(scene: &Scene<'_>) -> bool {
             let path = line
                 .split_once(" event ")
                 .and_then(|(_, event)| event.split_once(' ')?.1.split_once(" zxid=-1 "));
-            path.is_some_and(|(path, _)| is_refused_right_after(scene, path))
+            path.is_some_and(|(path, _)| is_refused_right_after(mismatch, path))
         })
 }
 
-/// Whether the same client, still in the same breath, may not read the node.
-fn is_refused_right_after(scene: &Scene<'_>, path: &str) -> bool {
-    let base = if scene.script.alone { "@" } else { "" };
-    let asks = format!("exists {base}{path} b0");
-    let breath = scene.script.steps.iter().enumerate().skip(scene.at);
-    let mut breath = breath.take_while(
+/// Whether one of the `exists` probes directly after this step failed with `NoAuth` for `path`, on both servers.
+fn is_refused_right_after(mismatch: &Mismatch<'_>, path: &str) -> bool {
+    let base = if mismatch.script.alone { "@" } else { "" };
+    let probe = format!("exists {base}{path} b0");
+    let probes = mismatch.script.steps.iter().enumerate().skip(mismatch.at);
+    let mut probes = probes.take_while(
         |(_, step)| matches!(step, Step::Request { request, .. } if request.op == opcodes::EXISTS),
     );
-    breath.any(|(index, step)| {
-        step.to_string().ends_with(&asks)
-            && scene.later.iter().all(|lines| {
+    probes.any(|(index, step)| {
+        step.to_string().ends_with(&probe)
+            && mismatch.transcripts.iter().all(|lines| {
                 let mut replies = lines.iter().filter(|line| line.step == index + 1);
                 replies.any(|line| line.text.ends_with(" err=-102"))
             })
     })
 }
 
-/// Apache's server has the root twice, under its name and under none.
-fn is_one_root(scene: &Scene<'_>) -> bool {
-    let counts_all = request_of(scene).is_some_and(|request| {
+/// Apache stores the root under both `/` and the empty path, so it counts one more descendant.
+fn is_one_root(mismatch: &Mismatch<'_>) -> bool {
+    let counts_all = request_of(mismatch).is_some_and(|request| {
         request.op == opcodes::GET_ALL_CHILDREN_NUMBER
             && request.fields.first() == Some(&Field::text(""))
     });
     let number = |line: &str| -> Option<u64> { line.rsplit(' ').next()?.parse().ok() };
     counts_all
-        && replies(scene).is_some_and(|(ours, apache)| {
+        && replies(mismatch).is_some_and(|(ours, apache)| {
             number(ours).is_some() && number(ours).map(|ours| ours + 1) == number(apache)
         })
 }
 
-/// Java writes such a character as two halves of three bytes each, which is no UTF-8. Scripts have
-/// one of them.
-fn is_beyond_the_basic_plane(scene: &Scene<'_>) -> bool {
-    let (halves, whole) = (r"\xed\xa0\xbd\xed\xb8\x80", r"\xf0\x9f\x98\x80");
-    let apache = scene.apache.iter().map(|line| line.replace(halves, whole));
-    apache.eq(scene.ours.iter().cloned())
+/// Java encodes a character above U+FFFF as two three-byte surrogates, which is invalid UTF-8. Scripts use only one
+/// such character.
+fn is_beyond_the_basic_plane(mismatch: &Mismatch<'_>) -> bool {
+    let (surrogates, whole) = (r"\xed\xa0\xbd\xed\xb8\x80", r"\xf0\x9f\x98\x80");
+    let apache = mismatch
+        .apache
+        .iter()
+        .map(|line| line.replace(surrogates, whole));
+    apache.eq(mismatch.ours.iter().cloned())
 }
 
-/// How many replacement characters stand for bytes that are no text, each decoder has its own mind
-/// about.
-fn is_malformed_text(scene: &Scene<'_>) -> bool {
+/// Java and Rust replace invalid UTF-8 with different numbers of replacement characters.
+fn is_malformed_text(mismatch: &Mismatch<'_>) -> bool {
     let joined = |lines: &[String]| -> Vec<String> {
         let (one, many) = (r"\xef\xbf\xbd", r"\xef\xbf\xbd\xef\xbf\xbd\xef\xbf\xbd");
         lines.iter().map(|line| line.replace(many, one)).collect()
     };
-    joined(scene.ours) == joined(scene.apache)
+    joined(mismatch.ours) == joined(mismatch.apache)
 }
 
-/// Apache's server forgets who has a session when the connection that had it before is gone at
-/// last; whoever takes the session over then leaves the one in between open.
-fn is_forgotten_owner(scene: &Scene<'_>) -> bool {
+/// If a session moves from connection A to B, Apache forgets B when A finally closes. A later move to C then leaves B
+/// open, whereas Vivarium closes it.
+fn is_forgotten_owner(mismatch: &Mismatch<'_>) -> bool {
     let is_excused = |(ours, apache): (&String, &String)| {
         let Some(conn) = ours
             .strip_suffix(" closed")
@@ -190,51 +192,55 @@ fn is_forgotten_owner(scene: &Scene<'_>) -> bool {
             return ours == apache;
         };
         ours == apache
-            || (apache.starts_with(&format!("{conn} ping ")) && came_between(scene.script, conn))
+            || (apache.starts_with(&format!("{conn} ping "))
+                && was_intermediate_owner(mismatch.script, conn))
     };
-    scene.step.is_none()
-        && scene.ours.len() == scene.apache.len()
-        && scene.ours.iter().zip(scene.apache).all(is_excused)
+    mismatch.step.is_none()
+        && mismatch.ours.len() == mismatch.apache.len()
+        && mismatch.ours.iter().zip(mismatch.apache).all(is_excused)
 }
 
 /// Apache's server drops unsent bytes when it closes a connection.
-fn is_unsent_when_it_closed(scene: &Scene<'_>) -> bool {
-    let is_owed = |line: &&String| {
+fn is_unsent_when_it_closed(mismatch: &Mismatch<'_>) -> bool {
+    let is_unsent_event = |line: &&String| {
         let Some((conn, _)) = line.split_once(" event ") else {
             return false;
         };
         let closed = format!("{conn} closed");
-        scene.ours.contains(&closed) && !scene.apache.contains(line)
+        mismatch.ours.contains(&closed) && !mismatch.apache.contains(line)
     };
-    let sent = scene.ours.iter().filter(|line| !is_owed(line));
-    scene.ours.len() > scene.apache.len() && sent.eq(scene.apache)
+    let sent = mismatch.ours.iter().filter(|line| !is_unsent_event(line));
+    mismatch.ours.len() > mismatch.apache.len() && sent.eq(mismatch.apache)
 }
 
-/// Whether the connection took a session over, and another took it from there.
-fn came_between(script: &Script, conn: char) -> bool {
-    let takes = |step: &Step, taker: &dyn Fn(char) -> bool| {
-        let Step::Open { conn, hello, .. } = step else {
+/// Whether `conn` resumed a session that another connection resumed later.
+fn was_intermediate_owner(script: &Script, conn: char) -> bool {
+    let resumed_session = |step: &Step, resumer: &dyn Fn(char) -> bool| {
+        let Step::Open {
+            conn, handshake, ..
+        } = step
+        else {
             return None;
         };
-        hello.session.filter(|_| taker(*conn))
+        handshake.session.filter(|_| resumer(*conn))
     };
     script.steps.iter().enumerate().any(|(at, step)| {
-        takes(step, &|taker| taker == conn).is_some_and(|session| {
-            let mut later = script.steps[at + 1..].iter();
-            later.any(|step| takes(step, &|taker| taker != conn) == Some(session))
+        resumed_session(step, &|resumer| resumer == conn).is_some_and(|session| {
+            let mut rest = script.steps[at + 1..].iter();
+            rest.any(|step| resumed_session(step, &|resumer| resumer != conn) == Some(session))
         })
     })
 }
 
-/// The last lines, ours and Apache's, where everything before them is the same.
-fn replies<'a>(scene: &Scene<'a>) -> Option<(&'a str, &'a str)> {
-    let (ours, before_ours) = scene.ours.split_last()?;
-    let (apache, before_apache) = scene.apache.split_last()?;
+/// Vivarium's and Apache's last lines, if all earlier lines are equal.
+fn replies<'a>(mismatch: &Mismatch<'a>) -> Option<(&'a str, &'a str)> {
+    let (ours, before_ours) = mismatch.ours.split_last()?;
+    let (apache, before_apache) = mismatch.apache.split_last()?;
     (before_ours == before_apache).then_some((ours, apache))
 }
 
-/// Whether a field is a path by the full rules, as far as scripts of ours go.
-fn is_path(field: Option<&Field>) -> bool {
+/// Whether a field is a valid znode path. This covers only the cases that scripts generate.
+fn is_valid_path(field: Option<&Field>) -> bool {
     let Some(Field::Text(base, text)) = field else {
         return false;
     };
@@ -261,8 +267,8 @@ fn is_path(field: Option<&Field>) -> bool {
     }
 }
 
-fn request_of<'a>(scene: &Scene<'a>) -> Option<&'a Request> {
-    match scene.step? {
+fn request_of<'a>(mismatch: &Mismatch<'a>) -> Option<&'a Request> {
+    match mismatch.step? {
         Step::Request { request, .. } => Some(request),
         Step::Open { .. } | Step::Cut { .. } | Step::Expire { .. } | Step::Raw { .. } => None,
     }
@@ -285,18 +291,18 @@ mod tests {
             lines.iter().map(|line| (*line).to_owned()).collect()
         };
         let allows = |ours: &[&str], apache: &[&str]| {
-            is_unsent_when_it_closed(&Scene {
+            is_unsent_when_it_closed(&Mismatch {
                 script: &script,
                 at: 1,
                 step: None,
                 ours: &lines(ours),
                 apache: &lines(apache),
-                later: [&[], &[]],
+                transcripts: [&[], &[]],
             })
         };
         let all = ["a event 3 @\"/n\"", "a closed", "b ping err=0"];
         assert!(allows(&all, &all[1..]));
-        assert!(!allows(&all[1..], &all), "ours owes it, too");
+        assert!(!allows(&all[1..], &all), "Vivarium must send it");
         assert!(!allows(&[all[0], all[2]], &all[2..]), "it stays open");
         assert!(!allows(&all, &all[1..2]), "more is missing");
     }

@@ -1,4 +1,4 @@
-//! Scripts: what clients do, step by step, as data and as lines of text.
+//! Test scripts: sequences of client actions, and their text format.
 //!
 //! ```text
 //! profile default
@@ -25,7 +25,7 @@ pub(crate) type Name = char;
 /// Steps of several clients, in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Script {
-    /// How the servers are set up.
+    /// The name of the server configuration; see `profiles.rs`.
     pub(crate) profile: String,
     /// One server, or three servers of which the first leads.
     pub(crate) servers: usize,
@@ -40,7 +40,7 @@ pub(crate) enum Step {
     Open {
         conn: Name,
         server: usize,
-        hello: Hello,
+        handshake: Handshake,
     },
     /// A request, awaited unless it is pipelined.
     Request {
@@ -48,17 +48,17 @@ pub(crate) enum Step {
         pipelined: bool,
         request: Request,
     },
-    /// The client cuts its connection.
+    /// The client drops its connection.
     Cut { conn: Name },
-    /// The client comes again with the shortest timeout and says nothing until it is closed on.
+    /// The client reconnects with the minimum timeout, and idles until the server closes the connection.
     Expire { conn: Name },
     /// A connection of its own that sends bytes and reads until the server closes.
     Raw { server: usize, bytes: Vec<u8> },
 }
 
-/// What a client says first.
+/// The fields of a `ConnectRequest`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Hello {
+pub(crate) struct Handshake {
     /// The session to resume; `None` for a new session.
     pub(crate) session: Option<Name>,
     pub(crate) password: Password,
@@ -71,9 +71,9 @@ pub(crate) struct Hello {
     pub(crate) cut: usize,
 }
 
-impl Default for Hello {
-    fn default() -> Hello {
-        Hello {
+impl Default for Handshake {
+    fn default() -> Handshake {
+        Handshake {
             session: None,
             password: Password::Good,
             timeout: 30_000,
@@ -105,7 +105,7 @@ const PASSWORDS: [(&str, Password); 4] = [
 pub(crate) struct Request {
     /// The opcode.
     pub(crate) op: i32,
-    /// None for the next of the connection's own.
+    /// `None` for the connection's next xid.
     pub(crate) xid: Option<i32>,
     pub(crate) fields: Vec<Field>,
     /// Bytes that are left out at the end of the record; the length is right.
@@ -126,7 +126,7 @@ impl Request {
     }
 }
 
-/// What a string begins with.
+/// The prefix that is added to a string when the script runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Base {
     Nothing,
@@ -153,7 +153,7 @@ pub(crate) enum Field {
     Raw(Vec<u8>),
     /// Zeros until the frame, without its length, has this many bytes.
     Pad(usize),
-    /// The access list that allows everything to everybody.
+    /// `world:anyone` with all permissions.
     OpenAcl,
     /// The header of an operation within a multi.
     Part(i32),
@@ -232,7 +232,7 @@ fn parse_of_connection(conn: &str, rest: &[String]) -> Result<Step> {
             Ok(Step::Open {
                 conn,
                 server: server.parse()?,
-                hello: parse_hello(options)?,
+                handshake: parse_handshake(options)?,
             })
         }
         op => Ok(Step::Request {
@@ -243,26 +243,26 @@ fn parse_of_connection(conn: &str, rest: &[String]) -> Result<Step> {
     }
 }
 
-fn parse_hello(options: &[String]) -> Result<Hello> {
-    let mut hello = Hello::default();
+fn parse_handshake(options: &[String]) -> Result<Handshake> {
+    let mut handshake = Handshake::default();
     for option in options {
         let (key, value) = option.split_once('=').context("an option has no value")?;
         match key {
-            "session" => hello.session = value.chars().next(),
+            "session" => handshake.session = value.chars().next(),
             "password" => {
                 let known = PASSWORDS.iter().find(|(name, _)| *name == value);
-                hello.password = known.context("no such password")?.1;
+                handshake.password = known.context("no such password")?.1;
             }
-            "timeout" => hello.timeout = value.parse()?,
-            "last" => hello.last_zxid = value.parse()?,
-            "ro" if value == "none" => hello.read_only = None,
-            "ro" => hello.read_only = Some(value.parse()?),
-            "version" => hello.version = value.parse()?,
-            "cut" => hello.cut = value.parse()?,
+            "timeout" => handshake.timeout = value.parse()?,
+            "last" => handshake.last_zxid = value.parse()?,
+            "ro" if value == "none" => handshake.read_only = None,
+            "ro" => handshake.read_only = Some(value.parse()?),
+            "version" => handshake.version = value.parse()?,
+            "cut" => handshake.cut = value.parse()?,
             other => bail!("{other} is no option of open"),
         }
     }
-    Ok(hello)
+    Ok(handshake)
 }
 
 fn parse_request(op: &str, rest: &[String]) -> Result<Request> {
@@ -306,7 +306,7 @@ fn parse_field(word: &str) -> Result<Field> {
     })
 }
 
-/// Cuts a line at its spaces, but not within quotes.
+/// Splits a line at spaces outside quotes.
 fn words(line: &str) -> Result<Vec<String>> {
     let mut words = Vec::new();
     let mut word = String::new();
@@ -366,7 +366,7 @@ fn parse_hex(digits: &str) -> Result<Vec<u8>> {
         .collect()
 }
 
-/// Bytes as text in quotes that is read back as the same bytes.
+/// Quotes and escapes bytes; the inverse of [`unquoted`].
 pub(crate) fn quoted(bytes: &[u8]) -> String {
     let mut text = String::from("\"");
     for byte in bytes {
@@ -399,8 +399,8 @@ impl Display for Step {
             Step::Open {
                 conn,
                 server,
-                hello,
-            } => write!(f, "{conn} open {server}{hello}"),
+                handshake,
+            } => write!(f, "{conn} open {server}{handshake}"),
             Step::Request {
                 conn,
                 pipelined,
@@ -413,9 +413,9 @@ impl Display for Step {
     }
 }
 
-impl Display for Hello {
+impl Display for Handshake {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let usual = Hello::default();
+        let usual = Handshake::default();
         if let Some(session) = self.session {
             write!(f, " session={session}")?;
         }
@@ -495,7 +495,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_is_read_back() {
+    fn a_script_round_trips_through_text() {
         let text = "profile default\nservers 3\nalone\na open 0\n\
                     b open 2 session=a password=wrong timeout=-1 last=9 ro=none version=9 cut=3\n\
                     a create @\"/n \\\"0\\\\\\x00\" null open 0\n\

@@ -1,6 +1,6 @@
-//! Makes a script that shows a difference as short as it can be.
+//! Reduces a script to a minimal one that still shows a difference.
 
-use super::script::{Field, Hello, Script, Step};
+use super::script::{Field, Handshake, Script, Step};
 
 /// The greatest number of runs to shrink a script.
 const RUNS_MAX: usize = 250;
@@ -72,17 +72,17 @@ fn simpler_steps(step: &Step) -> Vec<Step> {
         Step::Open {
             conn,
             server,
-            hello,
+            handshake,
         } => {
-            let plain = Hello {
-                session: hello.session,
-                ..Hello::default()
+            let plain = Handshake {
+                session: handshake.session,
+                ..Handshake::default()
             };
-            [(0, hello.clone()), (*server, plain)]
-                .map(|(server, hello)| Step::Open {
+            [(0, handshake.clone()), (*server, plain)]
+                .map(|(server, handshake)| Step::Open {
                     conn: *conn,
                     server,
-                    hello,
+                    handshake,
                 })
                 .to_vec()
         }
@@ -111,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_has_no_part_in_a_difference_is_left_out() {
+    fn irrelevant_steps_are_removed() {
         let mut text = String::from("a open 0\n");
         for number in 0..40 {
             text.push_str(&format!("a create @\"/{number}\" fill9 open 0\n"));

@@ -1,4 +1,4 @@
-//! What came of many scripts.
+//! Totals over many scripts.
 
 use super::compare::Difference;
 use super::script::Script;
@@ -7,31 +7,30 @@ use std::fmt;
 use std::ops::Range;
 
 pub(super) struct Tally {
-    /// What was played.
     pub(super) seeds: Seeds,
-    /// Scripts from seeds that sent as many requests as they must.
+    /// Generated scripts that sent at least the minimum number of requests.
     pub(super) scripts: u64,
     /// The requests of those scripts: the sum, and the smallest number in a script.
     pub(super) requests: u64,
     pub(super) requests_min: Option<usize>,
-    /// Kept scripts, and scripts with too few requests.
+    /// Saved scripts, and scripts with too few requests.
     pub(super) others: u64,
-    /// Imported data of Apache's server.
+    /// Imports of Apache's data whose digest matched.
     pub(super) histories: u64,
     pub(super) declared: BTreeMap<&'static str, u64>,
     pub(super) found: Vec<Found>,
 }
 
-/// Seeds in a row.
+/// A range of seeds.
 pub(super) struct Seeds {
     first: u64,
-    /// The first that was not played.
+    /// Exclusive.
     pub(super) end: u64,
 }
 
 /// A difference, and the shortest script that shows the difference.
 pub(super) struct Found {
-    /// None for a kept script.
+    /// `None` for a saved script.
     pub(super) seed: Option<u64>,
     pub(super) script: Script,
     pub(super) difference: Difference,

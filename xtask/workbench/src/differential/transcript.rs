@@ -1,31 +1,32 @@
-//! What a script brought about, and the same with names in place of zxids, times and session ids:
-//! what two servers must have in common.
+//! Records a server's responses to a script, and normalises them into a transcript that must be the same for both
+//! servers.
 
 use super::opcodes;
-use super::play::Ending;
+use super::play::AfterReply;
 use super::render::Renderer;
 use super::script::Name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use xtask::codec::{self, EVENT_XID, Reader};
 
-/// A request that a reply belongs to.
+/// The request that a reply belongs to.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Asked {
+pub(super) struct SentRequest {
     pub(super) op: i32,
     pub(super) xid: i32,
-    /// The step that asked.
+    /// The step that sent it.
     pub(super) step: usize,
 }
 
-/// Something that came from a server.
+/// One observation on one connection.
 pub(super) struct Entry {
-    /// Counted from 1; 0 is before the script, and those behind its last step come after it.
+    /// Counted from 1. Step 0 is the setup, and numbers past the script's end are the final checks.
     pub(super) step: usize,
     pub(super) conn: Name,
-    pub(super) what: What,
+    pub(super) observation: Observation,
 }
 
-pub(super) enum What {
+pub(super) enum Observation {
     Connected {
         bytes: Vec<u8>,
     },
@@ -34,21 +35,21 @@ pub(super) enum What {
     },
     Reply {
         bytes: Vec<u8>,
-        asked: Asked,
+        sent_request: SentRequest,
     },
-    /// What a connection without a session was sent.
+    /// The response on a connection without a session.
     Bytes(Vec<u8>),
     Closed,
-    /// Neither an answer nor an end.
-    Silent,
-    /// A node as the warden found it: replies to getData, getACL and getChildren.
+    /// The server neither replied nor closed the connection.
+    TimedOut,
+    /// A znode as the admin session read it: the replies to getData, getACL and getChildren.
     Node {
         path: String,
         replies: Vec<Vec<u8>>,
     },
 }
 
-/// The received frames, and the meaning of numbers in them.
+/// The received frames, with the zxids and session ids needed to normalise them.
 pub(super) struct Recording {
     pub(super) prefix: String,
     pub(super) entries: Vec<Entry>,
@@ -56,11 +57,11 @@ pub(super) struct Recording {
     pub(super) local_sessions: bool,
     /// Requests of the script that were sent over an open connection.
     pub(super) sent: usize,
-    /// Of the script's own successful writes, ascending.
+    /// The zxids of the script's successful writes, ascending.
     pub(super) zxids: Vec<i64>,
     pub(super) sessions: BTreeMap<i64, Name>,
-    /// Of the writes that ended a session, and with it perhaps many nodes in no order.
-    pub(super) endings: BTreeSet<i64>,
+    /// The zxids of session closes, which delete ephemeral znodes in an unspecified order.
+    pub(super) close_zxids: BTreeSet<i64>,
 }
 
 /// One line of a transcript.
@@ -97,20 +98,23 @@ impl Recording {
             sent: 0,
             zxids: Vec::new(),
             sessions: BTreeMap::new(),
-            endings: BTreeSet::new(),
+            close_zxids: BTreeSet::new(),
         }
     }
 
-    pub(super) fn note(&mut self, entry: Entry) {
-        if let What::Reply { bytes, asked } = &entry.what
-            && is_success(bytes, *asked)
+    pub(super) fn record(&mut self, entry: Entry) {
+        if let Observation::Reply {
+            bytes,
+            sent_request,
+        } = &entry.observation
+            && is_success(bytes, *sent_request)
         {
             let zxid = zxid_of(bytes);
-            let is_end = asked.op == opcodes::CLOSE_SESSION;
+            let is_end = sent_request.op == opcodes::CLOSE_SESSION;
             // The end of a local session has the zxid of whatever was written last.
             if !(is_end && self.local_sessions) {
                 if is_end {
-                    self.endings.insert(zxid);
+                    self.close_zxids.insert(zxid);
                 }
                 if let Err(at) = self.zxids.binary_search(&zxid) {
                     self.zxids.insert(at, zxid);
@@ -127,32 +131,32 @@ impl Recording {
         let render = |entry: &Entry| Line {
             step: entry.step,
             conn: entry.conn,
-            text: renderer.text(&entry.what),
+            text: renderer.text(&entry.observation),
         };
         let mut lines: Vec<Line> = self.entries.iter().map(render).collect();
-        self.sort_endings(&mut lines);
+        self.sort_close_events(&mut lines);
         lines
     }
 
-    /// Events of one session's end come in any order. If no answer names the transaction of an event, the transaction
-    /// ended an expired session.
-    fn sort_endings(&self, lines: &mut [Line]) {
-        let ending = |index: usize| match &self.entries[index] {
+    /// Sorts the events caused by each session close, since their order is unspecified. An event whose zxid is in no
+    /// reply comes from a session expiry.
+    fn sort_close_events(&self, lines: &mut [Line]) {
+        let close_of = |index: usize| match &self.entries[index] {
             Entry {
                 conn,
-                what: What::Event { bytes },
+                observation: Observation::Event { bytes },
                 ..
             } => Some((*conn, zxid_of(bytes))).filter(|(_, zxid)| {
                 let is_own = self.zxids.binary_search(zxid).is_ok();
-                self.endings.contains(zxid) || (*zxid > 0 && !is_own)
+                self.close_zxids.contains(zxid) || (*zxid > 0 && !is_own)
             }),
             _ => None,
         };
         let mut start = 0;
         while start < lines.len() {
             let mut end = start + 1;
-            if let Some(first) = ending(start) {
-                while end < lines.len() && ending(end) == Some(first) {
+            if let Some(first) = close_of(start) {
+                while end < lines.len() && close_of(end) == Some(first) {
                     end += 1;
                 }
                 lines[start..end].sort_by(|a, b| a.text.cmp(&b.text));
@@ -163,23 +167,23 @@ impl Recording {
 }
 
 pub(super) fn is_event(frame: &[u8]) -> bool {
-    frame.starts_with(&(-1i32).to_be_bytes())
+    codec::int(frame, 0) == Some(EVENT_XID)
 }
 
-/// What comes after this reply.
-pub(super) fn ends_connection(reply: &[u8], asked: Asked) -> Ending {
-    match asked.op {
-        opcodes::DELETE_CONTAINER | opcodes::CREATE_SESSION => Ending::Unwatched,
-        opcodes::CLOSE_SESSION if code_of(reply) == 0 => Ending::Closes,
-        op if !opcodes::is_known(op) => Ending::Closes,
-        _ if matches!(code_of(reply), -115 | -124) => Ending::Closes,
-        _ => Ending::GoesOn,
+/// Whether the connection should stay open after this reply.
+pub(super) fn after_reply(reply: &[u8], sent_request: SentRequest) -> AfterReply {
+    match sent_request.op {
+        opcodes::DELETE_CONTAINER | opcodes::CREATE_SESSION => AfterReply::Ignored,
+        opcodes::CLOSE_SESSION if code_of(reply) == 0 => AfterReply::Closes,
+        op if !opcodes::is_known(op) => AfterReply::Closes,
+        _ if matches!(code_of(reply), -115 | -124) => AfterReply::Closes,
+        _ => AfterReply::StaysOpen,
     }
 }
 
 /// The names in a reply to getChildren.
 pub(super) fn names_in(reply: &[u8]) -> Vec<String> {
-    let mut body = super::render::Body(reply.get(16..).unwrap_or_default());
+    let mut body = Reader(reply.get(16..).unwrap_or_default());
     let count = body.int().unwrap_or(0);
     (0..count)
         .map_while(|_| body.buffer())
@@ -187,23 +191,21 @@ pub(super) fn names_in(reply: &[u8]) -> Vec<String> {
         .collect()
 }
 
-/// Whether a reply says that something was written.
-fn is_success(reply: &[u8], asked: Asked) -> bool {
-    let is_failed_multi =
-        asked.op == opcodes::MULTI && reply.get(16..21) == Some(&[0xff, 0xff, 0xff, 0xff, 0]);
-    opcodes::is_write(asked.op)
-        && asked.op != opcodes::CREATE_SESSION
+/// Whether the reply acknowledges a successful write.
+fn is_success(reply: &[u8], sent_request: SentRequest) -> bool {
+    let is_failed_multi = sent_request.op == opcodes::MULTI
+        && reply.get(16..21) == Some(&[0xff, 0xff, 0xff, 0xff, 0]);
+    opcodes::is_write(sent_request.op)
+        && sent_request.op != opcodes::CREATE_SESSION
         && reply.len() >= 16
         && code_of(reply) == 0
         && !is_failed_multi
 }
 
 pub(super) fn zxid_of(frame: &[u8]) -> i64 {
-    let zxid = frame.get(4..12).and_then(|zxid| zxid.try_into().ok());
-    zxid.map_or(0, i64::from_be_bytes)
+    codec::long(frame, 4).unwrap_or(0)
 }
 
 pub(super) fn code_of(frame: &[u8]) -> i32 {
-    let code = frame.get(12..16).and_then(|code| code.try_into().ok());
-    code.map_or(i32::MIN, i32::from_be_bytes)
+    codec::int(frame, 12).unwrap_or(i32::MIN)
 }

@@ -1,5 +1,5 @@
-//! Programs of checks, in whatever language: they print one line per check and may ask for a
-//! server to be killed or started.
+//! Runs check programs, written in any language. They print one line per check, and can request that a server be killed
+//! or started.
 //!
 //! A line `ask kill ADDRESS`, `ask start ADDRESS`, `ask leader` or `ask all` is answered with one
 //! line on the program's standard input: `done`, an address, or `cannot` and why.
@@ -18,13 +18,13 @@ use std::time::{Duration, Instant};
 /// How long a program may print nothing.
 const SILENCE_MAX: Duration = Duration::from_secs(400);
 /// The time for a program to end after it has closed its output.
-const END_PATIENCE: Duration = Duration::from_secs(20);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(20);
 const POLL: Duration = Duration::from_millis(10);
-const START_PATIENCE: Duration = Duration::from_secs(60);
-/// How many lines of what a program said beside its checks are shown when it fails.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+/// How many lines of a program's other output are shown when it fails.
 const LINES_SHOWN: usize = 30;
 
-/// Runs a program of checks against servers that it may have killed.
+/// Runs a check program, which may kill and restart `servers`.
 pub(super) fn run(
     command: &mut Command,
     servers: Option<&mut Ensemble>,
@@ -33,27 +33,27 @@ pub(super) fn run(
     run_translated(command, servers, report, |line| Some(line.to_owned()))
 }
 
-/// As [`run`], for a program that tells its results in another form.
+/// Like [`run`], for a program that prints its results in another format.
 pub(super) fn run_translated(
     command: &mut Command,
     mut servers: Option<&mut Ensemble>,
     report: &mut Report,
     translate: fn(&str) -> Option<String>,
 ) -> Result<()> {
-    let mut grant = |request: &str| match &mut servers {
-        Some(servers) => grant(request, servers),
+    let mut handle_request = |request: &str| match &mut servers {
+        Some(servers) => handle_request(request, servers),
         None => bail!("nobody here kills servers"),
     };
-    run_with(command, &mut grant, report, translate)
+    run_with(command, &mut handle_request, report, translate)
 }
 
-/// Answers what a program asks for.
-pub(super) type Grants<'g> = dyn FnMut(&str) -> Result<String> + 'g;
+/// Handles a program's `ask` lines.
+pub(super) type RequestHandler<'g> = dyn FnMut(&str) -> Result<String> + 'g;
 
 /// As [`run_translated`], with another handler for the script's requests.
 pub(super) fn run_with(
     command: &mut Command,
-    grant: &mut Grants<'_>,
+    handle_request: &mut RequestHandler<'_>,
     report: &mut Report,
     translate: fn(&str) -> Option<String>,
 ) -> Result<()> {
@@ -64,8 +64,8 @@ pub(super) fn run_with(
         .process_group(0)
         .spawn()
         .with_context(|| format!("cannot start {}", shown(command)))?;
-    let outcome = converse(&mut child, grant, report, translate);
-    let deadline = Instant::now() + END_PATIENCE;
+    let outcome = process_output(&mut child, handle_request, report, translate);
+    let deadline = Instant::now() + EXIT_TIMEOUT;
     while outcome.is_ok() && child.try_wait()?.is_none() && Instant::now() < deadline {
         thread::sleep(POLL);
     }
@@ -73,55 +73,55 @@ pub(super) fn run_with(
     let group = format!("-{}", child.id());
     let _ = output(Command::new("kill").args(["-KILL", "--", &group]));
     let status = child.wait()?;
-    let last_words = outcome.with_context(|| shown(command))?;
+    let last_output = outcome.with_context(|| shown(command))?;
     if !status.success() && report.failed.is_empty() && report.known.is_empty() {
-        bail!("{} ended with {status}: {last_words}", shown(command));
+        bail!("{} ended with {status}: {last_output}", shown(command));
     }
     Ok(())
 }
 
-/// Returns what the program printed after its last check.
-fn converse(
+/// Processes the program's output until it ends. Returns the lines after the last check.
+fn process_output(
     child: &mut Child,
-    grant: &mut Grants<'_>,
+    handle_request: &mut RequestHandler<'_>,
     report: &mut Report,
     translate: fn(&str) -> Option<String>,
 ) -> Result<String> {
     let mut stdin = child.stdin.take().expect("the input is piped");
-    let lines = listen(child);
-    let mut noise = Vec::new();
+    let lines = output_lines(child);
+    let mut other_lines = Vec::new();
     let mut checks = 0;
     loop {
         match lines.recv_timeout(SILENCE_MAX) {
             Ok(line) => {
                 if let Some(request) = line.strip_prefix("ask ") {
-                    let answer =
-                        grant(request).unwrap_or_else(|error| format!("cannot: {error:#}"));
+                    let answer = handle_request(request)
+                        .unwrap_or_else(|error| format!("cannot: {error:#}"));
                     writeln!(stdin, "{answer}")?;
                     stdin.flush()?;
-                } else if translate(&line).is_some_and(|line| report.take(&line)) {
+                } else if translate(&line).is_some_and(|line| report.record_line(&line)) {
                     checks += 1;
-                    noise.clear();
+                    other_lines.clear();
                 } else {
-                    noise.push(line);
+                    other_lines.push(line);
                 }
             }
-            Err(RecvTimeoutError::Disconnected) if checks > 0 => return Ok(tail(&noise)),
+            Err(RecvTimeoutError::Disconnected) if checks > 0 => return Ok(tail(&other_lines)),
             Err(RecvTimeoutError::Disconnected) => {
-                bail!("it checked nothing and said: {}", tail(&noise))
+                bail!("it checked nothing and said: {}", tail(&other_lines))
             }
             Err(RecvTimeoutError::Timeout) => {
                 bail!(
                     "it said nothing for {SILENCE_MAX:?}, and before: {}",
-                    tail(&noise)
+                    tail(&other_lines)
                 )
             }
         }
     }
 }
 
-/// Both of its streams, line by line, until both end.
-fn listen(child: &mut Child) -> Receiver<String> {
+/// Merges the child's standard output and standard error, line by line.
+fn output_lines(child: &mut Child) -> Receiver<String> {
     let (sender, lines) = channel();
     let stdout = child.stdout.take().expect("the output is piped");
     let stderr = child.stderr.take().expect("the error stream is piped");
@@ -146,7 +146,7 @@ fn listen(child: &mut Child) -> Receiver<String> {
     lines
 }
 
-fn grant(request: &str, servers: &mut Ensemble) -> Result<String> {
+fn handle_request(request: &str, servers: &mut Ensemble) -> Result<String> {
     let (verb, address) = request.split_once(' ').unwrap_or((request, ""));
     let find = |servers: &Ensemble| {
         let all = servers.clients();
@@ -161,9 +161,9 @@ fn grant(request: &str, servers: &mut Ensemble) -> Result<String> {
         "start" => {
             let index = find(servers)?;
             servers.spawn(index)?;
-            servers.wait_until_all_serve(START_PATIENCE)?;
+            servers.wait_until_all_serve(START_TIMEOUT)?;
         }
-        "all" => servers.wait_until_all_serve(START_PATIENCE)?,
+        "all" => servers.wait_until_all_serve(START_TIMEOUT)?,
         "leader" => {
             let leader = servers.leader().context("nobody leads")?;
             return Ok(servers.client(leader).to_string());

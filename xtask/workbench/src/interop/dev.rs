@@ -1,6 +1,6 @@
 //! A whole development ensemble, as `vivarium dev` starts it.
 
-use crate::ensemble::free_run_of_ports;
+use crate::ensemble::free_port_range;
 use crate::process::{program, target};
 use anyhow::{Context, Result};
 use std::io::{BufRead, BufReader};
@@ -9,10 +9,10 @@ use std::process::Stdio;
 use std::time::Duration;
 
 const SERVERS: u16 = 3;
-/// How long it may take to serve.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// How long the ensemble may take to start.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A running `vivarium dev`, ended when dropped.
+/// A running `vivarium dev`, killed when dropped.
 pub(super) struct Dev {
     process: std::process::Child,
     folder: PathBuf,
@@ -26,7 +26,7 @@ impl Dev {
         let folder = target()
             .join("ensembles")
             .join(format!("dev-{}", std::process::id()));
-        let first = free_run_of_ports(SERVERS)?;
+        let first = free_port_range(SERVERS)?;
         let mut process = program(binary)
             .args(["dev", "--client-port", &first.to_string(), "--data-dir"])
             .arg(&folder)
@@ -58,11 +58,11 @@ impl Dev {
     }
 
     fn wait(&self) -> Result<()> {
-        let deadline = std::time::Instant::now() + PATIENCE;
+        let deadline = std::time::Instant::now() + TIMEOUT;
         let serves = || {
             self.connect_string.split(',').all(|address| {
                 address.parse().is_ok_and(|address| {
-                    crate::zk::four_letters(address, "srvr", Duration::from_millis(500))
+                    crate::zk::four_letter_word(address, "srvr", Duration::from_millis(500))
                         .is_ok_and(|answer| answer.contains("Mode:"))
                 })
             })
@@ -70,7 +70,7 @@ impl Dev {
         while !serves() {
             anyhow::ensure!(
                 std::time::Instant::now() < deadline,
-                "vivarium dev does not serve after {PATIENCE:?}"
+                "vivarium dev does not serve after {TIMEOUT:?}"
             );
             std::thread::sleep(Duration::from_millis(20));
         }

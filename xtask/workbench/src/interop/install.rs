@@ -1,4 +1,4 @@
-//! Fetching the clients, each by the ordinary way of its own language.
+//! Installs third-party clients with their languages' package managers.
 
 use crate::process::{cargo, exists, output, program, root, target};
 use anyhow::{Context, Result, bail, ensure};
@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 const C_TOOLS: &str = "/usr/lib/zookeeper/bin";
 const C_PACKAGE: &str = "zookeeper-bin";
 
-/// The key distribution centre with its tools and libraries.
+/// The packages of the Kerberos KDC, its tools and its libraries.
 const KERBEROS: [&str; 9] = [
     "krb5-user",
     "krb5-kdc",
@@ -95,20 +95,20 @@ pub(super) fn kazoo_tests() -> Result<PathBuf> {
         "pytest",
         "pytest-timeout",
         "pyjks",
-        // Certificates are made by functions that later versions have dropped.
+        // kazoo's tests create certificates with functions that later versions removed.
         "pyopenssl==23.2.0",
         "cryptography<42",
         "pure-sasl",
         "gevent",
         "eventlet",
         "objgraph",
-        // A library below needs a module of it that Python no longer has.
+        // A dependency needs a module that Python no longer bundles.
         "setuptools<80",
     ];
     python("kazoo-tests", &packages)
 }
 
-/// An environment of Python with some packages.
+/// Creates a virtual environment with these packages, and returns its interpreter.
 fn python(name: &str, packages: &[&str]) -> Result<PathBuf> {
     ensure!(
         exists("python3"),
@@ -131,7 +131,7 @@ fn python(name: &str, packages: &[&str]) -> Result<PathBuf> {
     Ok(python)
 }
 
-/// The folder of the C library's tools, by Debian's package when it is not there yet.
+/// The directory of the C client's tools. Installs the Debian package if necessary.
 pub(super) fn c() -> Result<PathBuf> {
     let tools = PathBuf::from(C_TOOLS);
     if !tools.join("cli_mt").is_file() {
@@ -140,7 +140,7 @@ pub(super) fn c() -> Result<PathBuf> {
             "there is no {C_TOOLS} and no apt-get: install {C_PACKAGE}"
         );
         println!("installing {C_PACKAGE}");
-        // A list of packages may be old and still good.
+        // Ignore failures: a stale package index may still work.
         let _ = output(program("apt-get").args(["update", "-qq"]));
         let arguments = ["install", "-y", "-qq", "--no-install-recommends", C_PACKAGE];
         output(program("apt-get").args(arguments)).context("apt-get does not install it")?;
@@ -169,7 +169,7 @@ pub(super) fn debian(name: &str, packages: &[&str]) -> Result<PathBuf> {
         );
         println!("fetching {}", packages.join(", "));
         fs::create_dir_all(&folder)?;
-        // A list of packages may be old and still good.
+        // Ignore failures: a stale package index may still work.
         let _ = output(program("apt-get").args(["update", "-qq"]));
         let simulate = ["install", "--simulate", "--no-install-recommends"];
         let plan = output(program("apt-get").args(simulate).args(packages))?;
@@ -243,7 +243,7 @@ fn pom(artifacts: &[&str]) -> Result<String> {
     ))
 }
 
-/// The folder of the modules of Node.
+/// A `node_modules` directory with the ZooKeeper client.
 pub(super) fn node() -> Result<PathBuf> {
     node_modules("node", &[NODE])
 }
@@ -277,7 +277,7 @@ fn node_modules(name: &str, packages: &[&str]) -> Result<PathBuf> {
     Ok(folder.join("node_modules"))
 }
 
-/// The folder of a Go module that may use the library.
+/// The directory of a Go module that depends on go-zookeeper.
 pub(super) fn go() -> Result<PathBuf> {
     ensure!(exists("go"), "there is no go: install Go 1.22 or newer");
     let folder = folder()?.join("go");
@@ -294,7 +294,7 @@ pub(super) fn go() -> Result<PathBuf> {
     Ok(folder)
 }
 
-/// A folder with the library's own sources, to be tested there.
+/// A writable copy of go-zookeeper's sources, for running its tests.
 pub(super) fn go_tests() -> Result<PathBuf> {
     let module = go()?;
     let listed = ["list", "-m", "-f", "{{.Dir}}", GO];
@@ -302,7 +302,7 @@ pub(super) fn go_tests() -> Result<PathBuf> {
     copy_sources(Path::new(sources.trim()), "go-tests")
 }
 
-/// A project of cargo that knows the crates; not part of the workspace it lies in.
+/// A Cargo project, separate from our workspace, that builds the checks for the Rust clients.
 pub(super) fn rust() -> Result<PathBuf> {
     let folder = folder()?.join("rust");
     fs::create_dir_all(&folder)?;
@@ -314,7 +314,7 @@ pub(super) fn rust() -> Result<PathBuf> {
     Ok(folder)
 }
 
-/// The sources of one of the crates, to be tested there.
+/// A writable copy of a client crate's sources, for running its tests.
 pub(super) fn rust_sources(name: &str) -> Result<PathBuf> {
     let mut command = cargo();
     command.args(["metadata", "--format-version=1", "--manifest-path"]);

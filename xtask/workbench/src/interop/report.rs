@@ -1,24 +1,23 @@
-//! What came of a suite: counts, reasons, and failures that are known and explained.
+//! Collects a suite's results, and matches them against its expected failures.
 
 use std::time::Duration;
 
-/// A test that fails for a reason that is written down. The name is the beginning of the line that
-/// reports it.
-pub(super) type Known = (&'static str, &'static str);
+/// An expected failure: the test's name, with which its result line starts, and the reason.
+pub(super) type KnownFailure = (&'static str, &'static str);
 
 /// The results of one suite.
 pub(super) struct Report {
     pub(super) suite: String,
     pub(super) passed: u64,
     pub(super) failed: Vec<String>,
-    /// Tests whose failure was expected by their list.
+    /// Tests that failed as expected.
     pub(super) known: Vec<String>,
-    /// With the reason of each.
+    /// Skipped tests, each with its reason.
     pub(super) skipped: Vec<String>,
     pub(super) took: Duration,
-    list: &'static [Known],
-    /// Tests that fail now and then, by a fault of their own.
-    races: &'static [Known],
+    expected_failures: &'static [KnownFailure],
+    /// Tests that fail intermittently because of their own race conditions.
+    races: &'static [KnownFailure],
     seen: Vec<bool>,
 }
 
@@ -31,65 +30,63 @@ impl Report {
             known: Vec::new(),
             skipped: Vec::new(),
             took: Duration::ZERO,
-            list: &[],
+            expected_failures: &[],
             races: &[],
             seen: Vec::new(),
         }
     }
 
-    /// From now on the tests of this list have to fail, and [`Report::finish_list`] wants all of
-    /// them to have been seen.
-    pub(super) fn expect(&mut self, list: &'static [Known]) {
-        self.list = list;
-        self.seen = vec![false; list.len()];
+    /// Sets the tests that must fail. [`Report::check_expected_ran`] checks that all of them ran.
+    pub(super) fn expect(&mut self, expected_failures: &'static [KnownFailure]) {
+        self.expected_failures = expected_failures;
+        self.seen = vec![false; expected_failures.len()];
     }
 
-    /// From now on the tests of this list may fail or not.
-    pub(super) fn expect_races(&mut self, races: &'static [Known]) {
+    /// Sets the tests that may either pass or fail.
+    pub(super) fn expect_races(&mut self, races: &'static [KnownFailure]) {
         self.races = races;
     }
 
-    /// Takes a line as programs of checks print them: `ok`, `FAILED` or `skipped`, then what.
-    /// False when it is none.
-    pub(super) fn take(&mut self, line: &str) -> bool {
+    /// Records a line that starts with `ok`, `FAILED` or `skipped`. Returns false for any other line.
+    pub(super) fn record_line(&mut self, line: &str) -> bool {
         match line.split_once(' ') {
-            Some(("ok", what)) => self.ok(what.trim_start()),
-            Some(("FAILED", what)) => self.failed(what.trim_start()),
-            Some(("skipped", what)) => self.skipped(what.trim_start()),
+            Some(("ok", test)) => self.ok(test.trim_start()),
+            Some(("FAILED", test)) => self.failed(test.trim_start()),
+            Some(("skipped", test)) => self.skipped(test.trim_start()),
             _ => return false,
         }
         true
     }
 
-    pub(super) fn ok(&mut self, what: &str) {
-        if let Some(reason) = self.find(what) {
-            let said = format!("{what}: it passes, and the list says that it fails: {reason}");
-            return self.note_failure(&said);
+    pub(super) fn ok(&mut self, test: &str) {
+        if let Some(reason) = self.mark_seen(test) {
+            let message = format!("{test}: it passes, and the list says that it fails: {reason}");
+            return self.note_failure(&message);
         }
         self.passed += 1;
-        println!("ok      {what}");
+        println!("ok      {test}");
     }
 
-    pub(super) fn failed(&mut self, what: &str) {
-        let race = self.races.iter().find(|(name, _)| names(name, what));
+    pub(super) fn failed(&mut self, test: &str) {
+        let race = self.races.iter().find(|(name, _)| is_result_of(name, test));
         let race = race.map(|(_, reason)| *reason);
-        if let Some(reason) = self.find(what).or(race) {
-            println!("known   {what}: {reason}");
-            self.known.push(format!("{what}: {reason}"));
+        if let Some(reason) = self.mark_seen(test).or(race) {
+            println!("known   {test}: {reason}");
+            self.known.push(format!("{test}: {reason}"));
         } else {
-            self.note_failure(what);
+            self.note_failure(test);
         }
     }
 
-    pub(super) fn skipped(&mut self, what: &str) {
-        self.find(what);
-        println!("skipped {what}");
-        self.skipped.push(what.to_owned());
+    pub(super) fn skipped(&mut self, test: &str) {
+        self.mark_seen(test);
+        println!("skipped {test}");
+        self.skipped.push(test.to_owned());
     }
 
-    /// A test that was listed and never reported is a failure: the list would rot.
-    pub(super) fn finish_list(&mut self) {
-        for (index, (name, _)) in self.list.iter().enumerate() {
+    /// Fails each expected failure that never ran, so that the list cannot go stale.
+    pub(super) fn check_expected_ran(&mut self) {
+        for (index, (name, _)) in self.expected_failures.iter().enumerate() {
             if !self.seen[index] {
                 self.note_failure(&format!("{name}: it is listed, and did not run"));
             }
@@ -97,8 +94,8 @@ impl Report {
         self.expect(&[]);
     }
 
-    /// Whether something passed and nothing failed; a suite that could not run is no failure.
-    pub(super) fn good(&self) -> bool {
+    /// Whether nothing failed, and at least one test passed or was skipped.
+    pub(super) fn is_success(&self) -> bool {
         self.failed.is_empty() && (self.passed > 0 || !self.skipped.is_empty())
     }
 
@@ -109,12 +106,12 @@ impl Report {
             self.passed,
             self.failed.len()
         );
-        for (count, what) in [
+        for (count, test) in [
             (self.known.len(), "failed as listed"),
             (self.skipped.len(), "skipped"),
         ] {
             if count > 0 {
-                text.push_str(&format!(", {count} {what}"));
+                text.push_str(&format!(", {count} {test}"));
             }
         }
         text.push_str(&format!(" ({} s)", self.took.as_secs()));
@@ -132,21 +129,24 @@ impl Report {
         })
     }
 
-    fn note_failure(&mut self, what: &str) {
-        println!("FAILED  {what}");
-        self.failed.push(what.to_owned());
+    fn note_failure(&mut self, test: &str) {
+        println!("FAILED  {test}");
+        self.failed.push(test.to_owned());
     }
 
-    /// The reason a line is listed with.
-    fn find(&mut self, what: &str) -> Option<&'static str> {
-        let index = self.list.iter().position(|(name, _)| names(name, what))?;
+    /// If the test is expected to fail, marks it as seen and returns the reason.
+    fn mark_seen(&mut self, test: &str) -> Option<&'static str> {
+        let index = self
+            .expected_failures
+            .iter()
+            .position(|(name, _)| is_result_of(name, test))?;
         self.seen[index] = true;
-        Some(self.list[index].1)
+        Some(self.expected_failures[index].1)
     }
 }
 
-/// Whether a line speaks of a name, and not of a longer one.
-fn names(name: &str, line: &str) -> bool {
+/// Whether `line` starts with exactly this test name, rather than a longer one.
+fn is_result_of(name: &str, line: &str) -> bool {
     line.strip_prefix(name).is_some_and(|rest| {
         !rest.starts_with(|next: char| next.is_alphanumeric() || next == '_' || next == '/')
     })
@@ -156,7 +156,7 @@ fn names(name: &str, line: &str) -> bool {
 mod tests {
     use super::*;
 
-    const LIST: &[Known] = &[("a::test_x", "there is no x")];
+    const LIST: &[KnownFailure] = &[("a::test_x", "there is no x")];
 
     #[test]
     fn a_race_may_be_lost_or_won() {
@@ -164,32 +164,32 @@ mod tests {
         report.expect_races(LIST);
         report.failed("a::test_x: timeout");
         report.ok("a::test_x");
-        report.finish_list();
+        report.check_expected_ran();
         assert_eq!((report.passed, report.known.len()), (1, 1));
-        assert!(report.good());
+        assert!(report.is_success());
     }
 
     #[test]
     fn a_listed_failure_is_no_failure_and_a_longer_name_is_another_test() {
         let mut report = Report::new("suite");
         report.expect(LIST);
-        report.take("FAILED  a::test_x: boom");
-        report.take("ok a::test_xy");
-        report.finish_list();
-        assert!(report.good() && report.known.len() == 1 && report.passed == 1);
+        report.record_line("FAILED  a::test_x: boom");
+        report.record_line("ok a::test_xy");
+        report.check_expected_ran();
+        assert!(report.is_success() && report.known.len() == 1 && report.passed == 1);
         report.expect(LIST);
-        report.take("FAILED a::test_xy: boom");
-        assert!(!report.good());
+        report.record_line("FAILED a::test_xy: boom");
+        assert!(!report.is_success());
     }
 
     #[test]
     fn a_listed_test_that_passes_or_does_not_run_is_a_failure() {
         let mut report = Report::new("suite");
         report.expect(LIST);
-        report.take("ok a::test_x");
+        report.record_line("ok a::test_x");
         assert_eq!(report.failed.len(), 1);
         report.expect(LIST);
-        report.finish_list();
+        report.check_expected_ran();
         assert_eq!(report.failed.len(), 2);
     }
 }

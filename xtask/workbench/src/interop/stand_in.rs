@@ -1,8 +1,8 @@
-//! Stand-ins for the programs with which other people's tests start Apache's servers: `java` with
-//! its main class, and `zkServer.sh`. They come first on the path and become `vivarium serve`. And
-//! the other way round: a `vivarium` that becomes a server of Apache's, as a yardstick.
+//! Stand-ins for `java` and `zkServer.sh`, with which third-party test suites start Apache servers. They are put first
+//! on the `PATH`, and exec `vivarium serve` instead. Conversely, a stand-in for `vivarium` execs an Apache server, so
+//! that our suites can run against Apache as a reference.
 
-use super::{Against, EXTRA};
+use super::{Against, CONFIG_LINES};
 use crate::apache;
 use crate::ensemble::{Ensemble, binary};
 use crate::process::target;
@@ -17,12 +17,11 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
 const SERVER: &str = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
-/// Set when Apache's servers are to be started after all.
+/// The environment variable that makes the stand-ins start Apache instead of Vivarium.
 const TO_APACHE: &str = "STAND_IN_FOR_APACHE";
-/// The programs that are stood in for.
 const PROGRAMS: [&str; 3] = ["java", "zkServer.sh", "vivarium"];
 
-/// A program, and how it was called.
+/// The name and arguments with which a stand-in was called.
 #[derive(Args)]
 pub(crate) struct Options {
     program: String,
@@ -30,7 +29,7 @@ pub(crate) struct Options {
     arguments: Vec<String>,
 }
 
-/// The folder of the stand-ins, written again.
+/// Writes the stand-in scripts, and returns their directory.
 pub(super) fn folder() -> Result<PathBuf> {
     let folder = target().join("interop").join("stand-in");
     fs::create_dir_all(&folder)?;
@@ -40,7 +39,7 @@ pub(super) fn folder() -> Result<PathBuf> {
             "#!/bin/sh\nexec '{}' stand-in {name} \"$@\"\n",
             xtask.display()
         );
-        // Another run may be using it: it is replaced, not written to.
+        // Replace the script atomically, because another run may be executing it.
         let draft = folder.join(format!(".{name}-{}", std::process::id()));
         fs::write(&draft, text)?;
         fs::set_permissions(&draft, fs::Permissions::from_mode(0o755))?;
@@ -60,7 +59,7 @@ pub(super) fn put_first(command: &mut Command) -> Result<()> {
     Ok(())
 }
 
-/// Tells the stand-ins that a command will call what to become.
+/// Selects the server that the stand-ins start when `command` calls them.
 pub(super) fn prepare(command: &mut Command, against: Against) -> Result<()> {
     match against {
         Against::Ours => command.env("VIVARIUM", binary()?),
@@ -69,7 +68,7 @@ pub(super) fn prepare(command: &mut Command, against: Against) -> Result<()> {
     Ok(())
 }
 
-/// Becomes what was asked for.
+/// The entry point of every stand-in script.
 pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     let arguments: Vec<&str> = options.arguments.iter().map(String::as_str).collect();
     match options.program.as_str() {
@@ -86,7 +85,7 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     }
 }
 
-/// Runs this very command again with Apache's servers in the place of ours.
+/// Reruns the current command with Apache servers instead of Vivarium.
 pub(super) fn run_again_against_apache() -> Result<ExitCode> {
     apache::jars()?;
     let status = Command::new(std::env::current_exe()?)
@@ -100,7 +99,7 @@ pub(super) fn run_again_against_apache() -> Result<ExitCode> {
     })
 }
 
-/// Whether this process was told to take Apache's servers for ours.
+/// Whether this process was started by [`run_again_against_apache`].
 pub(super) fn is_apache() -> Result<bool> {
     let stand_in = folder()?.join("vivarium");
     Ok(std::env::var_os("VIVARIUM").is_some_and(|path| Path::new(&path) == stand_in))
@@ -129,7 +128,7 @@ fn java(arguments: &[&str]) -> Result<ExitCode> {
     bail!("there is no main class")
 }
 
-/// Becomes a server that listens on loopback only.
+/// Execs a server whose client port is bound to loopback.
 fn serve(file: &str, defines: &[&str]) -> Result<ExitCode> {
     let text = fs::read_to_string(file).with_context(|| file.to_owned())?;
     let copy = PathBuf::from(format!("{file}.loopback"));
@@ -145,7 +144,7 @@ fn serve(file: &str, defines: &[&str]) -> Result<ExitCode> {
     Err(error).context("cannot become vivarium")
 }
 
-/// Becomes a server of Apache's.
+/// Execs an Apache server.
 fn apache_server(file: &Path, defines: &[&str]) -> Result<ExitCode> {
     let flags = std::env::var("SERVER_JVMFLAGS").unwrap_or_default();
     let error = Command::new("java")
@@ -163,8 +162,8 @@ fn apache_server(file: &Path, defines: &[&str]) -> Result<ExitCode> {
     Err(error).context("cannot become java")
 }
 
-/// What the jar beside the tests of rust-zookeeper and its children does: an ensemble whose
-/// connect string is printed, that loses a server for each `k` and ends with `q`.
+/// Emulates the test cluster jar of rust-zookeeper and its forks: starts an ensemble, prints its connect string, kills
+/// a server for each `k` on standard input, and exits on `q`.
 fn test_cluster(arguments: &[&str]) -> Result<ExitCode> {
     let [jar, size] = arguments else {
         bail!("a jar and the size of an ensemble are expected");
@@ -173,7 +172,7 @@ fn test_cluster(arguments: &[&str]) -> Result<ExitCode> {
         .file_name()
         .is_some_and(|name| name == "main.jar");
     anyhow::ensure!(name, "{jar} is no jar that is stood in for");
-    let mut ensemble = Ensemble::start("test-cluster", size.parse()?, EXTRA)?;
+    let mut ensemble = Ensemble::start("test-cluster", size.parse()?, CONFIG_LINES)?;
     println!("{}", ensemble.connect_string());
     let mut killed = 0;
     for byte in stdin().lock().bytes() {

@@ -1,8 +1,7 @@
-//! One script typed into the same shell twice, once before Apache's servers and once before ours:
-//! what is printed must be the same, line by line.
+//! Types one script into a shell twice, against Apache and against Vivarium, and compares the output line by line.
 
-use super::conversation::Conversation;
 use super::report::Report;
+use super::shell::Shell;
 use crate::process::target;
 use anyhow::{Context, Result};
 use std::collections::BTreeMap;
@@ -10,23 +9,22 @@ use std::fs::{self, File};
 use std::io::Write;
 use std::process::Command;
 
-/// How a shell is talked to.
+/// Describes how to drive one kind of shell.
 pub(super) struct Dialect {
     pub(super) name: &'static str,
     /// The marker to type after a line of the script, given the line's number. The answer to the marker shows the end
     /// of the line's answer.
     pub(super) end_marker: fn(usize) -> String,
     /// Whether a text holds the whole answer to a line of that number.
-    pub(super) is_whole: fn(&str, &Line, usize) -> bool,
-    /// The lines of an answer that are compared, in an order and a form that do not depend on
-    /// chance.
-    pub(super) plain: fn(&str) -> Vec<String>,
+    pub(super) is_complete: fn(&str, &Line, usize) -> bool,
+    /// Splits the output into lines, and removes anything that varies between runs.
+    pub(super) normalise: fn(&str) -> Vec<String>,
 }
 
 /// A line of a script.
 pub(super) struct Line {
     pub(super) typed: String,
-    /// How many watch events are waited for beside the answer.
+    /// The number of watch events to wait for, in addition to the command's output.
     pub(super) events: usize,
 }
 
@@ -36,20 +34,19 @@ pub(super) struct Exchange {
     pub(super) answer: Vec<String>,
 }
 
-/// A difference that is declared: how the answers to a line are equal nevertheless.
+/// An intended difference in one command's output.
 pub(super) struct Difference {
     pub(super) typed: &'static str,
     /// Its entry in `docs/compatibility.md`.
     pub(super) rule: &'static str,
-    /// A line of the answer without what differs.
-    pub(super) normal: fn(&str) -> String,
+    /// Removes the differing part from an output line.
+    pub(super) mask: fn(&str) -> String,
 }
 
-/// Reads a script: one line to type per line; `#` begins a remark, and `@2 ` says that two events
-/// are awaited.
+/// Parses a script with one command per line. `#` starts a comment, and the prefix `@2 ` waits for two watch events.
 pub(super) fn parse(script: &str) -> Vec<Line> {
-    let worth = |line: &&str| !line.trim().is_empty() && !line.starts_with('#');
-    let lines = script.lines().filter(worth).map(|line| {
+    let is_command = |line: &&str| !line.trim().is_empty() && !line.starts_with('#');
+    let lines = script.lines().filter(is_command).map(|line| {
         let counted = line.strip_prefix('@').and_then(|rest| {
             let (count, typed) = rest.split_once(' ')?;
             Some((count.parse().ok()?, typed))
@@ -63,8 +60,8 @@ pub(super) fn parse(script: &str) -> Vec<Line> {
     lines.collect()
 }
 
-/// Types a script into a shell. The words `{server}` in it become the address. What is compared is
-/// also written to a file, named after the side.
+/// Types a script into a shell, replacing `{server}` with the address. Also saves the normalised output in a file named
+/// after `side`.
 pub(super) fn record(
     dialect: &Dialect,
     side: &str,
@@ -75,32 +72,32 @@ pub(super) fn record(
     let folder = target().join("interop").join("transcripts");
     fs::create_dir_all(&folder)?;
     let mut file = File::create(folder.join(format!("{}-{side}.txt", dialect.name)))?;
-    let mut shell = Conversation::start(command)?;
-    let mut names = Names::default();
+    let mut shell = Shell::start(command)?;
+    let mut placeholders = Placeholders::default();
     let mut exchanges = Vec::new();
-    // What is printed at the start belongs to no line that is typed.
+    // An empty first command collects the shell's startup output.
     let opening = Line {
         typed: String::new(),
         events: 0,
     };
     for (number, line) in std::iter::once(&opening).chain(script).enumerate() {
         if !line.typed.is_empty() {
-            shell.say(&line.typed.replace("{server}", server))?;
+            shell.send_line(&line.typed.replace("{server}", server))?;
         }
-        shell.say(&(dialect.end_marker)(number))?;
+        shell.send_line(&(dialect.end_marker)(number))?;
         let text = shell
-            .hear(|text| (dialect.is_whole)(text, line, number))
+            .read_until(|text| (dialect.is_complete)(text, line, number))
             .with_context(|| format!("after {:?}", line.typed))?;
-        let answer = names.plain(dialect, &text);
+        let answer = placeholders.normalise(dialect, &text);
         writeln!(file, "> {}\n{}", line.typed, answer.join("\n"))?;
         exchanges.push(Exchange {
             typed: line.typed.clone(),
             answer,
         });
     }
-    shell.say("quit")?;
+    shell.send_line("quit")?;
     let (text, status) = shell.end()?;
-    let mut answer = names.plain(dialect, &text);
+    let mut answer = placeholders.normalise(dialect, &text);
     answer.push(format!("{status}"));
     exchanges.push(Exchange {
         typed: "quit".to_owned(),
@@ -131,13 +128,13 @@ pub(super) fn compare(
             continue;
         };
         let is_declared = listed.is_some_and(|index| {
-            let normal = |lines: &[String]| -> Vec<String> {
+            let mask = |lines: &[String]| -> Vec<String> {
                 lines
                     .iter()
-                    .map(|line| (differences[index].normal)(line))
+                    .map(|line| (differences[index].mask)(line))
                     .collect()
             };
-            normal(&theirs.answer) == normal(&ours.answer)
+            mask(&theirs.answer) == mask(&ours.answer)
         });
         if let (true, Some(index)) = (is_declared, listed) {
             report.ok(&format!("{what} (declared: {})", differences[index].rule));
@@ -170,14 +167,14 @@ fn difference(theirs: &[String], ours: &[String]) -> Option<String> {
 
 /// Names for values that change from run to run: zxids, sessions and ports, numbered in order of appearance.
 #[derive(Default)]
-pub(super) struct Names {
+pub(super) struct Placeholders {
     numbers: BTreeMap<u64, usize>,
     ports: BTreeMap<String, usize>,
 }
 
-impl Names {
-    fn plain(&mut self, dialect: &Dialect, text: &str) -> Vec<String> {
-        let lines = (dialect.plain)(text);
+impl Placeholders {
+    fn normalise(&mut self, dialect: &Dialect, text: &str) -> Vec<String> {
+        let lines = (dialect.normalise)(text);
         lines.iter().map(|line| self.rename(line)).collect()
     }
 
@@ -237,18 +234,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_differs_by_chance_gets_a_name_by_its_first_appearance() {
-        let mut names = Names::default();
-        let first = names.rename("cZxid = 0x1f mZxid = 0x1f at 127.0.0.1:14000 owner = 0x0");
+    fn varying_values_are_numbered_by_first_appearance() {
+        let mut placeholders = Placeholders::default();
+        let first = placeholders.rename("cZxid = 0x1f mZxid = 0x1f at 127.0.0.1:14000 owner = 0x0");
         assert_eq!(
             first,
             "cZxid = <0> mZxid = <0> at 127.0.0.1:<port 0> owner = 0x0"
         );
-        assert_eq!(names.rename("zxid: 32 :15000"), "zxid: <1> :<port 1>");
+        assert_eq!(
+            placeholders.rename("zxid: 32 :15000"),
+            "zxid: <1> :<port 1>"
+        );
     }
 
     #[test]
-    fn a_script_has_remarks_and_counts_events() {
+    fn a_script_has_comments_and_event_counts() {
         let lines = parse("# a remark\n\n@2 set /a b\nget /a\n");
         let read: Vec<(&str, usize)> = lines
             .iter()
@@ -258,10 +258,10 @@ mod tests {
     }
 
     #[test]
-    fn the_first_difference_is_told() {
+    fn the_first_difference_is_reported() {
         let lines = |text: &str| text.lines().map(str::to_owned).collect::<Vec<_>>();
         assert!(difference(&lines("a\nb"), &lines("a\nb")).is_none());
-        let told = difference(&lines("a\nb"), &lines("a")).expect("one is longer");
-        assert_eq!(told, "Apache: \"b\"; ours: nothing more");
+        let message = difference(&lines("a\nb"), &lines("a")).expect("one is longer");
+        assert_eq!(message, "Apache: \"b\"; ours: nothing more");
     }
 }

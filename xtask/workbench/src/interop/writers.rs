@@ -1,4 +1,4 @@
-//! Clients that write all the time, and follow the members of the ensemble.
+//! Clients that write continuously and follow membership changes.
 
 use crate::zk::{Failure, Session, Zk};
 use anyhow::Result;
@@ -8,11 +8,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-const ANSWER_MAX: Duration = Duration::from_millis(1_500);
+const REPLY_TIMEOUT: Duration = Duration::from_millis(1_500);
 const BETWEEN_WRITES: Duration = Duration::from_millis(5);
 const BETWEEN_CONNECTS: Duration = Duration::from_millis(5);
-/// Writes between two looks at the members.
-const LOOK_EVERY: usize = 20;
+/// The number of writes between two reads of `/zookeeper/config`.
+const REFRESH_EVERY: usize = 20;
 
 const EPHEMERAL: i32 = 1;
 const NODE_EXISTS: i32 = -110;
@@ -21,7 +21,7 @@ const NODE_EXISTS: i32 = -110;
 pub(super) const ALIVE: &str = "alive";
 
 /// The znode below which a client writes.
-pub(super) fn folder(writer: usize) -> String {
+pub(super) fn parent_path(writer: usize) -> String {
     format!("/writer-{writer}")
 }
 
@@ -30,7 +30,7 @@ pub(super) struct Writers {
     threads: Vec<JoinHandle<Writer>>,
 }
 
-/// What one client did.
+/// One client's results.
 pub(super) struct Writer {
     pub(super) number: usize,
     /// Names of the znodes whose creation a server acknowledged.
@@ -38,11 +38,11 @@ pub(super) struct Writer {
     /// Sessions that the writer opened.
     pub(super) sessions: usize,
     /// Whether its first session has its ephemeral znode.
-    is_marked: bool,
+    has_ephemeral: bool,
     times: Vec<Instant>,
 }
 
-/// What all of them did.
+/// All clients' results.
 pub(super) struct Written {
     pub(super) clients: Vec<Writer>,
     /// When writes were acknowledged, in order.
@@ -50,11 +50,11 @@ pub(super) struct Written {
 }
 
 impl Writers {
-    /// Has `count` clients begin with one server.
+    /// Starts `count` clients, which initially know only the server `first`.
     pub(super) fn start(first: SocketAddr, count: usize) -> Result<Writers> {
-        let mut zk = Zk::connect(first, ANSWER_MAX, Session::default())?;
+        let mut zk = Zk::connect(first, REPLY_TIMEOUT, Session::default())?;
         for writer in 0..count {
-            zk.create(&folder(writer), b"", 0)?;
+            zk.create(&parent_path(writer), b"", 0)?;
         }
         let is_over = Arc::new(AtomicBool::new(false));
         let threads = (0..count).map(|number| {
@@ -80,19 +80,19 @@ fn write(number: usize, first: SocketAddr, is_over: &AtomicBool) -> Writer {
         number,
         acknowledged: Vec::new(),
         sessions: 0,
-        is_marked: false,
+        has_ephemeral: false,
         times: Vec::new(),
     };
     let mut servers = vec![first];
     let mut session = Session::default();
-    // A name is used once: whether a write without an answer was done stays open.
+    // Names are never reused, because a write without a reply may or may not have been applied.
     let mut names = 0..;
-    for turn in number.. {
+    for attempt in number.. {
         if is_over.load(Ordering::Relaxed) {
             break;
         }
-        let server = servers[turn % servers.len()];
-        let mut zk = match Zk::connect(server, ANSWER_MAX, session.clone()) {
+        let server = servers[attempt % servers.len()];
+        let mut zk = match Zk::connect(server, REPLY_TIMEOUT, session.clone()) {
             Ok(zk) => zk,
             Err(Failure::Expired) => {
                 session = Session::default();
@@ -106,23 +106,24 @@ fn write(number: usize, first: SocketAddr, is_over: &AtomicBool) -> Writer {
         if session.is_new() {
             writer.sessions += 1;
         }
-        // The connection ends with its server, or when the server leaves the ensemble.
-        let _ = write_here(&mut writer, &mut zk, (&mut names, &mut servers), is_over);
+        // An error means that the server stopped or was removed, so try the next one.
+        let _ = write_until_disconnected(&mut writer, &mut zk, &mut names, &mut servers, is_over);
         session = zk.session;
     }
     writer
 }
 
-fn write_here(
+fn write_until_disconnected(
     writer: &mut Writer,
     zk: &mut Zk,
-    (names, servers): (&mut impl Iterator<Item = u64>, &mut Vec<SocketAddr>),
+    names: &mut impl Iterator<Item = u64>,
+    servers: &mut Vec<SocketAddr>,
     is_over: &AtomicBool,
 ) -> Result<(), Failure> {
-    let folder = folder(writer.number);
-    if !writer.is_marked {
-        match zk.create(&format!("{folder}/{ALIVE}"), b"", EPHEMERAL) {
-            Ok(_) | Err(Failure::Refused(NODE_EXISTS)) => writer.is_marked = true,
+    let parent_path = parent_path(writer.number);
+    if !writer.has_ephemeral {
+        match zk.create(&format!("{parent_path}/{ALIVE}"), b"", EPHEMERAL) {
+            Ok(_) | Err(Failure::Refused(NODE_EXISTS)) => writer.has_ephemeral = true,
             Err(failure) => return Err(failure),
         }
     }
@@ -130,12 +131,12 @@ fn write_here(
         if is_over.load(Ordering::Relaxed) {
             break;
         }
-        if count % LOOK_EVERY == 0 {
+        if count % REFRESH_EVERY == 0 {
             let (config, _) = zk.get("/zookeeper/config")?;
             *servers = client_addresses(&String::from_utf8_lossy(&config));
         }
         let name = names.next().expect("names do not run out").to_string();
-        zk.create(&format!("{folder}/{name}"), b"", 0)?;
+        zk.create(&format!("{parent_path}/{name}"), b"", 0)?;
         writer.times.push(Instant::now());
         writer.acknowledged.push(name);
         thread::sleep(BETWEEN_WRITES);
@@ -143,7 +144,7 @@ fn write_here(
     Ok(())
 }
 
-/// Where the members take clients, as `/zookeeper/config` says.
+/// Parses the client addresses in `/zookeeper/config`.
 fn client_addresses(config: &str) -> Vec<SocketAddr> {
     let lines = config.lines().filter(|line| line.starts_with("server."));
     let addresses = lines.filter_map(|line| line.split_once(';')?.1.parse().ok());
@@ -163,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clients_go_where_the_members_are() {
+    fn client_addresses_are_parsed_from_the_config() {
         let config = "server.1=127.0.0.1:1:2:participant;127.0.0.1:3\n\
                       server.4=127.0.0.1:4:5:observer;127.0.0.1:6\nversion=100000001";
         let found = client_addresses(config);

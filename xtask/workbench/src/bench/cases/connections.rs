@@ -13,7 +13,7 @@ use std::time::Duration;
 /// Time for the servers to close the connections of the previous run.
 const SETTLING: Duration = Duration::from_millis(300);
 
-/// What `load sessions` and `load watch` print. Times are in microseconds.
+/// The output of `load sessions` and `load watch`. Times are in microseconds.
 #[derive(Deserialize)]
 struct Outcome {
     per_second: f64,

@@ -1,4 +1,4 @@
-//! What clients notice when one of three servers fails, with default timeouts.
+//! Measures the effect on clients when one of three servers fails, with default timeouts.
 
 mod slow_disk;
 mod writer;
@@ -11,7 +11,7 @@ use crate::bench::cluster::{Cluster, LINES};
 use crate::bench::figures::{Figure, Figures, as_float, milliseconds};
 use crate::bench::programs::Kind;
 use crate::ensemble::{Ensemble, Mode};
-use crate::real::wiring::Wiring;
+use crate::real::network::Network;
 use anyhow::{Result, ensure};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 const SERVERS: usize = 3;
 const WRITERS_PER_SERVER: usize = 2;
 /// How long clients write before a failure, and after the recovery.
-const CALM: Duration = Duration::from_millis(500);
+const STEADY_PERIOD: Duration = Duration::from_millis(500);
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(50);
 
@@ -46,20 +46,20 @@ pub(in crate::bench) enum Fault {
 }
 
 impl Fault {
-    /// Whether the faulty server is still expected to serve its clients, or to send them away.
-    fn is_of_disk(self) -> bool {
+    /// After a disk fault, the server is still expected to serve its clients or to disconnect them.
+    fn is_disk_fault(self) -> bool {
         matches!(self, Fault::SyncsTake(_))
     }
 
     /// The fault lasts this long, and then until every pending write is acknowledged.
     fn duration(self) -> Duration {
-        // Servers may put up with a disk until `syncLimit`, which is ten seconds.
-        Duration::from_secs(if self.is_of_disk() { 15 } else { 2 })
+        // Servers may tolerate a slow disk until `syncLimit`, which is ten seconds.
+        Duration::from_secs(if self.is_disk_fault() { 15 } else { 2 })
     }
 
-    /// The time between a client's batches: short beside the waits that are to be measured.
+    /// The pause between a client's batches, which is short compared with the waits being measured.
     fn pace(self) -> Duration {
-        Duration::from_millis(if self.is_of_disk() { 100 } else { 10 })
+        Duration::from_millis(if self.is_disk_fault() { 100 } else { 10 })
     }
 }
 
@@ -72,24 +72,24 @@ pub(in crate::bench) fn inject(
 ) -> Result<Turn<'_>> {
     let mut cluster = Cluster::prepare(&bench.programs, kind, SERVERS, "")?;
     let ensemble = cluster.ensemble()?;
-    if fault.is_of_disk() {
+    if fault.is_disk_fault() {
         slow_disk::preload(ensemble)?;
     }
-    let wiring = (fault == Fault::Isolated).then(|| Wiring::around(ensemble, 0, LINES));
-    let wiring = wiring.transpose()?;
-    if let (Some(wiring), Kind::Apache) = (&wiring, kind) {
-        wiring.hide_addresses(ensemble);
+    let network = (fault == Fault::Isolated).then(|| Network::start_proxies(ensemble, 0, LINES));
+    let network = network.transpose()?;
+    if let (Some(network), Kind::Apache) = (&network, kind) {
+        network.rewrite_election_addresses(ensemble);
     }
     cluster.run()?;
     Ok(Box::new(move || {
-        fail(cluster.ensemble()?, wiring.as_ref(), role, fault)
+        fail(cluster.ensemble()?, network.as_ref(), role, fault)
     }))
 }
 
 /// Injects the fault and repairs it, while clients write.
 fn fail(
     ensemble: &mut Ensemble,
-    wiring: Option<&Wiring>,
+    network: Option<&Network>,
     role: Role,
     fault: Fault,
 ) -> Result<Figures> {
@@ -99,7 +99,7 @@ fn fail(
         Role::Follower => (leader + 1) % SERVERS,
     };
     let mut servers = ensemble.clients();
-    if !fault.is_of_disk() {
+    if !fault.is_disk_fault() {
         servers.remove(victim);
     }
     let mut writers = Vec::new();
@@ -108,9 +108,9 @@ fn fail(
         servers.rotate_left(1);
     }
     let disk = SlowDisk::of(ensemble, victim);
-    let proxies = || wiring.expect("servers that are to be isolated have proxies");
+    let proxies = || network.expect("servers that are to be isolated have proxies");
     writer::write_during(&mut writers, || {
-        thread::sleep(CALM);
+        thread::sleep(STEADY_PERIOD);
         match fault {
             Fault::Killed => ensemble.kill(victim)?,
             Fault::Terminated => drop(ensemble.terminate(victim)?),
@@ -129,13 +129,13 @@ fn fail(
             Fault::SyncsTake(_) => disk.repair()?,
         }
         wait_for_leader(ensemble)?;
-        thread::sleep(CALM);
+        thread::sleep(STEADY_PERIOD);
         Ok(())
     })?;
-    let seen = || writers.iter().map(Writer::seen);
-    let longest = seen().map(|it| it.longest_wait).max().unwrap_or_default();
-    let long_waits = seen().map(|it| it.long_waits).max().unwrap_or_default();
-    let disturbed = seen().filter(|it| it.errors > 0).count();
+    let stats = || writers.iter().map(Writer::stats);
+    let longest = stats().map(|it| it.longest_wait).max().unwrap_or_default();
+    let long_waits = stats().map(|it| it.long_waits).max().unwrap_or_default();
+    let disturbed = stats().filter(|it| it.errors > 0).count();
     Ok(Figures::from([
         (Figure::WriteWait, milliseconds(longest)),
         (Figure::LongWaits, as_float(long_waits as u64)),
@@ -147,7 +147,7 @@ fn fail(
 fn wait_for_leader(ensemble: &mut Ensemble) -> Result<usize> {
     let start = Instant::now();
     loop {
-        ensemble.look_for_deaths()?;
+        ensemble.check_running()?;
         let modes: Vec<Option<Mode>> = (0..SERVERS)
             .map(|server| Some(ensemble.status(server)?.mode))
             .collect();

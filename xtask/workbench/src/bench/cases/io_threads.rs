@@ -1,4 +1,4 @@
-//! What an I/O thread costs, and how much work it leaves to the server thread.
+//! Measures the cost of an I/O thread, and how much work it leaves to the server thread.
 
 use crate::bench::Bench;
 use crate::bench::case::{Load, READS, Turn};

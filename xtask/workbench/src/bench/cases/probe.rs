@@ -19,7 +19,7 @@ pub(super) type Request = fn(&mut Zk, &str) -> Result<(), Failure>;
 pub(super) const READ: Request = |zk, path| zk.get(path).map(drop);
 pub(super) const WRITE: Request = |zk, path| {
     zk.send_set(path, b"")?;
-    zk.take(zk.last_xid())
+    zk.await_reply(zk.last_xid())
 };
 
 /// Repeats a request while `action` runs. Returns the action's result, and the longest wait in milliseconds.

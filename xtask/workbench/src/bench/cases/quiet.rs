@@ -6,7 +6,7 @@ use crate::bench::case::Turn;
 use crate::bench::cluster::Cluster;
 use crate::bench::figures::{Figure, mebibytes};
 use crate::bench::programs::Kind;
-use crate::processes::{processor_time, resident};
+use crate::processes::{cpu_time, resident};
 use anyhow::Result;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -23,12 +23,12 @@ pub(in crate::bench) fn idle(bench: &Bench, kind: Kind) -> Result<Turn<'_>> {
     Ok(Box::new(move || {
         thread::sleep(SETTLING.saturating_sub(started.elapsed()));
         let pids = cluster.pids();
-        let before = pids.iter().map(|pid| processor_time(*pid));
+        let before = pids.iter().map(|pid| cpu_time(*pid));
         let before = before.collect::<Result<Vec<_>>>()?;
         thread::sleep(WATCHED);
         let (mut busiest, mut largest) = (Duration::ZERO, 0);
         for (pid, before) in pids.into_iter().zip(before) {
-            busiest = busiest.max(processor_time(pid)? - before);
+            busiest = busiest.max(cpu_time(pid)? - before);
             largest = largest.max(resident(pid)?);
         }
         let share = 100.0 * busiest.div_duration_f64(WATCHED);

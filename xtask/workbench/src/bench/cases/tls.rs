@@ -1,4 +1,4 @@
-//! What TLS costs: per read, and for other clients during many handshakes.
+//! Measures the cost of TLS: per read, and for other clients during many handshakes.
 
 use crate::bench::Bench;
 use crate::bench::case::{Load, READS, Turn};

@@ -4,7 +4,7 @@ use crate::bench::Bench;
 use crate::bench::cluster::Cluster;
 use crate::bench::figures::milliseconds;
 use crate::ensemble::Ensemble;
-use crate::zk::{Failure, Session, Zk, four_letters};
+use crate::zk::{Failure, Session, Zk, four_letter_word};
 use anyhow::{Context, Result, bail, ensure};
 use serde::Deserialize;
 use std::fs;
@@ -28,7 +28,7 @@ const TIMEOUT: Duration = Duration::from_secs(600);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(40);
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// What `load fill` prints.
+/// The output of `load fill`.
 #[derive(Deserialize)]
 pub(super) struct Filled {
     /// The path of the last znode.
@@ -109,7 +109,7 @@ fn snapshot_zxid(file_name: &str) -> Option<u64> {
 
 /// A value of `mntr`.
 pub(super) fn metric(server: SocketAddr, name: &str) -> Result<f64> {
-    let text = four_letters(server, "mntr", REQUEST_TIMEOUT)?;
+    let text = four_letter_word(server, "mntr", REQUEST_TIMEOUT)?;
     let mut metrics = text.lines().filter_map(|line| line.split_once('\t'));
     let found = metrics.find(|(key, _)| *key == name);
     let (_, value) = found.with_context(|| format!("mntr does not report {name}"))?;
@@ -139,7 +139,7 @@ pub(super) fn wait_until(
 ) -> Result<()> {
     let start = Instant::now();
     while !is_done(ensemble)? {
-        ensemble.look_for_deaths()?;
+        ensemble.check_running()?;
         ensure!(start.elapsed() < TIMEOUT, "timed out waiting for {what}");
         thread::sleep(Duration::from_millis(1).max(start.elapsed() / 100));
     }

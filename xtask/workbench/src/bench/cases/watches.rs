@@ -6,7 +6,7 @@ use crate::bench::case::Turn;
 use crate::bench::cluster::Cluster;
 use crate::bench::figures::{Figure, as_float};
 use crate::bench::programs::Kind;
-use crate::processes::processor_time;
+use crate::processes::cpu_time;
 use crate::zk::{Failure, Session, Zk};
 use anyhow::Result;
 use std::time::Duration;
@@ -80,7 +80,7 @@ impl<'p> Watched<'p> {
     /// Writes to the watched znodes in turn, and returns the server's CPU time per write in microseconds.
     fn change(&mut self, changes: u64) -> Result<f64> {
         let pid = self.cluster.pid()?;
-        let before = processor_time(pid)?;
+        let before = cpu_time(pid)?;
         for first in (0..changes).step_by(usize::try_from(WINDOW)?) {
             // Consecutive writes must not go to neighbours in memory.
             let nodes = (first..first + WINDOW).map(|at| at * 7_919 % self.changed);
@@ -90,10 +90,10 @@ impl<'p> Watched<'p> {
                 writer.send_set(&paths.next().expect("there is one per request"), b"new")
             })?;
             for at in nodes {
-                self.watchers[usize::try_from(at % WATCHERS)?].take_event()?;
+                self.watchers[usize::try_from(at % WATCHERS)?].await_event()?;
             }
         }
-        let spent = processor_time(pid)? - before;
+        let spent = cpu_time(pid)? - before;
         Ok(spent.as_secs_f64() * 1e6 / as_float(changes))
     }
 }
@@ -109,7 +109,7 @@ fn pipeline(
         if at % WINDOW == WINDOW - 1 || at == count - 1 {
             let last = zk.last_xid();
             for xid in last - i32::try_from(at % WINDOW)?..=last {
-                zk.take(xid)?;
+                zk.await_reply(xid)?;
             }
         }
     }

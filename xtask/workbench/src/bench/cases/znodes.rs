@@ -8,7 +8,7 @@ use crate::bench::cluster::{Cluster, Length};
 use crate::bench::figures::{Figure, Figures, as_float, milliseconds};
 use crate::bench::programs::Kind;
 use crate::process::{output, program};
-use crate::processes::{processor_time, resident};
+use crate::processes::{cpu_time, resident};
 use anyhow::{Context, Result};
 use std::time::Instant;
 
@@ -37,7 +37,7 @@ pub(in crate::bench) fn restart(bench: &Bench, kind: Kind, znodes: u32) -> Resul
     if kind.is_java() {
         figures.extend(live_heap(pid).map(|bytes| (Figure::JavaHeapEach, each(bytes))));
     }
-    // Between its turns a server is down, and takes nothing from the others.
+    // Keep the server down between its turns, so that it does not compete with the others.
     cluster.ensemble()?.kill(0)?;
     Ok(Box::new(move || {
         figures.insert(
@@ -46,7 +46,7 @@ pub(in crate::bench) fn restart(bench: &Bench, kind: Kind, znodes: u32) -> Resul
         );
         figures.insert(
             Figure::StartCpuTime,
-            milliseconds(processor_time(cluster.pid()?)?),
+            milliseconds(cpu_time(cluster.pid()?)?),
         );
         cluster.ensemble()?.kill(0)?;
         Ok(figures.clone())

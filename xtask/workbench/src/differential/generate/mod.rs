@@ -1,26 +1,25 @@
-//! Scripts from seeds. Most requests meet nodes that exist, watches that were set and sessions
-//! that live, because that is where servers can differ.
+//! Generates a random script from a seed. Most requests target existing znodes, watches and sessions, because that is
+//! where servers can differ.
 
-mod parts;
+mod malformed;
+mod multi;
 mod quotas;
 mod requests;
-mod strange;
 mod values;
 
 use super::opcodes;
 use super::profiles::Profile;
-use super::script::{Base, Field, Hello, Name, Password, Request, Script, Step};
+use super::script::{Base, Field, Handshake, Name, Password, Request, Script, Step};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 
-/// Sessions of a script at most.
+/// The maximum number of connections in a script.
 const CONNS_MAX: usize = 5;
-/// Requests of a script at least, and how many more there may be, but for what goes with the last.
+/// The minimum number of requests in a script, and the range of a random number added to it.
 const REQUESTS: (usize, usize) = (34, 26);
-/// The share of scripts that run alone on the servers: one in this number.
+/// One script in this many uses the whole tree, and so must run alone.
 pub(super) const ALONE_ONE_IN: u64 = 25;
 
-/// The script of a seed.
 pub(super) fn script(seed: u64, profile: &Profile, servers: usize) -> Script {
     let mut generator = Generator {
         rng: ChaCha8Rng::seed_from_u64(seed),
@@ -30,11 +29,11 @@ pub(super) fn script(seed: u64, profile: &Profile, servers: usize) -> Script {
         nodes: Vec::new(),
         watched: Vec::new(),
         conns: Vec::new(),
-        named: 0,
-        asked_sasl: false,
+        names_used: 0,
+        sent_sasl: false,
         has_expired: false,
         in_multi: false,
-        in_block: false,
+        in_pipeline: false,
         steps: Vec::new(),
         requests: 0,
     };
@@ -55,17 +54,18 @@ struct Generator {
     alone: bool,
     /// Paths below the script's subtree that were created, and perhaps are still there.
     nodes: Vec<Node>,
-    /// Paths that a watch was asked for.
+    /// Paths on which a watch was requested.
     watched: Vec<String>,
     conns: Vec<Conn>,
-    named: u8,
-    asked_sasl: bool,
+    names_used: u8,
+    sent_sasl: bool,
     /// Whether a session was silent until it expired, which takes seconds.
     has_expired: bool,
-    /// Whether the parts of a multi are made up.
+    /// Whether the operations of a multi are being generated.
     in_multi: bool,
-    /// Whether requests are pipelined: what ends the connection may come before earlier answers.
-    in_block: bool,
+    /// Whether pipelined requests are being generated. They must not close the connection, or earlier replies could be
+    /// lost.
+    in_pipeline: bool,
     steps: Vec<Step>,
     /// How many of the steps are requests.
     requests: usize,
@@ -87,7 +87,7 @@ struct Conn {
     /// Whether the connection is still open: the client has not cut it, and no request has ended it.
     open: bool,
     /// Whether the session was not closed.
-    living: bool,
+    session_alive: bool,
 }
 
 impl Generator {
@@ -101,11 +101,11 @@ impl Generator {
         let (least, more) = REQUESTS;
         let length = least + self.index(more);
         while self.requests < length {
-            self.act();
+            self.add_action();
         }
     }
 
-    fn act(&mut self) {
+    fn add_action(&mut self) {
         let Some(conn) = self.pick_open() else {
             return self.reopen_or_open();
         };
@@ -117,27 +117,26 @@ impl Generator {
                 let request = self.request();
                 self.send_and_await(conn, request);
             }
-            760..850 => self.block(conn),
+            760..850 => self.pipeline(conn),
             850..885 => self.cut_and_reopen(conn),
             885..905 => self.take_over(conn),
             905..925 => self.open_new(),
             925..935 => self.close(conn),
             935..950 => self.raw(),
             950..975 => self.bad_frame(conn),
-            975..980 => self.odd_hello(),
+            975..980 => self.bad_handshake(),
             980..985 => self.internal(conn),
             _ => self.authenticate(conn),
         }
     }
 
-    /// Requests of one connection on their way at once. Auth and SASL are left out, because Apache's answers to them
-    /// overtake earlier answers. `setACL` is left out, because chance decides whether Apache's server checks later
-    /// writes by the new list.
-    fn block(&mut self, conn: usize) {
-        // A hard quota sees what is pending here, and in Apache's server does not.
+    /// Generates pipelined requests on one connection. Auth and SASL are excluded, because Apache's replies to them
+    /// overtake earlier replies. So is `setACL`, because Apache may check later writes against either ACL.
+    fn pipeline(&mut self, conn: usize) {
+        // Hard quotas count pending writes in Vivarium, but not in Apache.
         let most = if self.profile.enforces_quota { 1 } else { 7 };
         let count = 1 + self.below(most);
-        self.in_block = true;
+        self.in_pipeline = true;
         for index in 0..count {
             let mut request = self.request();
             while matches!(
@@ -148,11 +147,11 @@ impl Generator {
             }
             self.send(conn, request, index + 1 < count);
         }
-        self.in_block = false;
+        self.in_pipeline = false;
     }
 
-    /// Sends a request; one that sets watches again is followed at once by questions whether the
-    /// client may read what it watches.
+    /// Sends a request. A `setWatches` is followed by an `exists` for each path, which shows `rules.rs` whether the
+    /// client may read it.
     fn send_and_await(&mut self, conn: usize, request: Request) {
         let is_path = |field: &&Field| matches!(field, Field::Text(Base::Subtree, _));
         let watched: Vec<Field> = match request.op {
@@ -163,8 +162,8 @@ impl Generator {
         };
         self.send(conn, request, !watched.is_empty());
         for (index, path) in watched.iter().enumerate() {
-            let asks = Request::new(opcodes::EXISTS, vec![path.clone(), Field::Byte(0)]);
-            self.send(conn, asks, index + 1 < watched.len());
+            let probe = Request::new(opcodes::EXISTS, vec![path.clone(), Field::Byte(0)]);
+            self.send(conn, probe, index + 1 < watched.len());
         }
     }
 
@@ -183,24 +182,24 @@ impl Generator {
         }
         let name = self.next_name();
         let server = self.pick_server();
-        let hello = self.hello();
+        let handshake = self.handshake();
         self.conns.push(Conn {
             name,
             server,
             session: name,
             open: true,
-            living: true,
+            session_alive: true,
         });
         self.steps.push(Step::Open {
             conn: name,
             server,
-            hello,
+            handshake,
         });
     }
 
-    fn hello(&mut self) -> Hello {
-        let usual = Hello::default();
-        Hello {
+    fn handshake(&mut self) -> Handshake {
+        let usual = Handshake::default();
+        Handshake {
             timeout: match self.below(20) {
                 _ if self.profile.expires => usual.timeout,
                 0 => 0,
@@ -227,7 +226,7 @@ impl Generator {
         }
     }
 
-    /// The client's network fails, and it comes back: here or on another server.
+    /// Drops the connection, and usually reconnects to the same or another server.
     fn cut_and_reopen(&mut self, conn: usize) {
         let name = self.conns[conn].name;
         self.steps.push(Step::Cut { conn: name });
@@ -238,66 +237,66 @@ impl Generator {
     }
 
     fn reopen(&mut self, conn: usize) {
-        // Most local sessions are unknown elsewhere.
+        // Move less often with local sessions, which other servers do not know.
         let moves = if self.profile.local_sessions { 15 } else { 60 };
         if self.chance(moves) {
             self.conns[conn].server = self.pick_server();
         }
         let (name, server) = (self.conns[conn].name, self.conns[conn].server);
-        let hello = Hello {
+        let handshake = Handshake {
             session: Some(self.conns[conn].session),
-            ..self.hello_again()
+            ..self.resume_handshake()
         };
-        self.conns[conn].open = self.conns[conn].living
-            && hello.password == Password::Good
-            && hello.last_zxid <= 0
-            && hello.cut == 0;
+        self.conns[conn].open = self.conns[conn].session_alive
+            && handshake.password == Password::Good
+            && handshake.last_zxid <= 0
+            && handshake.cut == 0;
         self.steps.push(Step::Open {
             conn: name,
             server,
-            hello,
+            handshake,
         });
     }
 
-    fn hello_again(&mut self) -> Hello {
-        let mut hello = self.hello();
-        hello.password = match self.below(12) {
+    fn resume_handshake(&mut self) -> Handshake {
+        let mut handshake = self.handshake();
+        handshake.password = match self.below(12) {
             0 => Password::Wrong,
             1 => Password::Null,
             2 => Password::Short,
             _ => Password::Good,
         };
         if self.one_in(15) {
-            hello.last_zxid = i64::MAX;
+            handshake.last_zxid = i64::MAX;
         }
-        hello
+        handshake
     }
 
-    /// A second connection takes up the session of a first, on the same server.
+    /// Resumes a connected session from a second connection to the same server.
     fn take_over(&mut self, conn: usize) {
         if self.conns.len() >= CONNS_MAX {
             return;
         }
         let name = self.next_name();
         let (server, session) = (self.conns[conn].server, self.conns[conn].session);
-        let hello = Hello {
+        let handshake = Handshake {
             session: Some(session),
-            ..Hello::default()
+            ..Handshake::default()
         };
-        let living = self.conns[conn].living;
+        let session_alive = self.conns[conn].session_alive;
         self.conns[conn].open = false;
-        self.conns[conn].living = false;
+        self.conns[conn].session_alive = false;
         self.conns.push(Conn {
             name,
             server,
             session,
-            open: living,
-            living,
+            open: session_alive,
+            session_alive,
         });
         self.steps.push(Step::Open {
             conn: name,
             server,
-            hello,
+            handshake,
         });
     }
 
@@ -305,20 +304,20 @@ impl Generator {
         let request = Request::new(opcodes::CLOSE_SESSION, Vec::new());
         self.send(conn, request, false);
         self.conns[conn].open = false;
-        self.conns[conn].living = false;
+        self.conns[conn].session_alive = false;
     }
 
-    /// Behind a follower of Apache's, a session keeps the timeout it began with.
+    /// Only sessions on the leader qualify: on an Apache follower, a resumed session keeps its original timeout.
     fn may_expire(&self, conn: usize) -> bool {
-        let is_led = self.conns[conn].server == 0;
-        self.profile.expires && is_led && !self.alone && !self.has_expired
+        let is_on_leader = self.conns[conn].server == 0;
+        self.profile.expires && is_on_leader && !self.alone && !self.has_expired
     }
 
     fn expire(&mut self, conn: usize) {
         let name = self.conns[conn].name;
         self.steps.push(Step::Expire { conn: name });
         self.conns[conn].open = false;
-        self.conns[conn].living = false;
+        self.conns[conn].session_alive = false;
         self.has_expired = true;
     }
 
@@ -331,24 +330,25 @@ impl Generator {
         }
         let conn = closed[self.index(closed.len())];
         self.reopen(conn);
-        if !self.conns[conn].open && self.conns.iter().all(|conn| !conn.living) {
+        if !self.conns[conn].open && self.conns.iter().all(|conn| !conn.session_alive) {
             // All sessions are over, and the limit on connections allows no new session.
             self.conns.remove(conn);
         }
     }
 
     fn authenticate(&mut self, conn: usize) {
-        let proof = match self.below(10) {
+        let credentials = match self.below(10) {
             0..5 => [Field::text("digest"), Field::text("u:p")],
             5 | 6 => [Field::text("digest"), Field::text("v:q")],
             7 => [Field::text("digest"), Field::text("no colon")],
-            8 if self.profile.knows_super => {
-                [Field::text("digest"), Field::text(super::warden::WARDEN)]
-            }
+            8 if self.profile.allows_super => [
+                Field::text("digest"),
+                Field::text(super::admin::ADMIN_CREDENTIALS),
+            ],
             8 => [Field::text("ip"), Field::text("")],
             _ => return self.fail_to_authenticate(conn),
         };
-        let fields = [Field::Int(self.odd_int())].into_iter().chain(proof);
+        let fields = [Field::Int(self.odd_int())].into_iter().chain(credentials);
         let mut request = Request::new(opcodes::AUTH, fields.collect());
         if self.chance(50) {
             request.xid = Some(-4);
@@ -357,7 +357,7 @@ impl Generator {
     }
 
     fn fail_to_authenticate(&mut self, conn: usize) {
-        let proof = match self.below(6) {
+        let credentials = match self.below(6) {
             0 => [Field::text("world"), Field::text("anyone")],
             1 => [Field::text("nonsense"), Field::text("")],
             2 => [Field::text("digest"), Field::Null],
@@ -365,14 +365,14 @@ impl Generator {
             4 => [Field::text("super"), Field::text("")],
             _ => [Field::text("auth"), Field::text("u:p")],
         };
-        let fields = [Field::Int(0)].into_iter().chain(proof).collect();
+        let fields = [Field::Int(0)].into_iter().chain(credentials).collect();
         self.send(conn, Request::new(opcodes::AUTH, fields), false);
         self.conns[conn].open = false;
     }
 
     fn next_name(&mut self) -> Name {
-        let name = char::from(b'a' + self.named % 22);
-        self.named += 1;
+        let name = char::from(b'a' + self.names_used % 22);
+        self.names_used += 1;
         name
     }
 

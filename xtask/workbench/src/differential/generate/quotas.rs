@@ -5,7 +5,7 @@ use super::super::script::{Base, Field, Request};
 use super::Generator;
 
 impl Generator {
-    /// Sets a quota the way tools do: the node of the path, then limits, then usage.
+    /// Sets a quota as zkCli does: creates the quota znode, then its limits and stats children.
     pub(super) fn set_quota(&mut self) {
         let Some(conn) = self.pick_open() else {
             return;
@@ -36,7 +36,7 @@ impl Generator {
         self.send(conn, Request::new(opcodes::CREATE, fields), false);
     }
 
-    /// Limits as tools write them.
+    /// Random contents for `zookeeper_limits`, in the formats that real tools write.
     pub(super) fn limits(&mut self) -> Field {
         let count = self.pick(&[-1, 1, 3, 5, 100]);
         let bytes = self.pick(&[-1, 0, 20, 200, 100_000]);

@@ -1,4 +1,4 @@
-//! Requests that are well formed, though not always wise.
+//! Generates well-formed requests, some with invalid arguments.
 
 use super::super::opcodes;
 use super::super::script::{Base, Field, Request};
@@ -21,15 +21,15 @@ impl Generator {
             0..22 => self.create(),
             22..29 => self.delete(),
             29..38 => self.set_data(),
-            // A leader of Apache's answers a write by the list it has applied, while the server that
-            // answered the setACL is ahead of it.
+            // No `setACL` in an ensemble: Apache's leader checks writes against the ACL that it has applied, and may
+            // lag behind the server that acknowledged the change.
             38..42 if self.servers == 1 => self.set_acl(),
             38..42 => self.create(),
             42..52 => self.multi(),
             52..55 => self.multi_read(),
             55..86 => self.read(),
-            86..96 => self.watching(),
-            _ => self.small(),
+            86..96 => self.watch_request(),
+            _ => self.miscellaneous(),
         };
         if self.one_in(30) {
             let xid = self.pick(&[0, -2, -4, -8, -7, i32::MIN, i32::MAX]);
@@ -61,7 +61,7 @@ impl Generator {
             27 => 6,
             _ => self.pick(&[7, -1, 4, 5, 99]),
         };
-        // See `add_part`: a mode that this operation does not have cannot be read.
+        // See `add_part`: a mode that this operation does not support is a decoding error.
         let flags = if self.in_multi && self.profile.local_sessions {
             flags.rem_euclid(4)
         } else {
@@ -76,7 +76,7 @@ impl Generator {
         let mut fields = vec![path, data];
         fields.extend(self.acl());
         if op == opcodes::CREATE_TTL {
-            // Other flags without a time would end Apache's server for good.
+            // A non-TTL mode with a negative TTL would crash Apache, again on every restart.
             let flags = if self.chance(75) {
                 5 + flags % 2
             } else {
@@ -91,7 +91,7 @@ impl Generator {
             fields.push(Field::Int(flags));
             fields.push(Field::Long(if is_timed { ttl } else { ttl.max(0) }));
         } else {
-            // Apache's server takes a pending container for ephemeral if the flags of the request say so.
+            // Apache treats a pending container as ephemeral if the request has the ephemeral flag.
             let flags = match (op, flags) {
                 (opcodes::CREATE_CONTAINER, 1) => 0,
                 (opcodes::CREATE_CONTAINER, 3) => 2,
@@ -105,7 +105,7 @@ impl Generator {
     fn path_to_create(&mut self, flags: i32) -> Field {
         if self.one_in(10) {
             let path = self.path();
-            // With a number behind it, it would be a node outside the script's subtree.
+            // A sequence suffix on the subtree's root would create a znode outside the subtree.
             let is_top = matches!(&path, Field::Text(_, text) if text.is_empty());
             return if is_top { Field::path("/") } else { path };
         }
@@ -114,7 +114,7 @@ impl Generator {
         }
         let path = self.fresh_path();
         if matches!(flags, 2 | 3 | 6) {
-            // What number it gets is known only to the server; the first ones are good guesses.
+            // Only the server knows the sequence number, but a low one is a good guess.
             let guess = self.below(4);
             self.remember(format!("{path}{guess:010}"));
             if self.one_in(5) {
@@ -190,7 +190,7 @@ impl Generator {
             op,
             opcodes::EXISTS | opcodes::GET_DATA | opcodes::GET_CHILDREN | opcodes::GET_CHILDREN_2
         ) {
-            // Apache's root has a second name, under which its watches never fire.
+            // Apache accepts the empty path for the root, but watches on it never fire.
             let watch = if path == Field::text("") {
                 0
             } else {
@@ -202,7 +202,7 @@ impl Generator {
         Request::new(op, fields)
     }
 
-    fn watching(&mut self) -> Request {
+    fn watch_request(&mut self) -> Request {
         match self.below(10) {
             0..4 => {
                 let path = if self.chance(90) {
@@ -251,7 +251,7 @@ impl Generator {
         };
         let mut fields = vec![relative];
         for list in 0..lists {
-            // With a later list, Apache has done half of it before it trips over the null.
+            // Only the first list may be null: Apache applies the earlier lists before it fails on a null.
             if list == 0 && self.one_in(20) {
                 fields.push(Field::Null);
                 continue;
@@ -281,14 +281,14 @@ impl Generator {
         }
     }
 
-    fn small(&mut self) -> Request {
+    fn miscellaneous(&mut self) -> Request {
         match self.below(6) {
             0 => Request::new(opcodes::PING, Vec::new()),
             1 => Request::new(opcodes::SYNC, vec![self.path()]),
             2 => Request::new(opcodes::WHO_AM_I, Vec::new()),
-            3 if !self.asked_sasl => {
-                // A second token is refused, and by Apache's server answered with nothing again.
-                self.asked_sasl = true;
+            3 if !self.sent_sasl => {
+                // Send only one token: Vivarium rejects a second one, whereas Apache sends another empty reply.
+                self.sent_sasl = true;
                 Request::new(opcodes::SASL, vec![self.data()])
             }
             3 => Request::new(opcodes::WHO_AM_I, Vec::new()),
@@ -328,7 +328,7 @@ impl Generator {
     }
 }
 
-/// Whether a path is a node of usage: what is in it is the server's to say.
+/// Whether the path is a quota's stats znode, whose data the server maintains.
 pub(super) fn is_usage(path: &Field) -> bool {
     matches!(path, Field::Text(_, path) if path.ends_with(b"zookeeper_stats"))
 }

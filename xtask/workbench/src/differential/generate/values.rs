@@ -1,4 +1,4 @@
-//! Paths, data, access lists and numbers, mostly sensible.
+//! Generates paths, data, ACLs and numbers, most of them valid.
 
 use super::super::script::{Base, Field};
 use super::{Generator, Node};
@@ -34,7 +34,7 @@ const BAD_NAMES: [&[u8]; 23] = [
     b"/a\xed\xa0\x80",
     b"/a\xc3",
 ];
-/// Paths that only look bad.
+/// Unusual but valid names.
 const ODD_NAMES: [&[u8]; 11] = [
     b"/a b",
     b"/.a",
@@ -68,7 +68,7 @@ impl Generator {
         self.nodes[index].path.clone()
     }
 
-    /// The path of a request that is about a node there is.
+    /// A path for a request, usually that of an existing znode.
     pub(super) fn path(&mut self) -> Field {
         if self.alone && self.chance(35) {
             let path = self.pick(&SHARED);
@@ -114,7 +114,7 @@ impl Generator {
 
     fn quota_path(&mut self) -> Field {
         let name = self.pick(&["", "/zookeeper_limits", "/zookeeper_stats"]);
-        // Limits of the root itself would end Apache's server for good.
+        // A quota on the root would crash Apache.
         let node = if !self.alone && self.chance(60) {
             String::new()
         } else {
@@ -138,7 +138,7 @@ impl Generator {
         format!("{parent}/{}", self.pick(&NAMES))
     }
 
-    /// Notes that a node was asked for, for later requests to meet it.
+    /// Records a path that the script tried to create, so that later requests can target it.
     pub(super) fn remember(&mut self, path: String) {
         if let Some((parent, _)) = path.rsplit_once('/')
             && let Some(parent) = self.nodes.iter_mut().find(|node| node.path == parent)
@@ -197,7 +197,7 @@ impl Generator {
                 // server stores values that no client with the same limit can read.
                 let short = FRAME_BYTES_MAX - 88 - self.index(40);
                 let long = FRAME_BYTES_MAX - self.index(20);
-                let size = if self.in_block || self.in_multi {
+                let size = if self.in_pipeline || self.in_multi {
                     200_000
                 } else {
                     self.pick(&[70_000, 200_000, short, long])
@@ -207,7 +207,7 @@ impl Generator {
         }
     }
 
-    /// An access list that is open more often than not.
+    /// A random ACL, usually the open one.
     pub(super) fn acl(&mut self) -> Vec<Field> {
         if self.chance(70) {
             return vec![Field::OpenAcl];
@@ -216,7 +216,7 @@ impl Generator {
             return match self.below(4) {
                 0 => vec![Field::Int(0)],
                 1 => vec![Field::Int(-5)],
-                _ if self.spares_writes() => vec![Field::Int(-2)],
+                _ if self.needs_valid_writes() => vec![Field::Int(-2)],
                 2 if !self.in_multi => vec![Field::Null],
                 _ => vec![Field::Int(9), Field::Int(31)],
             };
@@ -279,7 +279,7 @@ impl Generator {
             ("nonsense", "a"),
             ("auth", "whatever"),
         ];
-        // Apache keeps what the earlier parts of a multi made when a null ends it.
+        // No nulls in a multi: when Apache fails on one, it does not roll back the earlier operations.
         let least = if self.in_multi { 3 } else { 0 };
         match least + self.below(12 - least) {
             0 => [Field::Int(perms), Field::Null, Field::text("anyone")],

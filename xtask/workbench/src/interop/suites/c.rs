@@ -1,10 +1,10 @@
-//! The tools of the C library: the shell prints the same before Vivarium and Apache ZooKeeper, and the load generator
-//! finds no fault.
+//! The C client's tools: its shell must print the same for Vivarium as for Apache, and its load generator must report
+//! no errors.
 
 use super::super::install;
 use super::super::report::Report;
 use super::super::transcript::{Dialect, Difference, Line, compare, parse, record};
-use crate::apache::{self, Apache, Settings};
+use crate::apache::{self, Settings};
 use crate::ensemble::Ensemble;
 use crate::process::program;
 use anyhow::{Context, Result};
@@ -24,14 +24,14 @@ const DIALECT: Dialect = Dialect {
     name: "c",
     // One thread prints answers and events in the order of arrival, and so prints the answer to the marker last.
     end_marker: |number| format!("sync /{number}"),
-    is_whole,
-    plain,
+    is_complete,
+    normalise,
 };
 
 /// How many znodes the load generator creates, writes, reads and deletes in a round.
 const LOAD_NODES: &str = "500";
 const LOAD_ROUNDS: usize = 3;
-const LOAD_PATIENCE: Duration = Duration::from_secs(60);
+const LOAD_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(in super::super) fn run(report: &mut Report) -> Result<()> {
     let tools = match install::c() {
@@ -51,8 +51,8 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
         Ok(()) => report.ok("c: load_gen"),
         Err(error) => report.failed(&format!("c: load_gen: {error:#}")),
     }
-    ensemble.look_for_deaths()?;
-    if report.good() {
+    ensemble.check_running()?;
+    if report.is_success() {
         ensemble.discard();
     }
     Ok(())
@@ -69,7 +69,7 @@ fn transcripts(tools: &Path, ensemble: &Ensemble, report: &mut Report) -> Result
         lines: LINES,
         properties: &[("zookeeper.extendedTypesEnabled", "true")],
     };
-    let apache = Apache::start("c", 3, settings)?;
+    let apache = apache::start("c", 3, settings)?;
     let address = apache.clients()[0].to_string();
     let theirs = record(&DIALECT, "apache", &mut shell(&address), &script, &address)?;
     drop(apache);
@@ -79,15 +79,14 @@ fn transcripts(tools: &Path, ensemble: &Ensemble, report: &mut Report) -> Result
     Ok(())
 }
 
-fn is_whole(text: &str, line: &Line, number: usize) -> bool {
+fn is_complete(text: &str, line: &Line, number: usize) -> bool {
     // `od` sends hundreds of requests once its first one is answered.
     let all = line.typed != "od" || text.contains("Recvd 200 responses for 200 requests sent");
     all && text.contains(&format!("\tname = /{number}\n"))
 }
 
-/// Times, durations and the library's own log have something else in each run, and the children of
-/// a znode come in any order.
-fn plain(text: &str) -> Vec<String> {
+/// Removes times, durations and log prefixes, which differ between runs, and sorts children.
+fn normalise(text: &str) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for line in text.lines() {
         let line = line.trim_end();
@@ -128,7 +127,7 @@ fn with_prefixes(line: &str) -> String {
     line.to_owned()
 }
 
-/// The load generator writes, reads and deletes for ever, and says what fails.
+/// Runs `load_gen`, which loops forever, for a few rounds. Fails if it logs an error.
 fn load(tools: &Path, ensemble: &Ensemble) -> Result<()> {
     let mut child = program(tools.join("load_gen"))
         .arg(ensemble.connect_string())
@@ -148,7 +147,7 @@ fn load(tools: &Path, ensemble: &Ensemble) -> Result<()> {
     });
     let mut rounds = 0;
     let outcome = loop {
-        match lines.recv_timeout(LOAD_PATIENCE) {
+        match lines.recv_timeout(LOAD_TIMEOUT) {
             Ok(line) if line.contains("ZOO_ERROR") => break Err(anyhow::anyhow!(line)),
             Ok(line) if line.contains("Starting the delete cycle") => rounds += 1,
             Ok(_) => {}

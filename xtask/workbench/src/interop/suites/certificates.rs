@@ -152,7 +152,7 @@ impl Apache {
         Ok(Apache { process, answers })
     }
 
-    /// The verdict on a connection to this port, or for 0 to Apache itself.
+    /// Connects with Apache's TLS code to `port`, or to Apache itself if it is 0, and returns the verdict.
     fn dial(&mut self, stores: Stores<'_>, port: u16) -> Result<String> {
         let Stores { own, trusted } = stores;
         let input = self.process.stdin.as_mut().expect("it is piped");

@@ -1,4 +1,4 @@
-//! ClickHouse, embedded in Python: the client of another maker that asks for ClickHouse Keeper's extensions.
+//! Tests the ClickHouse Keeper extensions with ClickHouse's own client, embedded in Python.
 
 use super::super::report::Report;
 use super::super::{checks, install};
@@ -21,7 +21,7 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
         .arg(target().join("interop/clickhouse-run"))
         .arg(ensemble.connect_string());
     checks::run(&mut command, Some(&mut ensemble), report)?;
-    if report.good() {
+    if report.is_success() {
         ensemble.discard();
     }
     Ok(())

@@ -1,7 +1,7 @@
 //! The web console in headless Chromium: its znode views on a large tree, and its other views on an ensemble.
 
 use super::super::report::Report;
-use super::super::{Against, EXTRA, checks, install};
+use super::super::{Against, CONFIG_LINES, checks, install};
 use crate::ensemble::{Ensemble, free_ports};
 use crate::process::{program, root};
 use crate::zk::{Session, Zk};
@@ -39,7 +39,7 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
 
 /// Starts servers, and returns the URLs of their consoles.
 fn start(name: &str, size: usize) -> Result<(Ensemble, Vec<String>)> {
-    let mut ensemble = Ensemble::prepare(name, size, &format!("{EXTRA}{SUPER_USER}"))?;
+    let mut ensemble = Ensemble::prepare(name, size, &format!("{CONFIG_LINES}{SUPER_USER}"))?;
     let mut consoles = Vec::new();
     for (index, port) in free_ports(size)?.into_iter().enumerate() {
         let config = ensemble.home(index).join("zoo.cfg");
@@ -81,7 +81,7 @@ fn check(
         .arg(modules)
         .args([servers.connect_string(), consoles.join(",")]);
     checks::run(&mut command, Some(&mut servers), report)?;
-    if report.good() {
+    if report.is_success() {
         servers.discard();
     }
     Ok(())

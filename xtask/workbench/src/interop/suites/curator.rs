@@ -1,7 +1,7 @@
-//! Curator's recipes, each in peace and with a server killed in its middle.
+//! Runs each of Curator's recipes, both without faults and while a server is killed.
 
 use super::super::report::Report;
-use super::super::{EXTRA, checks, install};
+use super::super::{CONFIG_LINES, checks, install};
 use crate::ensemble::Ensemble;
 use crate::process::{output, program, root, target};
 use anyhow::Result;
@@ -9,7 +9,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(in super::super) fn run(report: &mut Report) -> Result<()> {
     let jars = match install::curator() {
@@ -19,19 +19,19 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
             return Ok(());
         }
     };
-    let words = java("Main", &jars)?;
+    let args = java("Main", &jars)?;
     let java = || {
-        let mut command = program(&words[0]);
-        command.args(&words[1..]);
+        let mut command = program(&args[0]);
+        command.args(&args[1..]);
         command
     };
-    let mut ensemble = Ensemble::start("curator", 3, EXTRA)?;
+    let mut ensemble = Ensemble::start("curator", 3, CONFIG_LINES)?;
     let everywhere = ensemble.connect_string();
     checks::run(java().arg(everywhere), Some(&mut ensemble), report)?;
     let mut announced = with_client_addresses()?;
     let (one, all) = (announced.client(0).to_string(), announced.connect_string());
     checks::run(java().arg(one).arg(all), Some(&mut announced), report)?;
-    if report.good() {
+    if report.is_success() {
         ensemble.discard();
         announced.discard();
     }
@@ -42,13 +42,13 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
 pub(super) fn java(class: &str, jars: &Path) -> Result<Vec<String>> {
     let path = format!("{}:{}/*", compile(jars)?.display(), jars.display());
     let options = "java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp";
-    let words = options.split(' ').chain([&*path, class]);
-    Ok(words.map(str::to_owned).collect())
+    let args = options.split(' ').chain([&*path, class]);
+    Ok(args.map(str::to_owned).collect())
 }
 
-/// Servers whose lines `server.N=` contain the addresses for clients.
+/// Starts servers whose `server.N` lines include client addresses.
 fn with_client_addresses() -> Result<Ensemble> {
-    let mut ensemble = Ensemble::prepare("curator-tracked", 3, EXTRA)?;
+    let mut ensemble = Ensemble::prepare("curator-tracked", 3, CONFIG_LINES)?;
     for home in 0..ensemble.size() {
         let file = ensemble.home(home).join("zoo.cfg");
         let mut text = fs::read_to_string(&file)?;
@@ -62,7 +62,7 @@ fn with_client_addresses() -> Result<Ensemble> {
     for index in 0..ensemble.size() {
         ensemble.spawn(index)?;
     }
-    ensemble.wait_until_all_serve(PATIENCE)?;
+    ensemble.wait_until_all_serve(TIMEOUT)?;
     Ok(ensemble)
 }
 

@@ -1,8 +1,8 @@
-//! Checks written with go-zookeeper/zk, for Go, and that library's own tests. They start servers
-//! by `zkServer.sh`, and a stand-in makes those ours.
+//! Checks written with go-zookeeper/zk, and that library's own tests. The latter start servers with `zkServer.sh`,
+//! whose stand-in starts Vivarium.
 
 use super::super::report::Report;
-use super::super::{Against, EXTRA, checks, install, stand_in};
+use super::super::{Against, CONFIG_LINES, checks, install, stand_in};
 use crate::apache;
 use crate::ensemble::Ensemble;
 use crate::process::{output, program, root};
@@ -26,11 +26,11 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
             .current_dir(&folder)
             .args(["build", "-o", "checks", "."]),
     )?;
-    let mut ensemble = Ensemble::start("go", 3, EXTRA)?;
+    let mut ensemble = Ensemble::start("go", 3, CONFIG_LINES)?;
     let mut command = program(folder.join("checks"));
     command.arg(ensemble.connect_string());
     checks::run(&mut command, Some(&mut ensemble), report)?;
-    if report.good() {
+    if report.is_success() {
         ensemble.discard();
     }
     Ok(())
@@ -55,7 +55,7 @@ pub(in super::super) fn run_tests(against: Against, report: &mut Report) -> Resu
     checks::run_translated(&mut command, None, report, translate)
 }
 
-/// A line of `go test -v` that tells how a test ended; what went wrong was printed before.
+/// Converts a result line of `go test -v` to our format. Failure details are on earlier lines.
 fn translate(line: &str) -> Option<String> {
     let line = line.trim_start().strip_prefix("--- ")?;
     let (word, rest) = line.split_once(": ")?;
@@ -75,9 +75,12 @@ mod tests {
 
     #[test]
     fn verdicts_are_read_from_what_go_prints() {
-        let said = |line| translate(line).expect("a verdict");
-        assert_eq!(said("--- PASS: TestLock (3.11s)"), "ok TestLock");
-        assert_eq!(said("    --- FAIL: TestA/b (0.00s)"), "FAILED TestA/b");
+        let translated = |line| translate(line).expect("a verdict");
+        assert_eq!(translated("--- PASS: TestLock (3.11s)"), "ok TestLock");
+        assert_eq!(
+            translated("    --- FAIL: TestA/b (0.00s)"),
+            "FAILED TestA/b"
+        );
         assert!(translate("=== RUN   TestLock").is_none());
     }
 }

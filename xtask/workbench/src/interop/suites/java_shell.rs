@@ -1,9 +1,9 @@
-//! Apache's Java shell prints the same before Vivarium and before Apache ZooKeeper.
+//! Checks that zkCli prints the same for Vivarium as for Apache ZooKeeper.
 
 use super::super::Against;
 use super::super::report::Report;
 use super::super::transcript::{Dialect, Difference, Line, compare, parse, record};
-use crate::apache::{self, Apache, Settings};
+use crate::apache::{self, Settings};
 use crate::ensemble::Ensemble;
 use crate::process::program;
 use anyhow::Result;
@@ -11,14 +11,14 @@ use std::process::Command;
 
 const SCRIPT: &str = include_str!("../../../../interop/java_shell.txt");
 
-/// What both sides are configured with.
+/// `zoo.cfg` lines for both ensembles.
 const LINES: &str = "tickTime=2000\nenforceQuota=true\n";
 
 const DIFFERENCES: &[Difference] = &[Difference {
     typed: "deleteall /",
     rule: "order-of-children",
-    // It ends at the first child that may not be deleted.
-    normal: |line| match line.strip_prefix("Insufficient permission : /") {
+    // The command stops at the first child that it may not delete.
+    mask: |line| match line.strip_prefix("Insufficient permission : /") {
         Some(_) => "Insufficient permission : a child".to_owned(),
         None => line.to_owned(),
     },
@@ -28,11 +28,10 @@ const AUTH_FAILED: &str = "WatchedEvent state:AuthFailed";
 
 const DIALECT: Dialect = Dialect {
     name: "java-shell",
-    // The answer to a sync comes behind all events, and the last line is printed by the shell
-    // itself, connected or not.
+    // The reply to `sync` follows all pending events. `printwatches` prints a line even without a connection.
     end_marker: |_| "sync /\nprintwatches".to_owned(),
-    is_whole,
-    plain,
+    is_complete,
+    normalise,
 };
 
 pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()> {
@@ -57,7 +56,7 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
         lines: LINES,
         properties: &[("zookeeper.extendedTypesEnabled", "true")],
     };
-    let apache = Apache::start("java-shell", 3, settings)?;
+    let apache = apache::start("java-shell", 3, settings)?;
     let address = apache.clients()[0].to_string();
     let theirs = record(&DIALECT, "apache", &mut shell(&address), &script, &address)?;
     drop(apache);
@@ -70,13 +69,13 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
         Against::Apache => &[],
     };
     compare(&DIALECT, &theirs, &ours, differences, report);
-    if report.good() {
+    if report.is_success() {
         ensemble.discard();
     }
     Ok(())
 }
 
-fn is_whole(text: &str, line: &Line, _: usize) -> bool {
+fn is_complete(text: &str, line: &Line, _: usize) -> bool {
     let (answer, events) = parts(text);
     let count = |what: &str| answer.iter().filter(|line| line.starts_with(what)).count();
     let mut markers = 1 + usize::from(line.typed == "printwatches");
@@ -90,9 +89,9 @@ fn is_whole(text: &str, line: &Line, _: usize) -> bool {
         && events.len() >= line.events
 }
 
-/// Times change from run to run. A separate thread prints events, so events are put behind the answer, in their order.
-/// Events of removed watches have no fixed order and are sorted.
-fn plain(text: &str) -> Vec<String> {
+/// Masks timestamps, and moves events after the command's output, because a separate thread prints them. Watch removal
+/// events have no fixed order, so they are sorted.
+fn normalise(text: &str) -> Vec<String> {
     let (answer, mut events) = parts(text);
     if events.iter().all(|event| event.contains("Removed")) {
         events.sort_unstable();
@@ -103,7 +102,7 @@ fn plain(text: &str) -> Vec<String> {
             .find(|time| line.starts_with(time));
         time.map_or_else(|| line.to_owned(), |time| format!("{time}<time>"))
     };
-    // Whether the sync behind it still finds a connection is a matter of chance.
+    // After an authentication failure, the marker's `sync` races with the disconnect.
     let answer = if text.contains(AUTH_FAILED) {
         Vec::new()
     } else {
@@ -112,7 +111,7 @@ fn plain(text: &str) -> Vec<String> {
     answer.into_iter().chain(events).map(timeless).collect()
 }
 
-/// What the shell itself prints, and the watch events.
+/// Splits the text into command output and watch events.
 fn parts(text: &str) -> (Vec<&str>, Vec<&str>) {
     let lines = text.lines().map(str::trim_end);
     lines

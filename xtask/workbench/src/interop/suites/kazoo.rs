@@ -2,7 +2,7 @@
 
 use super::super::dev::Dev;
 use super::super::report::Report;
-use super::super::{Against, EXTRA, checks, install};
+use super::super::{Against, CONFIG_LINES, checks, install};
 use crate::ensemble::Ensemble;
 use crate::process::{program, root};
 use anyhow::Result;
@@ -16,7 +16,7 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
             return Ok(());
         }
     };
-    let ensemble = Ensemble::start("kazoo", 3, EXTRA)?;
+    let ensemble = Ensemble::start("kazoo", 3, CONFIG_LINES)?;
     let servers: Vec<String> = (0..ensemble.size())
         .filter_map(|index| {
             let pid = ensemble.pid(index)?;
@@ -29,7 +29,7 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
         let dev = Dev::start()?;
         check(&python, &dev.connect_string, report)?;
     }
-    if report.good() {
+    if report.is_success() {
         ensemble.discard();
     }
     Ok(())

@@ -1,19 +1,18 @@
-//! kazoo's own tests. They start servers themselves, by `java` and Apache's main class; a stand-in
-//! first on the path makes that ours.
+//! Runs kazoo's own tests. They start servers with `java`, whose stand-in starts Vivarium.
 
-use super::super::report::{Known, Report};
+use super::super::report::{KnownFailure, Report};
 use super::super::{Against, checks, install, stand_in};
 use crate::apache;
-use crate::ensemble::free_run_of_ports;
+use crate::ensemble::free_port_range;
 use crate::process::{program, root, target};
 use anyhow::Result;
 use std::fs;
 
-/// Three servers take ports up to the 24th behind the first.
+/// The number of consecutive ports that kazoo reserves for three servers.
 const PORTS: u16 = 25;
 
-/// Both look for the same refusal.
-const RACES: &[Known] = &[
+/// Both tests expect the same authentication failure.
+const RACES: &[KnownFailure] = &[
     (
         "test_sasl.py::TestLegacySASLDigestAuthentication::test_invalid_sasl_auth",
         REFUSED_SOONER,
@@ -40,7 +39,7 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
     match against {
         Against::Ours => {
             fs::create_dir_all(&home)?;
-            // Its tests read the version off the name.
+            // kazoo's tests read the server version from the jar's name.
             fs::write(home.join(format!("zookeeper-{}.jar", apache::VERSION)), "")?;
             stand_in::put_first(&mut command)?;
             stand_in::prepare(&mut command, against)?;
@@ -53,10 +52,7 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
     }
     command
         .env("ZOOKEEPER_VERSION", apache::VERSION)
-        .env(
-            "ZOOKEEPER_PORT_OFFSET",
-            free_run_of_ports(PORTS)?.to_string(),
-        )
+        .env("ZOOKEEPER_PORT_OFFSET", free_port_range(PORTS)?.to_string())
         .env("PYTHONPATH", root().join("xtask/interop"))
         // With `CI` set, kazoo's tests skip less and take versions from the environment.
         .env_remove("CI")
@@ -71,6 +67,6 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
         .args(["--timeout=180", "--quiet", "--no-header", "--no-summary"])
         .args(["-p", "no:cacheprovider", "--tb=short"]);
     checks::run(&mut command, None, report)?;
-    report.finish_list();
+    report.check_expected_ran();
     Ok(())
 }

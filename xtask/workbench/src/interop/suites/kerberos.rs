@@ -1,15 +1,15 @@
-//! Kerberos as Apache's Java shell and our servers speak it, with the key distribution centre of Debian's package.
+//! Tests Kerberos authentication between zkCli and Vivarium, with Debian's KDC.
 
-mod centre;
+mod kdc;
 mod peers;
 
 use super::super::report::Report;
-use super::super::{EXTRA, install};
+use super::super::{CONFIG_LINES, install};
 use crate::apache;
 use crate::ensemble::Ensemble;
 use crate::process::program;
 use anyhow::Result;
-use centre::{Centre, with_key};
+use kdc::{Kdc, with_key};
 use std::path::Path;
 use std::process::Command;
 
@@ -24,24 +24,21 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
             return Ok(());
         }
     };
-    let centre = Centre::start(programs, &[SERVER, CLIENT])?;
-    let (own, client) = (
-        centre.keytab("server", SERVER)?,
-        centre.keytab("client", CLIENT)?,
-    );
-    let login = centre.login("Server", &[("Server", with_key(&own, SERVER))])?;
+    let kdc = Kdc::start(programs, &[SERVER, CLIENT])?;
+    let (own, client) = (kdc.keytab("server", SERVER)?, kdc.keytab("client", CLIENT)?);
+    let login = kdc.login("Server", &[("Server", with_key(&own, SERVER))])?;
     let lines = format!(
-        "{EXTRA}java.security.auth.login.config={}\nsessionRequireClientSASLAuth=true\n",
+        "{CONFIG_LINES}java.security.auth.login.config={}\nsessionRequireClientSASLAuth=true\n",
         login.display()
     );
     let ensemble = Ensemble::start("kerberos", 1, &lines)?;
-    let login = centre.login("Client", &[("Client", with_key(&client, CLIENT))])?;
-    let mut check = |sentence: &str, expected: &str| -> Result<()> {
-        let text = who(&jars, &centre, &login, &ensemble)?;
+    let login = kdc.login("Client", &[("Client", with_key(&client, CLIENT))])?;
+    let mut check = |message: &str, expected: &str| -> Result<()> {
+        let text = whoami(&jars, &kdc, &login, &ensemble)?;
         if text.contains(expected) {
-            report.ok(&format!("kerberos: {sentence}"));
+            report.ok(&format!("kerberos: {message}"));
         } else {
-            report.failed(&format!("kerberos: {sentence}: {}", text.trim()));
+            report.failed(&format!("kerberos: {message}: {}", text.trim()));
         }
         Ok(())
     };
@@ -49,19 +46,19 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
         "a client is known by its principal",
         &format!("sasl: {CLIENT}"),
     )?;
-    // From now on tickets are for a key that the server does not have.
-    centre.keytab("other", SERVER)?;
+    // Rotate the server's key, so that new tickets use a key that the server does not have.
+    kdc.keytab("other", SERVER)?;
     check("a ticket for another key is refused", "AuthFailed")?;
-    if report.good() {
+    if report.is_success() {
         ensemble.discard();
     }
-    peers::run(report, &centre, &jars)
+    peers::run(report, &kdc, &jars)
 }
 
 /// The answer of Apache's shell to `whoami`.
-fn who(jars: &Path, centre: &Centre, login: &Path, ensemble: &Ensemble) -> Result<String> {
+fn whoami(jars: &Path, kdc: &Kdc, login: &Path, ensemble: &Ensemble) -> Result<String> {
     let port = ensemble.client(0).port();
-    let mut command = java(jars, centre, login);
+    let mut command = java(jars, kdc, login);
     command.arg(format!("-Dzookeeper.server.principal={SERVER}"));
     command.arg("org.apache.zookeeper.ZooKeeperMain");
     command.args(["-timeout", "5000", "-server", &format!("localhost:{port}")]);
@@ -70,12 +67,12 @@ fn who(jars: &Path, centre: &Centre, login: &Path, ensemble: &Ensemble) -> Resul
     Ok(String::from_utf8_lossy(&text).into_owned())
 }
 
-/// A virtual machine with Apache's classes, and the keys of a JAAS file.
-fn java(jars: &Path, centre: &Centre, login: &Path) -> Command {
+/// A `java` command with Apache's classes and the JAAS file `login`.
+fn java(jars: &Path, kdc: &Kdc, login: &Path) -> Command {
     let mut command = program("java");
     command.args(["-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]);
     for (key, file) in [
-        ("java.security.krb5.conf", &*centre.config()),
+        ("java.security.krb5.conf", &*kdc.config()),
         ("java.security.auth.login.config", login),
     ] {
         command.arg(format!("-D{key}={}", file.display()));

@@ -1,8 +1,8 @@
-//! Every machine of an ensemble changes while clients write: one server becomes three and five, each of them is
-//! replaced, and three are left.
+//! Reconfigures an ensemble while clients write: grows it from one server to five, replaces each of them, and shrinks
+//! it to three.
 
 use super::super::report::Report;
-use super::super::writers::{ALIVE, Writers, folder, longest_gap};
+use super::super::writers::{ALIVE, Writers, longest_gap, parent_path};
 use crate::ensemble::{Ensemble, binary};
 use crate::process::{output, program};
 use crate::zk::{Session, Zk};
@@ -15,33 +15,31 @@ use std::time::{Duration, Instant};
 
 const CLIENTS: usize = 30;
 const GAP_MAX: Duration = Duration::from_millis(500);
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(10);
 
 /// Servers over the whole run, replaced ones included.
 const SERVERS: usize = 10;
-/// Members when there are most.
-const MOST: usize = 5;
-/// Members in the end.
-const LAST: usize = 3;
+const PEAK_MEMBERS: usize = 5;
+const FINAL_MEMBERS: usize = 3;
 
-const EXTRA: &str = "standaloneEnabled=false\nreconfigEnabled=true\nskipACL=yes\nmaxClientCnxns=0\n\
+const CONFIG_LINES: &str = "standaloneEnabled=false\nreconfigEnabled=true\nskipACL=yes\nmaxClientCnxns=0\n\
                      clientPortAddress=127.0.0.1\n";
 
-/// What a removed server says once after it said the last time that it serves clients.
+/// A removed server must log this exactly once after its last [`SERVES`] message.
 const REMOVED: &str = "is not a member of the ensemble";
 const SERVES: &str = "serves clients";
 
 pub(in super::super) fn run(report: &mut Report) -> Result<()> {
     let mut machines = Machines {
         program: binary()?,
-        ensemble: Ensemble::prepare("members", SERVERS, EXTRA)?,
+        ensemble: Ensemble::prepare("members", SERVERS, CONFIG_LINES)?,
         members: BTreeSet::new(),
         steps: Vec::new(),
     };
     machines.start(0)?;
     machines.members.insert(0);
-    machines.ensemble.wait_until_all_serve(PATIENCE)?;
+    machines.ensemble.wait_until_all_serve(TIMEOUT)?;
     let first = machines.ensemble.client(0);
     let writers = Writers::start(first, CLIENTS)?;
     let changed = machines.change_all();
@@ -52,7 +50,7 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
     let mut reader = connect(&machines.ensemble, last)?;
     let (mut lost, mut expired) = (0, 0);
     for writer in &written.clients {
-        let names = reader.children(&folder(writer.number))?;
+        let names = reader.children(&parent_path(writer.number))?;
         let names: BTreeSet<&str> = names.iter().map(String::as_str).collect();
         let is_there = |name: &&String| names.contains(name.as_str());
         lost += writer
@@ -74,30 +72,30 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
         println!("        {what:<22} took {took:>5} ms, longest time without a write {gap:>3?}");
         longest = longest.max(gap);
     }
-    let mut judge = |is_good: bool, what: &str| {
+    let mut check = |is_good: bool, what: &str| {
         if is_good {
             report.ok(what);
         } else {
             report.failed(what);
         }
     };
-    judge(
+    check(
         expired == 0,
         &format!("sessions lost: {expired} of {CLIENTS}"),
     );
-    judge(
+    check(
         lost == 0,
         &format!("acknowledged writes lost: {lost} of {count}"),
     );
     let gap =
         format!("longest time without an acknowledged write: {longest:?}, at most {GAP_MAX:?}");
-    judge(longest <= GAP_MAX, &gap);
-    let silent = machines.removed_that_do_not_say_so()?;
-    judge(
+    check(longest <= GAP_MAX, &gap);
+    let silent = machines.unlogged_removals()?;
+    check(
         silent.is_empty(),
         &format!("removed servers that do not say so once: {silent:?}"),
     );
-    if report.good() {
+    if report.is_success() {
         machines.ensemble.discard();
     }
     Ok(())
@@ -105,10 +103,10 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
 
 fn connect(ensemble: &Ensemble, server: usize) -> Result<Zk> {
     let address = ensemble.client(server);
-    Ok(Zk::connect(address, PATIENCE, Session::default())?)
+    Ok(Zk::connect(address, TIMEOUT, Session::default())?)
 }
 
-/// The servers, of which some are members, and what was done with them.
+/// All servers, the current members, and the start and end time of each reconfiguration.
 struct Machines {
     program: PathBuf,
     ensemble: Ensemble,
@@ -118,15 +116,15 @@ struct Machines {
 
 impl Machines {
     fn change_all(&mut self) -> Result<()> {
-        for new in 1..MOST {
+        for new in 1..PEAK_MEMBERS {
             self.start(new)?;
             self.step(format!("add {}", new + 1), |all| {
                 all.command(&["add", &all.line(new)])
             })?;
             self.members.insert(new);
         }
-        for old in 0..MOST {
-            let new = old + MOST;
+        for old in 0..PEAK_MEMBERS {
+            let new = old + PEAK_MEMBERS;
             self.start(new)?;
             self.step(format!("replace {} by {}", old + 1, new + 1), |all| {
                 all.command(&["replace", &(old + 1).to_string(), &all.line(new)])
@@ -134,7 +132,7 @@ impl Machines {
             self.members.insert(new);
             self.stop(old)?;
         }
-        while self.members.len() > LAST {
+        while self.members.len() > FINAL_MEMBERS {
             // The removal of a leader interrupts writes the longest.
             let leader = self.ensemble.leader().context("nobody leads")?;
             self.step(format!("remove {}, the leader", leader + 1), |all| {
@@ -149,10 +147,10 @@ impl Machines {
         let from = Instant::now();
         act(self).with_context(|| what.clone())?;
         self.steps.push((what, from, Instant::now()));
-        self.ensemble.look_for_deaths()
+        self.ensemble.check_running()
     }
 
-    /// Starts a server that knows the present members and itself.
+    /// Starts a server whose `zoo.cfg` lists the current members and itself.
     fn start(&mut self, new: usize) -> Result<()> {
         let file = self.ensemble.home(new).join("zoo.cfg");
         let text = fs::read_to_string(&file)?;
@@ -164,23 +162,23 @@ impl Machines {
         self.ensemble.spawn(new)
     }
 
-    /// Stops a server that is no member any more, as soon as it says so. A follower serves for one more tick.
+    /// Stops a removed server once it has logged its removal. A follower serves for one more tick.
     fn stop(&mut self, old: usize) -> Result<()> {
         self.members.remove(&old);
         let started = Instant::now();
-        while !self.says_that_it_was_removed(old)? && started.elapsed() < PATIENCE {
+        while !self.logged_removal(old)? && started.elapsed() < TIMEOUT {
             thread::sleep(POLL);
         }
         self.ensemble.terminate(old).map(drop)
     }
 
-    fn says_that_it_was_removed(&self, server: usize) -> Result<bool> {
+    fn logged_removal(&self, server: usize) -> Result<bool> {
         let log = fs::read_to_string(self.ensemble.home(server).join("server.log"))?;
         let (_, after) = log.rsplit_once(SERVES).unwrap_or_default();
         Ok(after.matches(REMOVED).count() == 1)
     }
 
-    /// What stands behind `server.` for a server.
+    /// A server's config line, without the `server.` prefix.
     fn line(&self, server: usize) -> String {
         let [quorum, election] = self.ensemble.peer_ports(server);
         let client = self.ensemble.client(server);
@@ -188,7 +186,7 @@ impl Machines {
     }
 
     /// Runs `vivarium members`.
-    fn command(&self, words: &[&str]) -> Result<()> {
+    fn command(&self, args: &[&str]) -> Result<()> {
         let servers = self
             .members
             .iter()
@@ -198,16 +196,16 @@ impl Machines {
         output(
             command
                 .arg("members")
-                .args(words)
+                .args(args)
                 .args(["-s", &servers.join(",")]),
         )
         .map(drop)
     }
 
-    fn removed_that_do_not_say_so(&self) -> Result<Vec<usize>> {
+    fn unlogged_removals(&self) -> Result<Vec<usize>> {
         let mut silent = Vec::new();
         for server in (0..SERVERS).filter(|server| !self.members.contains(server)) {
-            if !self.says_that_it_was_removed(server)? {
+            if !self.logged_removal(server)? {
                 silent.push(server + 1);
             }
         }

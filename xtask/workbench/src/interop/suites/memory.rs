@@ -13,12 +13,13 @@ use std::time::Duration;
 
 const LIMIT: usize = 192 << 20;
 const OFFERED: usize = 3 * LIMIT;
-const EXTRA: &str = "vivarium.memoryLimit=192MiB\nmaxClientCnxns=0\nclientPortAddress=127.0.0.1\n";
+const CONFIG_LINES: &str =
+    "vivarium.memoryLimit=192MiB\nmaxClientCnxns=0\nclientPortAddress=127.0.0.1\n";
 
 const SERVERS: usize = 3;
 const WRITERS: usize = 30;
 const VALUE_BYTES: usize = 1_000_000;
-/// What a tiny znode takes, and how many of them go into one request.
+/// The approximate memory cost of an empty znode.
 const TINY_BYTES: usize = 200;
 const TINY_PER_MULTI: usize = 2_000;
 /// Clients of each server that stop reading, and clients that stop in the middle of a request.
@@ -26,19 +27,19 @@ const STALLED: usize = 100;
 
 const NO_NODE: i32 = -101;
 const QUOTA_EXCEEDED: i32 = -125;
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()> {
     if against == Against::Apache {
         report.skipped("Apache's servers have no memory limit");
         return Ok(());
     }
-    let ensemble = Ensemble::start("memory", SERVERS, EXTRA)?;
+    let ensemble = Ensemble::start("memory", SERVERS, CONFIG_LINES)?;
     let mut run = Run { ensemble, report };
-    // Each load meets the memory that the one before has left behind.
+    // The servers are reused, so that the second load runs with any memory that the first left allocated.
     run.tiny_znodes()?;
     run.large_values()?;
-    if run.report.good() {
+    if run.report.is_success() {
         run.ensemble.discard();
     }
     Ok(())
@@ -88,7 +89,7 @@ impl Run<'_> {
                     client.send_watch(&format!("/w{number}{}", "x".repeat(width)))?;
                 }
                 for xid in before + 1..=client.last_xid() {
-                    match client.take(xid) {
+                    match client.await_reply(xid) {
                         Err(Failure::Refused(NO_NODE)) => {}
                         outcome => refused += usize::from(!fits(outcome)?),
                     }
@@ -117,7 +118,7 @@ impl Run<'_> {
             "a write of the same size was refused"
         );
         self.ensemble.spawn(follower)?;
-        self.ensemble.wait_until_all_serve(PATIENCE)?;
+        self.ensemble.wait_until_all_serve(TIMEOUT)?;
         self.check_peaks("all values are rewritten, and a follower replaces its tree")?;
 
         self.stalled_clients(&stored[0])?;
@@ -140,7 +141,7 @@ impl Run<'_> {
             let mut stored = Vec::new();
             for path in paths.iter().skip(writer).step_by(WRITERS) {
                 send(&mut client, path, &value)?;
-                if fits(client.take(client.last_xid()))? {
+                if fits(client.await_reply(client.last_xid()))? {
                     stored.push(path.clone());
                 }
             }
@@ -175,7 +176,7 @@ impl Run<'_> {
         let mut client = self.connect(0)?;
         let (value, _) = client.get(path)?;
         client.send_set(path, &value)?;
-        client.take(client.last_xid())?;
+        client.await_reply(client.last_xid())?;
         self.check_peaks("a client is served among stalled ones")
     }
 
@@ -184,7 +185,7 @@ impl Run<'_> {
         self.ensemble.kill(follower)?;
         self.ensemble.wipe(follower)?;
         self.ensemble.spawn(follower)?;
-        self.ensemble.wait_until_all_serve(PATIENCE)?;
+        self.ensemble.wait_until_all_serve(TIMEOUT)?;
         self.check_peaks("a wiped follower has caught up")?;
         for server in 0..SERVERS {
             self.ensemble.kill(server)?;
@@ -192,7 +193,7 @@ impl Run<'_> {
         for server in 0..SERVERS {
             self.ensemble.spawn(server)?;
         }
-        self.ensemble.wait_until_all_serve(PATIENCE)?;
+        self.ensemble.wait_until_all_serve(TIMEOUT)?;
         self.check_peaks("all servers have restarted")
     }
 
@@ -205,7 +206,7 @@ impl Run<'_> {
     }
 
     fn check_peaks(&mut self, when: &str) -> Result<()> {
-        self.ensemble.look_for_deaths()?;
+        self.ensemble.check_running()?;
         let pids = (0..SERVERS).filter_map(|server| self.ensemble.pid(server));
         let peaks = pids.map(|pid| Ok(usize::try_from(memory(pid, "VmHWM:")?)?));
         let peaks = peaks.collect::<Result<Vec<_>>>()?;
@@ -222,7 +223,7 @@ impl Run<'_> {
     fn follower(&mut self) -> Result<usize> {
         // A busy leader may answer too late for one poll.
         for _ in 0..10 {
-            self.ensemble.wait_until_all_serve(PATIENCE)?;
+            self.ensemble.wait_until_all_serve(TIMEOUT)?;
             if let Some(leader) = self.ensemble.leader() {
                 return Ok((leader + 1) % SERVERS);
             }
@@ -234,9 +235,9 @@ impl Run<'_> {
         let address = self.ensemble.client(server);
         Ok(Zk::connect_with(
             address,
-            PATIENCE,
+            TIMEOUT,
             Session::default(),
-            PATIENCE,
+            TIMEOUT,
         )?)
     }
 }

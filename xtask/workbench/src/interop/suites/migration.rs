@@ -1,17 +1,17 @@
-//! Servers of ours take over from a running ensemble of Apache's, while clients in three languages write.
+//! Migrates a running Apache ensemble to Vivarium while clients in three languages write.
 
 mod faults;
 
 use super::super::report::Report;
 use super::super::{checks, install};
-use crate::apache::{self, Apache, Settings};
+use crate::apache::{self, Settings};
 use crate::ensemble::{Ensemble, binary};
 use crate::process::{exists, output, program, root, target};
-use crate::real::wiring::Wiring;
-use crate::wires::Wire;
-use crate::zk::four_letters;
+use crate::proxy::Proxy;
+use crate::real::network::Network;
+use crate::zk::four_letter_word;
 use anyhow::{Result, bail, ensure};
-use faults::{Fault, Sides};
+use faults::{Ensembles, Fault};
 use std::fmt::Write as _;
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -20,7 +20,7 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-const START_PATIENCE: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(50);
 
 /// The size of a migration, its settings and its fault.
@@ -37,7 +37,7 @@ pub(in super::super) fn run(seeds: Option<Range<u64>>, report: &mut Report) -> R
         report.skipped(&format!("migration: {error:#}"));
         return Ok(());
     }
-    let others = others(report)?;
+    let writers = writers(report)?;
     if let Some(seeds) = seeds {
         for seed in seeds {
             let fault = Fault::draw(seed);
@@ -48,7 +48,7 @@ pub(in super::super) fn run(seeds: Option<Range<u64>>, report: &mut Report) -> R
                 lines: "",
                 fault: Some(fault),
             };
-            migrate(&run, &others, report)?;
+            migrate(&run, &writers, report)?;
         }
         return Ok(());
     }
@@ -58,21 +58,21 @@ pub(in super::super) fn run(seeds: Option<Range<u64>>, report: &mut Report) -> R
         lines: "",
         fault: None,
     };
-    migrate(&whole, &others, report)?;
+    migrate(&whole, &writers, report)?;
     println!("        the same with TLS between all servers");
     let encrypted = Run {
         nodes: 2_000,
         sessions: 20,
-        lines: &encryption()?,
+        lines: &tls_settings()?,
         fault: None,
     };
-    migrate(&encrypted, &others, report)
+    migrate(&encrypted, &writers, report)
 }
 
 /// The names and commands of the writers in other languages.
-fn others(report: &mut Report) -> Result<Vec<(&'static str, String)>> {
+fn writers(report: &mut Report) -> Result<Vec<(&'static str, String)>> {
     let sources = root().join("xtask/interop/migration");
-    let mut others = Vec::new();
+    let mut writers = Vec::new();
     if exists("javac") {
         let jars = apache::jars()?.join("*");
         let options = "-Xmx128m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 \
@@ -83,7 +83,7 @@ fn others(report: &mut Report) -> Result<Vec<(&'static str, String)>> {
             jars.display(),
             source.display()
         );
-        others.push(("java", command));
+        writers.push(("java", command));
     } else {
         report.skipped("migration, a client in Java: there is no javac: install a JDK 17 or newer");
     }
@@ -95,15 +95,15 @@ fn others(report: &mut Report) -> Result<Vec<(&'static str, String)>> {
             let mut build = program("go");
             build.current_dir(&module);
             output(build.args(["build", "-o", "migration/writer", "./migration"]))?;
-            others.push(("go", format!("'{}'", folder.join("writer").display())));
+            writers.push(("go", format!("'{}'", folder.join("writer").display())));
         }
         Err(error) => report.skipped(&format!("migration, a client in Go: {error:#}")),
     }
-    Ok(others)
+    Ok(writers)
 }
 
-/// Certificates for servers of both sides.
-fn encryption() -> Result<String> {
+/// Creates certificates, and returns the `zoo.cfg` lines for quorum TLS in both ensembles.
+fn tls_settings() -> Result<String> {
     let folder = target().join("interop").join("migration-tls");
     // An earlier run may have left its certificates.
     let _ = fs::remove_dir_all(&folder);
@@ -116,39 +116,40 @@ fn encryption() -> Result<String> {
     ))
 }
 
-fn migrate(run: &Run<'_>, others: &[(&str, String)], report: &mut Report) -> Result<()> {
+fn migrate(run: &Run<'_>, writers: &[(&str, String)], report: &mut Report) -> Result<()> {
     let lines = format!("maxClientCnxns=0\n{}", run.lines);
     let settings = Settings {
         lines: &lines,
         ..Settings::default()
     };
-    let old = Apache::start("migration", 3, settings)?;
+    let old = apache::start("migration", 3, settings)?;
     let mut to_old = Vec::new();
-    for port in old.quorum_ports() {
+    for index in 0..old.size() {
+        let [port, _] = old.peer_ports(index);
         let quorum = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-        to_old.push(Wire::start(0, quorum)?);
+        to_old.push(Proxy::start(0, quorum)?);
     }
     let mut lines = format!("clientPortAddress=127.0.0.1\n{lines}migrate.from=");
-    for (index, wire) in to_old.iter().enumerate() {
+    for (index, proxy) in to_old.iter().enumerate() {
         let comma = if index > 0 { "," } else { "" };
-        write!(lines, "{comma}{}", wire.address())?;
+        write!(lines, "{comma}{}", proxy.address())?;
     }
     lines.push('\n');
     let new = Ensemble::prepare("migration", 3, &lines)?;
-    let between = Wiring::around(&new, 0, &lines)?;
-    let mut sides = Sides {
+    let between = Network::start_proxies(&new, 0, &lines)?;
+    let mut ensembles = Ensembles {
         old,
         new,
         to_old,
         between,
         fault: run.fault,
     };
-    for index in 0..sides.new.size() {
-        sides.new.spawn(index)?;
+    for index in 0..ensembles.new.size() {
+        ensembles.new.spawn(index)?;
     }
-    let deadline = Instant::now() + START_PATIENCE;
-    while !sides.new.clients().into_iter().all(follows) {
-        sides.new.look_for_deaths()?;
+    let deadline = Instant::now() + START_TIMEOUT;
+    while !ensembles.new.clients().into_iter().all(follows) {
+        ensembles.new.check_running()?;
         ensure!(
             Instant::now() < deadline,
             "a new server finds no old leader"
@@ -156,22 +157,22 @@ fn migrate(run: &Run<'_>, others: &[(&str, String)], report: &mut Report) -> Res
         thread::sleep(POLL);
     }
     let failed = report.failed.len();
-    check(run, others, &mut sides, report)?;
+    check(run, writers, &mut ensembles, report)?;
     if report.failed.len() == failed {
-        sides.new.discard();
+        ensembles.new.discard();
     } else {
-        println!("        logs: {}", sides.old.keep_logs()?.display());
+        println!("        logs: {}", ensembles.old.keep_logs()?.display());
     }
     Ok(())
 }
 
 fn check(
     run: &Run<'_>,
-    others: &[(&str, String)],
-    sides: &mut Sides,
+    writers: &[(&str, String)],
+    ensembles: &mut Ensembles,
     report: &mut Report,
 ) -> Result<()> {
-    let clients: Vec<String> = sides
+    let clients: Vec<String> = ensembles
         .old
         .clients()
         .iter()
@@ -181,25 +182,27 @@ fn check(
     let mut command = program(install::kazoo()?);
     command
         .arg(script)
-        .args([clients.join(","), sides.new.connect_string()])
+        .args([clients.join(","), ensembles.new.connect_string()])
         .args([run.nodes.to_string(), run.sessions.to_string()])
         .arg(binary()?);
-    for (name, words) in others {
-        command.args([name, &**words]);
+    for (name, args) in writers {
+        command.args([name, &**args]);
     }
-    let mut grant = |request: &str| match request {
-        "fault" => Ok(sides.fault.map_or("none".to_owned(), |fault| fault.when())),
-        "strike" => sides.strike().map(|()| "done".to_owned()),
-        "relent" => sides.relent().map(|()| "done".to_owned()),
+    let mut handle_request = |request: &str| match request {
+        "fault" => Ok(ensembles
+            .fault
+            .map_or("none".to_owned(), |fault| fault.when())),
+        "strike" => ensembles.inject_fault().map(|()| "done".to_owned()),
+        "relent" => ensembles.heal_fault().map(|()| "done".to_owned()),
         _ => bail!("nobody can {request}"),
     };
-    checks::run_with(&mut command, &mut grant, report, |line| {
+    checks::run_with(&mut command, &mut handle_request, report, |line| {
         Some(line.to_owned())
     })
 }
 
 /// Whether a new server has the data of the old ensemble.
 fn follows(server: SocketAddr) -> bool {
-    let answer = four_letters(server, "srvr", Duration::from_secs(1));
+    let answer = four_letter_word(server, "srvr", Duration::from_secs(1));
     answer.is_ok_and(|answer| answer.contains("Migration: following"))
 }

@@ -1,16 +1,15 @@
-//! Checks with two foreign crates, `zookeeper-client` and `zookeeper-async`, and the tests of `zookeeper-async` itself.
-//! These tests start servers from a jar, and a stand-in for the jar starts Vivarium. The tests of `zookeeper-client`
-//! need containers.
+//! Checks with the third-party crates `zookeeper-client` and `zookeeper-async`, and the latter's own tests. Those start
+//! servers from a jar, whose stand-in starts Vivarium. The former's tests are not run, because they need containers.
 
 use super::super::Against;
-use super::super::report::{Known, Report};
-use super::super::{EXTRA, checks, install, stand_in};
+use super::super::report::{KnownFailure, Report};
+use super::super::{CONFIG_LINES, checks, install, stand_in};
 use crate::ensemble::Ensemble;
 use crate::process::{cargo, program, run as run_to_end, target};
 use anyhow::Result;
 use std::path::PathBuf;
 
-/// The crates that checks are written with; a program of each name is built.
+/// A client crate. Its check program has the same name.
 #[derive(Clone, Copy)]
 pub(in super::super) enum Crate {
     Client,
@@ -26,10 +25,10 @@ impl Crate {
     }
 }
 
-const KNOWN: &[Known] = &[];
+const KNOWN: &[KnownFailure] = &[];
 
-pub(in super::super) fn run(one: Crate, report: &mut Report) -> Result<()> {
-    let name = one.name();
+pub(in super::super) fn run(client: Crate, report: &mut Report) -> Result<()> {
+    let name = client.name();
     let project = install::rust()?;
     let mut command = cargo();
     command.args(["build", "--quiet", "--bin", name, "--manifest-path"]);
@@ -40,11 +39,11 @@ pub(in super::super) fn run(one: Crate, report: &mut Report) -> Result<()> {
         ));
         return Ok(());
     }
-    let mut ensemble = Ensemble::start(name, 3, EXTRA)?;
+    let mut ensemble = Ensemble::start(name, 3, CONFIG_LINES)?;
     let mut command = program(built().join("debug").join(name));
     command.arg(ensemble.connect_string());
     checks::run(&mut command, Some(&mut ensemble), report)?;
-    if report.good() {
+    if report.is_success() {
         ensemble.discard();
     }
     Ok(())
@@ -68,7 +67,7 @@ pub(in super::super) fn run_tests(report: &mut Report) -> Result<()> {
         .arg(built())
         .args(["--lib", "--tests", "--", "--test-threads=2"]);
     checks::run_translated(&mut command, None, report, translate)?;
-    report.finish_list();
+    report.check_expected_ran();
     Ok(())
 }
 
@@ -76,7 +75,7 @@ pub(super) fn built() -> PathBuf {
     target().join("interop").join("rust-target")
 }
 
-/// A line of `cargo test` that tells how a test ended.
+/// Converts a result line of `cargo test` to our format.
 fn translate(line: &str) -> Option<String> {
     let (name, verdict) = line.strip_prefix("test ")?.split_once(" ... ")?;
     let verdict = match verdict {

@@ -1,7 +1,7 @@
 //! SASL DIGEST-MD5 with clients of other projects: kazoo with pure-sasl, and Apache's Java shell with a JAAS file.
 
 use super::super::report::Report;
-use super::super::{EXTRA, checks, install};
+use super::super::{CONFIG_LINES, checks, install};
 use crate::apache;
 use crate::ensemble::Ensemble;
 use crate::process::{program, root, target};
@@ -18,17 +18,17 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
     fs::create_dir_all(&folder)?;
     let users = folder.join("users");
     fs::write(&users, USERS)?;
-    let lines = format!("{EXTRA}{SASL}sasl.usersFile={}\n", users.display());
-    let offering = Ensemble::start("sasl", 3, &lines)?;
-    let demanding = format!("{lines}sessionRequireClientSASLAuth=true\n");
-    let demanding = Ensemble::start("sasl-demanded", 1, &demanding)?;
-    let without = Ensemble::start("sasl-without", 1, EXTRA)?;
+    let lines = format!("{CONFIG_LINES}{SASL}sasl.usersFile={}\n", users.display());
+    let optional = Ensemble::start("sasl", 3, &lines)?;
+    let required = format!("{lines}sessionRequireClientSASLAuth=true\n");
+    let required = Ensemble::start("sasl-demanded", 1, &required)?;
+    let disabled = Ensemble::start("sasl-without", 1, CONFIG_LINES)?;
     match install::sasl() {
         Ok(python) => {
             let script = root().join("xtask/interop/sasl_checks.py");
             let mut command = program(python);
             command.arg(script);
-            for servers in [&offering, &demanding, &without] {
+            for servers in [&optional, &required, &disabled] {
                 command.arg(servers.connect_string());
             }
             checks::run(&mut command, None, report)?;
@@ -37,23 +37,23 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
     }
     match apache::jars() {
         Ok(jars) => {
-            for servers in [&offering, &demanding] {
+            for servers in [&optional, &required] {
                 java(&jars, &folder, servers, report)?;
             }
         }
         Err(error) => report.skipped(&format!("sasl: Apache's shell: {error:#}")),
     }
-    if report.good() {
-        offering.discard();
-        demanding.discard();
-        without.discard();
+    if report.is_success() {
+        optional.discard();
+        required.discard();
+        disabled.discard();
     }
     Ok(())
 }
 
-/// What the Java shell is told with the right password and with a wrong one.
+/// Checks zkCli with the right password and with a wrong one.
 fn java(jars: &Path, folder: &Path, servers: &Ensemble, report: &mut Report) -> Result<()> {
-    let shell = |password: &str, words: &[&str]| -> Result<String> {
+    let shell = |password: &str, args: &[&str]| -> Result<String> {
         let login = folder.join(format!("client-{password}.conf"));
         let module = "org.apache.zookeeper.server.auth.DigestLoginModule";
         let options = format!("username=\"bob\" password=\"{password}\"");
@@ -63,7 +63,7 @@ fn java(jars: &Path, folder: &Path, servers: &Ensemble, report: &mut Report) -> 
         )?;
         let mut command = program("java");
         command.args(["-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]);
-        // Where Java's cryptography is to be FIPS's, its client knows no DIGEST-MD5.
+        // Apache's client disables DIGEST-MD5 in FIPS mode.
         command.arg("-Dzookeeper.fips-mode=false");
         command.arg(format!(
             "-Djava.security.auth.login.config={}",
@@ -72,13 +72,13 @@ fn java(jars: &Path, folder: &Path, servers: &Ensemble, report: &mut Report) -> 
         command.arg("-cp").arg(jars.join("*"));
         command.arg("org.apache.zookeeper.ZooKeeperMain");
         command.args(["-waitforconnection", "-server", &servers.connect_string()]);
-        let output = command.args(words).output()?;
+        let output = command.args(args).output()?;
         let text = [output.stdout, output.stderr].concat();
         Ok(String::from_utf8_lossy(&text).into_owned())
     };
-    let mut check = |sentence: &str, text: &str, is_so: bool| {
-        let what = format!("java: {sentence}");
-        if is_so {
+    let mut check = |message: &str, text: &str, passed: bool| {
+        let what = format!("java: {message}");
+        if passed {
             report.ok(&what);
         } else {
             report.failed(&format!("{what}: {}", text.trim()));

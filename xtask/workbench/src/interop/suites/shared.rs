@@ -1,7 +1,7 @@
-//! A lock, an election, a queue and a group that programs with kazoo, Curator and our own client share while servers die.
+//! kazoo, Curator and our client share a lock, an election, a queue and a group while servers are killed.
 
 use super::super::report::Report;
-use super::super::{EXTRA, checks, install};
+use super::super::{CONFIG_LINES, checks, install};
 use super::curator;
 use crate::ensemble::Ensemble;
 use crate::process::{cargo, program, root, run as run_to_end, target};
@@ -22,14 +22,14 @@ pub(in super::super) fn run(seconds: u32, report: &mut Report) -> Result<()> {
     let mut command = cargo();
     command.args(["build", "--quiet", "--workspace"]);
     run_to_end(command.args(["--example", PROGRAM]))?;
-    let mut ensemble = Ensemble::start("shared", 3, EXTRA)?;
+    let mut ensemble = Ensemble::start("shared", 3, CONFIG_LINES)?;
     let mut command = program(target().join("debug/examples").join(PROGRAM));
     command.args([ensemble.connect_string(), seconds.to_string()]);
     let script = root().join("xtask/interop/kazoo_partner.py");
     command.args([python, script, PathBuf::from("--")]);
     command.args(curator::java("Shared", &jars)?);
     checks::run(&mut command, Some(&mut ensemble), report)?;
-    if report.good() {
+    if report.is_success() {
         ensemble.discard();
     }
     Ok(())

@@ -1,7 +1,7 @@
 //! Whole systems that keep their state in ZooKeeper, while leaders are killed.
 
 use super::super::report::Report;
-use super::super::{EXTRA, checks, install};
+use super::super::{CONFIG_LINES, checks, install};
 use crate::ensemble::{Ensemble, free_ports};
 use crate::process::{exists, program, root, target};
 use anyhow::{Result, ensure};
@@ -31,7 +31,7 @@ pub(in super::super) const KAFKA: System = System {
         "org.apache.kafka:kafka_2.13:3.9.1",
         "org.apache.kafka:kafka-tools:3.9.1",
     ]),
-    settings: EXTRA,
+    settings: CONFIG_LINES,
 };
 
 pub(in super::super) const SOLR: System = System {
@@ -41,13 +41,13 @@ pub(in super::super) const SOLR: System = System {
         "org.apache.solr:solr-test-framework:9.10.1",
         "org.apache.solr:solr-solrj-zookeeper:9.10.1",
     ]),
-    settings: EXTRA,
+    settings: CONFIG_LINES,
 };
 
 pub(in super::super) const HBASE: System = System {
     name: "hbase",
     source: Source::Maven(&["org.apache.hbase:hbase-server:2.6.4-hadoop3"]),
-    settings: EXTRA,
+    settings: CONFIG_LINES,
 };
 
 pub(in super::super) const CLICKHOUSE: System = System {
@@ -111,7 +111,7 @@ pub(in super::super) fn run(system: &System, report: &mut Report) -> Result<()> 
         .arg(ensemble.connect_string())
         .arg(ports.join(","));
     checks::run(&mut command, Some(&mut ensemble), report)?;
-    if report.good() {
+    if report.is_success() {
         ensemble.discard();
         fs::remove_dir_all(work)?;
     }

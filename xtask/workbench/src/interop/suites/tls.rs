@@ -1,4 +1,4 @@
-//! TLS as clients of other makers speak it, in both versions, with and without a certificate.
+//! Tests third-party clients over TLS 1.2 and 1.3, with and without a client certificate.
 
 use super::super::install;
 use super::super::report::Report;
@@ -12,11 +12,11 @@ use std::process::Command;
 
 const PASSWORD: &str = "changeit";
 
-/// Makes the command of a client: for the address of a server, with or without a client certificate.
-type Connects = Box<dyn Fn(&str, bool) -> Command>;
+/// Builds a client's command, given the server's address and whether to present a certificate.
+type ClientCommand = Box<dyn Fn(&str, bool) -> Command>;
 
-/// Makes a client with the certificates of a folder.
-type Makes = fn(&Path) -> Result<Connects>;
+/// Installs a client and sets it up with the certificates in a directory.
+type ClientSetup = fn(&Path) -> Result<ClientCommand>;
 
 pub(in super::super) fn run(report: &mut Report) -> Result<()> {
     let folder = target().join("interop").join("tls");
@@ -24,7 +24,7 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
     let _ = fs::remove_dir_all(&folder);
     let mut certs = program(binary()?);
     output(certs.arg("certs").arg(&folder).arg("localhost"))?;
-    let makers: [(&str, Makes); 5] = [
+    let setups: [(&str, ClientSetup); 5] = [
         ("Apache's Java client, PKCS12", |folder| {
             java(folder, "PKCS12")
         }),
@@ -34,8 +34,8 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
         ("zookeeper-client", rust),
     ];
     let mut clients = Vec::new();
-    for (name, make) in makers {
-        match make(&folder) {
+    for (name, setup) in setups {
+        match setup(&folder) {
             Ok(client) => clients.push((name, client)),
             Err(error) => report.skipped(&format!("tls: {name}: {error:#}")),
         }
@@ -48,41 +48,41 @@ pub(in super::super) fn run(report: &mut Report) -> Result<()> {
         );
         let ensemble = Ensemble::start("tls", 1, &lines)?;
         let server = format!("localhost:{}", ensemble.client(0).port());
-        for (name, connects) in &clients {
+        for (name, client_command) in &clients {
             for has_certificate in [true, false] {
                 let what = if has_certificate { "with" } else { "without" };
                 let what = format!("{name}: {version}, {what} a certificate");
-                let said = connects(&server, has_certificate).output()?;
-                let text = String::from_utf8_lossy(&said.stdout).replace(": ", ":");
-                if knows(&text, has_certificate) {
+                let printed = client_command(&server, has_certificate).output()?;
+                let text = String::from_utf8_lossy(&printed.stdout).replace(": ", ":");
+                if has_expected_identity(&text, has_certificate) {
                     report.ok(&what);
                 } else {
-                    let errors = String::from_utf8_lossy(&said.stderr);
+                    let errors = String::from_utf8_lossy(&printed.stderr);
                     report.failed(&format!("{what}: {text}{errors}"));
                 }
             }
         }
-        if report.good() {
+        if report.is_success() {
             ensemble.discard();
         }
     }
     Ok(())
 }
 
-/// Whether a client is known by its certificate, or else by its address or as anybody.
-fn knows(said: &str, has_certificate: bool) -> bool {
+/// Whether the client printed an `x509` identity if it has a certificate, and an anonymous one otherwise.
+fn has_expected_identity(printed: &str, has_certificate: bool) -> bool {
     if has_certificate {
-        said.contains("x509:CN=client")
+        printed.contains("x509:CN=client")
     } else {
-        !said.contains("x509:")
+        !printed.contains("x509:")
             && ["world:anyone", "ip:127.0.0.1"]
                 .iter()
-                .any(|it| said.contains(it))
+                .any(|it| printed.contains(it))
     }
 }
 
 /// Apache's Java shell with stores of this type.
-fn java(folder: &Path, kind: &'static str) -> Result<Connects> {
+fn java(folder: &Path, kind: &'static str) -> Result<ClientCommand> {
     let jars = apache::jars()?;
     ensure!(
         exists("openssl"),
@@ -134,7 +134,7 @@ fn java(folder: &Path, kind: &'static str) -> Result<Connects> {
     }))
 }
 
-fn kazoo(folder: &Path) -> Result<Connects> {
+fn kazoo(folder: &Path) -> Result<ClientCommand> {
     let python = install::kazoo()?;
     Ok(with_files(folder, move || {
         let mut command = program(&python);
@@ -143,7 +143,7 @@ fn kazoo(folder: &Path) -> Result<Connects> {
     }))
 }
 
-fn go(folder: &Path) -> Result<Connects> {
+fn go(folder: &Path) -> Result<ClientCommand> {
     let module = install::go()?;
     let sources = module.join("tls");
     fs::create_dir_all(&sources)?;
@@ -158,7 +158,7 @@ fn go(folder: &Path) -> Result<Connects> {
     Ok(with_files(folder, move || program(&built)))
 }
 
-fn rust(folder: &Path) -> Result<Connects> {
+fn rust(folder: &Path) -> Result<ClientCommand> {
     let name = "zookeeper-client-tls";
     let built = super::rust::built();
     let mut build = cargo();
@@ -170,8 +170,8 @@ fn rust(folder: &Path) -> Result<Connects> {
     }))
 }
 
-/// Puts the server and the PEM files behind the words that start a client.
-fn with_files(folder: &Path, start: impl Fn() -> Command + 'static) -> Connects {
+/// Appends the server address and the PEM files to a client's command.
+fn with_files(folder: &Path, start: impl Fn() -> Command + 'static) -> ClientCommand {
     let folder: PathBuf = folder.to_owned();
     Box::new(move |server, has_certificate| {
         let mut command = start();

@@ -1,9 +1,9 @@
-//! A rolling upgrade while clients write: three servers of the released commit become servers of this tree, and on the
-//! way each of the two programs leads the other.
+//! A rolling upgrade of three servers from a release to this build, while clients write. Each version leads the other
+//! at some point.
 
 use super::super::Against;
 use super::super::report::Report;
-use super::super::writers::{ALIVE, Writers, Written, folder, longest_gap};
+use super::super::writers::{ALIVE, Writers, Written, longest_gap, parent_path};
 use crate::ensemble::{Ensemble, binary};
 use crate::process::{self, cargo, output, program, target};
 use crate::zk::{Session, Zk};
@@ -20,12 +20,12 @@ const SERVERS: usize = 3;
 const CLIENTS: usize = 30;
 /// How many writes all servers apply between two restarts.
 const WRITES_BETWEEN: u64 = 500;
-/// Elections that may choose another server than the wanted one.
+/// The maximum number of elections to force until the wanted server wins.
 const ELECTIONS_MAX: usize = 20;
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(10);
 
-const EXTRA: &str = "maxClientCnxns=0\nclientPortAddress=127.0.0.1\n";
+const CONFIG_LINES: &str = "maxClientCnxns=0\nclientPortAddress=127.0.0.1\n";
 
 pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()> {
     if against == Against::Apache {
@@ -40,12 +40,12 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
     };
     let parent = target().join("ensembles");
     let mut rollout = Rollout {
-        ensemble: Ensemble::prepare_of(released, &parent, "upgrade", SERVERS, EXTRA)?,
+        ensemble: Ensemble::prepare_binary(released, &parent, "upgrade", SERVERS, CONFIG_LINES)?,
         new_program: binary()?,
         upgraded: BTreeSet::new(),
         steps: Vec::new(),
     };
-    name_client_ports(&rollout.ensemble)?;
+    add_client_addresses(&rollout.ensemble)?;
     rollout.ensemble.start_all()?;
     let writers = Writers::start(rollout.ensemble.client(0), CLIENTS)?;
     let upgraded = rollout.upgrade_all();
@@ -59,8 +59,8 @@ pub(in super::super) fn run(against: Against, report: &mut Report) -> Result<()>
         longest = longest.max(gap);
     }
     println!("        longest time without an acknowledged write: {longest:.0?}");
-    judge(&rollout.ensemble, &written, report)?;
-    if report.good() {
+    verify(&rollout.ensemble, &written, report)?;
+    if report.is_success() {
         rollout.ensemble.discard();
     }
     Ok(())
@@ -98,8 +98,8 @@ fn released() -> Result<Option<PathBuf>> {
     Ok(Some(built))
 }
 
-/// Adds the ports for clients to the lines of the servers: the writers find the servers by these lines.
-fn name_client_ports(ensemble: &Ensemble) -> Result<()> {
+/// Adds client addresses to the `server.N` lines, from which the writers discover the servers.
+fn add_client_addresses(ensemble: &Ensemble) -> Result<()> {
     for server in 0..SERVERS {
         let file = ensemble.home(server).join("zoo.cfg");
         let mut text = fs::read_to_string(&file)?;
@@ -113,14 +113,14 @@ fn name_client_ports(ensemble: &Ensemble) -> Result<()> {
     Ok(())
 }
 
-/// Looks at every server for the sessions and the acknowledged writes of all clients.
-fn judge(ensemble: &Ensemble, written: &Written, report: &mut Report) -> Result<()> {
+/// Checks that every server has every client's session and acknowledged writes.
+fn verify(ensemble: &Ensemble, written: &Written, report: &mut Report) -> Result<()> {
     let (mut expired, mut lost) = (BTreeSet::new(), BTreeSet::new());
     for server in ensemble.clients() {
         // The server has applied all earlier writes when it answers with the new session.
-        let mut reader = Zk::connect(server, PATIENCE, Session::default())?;
+        let mut reader = Zk::connect(server, TIMEOUT, Session::default())?;
         for writer in &written.clients {
-            let names = BTreeSet::from_iter(reader.children(&folder(writer.number))?);
+            let names = BTreeSet::from_iter(reader.children(&parent_path(writer.number))?);
             if writer.sessions > 1 || !names.contains(ALIVE) {
                 expired.insert(writer.number);
             }
@@ -152,7 +152,7 @@ struct Rollout {
 }
 
 impl Rollout {
-    /// Of servers with equal logs the higher number wins an election, so the first server never has to lead.
+    /// With equal logs the higher server id wins an election, so the plan never needs the first server to lead.
     fn upgrade_all(&mut self) -> Result<()> {
         let [first, second, third] = [0, 1, 2];
         self.await_writes()?;
@@ -196,31 +196,32 @@ impl Rollout {
         let status = self.ensemble.terminate(server)?;
         ensure!(status.success(), "{what}: it ended with {status}");
         if self.upgraded.contains(&server) {
-            self.ensemble.spawn_of(self.new_program.clone(), server)?;
+            self.ensemble
+                .spawn_binary(self.new_program.clone(), server)?;
         } else {
             self.ensemble.spawn(server)?;
         }
         self.await_writes().with_context(|| what.clone())?;
-        let what = format!("{what}, then {}", self.who_leads_whom()?);
+        let what = format!("{what}, then {}", self.describe_roles()?);
         self.steps.push((what, from, Instant::now()));
         Ok(())
     }
 
     /// Waits until all servers serve, and each has applied further writes.
     fn await_writes(&mut self) -> Result<()> {
-        self.ensemble.wait_until_all_serve(PATIENCE)?;
+        self.ensemble.wait_until_all_serve(TIMEOUT)?;
         let nodes = |server| self.ensemble.status(server).map(|status| status.nodes);
         let most = (0..SERVERS).filter_map(nodes).max();
         let wanted = most.context("nobody serves")? + WRITES_BETWEEN;
         let started = Instant::now();
         while (0..SERVERS).any(|server| nodes(server) < Some(wanted)) {
             ensure!(
-                started.elapsed() < PATIENCE,
-                "not all servers apply {WRITES_BETWEEN} writes in {PATIENCE:?}"
+                started.elapsed() < TIMEOUT,
+                "not all servers apply {WRITES_BETWEEN} writes in {TIMEOUT:?}"
             );
             thread::sleep(POLL);
         }
-        self.ensemble.look_for_deaths()
+        self.ensemble.check_running()
     }
 
     fn leader(&self) -> Result<usize> {
@@ -228,7 +229,7 @@ impl Rollout {
     }
 
     /// Such as `old 2 leads old 1 and new 3`.
-    fn who_leads_whom(&self) -> Result<String> {
+    fn describe_roles(&self) -> Result<String> {
         let name = |server: usize| {
             let age = if self.upgraded.contains(&server) {
                 "new"

@@ -8,8 +8,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 const SOURCE: &str = "xtask/workbench/src/bench/cases/failures/slow_disk.c";
-const DELAY: &str = "sync-delay";
-const PROOF: &str = "sync-delayed";
+const DELAY_FILE: &str = "sync-delay";
+const WAS_DELAYED_FILE: &str = "sync-delayed";
 
 /// Builds the library, for servers that do not run yet.
 pub(super) fn preload(ensemble: &mut Ensemble) -> Result<()> {
@@ -33,14 +33,14 @@ impl SlowDisk {
     }
 
     pub(super) fn delay_syncs(&self, time: Duration) -> Result<()> {
-        let path = self.working_directory.join(DELAY);
+        let path = self.working_directory.join(DELAY_FILE);
         Ok(fs::write(path, time.as_millis().to_string())?)
     }
 
-    /// Releases waiting syncs. Fails if there never was one, because the measurement then says nothing.
+    /// Releases the waiting syncs. Fails if none was delayed, because the measurement would be meaningless.
     pub(super) fn repair(&self) -> Result<()> {
-        fs::remove_file(self.working_directory.join(DELAY))?;
-        fs::remove_file(self.working_directory.join(PROOF))
+        fs::remove_file(self.working_directory.join(DELAY_FILE))?;
+        fs::remove_file(self.working_directory.join(WAS_DELAYED_FILE))
             .context("no sync was delayed; use a dynamically linked server")
     }
 }

@@ -14,12 +14,12 @@ const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
 const READ_TIMEOUT: Duration = Duration::from_secs(20);
 const RECONNECT_DELAY: Duration = Duration::from_millis(10);
 const LONG_WAIT: Duration = Duration::from_secs(1);
-/// The flag of creates whose name the server completes.
+/// The create flag for a sequential znode.
 const SEQUENTIAL: i32 = 2;
 
-/// What a writer has seen so far. A wait lasts from sending a batch until all of it is acknowledged, retries included.
+/// A writer's statistics. A wait lasts from sending a batch until all of it is acknowledged, retries included.
 #[derive(Default)]
-pub(super) struct Seen {
+pub(super) struct Stats {
     pub(super) longest_wait: Duration,
     pub(super) long_waits: usize,
     /// Failed writes, disconnects and failed attempts to reconnect.
@@ -34,7 +34,7 @@ pub(super) struct Writer {
     path: String,
     /// Each write names the version that it expects, so one that is lost, repeated or reordered causes an error.
     version: i32,
-    seen: Seen,
+    stats: Stats,
 }
 
 /// Lets the writers write while `action` runs, and then until each has completed its batch.
@@ -68,12 +68,12 @@ impl Writer {
             path: zk.create("/writer-", b"", SEQUENTIAL)?,
             zk,
             version: 0,
-            seen: Seen::default(),
+            stats: Stats::default(),
         })
     }
 
-    pub(super) fn seen(&self) -> &Seen {
-        &self.seen
+    pub(super) fn stats(&self) -> &Stats {
+        &self.stats
     }
 
     /// Retries a batch until it is acknowledged, or until the session must have expired.
@@ -81,7 +81,7 @@ impl Writer {
         let start = Instant::now();
         let mut outcome = self.send_batch();
         while outcome.is_err() {
-            self.seen.errors += 1;
+            self.stats.errors += 1;
             if start.elapsed() > SESSION_TIMEOUT {
                 break;
             }
@@ -89,8 +89,8 @@ impl Writer {
             outcome = self.reconnect().and_then(|()| self.send_batch());
         }
         let wait = start.elapsed();
-        self.seen.longest_wait = self.seen.longest_wait.max(wait);
-        self.seen.long_waits += usize::from(wait > LONG_WAIT);
+        self.stats.longest_wait = self.stats.longest_wait.max(wait);
+        self.stats.long_waits += usize::from(wait > LONG_WAIT);
     }
 
     fn send_batch(&mut self) -> Result<(), Failure> {
@@ -99,7 +99,7 @@ impl Writer {
             self.zk.send_set_if(&self.path, b"", self.version)?;
             self.version += 1;
         }
-        (first..first + BATCH).try_for_each(|xid| self.zk.take(xid))
+        (first..first + BATCH).try_for_each(|xid| self.zk.await_reply(xid))
     }
 
     fn reconnect(&mut self) -> Result<(), Failure> {

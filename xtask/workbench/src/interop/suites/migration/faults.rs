@@ -1,10 +1,8 @@
-//! What strikes a server of either side while the migration ends, drawn from a seed.
+//! A random fault that is injected into an old or a new server during a migration.
 
-use crate::apache::Apache;
 use crate::ensemble::Ensemble;
-use crate::real::orders::{Machine, Way};
-use crate::real::wiring::Wiring;
-use crate::wires::{BOTH, Flow, Wire};
+use crate::proxy::{BOTH, Flow, Proxy};
+use crate::real::network::Network;
 use anyhow::Result;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
@@ -15,7 +13,7 @@ pub(super) struct Fault {
     is_old: bool,
     server: usize,
     kind: Kind,
-    /// While clients are led over, or while the old history ends.
+    /// The step of `checks.py`: `lead` while clients move to the new servers, or `finish` during the cutover.
     step: &'static str,
     after_ms: u32,
     lasts_ms: u32,
@@ -25,7 +23,7 @@ pub(super) struct Fault {
 enum Kind {
     Kill,
     Pause,
-    /// No other server reaches it, nor is reached by it; clients do.
+    /// Partitions the server from the new servers. Clients can still reach it.
     CutOff,
 }
 
@@ -45,7 +43,7 @@ impl Fault {
         }
     }
 
-    /// The step, how long after its begin the fault strikes, and how long it lasts, for `checks.py`.
+    /// The step, the delay from its start and the fault's duration, formatted for `checks.py`.
     pub(super) fn when(self) -> String {
         let seconds = |ms: u32| f64::from(ms) / 1_000.0;
         let (after, lasts) = (seconds(self.after_ms), seconds(self.lasts_ms));
@@ -76,18 +74,18 @@ impl fmt::Display for Fault {
     }
 }
 
-/// Servers of both sides, and the wires between them.
-pub(super) struct Sides {
-    pub(super) old: Apache,
+/// The old and the new ensemble, and the proxies between their servers.
+pub(super) struct Ensembles {
+    pub(super) old: Ensemble,
     pub(super) new: Ensemble,
     /// From all new servers to the quorum port of each old one.
-    pub(super) to_old: Vec<Wire>,
-    pub(super) between: Wiring,
+    pub(super) to_old: Vec<Proxy>,
+    pub(super) between: Network,
     pub(super) fault: Option<Fault>,
 }
 
-impl Sides {
-    pub(super) fn strike(&mut self) -> Result<()> {
+impl Ensembles {
+    pub(super) fn inject_fault(&mut self) -> Result<()> {
         let Some(Fault {
             is_old,
             server,
@@ -107,20 +105,13 @@ impl Sides {
                 Ok(())
             }
             (Kind::CutOff, false) => {
-                let others = (0..self.new.size()).filter(|other| *other != server);
-                let way = |from, to| Way {
-                    from: Machine::Server(from),
-                    to: Machine::Server(to),
-                    port: None,
-                };
-                let ways = others.flat_map(|other| [way(server, other), way(other, server)]);
-                self.between.block(&ways.collect::<Vec<_>>());
+                self.between.isolate(server);
                 Ok(())
             }
         }
     }
 
-    pub(super) fn relent(&mut self) -> Result<()> {
+    pub(super) fn heal_fault(&mut self) -> Result<()> {
         let Some(Fault {
             is_old,
             server,
@@ -147,8 +138,8 @@ impl Sides {
     }
 
     fn set_flow(&self, old: usize, flow: Flow) {
-        for way in BOTH {
-            self.to_old[old].set_flow(way, flow);
+        for direction in BOTH {
+            self.to_old[old].set_flow(direction, flow);
         }
     }
 }

@@ -1,11 +1,11 @@
-//! Reads the player's orders from its lines.
+//! Parses the instructions that the scenario player sends, one JSON object per line.
 
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
-/// One line.
+/// An action on the servers or the network. Servers are identified by index.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Order {
+pub(super) enum Instruction {
     Prepare {
         servers: usize,
         clients: usize,
@@ -13,19 +13,19 @@ pub(super) enum Order {
     },
     Kill(usize),
     Start(usize),
-    /// The data of a server that does not run go.
+    /// Deletes a stopped server's data.
     Wipe(usize),
     Stop(usize),
     Continue(usize),
-    /// Nothing passes here, and everything everywhere else.
-    Block(Vec<Way>),
-    /// Whether a server ended by itself.
-    Look,
+    /// Blocks these routes, and unblocks all others.
+    Block(Vec<Route>),
+    /// Reports whether a server has exited unexpectedly.
+    CheckRunning,
 }
 
-/// The sender and the receiver of bytes, over connections to one port or to any port.
+/// Traffic from one machine to another, on one kind of port or on all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Way {
+pub(crate) struct Route {
     pub(crate) from: Machine,
     pub(crate) to: Machine,
     pub(crate) port: Option<Port>,
@@ -44,38 +44,38 @@ pub(crate) enum Port {
     Client,
 }
 
-impl Order {
-    pub(super) fn read(line: &str) -> Result<Order> {
-        let order: Value = serde_json::from_str(line)?;
-        let fields = order.as_object().context("an order is an object")?;
-        let (verb, about) = fields.iter().next().context("an order has a verb")?;
-        let server = || number(about);
+impl Instruction {
+    pub(super) fn read(line: &str) -> Result<Instruction> {
+        let instruction: Value = serde_json::from_str(line)?;
+        let fields = instruction.as_object().context("an order is an object")?;
+        let (verb, argument) = fields.iter().next().context("an order has a verb")?;
+        let server = || number(argument);
         Ok(match verb.as_str() {
-            "prepare" => Order::Prepare {
-                servers: number(&about["servers"])?,
-                clients: number(&about["clients"])?,
-                lines: about["lines"]
+            "prepare" => Instruction::Prepare {
+                servers: number(&argument["servers"])?,
+                clients: number(&argument["clients"])?,
+                lines: argument["lines"]
                     .as_str()
                     .context("lines are text")?
                     .to_owned(),
             },
-            "kill" => Order::Kill(server()?),
-            "start" => Order::Start(server()?),
-            "wipe" => Order::Wipe(server()?),
-            "stop" => Order::Stop(server()?),
-            "cont" => Order::Continue(server()?),
+            "kill" => Instruction::Kill(server()?),
+            "start" => Instruction::Start(server()?),
+            "wipe" => Instruction::Wipe(server()?),
+            "stop" => Instruction::Stop(server()?),
+            "cont" => Instruction::Continue(server()?),
             "block" => {
-                let ways = about.as_array().context("ways are a list")?;
-                Order::Block(ways.iter().map(way).collect::<Result<_>>()?)
+                let routes = argument.as_array().context("ways are a list")?;
+                Instruction::Block(routes.iter().map(route).collect::<Result<_>>()?)
             }
-            "look" => Order::Look,
+            "look" => Instruction::CheckRunning,
             _ => bail!("nobody can {verb}"),
         })
     }
 }
 
-fn way(value: &Value) -> Result<Way> {
-    Ok(Way {
+fn route(value: &Value) -> Result<Route> {
+    Ok(Route {
         from: machine(&value["from"])?,
         to: machine(&value["to"])?,
         port: match value["port"].as_str() {
@@ -106,13 +106,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn orders_are_read_and_nonsense_is_refused() {
-        let read = |line: &str| Order::read(line).ok();
-        assert_eq!(read(r#"{"kill":2}"#), Some(Order::Kill(2)));
-        assert_eq!(read(r#"{"look":null}"#), Some(Order::Look));
+    fn only_valid_instructions_are_parsed() {
+        let read = |line: &str| Instruction::read(line).ok();
+        assert_eq!(read(r#"{"kill":2}"#), Some(Instruction::Kill(2)));
+        assert_eq!(read(r#"{"look":null}"#), Some(Instruction::CheckRunning));
         assert_eq!(
             read(r#"{"prepare":{"servers":3,"clients":1,"lines":"tickTime=200\n"}}"#),
-            Some(Order::Prepare {
+            Some(Instruction::Prepare {
                 servers: 3,
                 clients: 1,
                 lines: "tickTime=200\n".to_owned()
@@ -120,26 +120,26 @@ mod tests {
         );
         let block = r#"{"block":[{"from":{"Server":0},"to":{"Client":1},"port":null},
                                  {"from":{"Server":0},"to":{"Server":1},"port":"quorum"}]}"#;
-        let way = |to, port| Way {
+        let route = |to, port| Route {
             from: Machine::Server(0),
             to,
             port,
         };
         assert_eq!(
             read(block),
-            Some(Order::Block(vec![
-                way(Machine::Client(1), None),
-                way(Machine::Server(1), Some(Port::Quorum)),
+            Some(Instruction::Block(vec![
+                route(Machine::Client(1), None),
+                route(Machine::Server(1), Some(Port::Quorum)),
             ]))
         );
-        for nonsense in [
+        for invalid in [
             "",
             "{}",
             r#"{"kill":"s1"}"#,
             r#"{"fly":1}"#,
             r#"{"block":[{}]}"#,
         ] {
-            assert_eq!(read(nonsense), None, "{nonsense}");
+            assert_eq!(read(invalid), None, "{invalid}");
         }
     }
 }

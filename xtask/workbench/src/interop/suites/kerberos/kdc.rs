@@ -1,4 +1,4 @@
-//! A key distribution centre, and the files that it makes for clients and servers.
+//! A Kerberos key distribution centre (KDC) for tests, and the keytabs and JAAS files to use it.
 
 use crate::ensemble::free_ports;
 use crate::process::{output, program, target};
@@ -10,16 +10,16 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// A key distribution centre on this machine, with an empty database.
-pub(super) struct Centre {
+/// A local KDC with a fresh database, killed when dropped.
+pub(super) struct Kdc {
     programs: PathBuf,
     folder: PathBuf,
     process: Option<Child>,
 }
 
-impl Centre {
+impl Kdc {
     /// Starts it, with random keys for these principals.
-    pub(super) fn start(programs: PathBuf, principals: &[&str]) -> Result<Centre> {
+    pub(super) fn start(programs: PathBuf, principals: &[&str]) -> Result<Kdc> {
         let folder = target().join("interop").join("kerberos");
         // An earlier run may have left its database.
         let _ = fs::remove_dir_all(&folder);
@@ -44,27 +44,26 @@ impl Centre {
                 modules.display()
             ),
         )?;
-        let mut centre = Centre {
+        let mut kdc = Kdc {
             programs,
             folder,
             process: None,
         };
         output(
-            centre
-                .program("sbin/kdb5_util")
+            kdc.program("sbin/kdb5_util")
                 .args(["create", "-s", "-P", "master"]),
         )?;
         for principal in principals {
-            centre.add(principal)?;
+            kdc.add(principal)?;
         }
-        let mut kdc = centre.program("sbin/krb5kdc");
-        let kdc = kdc.arg("-n").stdout(Stdio::null()).stderr(Stdio::null());
-        centre.process = Some(kdc.spawn().context("krb5kdc does not start")?);
+        let mut daemon = kdc.program("sbin/krb5kdc");
+        let daemon = daemon.arg("-n").stdout(Stdio::null()).stderr(Stdio::null());
+        kdc.process = Some(daemon.spawn().context("krb5kdc does not start")?);
         let end = Instant::now() + Duration::from_secs(10);
         while TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_err() && Instant::now() < end {
             thread::sleep(Duration::from_millis(20));
         }
-        Ok(centre)
+        Ok(kdc)
     }
 
     pub(super) fn add(&self, principal: &str) -> Result<()> {
@@ -92,14 +91,14 @@ impl Centre {
         output(self.program("sbin/kadmin.local").args(["-q", command]))
     }
 
-    /// A file with a new key of the principal; older keys open no new tickets.
+    /// Rotates the principal's key and writes it to a keytab. Older keytabs cannot decrypt new tickets.
     pub(super) fn keytab(&self, name: &str, principal: &str) -> Result<PathBuf> {
         let path = self.folder.join(format!("{name}.keytab"));
         self.administer(&format!("ktadd -k {} {principal}", path.display()))?;
         Ok(path)
     }
 
-    /// A file with a ticket of the principal.
+    /// Runs `kinit`, and returns the ticket cache's path.
     pub(super) fn ticket_cache(&self, keytab: &Path, principal: &str) -> Result<PathBuf> {
         let path = self.folder.join("tickets");
         let mut kinit = self.program("bin/kinit");
@@ -121,7 +120,7 @@ impl Centre {
     }
 }
 
-impl Drop for Centre {
+impl Drop for Kdc {
     fn drop(&mut self) {
         if let Some(process) = &mut self.process {
             // The process may have ended by itself.
@@ -131,7 +130,7 @@ impl Drop for Centre {
     }
 }
 
-/// The options of a module for a principal with a key.
+/// The `Krb5LoginModule` options for logging in with a keytab.
 pub(super) fn with_key(keytab: &Path, principal: &str) -> String {
     format!(
         "useKeyTab=true storeKey=true useTicketCache=false keyTab=\"{}\" principal=\"{principal}\"",

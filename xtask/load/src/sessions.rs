@@ -1,10 +1,9 @@
-//! Many connections with little work: they open sessions, hold the sessions, and watch a node.
+//! Loads with many mostly idle connections: opening sessions, holding them, and watching one znode.
 
 use super::connection::{Connection, connector};
 use super::drive::{SESSION_MS, TIMEOUT};
-use super::outcome::processor_times;
+use super::outcome::cpu_times;
 use super::processes::resident;
-use super::wire::{self, Frame, opcode};
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use mio::{Events, Poll, Token};
@@ -14,59 +13,58 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::{Duration, Instant};
 use tls::Connector;
+use xtask::codec::{self, Frame, opcode};
 
-/// The greatest number of connections that are being opened per server. The number is lower than the queue of any
-/// server's port, because a client that meets a full queue tries again only a second later.
+/// The maximum number of pending handshakes per server. It is below any server's listen backlog, because a client that
+/// hits a full backlog retries only after a second.
 const OPENING_AT_ONCE: usize = 32;
-/// Room for a small answer: fresh memory for more would cost as much as the session.
-const ROOM: usize = 256;
+/// Enough for a small reply. Allocating more would cost as much as opening the session.
+const BUFFER_BYTES: usize = 256;
 const WATCHED: &str = "/watched";
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// The servers to crowd, and the kind of the crowd.
 #[derive(Args)]
 pub(crate) struct Options {
-    /// Where servers take clients, with commas; connections go round.
+    /// Client addresses, comma-separated; connections are assigned round-robin.
     #[arg(long, value_delimiter = ',', required = true)]
     servers: Vec<SocketAddr>,
-    /// The servers' processes, to be asked for their processor time.
+    /// The servers' process IDs, for measuring their CPU time.
     #[arg(long, value_delimiter = ',', required = true)]
     pids: Vec<u32>,
     #[arg(long, default_value_t = 1_000)]
     connections: usize,
-    /// Connect by TLS, and trust the authority in this file.
+    /// Connect over TLS, trusting the CA in this file.
     #[arg(long)]
     ca: Option<PathBuf>,
     /// How long to hold the sessions once all are open, in milliseconds.
     #[arg(long, default_value_t = 0)]
     hold_ms: u64,
-    /// Changes of the watched node.
+    /// How many times to change the watched znode.
     #[arg(long, default_value_t = 30)]
     changes: usize,
 }
 
-/// The results.
 #[derive(Default, Serialize)]
 struct Outcome {
     /// Sessions opened.
     per_second: f64,
-    /// Processor time of all servers together, per session.
+    /// CPU time of all servers together, per session.
     server_us: f64,
     /// The median time from a change until the last watcher has its event, in microseconds.
     middle_us: u64,
     /// Resident bytes of the first server for each connection.
     bytes_each: u64,
-    /// Of the first server while the sessions are held.
+    /// The first server's CPU use while the sessions are held.
     processor_percent: f64,
 }
 
 /// Opens sessions, and holds them.
 pub(crate) fn sessions(options: &Options) -> Result<()> {
     let pid = *options.pids.first().context("a server has a process")?;
-    let spent = || processor_times(&options.pids);
+    let spent = || cpu_times(&options.pids);
     let (memory, before) = (resident(pid)?, spent()?);
     let started = Instant::now();
-    let crowd = Crowd::open(options)?;
+    let pool = Pool::open(options)?;
     let took = started.elapsed();
     let count = u64::try_from(options.connections)?;
     let mut outcome = Outcome {
@@ -76,51 +74,51 @@ pub(crate) fn sessions(options: &Options) -> Result<()> {
     };
     if options.hold_ms > 0 {
         let hold = Duration::from_millis(options.hold_ms);
-        // What opening left behind is done first.
+        // Let the servers finish any work left over from opening the sessions.
         thread::sleep(hold / 4);
-        let before = processor_times(&[pid])?;
+        let before = cpu_times(&[pid])?;
         thread::sleep(hold);
-        let busy = float(processor_times(&[pid])? - before) / 1e6;
+        let busy = float(cpu_times(&[pid])? - before) / 1e6;
         outcome.processor_percent = busy / hold.as_secs_f64() * 100.0;
         outcome.bytes_each = resident(pid)?.saturating_sub(memory) / count;
     }
-    drop(crowd);
+    drop(pool);
     println!("{}", serde_json::to_string(&outcome)?);
     Ok(())
 }
 
-/// Lets the connections watch a node, and changes the node.
+/// Measures how long a change takes to reach all watchers of a znode.
 pub(crate) fn watch(options: &Options) -> Result<()> {
-    let mut crowd = Crowd::open(options)?;
+    let mut pool = Pool::open(options)?;
     // An additional connection changes the node.
-    let writer = crowd.members.len();
-    crowd.dial(options.servers[0])?;
-    crowd.turn_until(|crowd| crowd.open == crowd.members.len())?;
-    crowd.ask(writer, |buffer| {
+    let writer = pool.clients.len();
+    pool.dial(options.servers[0])?;
+    pool.poll_until(|pool| pool.open == pool.clients.len())?;
+    pool.call(writer, |buffer| {
         let frame = Frame::request(buffer, 1, opcode::CREATE).bytes(WATCHED.as_bytes());
         frame.bytes(b"").open_acl().int(0).end();
     })?;
     let mut times = Vec::new();
     for change in 0..options.changes {
-        // The watches are set at once, as by independent clients. Set in turn, the load and the server would alternate
-        // on one processor, and would still share the processor when the change comes.
+        // Set all watches concurrently, as independent clients would. With one request at a time, the scheduler would
+        // put this process and the server on one CPU, and they would still share it during the measurement.
         for watcher in 0..writer {
-            crowd.send(watcher, |buffer| {
+            pool.send(watcher, |buffer| {
                 let frame = Frame::request(buffer, 1, opcode::GET_DATA);
                 frame.bytes(WATCHED.as_bytes()).bool(true).end();
             })?;
         }
-        crowd.turn_until(|crowd| crowd.unanswered == 0)?;
-        let told = crowd.told;
-        let news = change.to_string();
+        pool.poll_until(|pool| pool.unanswered == 0)?;
+        let notified = pool.notified;
+        let value = change.to_string();
         let changed = Instant::now();
-        crowd.send(writer, |buffer| {
+        pool.send(writer, |buffer| {
             let frame = Frame::request(buffer, 1, opcode::SET_DATA).bytes(WATCHED.as_bytes());
-            frame.bytes(news.as_bytes()).int(-1).end();
+            frame.bytes(value.as_bytes()).int(-1).end();
         })?;
-        crowd.turn_until(|crowd| crowd.told == told + writer)?;
+        pool.poll_until(|pool| pool.notified == notified + writer)?;
         times.push(u64::try_from(changed.elapsed().as_micros())?);
-        crowd.turn_until(|crowd| crowd.unanswered == 0)?;
+        pool.poll_until(|pool| pool.unanswered == 0)?;
     }
     times.sort_unstable();
     let outcome = Outcome {
@@ -135,20 +133,20 @@ fn per(count: u64, whole: f64) -> f64 {
     float(count) / whole.max(f64::MIN_POSITIVE)
 }
 
-#[expect(clippy::cast_precision_loss, reason = "a figure for people")]
+#[expect(clippy::cast_precision_loss, reason = "only used in reports")]
 fn float(count: u64) -> f64 {
     count as f64
 }
 
-/// The connections, and the sums of their news.
-struct Crowd {
+/// The connections, with counts of open sessions, outstanding requests and watch events.
+struct Pool {
     poll: Poll,
     tls: Option<Connector>,
     events: Events,
-    members: Vec<(Connection, IsOpen)>,
+    clients: Vec<(Connection, IsOpen)>,
     open: usize,
     unanswered: usize,
-    told: usize,
+    notified: usize,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -157,59 +155,59 @@ enum IsOpen {
     Yes,
 }
 
-impl Crowd {
+impl Pool {
     fn open(options: &Options) -> Result<Self> {
-        let mut crowd = Crowd {
+        let mut pool = Pool {
             poll: Poll::new()?,
             tls: connector(options.ca.as_deref())?,
             events: Events::with_capacity(1_024),
-            members: Vec::new(),
+            clients: Vec::new(),
             open: 0,
             unanswered: 0,
-            told: 0,
+            notified: 0,
         };
         let at_once = OPENING_AT_ONCE * options.servers.len();
         for index in 0..options.connections {
-            crowd.dial(options.servers[index % options.servers.len()])?;
-            crowd.turn_until(|crowd| crowd.members.len() - crowd.open < at_once)?;
+            pool.dial(options.servers[index % options.servers.len()])?;
+            pool.poll_until(|pool| pool.clients.len() - pool.open < at_once)?;
         }
-        crowd.turn_until(|crowd| crowd.open == crowd.members.len())?;
-        Ok(crowd)
+        pool.poll_until(|pool| pool.open == pool.clients.len())?;
+        Ok(pool)
     }
 
     fn dial(&mut self, address: SocketAddr) -> Result<()> {
-        let token = Token(self.members.len());
+        let token = Token(self.clients.len());
         let (tls, registry) = (self.tls.as_ref(), self.poll.registry());
-        let mut connection = Connection::dial(address, tls, ROOM, registry, token)?;
-        wire::hello(&mut connection.to_send, SESSION_MS);
+        let mut connection = Connection::dial(address, tls, BUFFER_BYTES, registry, token)?;
+        codec::handshake(&mut connection.to_send, SESSION_MS);
         connection.flush()?;
-        self.members.push((connection, IsOpen::No));
+        self.clients.push((connection, IsOpen::No));
         Ok(())
     }
 
     /// Sends a request and waits for its answer.
-    fn ask(&mut self, index: usize, write: impl FnOnce(&mut Vec<u8>)) -> Result<()> {
+    fn call(&mut self, index: usize, write: impl FnOnce(&mut Vec<u8>)) -> Result<()> {
         self.send(index, write)?;
-        self.turn_until(|crowd| crowd.unanswered == 0)
+        self.poll_until(|pool| pool.unanswered == 0)
     }
 
     fn send(&mut self, index: usize, write: impl FnOnce(&mut Vec<u8>)) -> Result<()> {
-        let (connection, _) = &mut self.members[index];
+        let (connection, _) = &mut self.clients[index];
         write(&mut connection.to_send);
         self.unanswered += 1;
         connection.flush()
     }
 
-    fn turn_until(&mut self, is_done: impl Fn(&Crowd) -> bool) -> Result<()> {
+    fn poll_until(&mut self, is_done: impl Fn(&Pool) -> bool) -> Result<()> {
         let deadline = Instant::now() + TIMEOUT;
         while !is_done(self) {
             ensure!(Instant::now() < deadline, "a server does not answer");
-            self.turn()?;
+            self.poll_once()?;
         }
         Ok(())
     }
 
-    fn turn(&mut self) -> Result<()> {
+    fn poll_once(&mut self) -> Result<()> {
         match self.poll.poll(&mut self.events, Some(PAUSE)) {
             Err(error) if error.kind() != std::io::ErrorKind::Interrupted => {
                 return Err(error.into());
@@ -217,7 +215,7 @@ impl Crowd {
             Ok(()) | Err(_) => {}
         }
         for event in &self.events {
-            let Some((connection, is_open)) = self.members.get_mut(event.token().0) else {
+            let Some((connection, is_open)) = self.clients.get_mut(event.token().0) else {
                 continue;
             };
             connection.flush()?;
@@ -225,12 +223,12 @@ impl Crowd {
                 let more = connection.fill()?;
                 while let Some(body) = connection.next_frame() {
                     if *is_open == IsOpen::No {
-                        let granted = wire::int(body, 4).context("a short first answer")?;
+                        let granted = codec::int(body, 4).context("a short first answer")?;
                         ensure!(granted > 0, "the server opens no session");
                         *is_open = IsOpen::Yes;
                         self.open += 1;
-                    } else if wire::int(body, 0) == Some(wire::EVENT) {
-                        self.told += 1;
+                    } else if codec::int(body, 0) == Some(codec::EVENT_XID) {
+                        self.notified += 1;
                     } else {
                         self.unanswered -= 1;
                     }

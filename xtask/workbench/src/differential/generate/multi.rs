@@ -1,4 +1,4 @@
-//! Requests made of several operations.
+//! Generates `multi` and `multiRead` requests.
 
 use super::super::opcodes;
 use super::super::script::{Field, Request};
@@ -7,7 +7,7 @@ use super::Generator;
 impl Generator {
     pub(super) fn multi(&mut self) -> Request {
         let mut fields = Vec::new();
-        // A hard quota sees what is pending here, and in Apache's server does not.
+        // Hard quotas count pending writes in Vivarium, but not in Apache.
         let most = if self.profile.enforces_quota { 2 } else { 6 };
         let count = match self.below(20) {
             0 => 0,
@@ -25,8 +25,8 @@ impl Generator {
     }
 
     fn add_part(&mut self, fields: &mut Vec<Field>) {
-        // A follower of Apache's that looks for ephemeral nodes in a multi it cannot read forwards
-        // what it has not looked at yet.
+        // With local sessions, generate no malformed operations (95 and above). An Apache follower scans a multi for
+        // ephemeral creates, and after a decoding error forwards only the unread bytes.
         let kinds = if self.profile.local_sessions { 95 } else { 100 };
         match self.below(kinds) {
             0..45 => {

@@ -1,12 +1,12 @@
-//! What no good client sends.
+//! Generates malformed frames and requests that a correct client never sends.
 
 use super::super::opcodes;
-use super::super::script::{Field, Hello, Request, Step};
+use super::super::script::{Field, Handshake, Request, Step};
 use super::Generator;
 use super::values::FRAME_BYTES_MAX;
 
-/// Vivarium knows the last numbers as operations for clients that have asked for extensions.
-const UNKNOWN: [i32; 21] = [
+/// Opcodes that both servers reject. Vivarium accepts the last nine only from clients that enabled extensions.
+const UNKNOWN_OPCODES: [i32; 21] = [
     0,
     -1,
     13,
@@ -34,14 +34,13 @@ const WORDS: [&str; 8] = [
 ];
 
 impl Generator {
-    /// A record that is too short, too long, or lies about its lengths; or an unknown opcode; or a
-    /// frame that is none.
+    /// Sends a truncated or oversized record, a wrong field or frame length, or an unknown opcode.
     pub(super) fn bad_frame(&mut self, conn: usize) {
         let mut request = self.request();
-        let spares_multis = self.profile.local_sessions;
-        while self.spares_writes()
+        let needs_valid_multis = self.profile.local_sessions;
+        while self.needs_valid_writes()
             && opcodes::is_write(request.op)
-            && (spares_multis || request.op != opcodes::MULTI)
+            && (needs_valid_multis || request.op != opcodes::MULTI)
         {
             request = self.request();
         }
@@ -52,7 +51,7 @@ impl Generator {
         match self.below(12) {
             0..5 => {
                 request.cut = 1 + self.index(12);
-                // Without its header a request ends the connection, as these do without their end.
+                // Truncating these requests closes the connection: they lose their header or their credentials.
                 if matches!(
                     request.op,
                     opcodes::PING | opcodes::WHO_AM_I | opcodes::SASL | opcodes::AUTH
@@ -60,7 +59,7 @@ impl Generator {
                     self.conns[conn].open = false;
                 }
             }
-            // These could make the request readable, and nothing asks what it may show: see `send_and_await`.
+            // These changes could make a `setWatches` valid again, without the probes that `send_and_await` adds.
             5..=7 if sets_watches => {}
             5 => request.fields.push(Field::Raw(vec![1, 2, 3])),
             6 => {
@@ -70,8 +69,8 @@ impl Generator {
                     self.conns[conn].open = false;
                 }
             }
-            // The bytes behind the length may be read as a null access list: see `acl`.
-            7 if self.spares_writes() && request.op == opcodes::MULTI => {}
+            // The bytes after the inserted length could decode as a null ACL: see `acl`.
+            7 if self.needs_valid_writes() && request.op == opcodes::MULTI => {}
             7 => {
                 let at = self.index(request.fields.len() + 1);
                 let length = self.pick(&[-2, i32::MIN, 2_000_000, i32::MAX]);
@@ -79,7 +78,7 @@ impl Generator {
             }
             8 => request.fields.clear(),
             9 => {
-                request.op = self.pick(&UNKNOWN);
+                request.op = self.pick(&UNKNOWN_OPCODES);
                 self.conns[conn].open = false;
             }
             10 => {
@@ -92,20 +91,20 @@ impl Generator {
                 self.conns[conn].open = false;
             }
         }
-        // A creation that lost its time to live must not be sent: see `create_fields`.
+        // A `createTTL` with a garbled TTL could crash Apache: see `create_fields`.
         if request.op == opcodes::CREATE_TTL && !request.fields.is_empty() && request.cut == 0 {
             return;
         }
         self.send(conn, request, false);
     }
 
-    /// Whether writes must be whole. An ensemble of Apache's gives one it cannot decode the zxid of
-    /// the write before it, and then commits no more.
-    pub(super) fn spares_writes(&self) -> bool {
+    /// Whether writes must be well-formed. An Apache ensemble gives an undecodable write the previous write's zxid, and
+    /// then stops committing.
+    pub(super) fn needs_valid_writes(&self) -> bool {
         self.servers > 1
     }
 
-    /// Operations that only servers may ask for.
+    /// Sends an operation that is reserved for servers.
     pub(super) fn internal(&mut self, conn: usize) {
         let request = if self.chance(50) {
             let path = Field::path("/no such container");
@@ -115,41 +114,41 @@ impl Generator {
         };
         self.send(conn, request, false);
         self.conns[conn].open = false;
-        self.conns[conn].living = false;
+        self.conns[conn].session_alive = false;
     }
 
-    /// A first frame that is refused.
-    pub(super) fn odd_hello(&mut self) {
+    /// Sends a handshake that the server must reject.
+    pub(super) fn bad_handshake(&mut self) {
         let conn = 'z';
         let server = self.pick_server();
-        let hello = match self.below(3) {
-            0 => Hello {
+        let handshake = match self.below(3) {
+            0 => Handshake {
                 cut: 18 + self.index(20),
-                ..Hello::default()
+                ..Handshake::default()
             },
-            1 => Hello {
+            1 => Handshake {
                 last_zxid: i64::MAX,
-                ..Hello::default()
+                ..Handshake::default()
             },
-            _ => Hello {
+            _ => Handshake {
                 session: Some('y'),
-                ..Hello::default()
+                ..Handshake::default()
             },
         };
         self.steps.push(Step::Open {
             conn,
             server,
-            hello,
+            handshake,
         });
     }
 
-    /// Bytes of a client that has no session, nor wants one.
+    /// Sends a four-letter word or garbage instead of a handshake.
     pub(super) fn raw(&mut self) {
         let server = self.pick_server();
         let bytes = if self.chance(75) {
             self.pick(&WORDS).as_bytes().to_vec()
         } else {
-            let absurd: [&[u8]; 6] = [
+            let garbage: [&[u8]; 6] = [
                 b"GET / HTTP/1.1\r\n\r\n",
                 &[0x16, 3, 1, 0, 200, 1, 0, 0, 196],
                 &[0xff; 8],
@@ -157,7 +156,7 @@ impl Generator {
                 &[0, 0, 0, 0],
                 &[0, 0, 0, 4, 1, 2, 3, 4],
             ];
-            self.pick(&absurd).to_vec()
+            self.pick(&garbage).to_vec()
         };
         self.steps.push(Step::Raw { server, bytes });
     }

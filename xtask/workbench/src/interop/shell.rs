@@ -1,4 +1,4 @@
-//! Types into a shell and reads the answers.
+//! Drives an interactive shell through pipes.
 
 use anyhow::{Context, Result, bail};
 use std::io::{PipeReader, Read, Write, pipe};
@@ -7,18 +7,18 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
-const PATIENCE: Duration = Duration::from_secs(45);
+const TIMEOUT: Duration = Duration::from_secs(45);
 const POLL: Duration = Duration::from_millis(10);
 
-/// A program that is talked to. The program's standard output and standard error are read as one text.
-pub(super) struct Conversation {
+/// A running shell, whose standard output and standard error are merged.
+pub(super) struct Shell {
     process: Child,
     stdin: ChildStdin,
     printed: Receiver<Vec<u8>>,
 }
 
-impl Conversation {
-    pub(super) fn start(command: &mut Command) -> Result<Conversation> {
+impl Shell {
+    pub(super) fn start(command: &mut Command) -> Result<Shell> {
         let (reader, writer) = pipe()?;
         let mut process = command
             .stdin(Stdio::piped())
@@ -26,28 +26,28 @@ impl Conversation {
             .stderr(writer)
             .spawn()
             .context("cannot start the shell")?;
-        // The command keeps what it was given, and the pipe would never end.
+        // `command` still holds the pipe's write ends, which would prevent EOF.
         command.stdout(Stdio::null()).stderr(Stdio::null());
         let stdin = process.stdin.take().expect("the input is piped");
-        Ok(Conversation {
+        Ok(Shell {
             process,
             stdin,
-            printed: listen(reader),
+            printed: spawn_reader(reader),
         })
     }
 
-    pub(super) fn say(&mut self, line: &str) -> Result<()> {
+    pub(super) fn send_line(&mut self, line: &str) -> Result<()> {
         writeln!(self.stdin, "{line}").context("the shell reads no more")?;
         Ok(self.stdin.flush()?)
     }
 
-    /// Takes what is printed until the text so far is a whole answer.
-    pub(super) fn hear(&mut self, whole: impl Fn(&str) -> bool) -> Result<String> {
-        let deadline = Instant::now() + PATIENCE;
+    /// Reads output until `is_complete` accepts it.
+    pub(super) fn read_until(&mut self, is_complete: impl Fn(&str) -> bool) -> Result<String> {
+        let deadline = Instant::now() + TIMEOUT;
         let mut bytes = Vec::new();
         loop {
             let text = String::from_utf8_lossy(&bytes);
-            if whole(&text) {
+            if is_complete(&text) {
                 return Ok(text.into_owned());
             }
             match self
@@ -56,7 +56,7 @@ impl Conversation {
             {
                 Ok(more) => bytes.extend(more),
                 Err(RecvTimeoutError::Timeout) => {
-                    bail!("after {PATIENCE:?} there is only: {}", text.trim())
+                    bail!("after {TIMEOUT:?} there is only: {}", text.trim())
                 }
                 Err(RecvTimeoutError::Disconnected) => {
                     bail!("the shell ended, and said: {}", text.trim())
@@ -65,10 +65,10 @@ impl Conversation {
         }
     }
 
-    /// Waits until the program has ended by itself; its last words, and how it ended.
+    /// Closes the shell's input and waits for it to exit. Returns its remaining output and its status.
     pub(super) fn end(mut self) -> Result<(String, ExitStatus)> {
         drop(self.stdin);
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         let status = loop {
             if let Some(status) = self.process.try_wait()? {
                 break status;
@@ -76,7 +76,7 @@ impl Conversation {
             if Instant::now() >= deadline {
                 self.process.kill()?;
                 self.process.wait()?;
-                bail!("the shell did not end within {PATIENCE:?}");
+                bail!("the shell did not end within {TIMEOUT:?}");
             }
             thread::sleep(POLL);
         };
@@ -85,7 +85,7 @@ impl Conversation {
     }
 }
 
-fn listen(mut stream: PipeReader) -> Receiver<Vec<u8>> {
+fn spawn_reader(mut stream: PipeReader) -> Receiver<Vec<u8>> {
     let (sender, printed) = channel();
     thread::spawn(move || {
         let mut buffer = [0; 4096];

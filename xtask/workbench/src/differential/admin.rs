@@ -1,81 +1,85 @@
-//! Prepares, inspects and removes the subtree of a script, in one session with all rights, for many scripts.
+//! A super user session that creates, records and removes each script's subtree.
 
 use super::link::{Link, Read};
 use super::opcodes;
 use super::play::OWN_XIDS;
-use super::script::{Base, Field, Hello, Request};
-use super::transcript::{Asked, Entry, Recording, What, names_in};
-use super::wire::{self, Meaning};
+use super::script::{Base, Field, Handshake, Request};
+use super::transcript::{Entry, Observation, Recording, SentRequest, code_of, names_in};
+use super::wire::{self, Bindings};
 use anyhow::{Result, bail, ensure};
 use std::net::SocketAddr;
 
-/// What every pair of servers knows as the super user, for wardens alone.
-pub(super) const WARDEN: &str = "warden:look after them";
-/// The same as servers are told it.
-pub(super) const WARDEN_DIGEST: &str = "warden:EXsMzJEii8sQ3nCBJuxmbm24i8g=";
+/// The super user's credentials on both ensembles.
+pub(super) const ADMIN_CREDENTIALS: &str = "warden:look after them";
+/// The same credentials as a `superDigest` setting.
+pub(super) const ADMIN_DIGEST: &str = "warden:EXsMzJEii8sQ3nCBJuxmbm24i8g=";
 
 /// The built-in nodes of a tree.
 const BUILT_IN: [&str; 4] = ["/", "/zookeeper", "/zookeeper/config", "/zookeeper/quota"];
-/// Requests under way at the same time.
-const BLOCK: usize = 64;
+/// The number of znodes per pipelined batch.
+const BATCH: usize = 64;
 
-pub(super) struct Warden {
+pub(super) struct Admin {
     link: Link,
     xid: i32,
 }
 
-impl Warden {
-    pub(super) fn new(server: SocketAddr) -> Result<Warden> {
+impl Admin {
+    pub(super) fn new(server: SocketAddr) -> Result<Admin> {
         let mut link = Link::connect(server)?;
-        link.send(&wire::hello(&Hello::default(), 0, &[0; 16]));
+        link.send(&wire::handshake(&Handshake::default(), 0, &[0; 16]));
         let Read::Frame(_) = link.read() else {
             bail!("{server} gives the warden no session");
         };
-        let mut warden = Warden {
+        let mut admin = Admin {
             link,
             xid: OWN_XIDS,
         };
-        let proof = vec![Field::Int(0), Field::text("digest"), Field::text(WARDEN)];
-        let reply = warden.ask(&Request::new(opcodes::AUTH, proof))?;
+        let credentials = vec![
+            Field::Int(0),
+            Field::text("digest"),
+            Field::text(ADMIN_CREDENTIALS),
+        ];
+        let reply = admin.call(&Request::new(opcodes::AUTH, credentials))?;
         ensure!(code_of(&reply) == 0, "{server} does not know the warden");
-        Ok(warden)
+        Ok(admin)
     }
 
-    /// Creates the node that a script's subtree begins with.
+    /// Creates the root of a script's subtree.
     pub(super) fn prepare(&mut self, prefix: &str, recording: &mut Recording) -> Result<()> {
         if prefix.is_empty() {
             return Ok(());
         }
-        let mut reply = self.ask(&create(prefix))?;
+        let mut reply = self.call(&create(prefix))?;
         if code_of(&reply) == -110 {
             self.clean(prefix)?;
-            reply = self.ask(&create(prefix))?;
+            reply = self.call(&create(prefix))?;
         }
         ensure!(code_of(&reply) == 0, "{prefix} is not created");
-        let asked = Asked {
+        let sent_request = SentRequest {
             op: opcodes::CREATE,
             xid: self.xid,
             step: 0,
         };
-        recording.note(Entry {
+        recording.record(Entry {
             step: 0,
             conn: 'w',
-            what: What::Reply {
+            observation: Observation::Reply {
                 bytes: reply,
-                asked,
+                sent_request,
             },
         });
         Ok(())
     }
 
-    /// Lets the warden's server see what was done elsewhere.
+    /// Brings this session's server up to date with a failing write, which is ordered after all earlier writes.
     pub(super) fn catch_up(&mut self) -> Result<()> {
         let path = Field::text("/no parent/none");
-        self.ask(&Request::new(opcodes::DELETE, vec![path, Field::Int(-1)]))
+        self.call(&Request::new(opcodes::DELETE, vec![path, Field::Int(-1)]))
             .map(drop)
     }
 
-    /// Notes data, stat and access list of every node.
+    /// Records every znode's data, stat and ACL.
     pub(super) fn walk(
         &mut self,
         prefix: &str,
@@ -83,27 +87,26 @@ impl Warden {
         recording: &mut Recording,
     ) -> Result<()> {
         for (path, replies) in self.nodes(prefix)? {
-            recording.note(Entry {
+            recording.record(Entry {
                 step,
                 conn: 'w',
-                what: What::Node { path, replies },
+                observation: Observation::Node { path, replies },
             });
         }
         Ok(())
     }
 
-    /// Removes a script's subtree and its quotas; of the whole tree, all that servers did not
-    /// begin with.
+    /// Removes a script's subtree and its quotas. With an empty prefix, resets the whole tree.
     pub(super) fn clean(&mut self, prefix: &str) -> Result<()> {
         let nodes = self.nodes(prefix)?;
-        let doomed: Vec<Request> = nodes
+        let deletes: Vec<Request> = nodes
             .iter()
             .rev()
             .filter(|(path, _)| !BUILT_IN.contains(&path.as_str()))
             .map(|(path, _)| delete(path))
             .collect();
-        for block in doomed.chunks(BLOCK) {
-            for reply in self.ask_all(block)? {
+        for batch in deletes.chunks(BATCH) {
+            for reply in self.call_all(batch)? {
                 ensure!(code_of(&reply) == 0, "a node cannot be removed");
             }
         }
@@ -113,7 +116,7 @@ impl Warden {
         Ok(())
     }
 
-    /// Restores the access lists and the data of the built-in nodes.
+    /// Restores the ACLs and data of the built-in znodes.
     fn restore(&mut self) -> Result<()> {
         for path in BUILT_IN {
             let perms = if path.ends_with("config") { 1 } else { 31 };
@@ -126,10 +129,10 @@ impl Warden {
             let mut fields = vec![Field::text(path)];
             fields.extend(list);
             fields.push(Field::Int(-1));
-            self.ask(&Request::new(opcodes::SET_ACL, fields))?;
+            self.call(&Request::new(opcodes::SET_ACL, fields))?;
             if !path.ends_with("config") {
                 let fields = vec![Field::text(path), Field::text(""), Field::Int(-1)];
-                self.ask(&Request::new(opcodes::SET_DATA, fields))?;
+                self.call(&Request::new(opcodes::SET_DATA, fields))?;
             }
         }
         Ok(())
@@ -146,9 +149,10 @@ impl Warden {
         let mut nodes = Vec::new();
         while !level.is_empty() {
             let mut next = Vec::new();
-            for paths in level.chunks(BLOCK) {
-                let requests: Vec<Request> = paths.iter().flat_map(|path| look(path)).collect();
-                let replies = self.ask_all(&requests)?;
+            for paths in level.chunks(BATCH) {
+                let requests: Vec<Request> =
+                    paths.iter().flat_map(|path| read_requests(path)).collect();
+                let replies = self.call_all(&requests)?;
                 for (path, replies) in paths.iter().zip(replies.chunks(3)) {
                     if code_of(&replies[0]) == -101 {
                         continue;
@@ -165,20 +169,20 @@ impl Warden {
         Ok(nodes)
     }
 
-    fn ask(&mut self, request: &Request) -> Result<Vec<u8>> {
-        let mut replies = self.ask_all(std::slice::from_ref(request))?;
+    fn call(&mut self, request: &Request) -> Result<Vec<u8>> {
+        let mut replies = self.call_all(std::slice::from_ref(request))?;
         Ok(replies.remove(0))
     }
 
-    fn ask_all(&mut self, requests: &[Request]) -> Result<Vec<Vec<u8>>> {
-        let meaning = Meaning {
+    fn call_all(&mut self, requests: &[Request]) -> Result<Vec<Vec<u8>>> {
+        let bindings = Bindings {
             prefix: "",
             zxids: &[],
         };
         let mut bytes = Vec::new();
         for request in requests {
             self.xid += 1;
-            bytes.extend(wire::frame(request, self.xid, &meaning));
+            bytes.extend(wire::frame(request, self.xid, &bindings));
         }
         self.link.send(&bytes);
         requests
@@ -186,7 +190,7 @@ impl Warden {
             .map(|_| match self.link.read() {
                 Read::Frame(reply) => Ok(reply),
                 Read::Closed => bail!("the warden's connection is closed"),
-                Read::Silent => bail!("the warden is not answered"),
+                Read::TimedOut => bail!("the warden is not answered"),
             })
             .collect()
     }
@@ -210,16 +214,11 @@ fn delete(path: &str) -> Request {
     Request::new(opcodes::DELETE, vec![path_field(path), Field::Int(-1)])
 }
 
-fn look(path: &str) -> [Request; 3] {
+fn read_requests(path: &str) -> [Request; 3] {
     let unwatched = || vec![path_field(path), Field::Byte(0)];
     [
         Request::new(opcodes::GET_DATA, unwatched()),
         Request::new(opcodes::GET_ACL, vec![path_field(path)]),
         Request::new(opcodes::GET_CHILDREN, unwatched()),
     ]
-}
-
-fn code_of(reply: &[u8]) -> i32 {
-    let code = reply.get(12..16).and_then(|code| code.try_into().ok());
-    code.map_or(i32::MIN, i32::from_be_bytes)
 }

@@ -1,5 +1,4 @@
-//! TCP proxies between real processes. A wire forwards connections from its own port to another
-//! address, and can stop either direction.
+//! A TCP proxy that can pause the traffic in either direction.
 
 use anyhow::{Context, Result};
 use std::io::{self, ErrorKind, Read, Write};
@@ -8,28 +7,27 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-/// A direction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Way {
+pub(crate) enum Direction {
     /// From the dialling side.
-    There,
+    Upstream,
     /// To the dialling side.
-    Back,
+    Downstream,
 }
 
-pub(crate) const BOTH: [Way; 2] = [Way::There, Way::Back];
+pub(crate) const BOTH: [Direction; 2] = [Direction::Upstream, Direction::Downstream];
 
 /// The state of one direction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Flow {
     /// Bytes are forwarded.
     Open,
-    /// Bytes wait in the socket, so the sender blocks in the end.
+    /// Bytes wait in the socket, so the sender eventually blocks.
     Held,
 }
 
-/// One wire. Dropping the value closes the port and the connections.
-pub(crate) struct Wire {
+/// Dropping the proxy closes its port and its connections.
+pub(crate) struct Proxy {
     port: u16,
     shared: Arc<Shared>,
 }
@@ -42,14 +40,14 @@ struct Shared {
 
 struct State {
     flow: [Flow; 2],
-    /// A byte string of the dialling side, and its replacement of the same length.
-    instead: Option<(Vec<u8>, Vec<u8>)>,
-    is_over: bool,
+    /// A byte string to find in upstream traffic, and its replacement of the same length.
+    rewrite: Option<(Vec<u8>, Vec<u8>)>,
+    is_closed: bool,
 }
 
-impl Wire {
-    /// Takes `port`, or any free one for 0, and carries to `to`.
-    pub(crate) fn start(port: u16, to: SocketAddr) -> Result<Wire> {
+impl Proxy {
+    /// Listens on `port`, or on any free port if it is 0, and forwards connections to `to`.
+    pub(crate) fn start(port: u16, to: SocketAddr) -> Result<Proxy> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
             .with_context(|| format!("cannot take port {port} for a wire"))?;
         let port = listener.local_addr()?.port();
@@ -57,30 +55,30 @@ impl Wire {
             to,
             state: Mutex::new(State {
                 flow: [Flow::Open; 2],
-                instead: None,
-                is_over: false,
+                rewrite: None,
+                is_closed: false,
             }),
             changed: Condvar::new(),
         });
-        let carrier = Arc::clone(&shared);
-        thread::spawn(move || carrier.accept(&listener));
-        Ok(Wire { port, shared })
+        let acceptor = Arc::clone(&shared);
+        thread::spawn(move || acceptor.accept(&listener));
+        Ok(Proxy { port, shared })
     }
 
-    /// Where it takes connections.
+    /// The listening address.
     pub(crate) fn address(&self) -> SocketAddr {
         SocketAddr::from((Ipv4Addr::LOCALHOST, self.port))
     }
 
     /// Opens or stops one direction.
-    pub(crate) fn set_flow(&self, way: Way, flow: Flow) {
-        self.change(|state| state.flow[way as usize] = flow);
+    pub(crate) fn set_flow(&self, direction: Direction, flow: Flow) {
+        self.change(|state| state.flow[direction as usize] = flow);
     }
 
-    /// Replaces a byte string of the dialling side, if one read returns the whole string.
-    pub(crate) fn replace(&self, said: &[u8], instead: &[u8]) {
-        assert_eq!(said.len(), instead.len(), "no length may change");
-        self.change(|state| state.instead = Some((said.to_vec(), instead.to_vec())));
+    /// Rewrites `pattern` in upstream traffic, unless it is split across two reads.
+    pub(crate) fn replace(&self, pattern: &[u8], replacement: &[u8]) {
+        assert_eq!(pattern.len(), replacement.len(), "no length may change");
+        self.change(|state| state.rewrite = Some((pattern.to_vec(), replacement.to_vec())));
     }
 
     fn change(&self, change: impl FnOnce(&mut State)) {
@@ -89,9 +87,9 @@ impl Wire {
     }
 }
 
-impl Drop for Wire {
+impl Drop for Proxy {
     fn drop(&mut self) {
-        self.change(|state| state.is_over = true);
+        self.change(|state| state.is_closed = true);
         // Wakes the accepting thread.
         drop(TcpStream::connect(self.address()));
     }
@@ -105,11 +103,11 @@ impl Shared {
     fn accept(self: &Arc<Self>, listener: &TcpListener) {
         loop {
             let accepted = listener.accept();
-            if self.lock().is_over {
+            if self.lock().is_closed {
                 return;
             }
             let Ok((dialler, _)) = accepted else {
-                thread::sleep(LOOK_UP);
+                thread::sleep(POLL_INTERVAL);
                 continue;
             };
             let shared = Arc::clone(self);
@@ -120,114 +118,115 @@ impl Shared {
 
     fn connect(&self, dialler: &TcpStream) {
         // A network that drops packets does not deliver the handshake either.
-        if self.wait_until_open(Way::There).is_err() {
+        if self.wait_until_open(Direction::Upstream).is_err() {
             return;
         }
-        let Ok(listener) = TcpStream::connect_timeout(&self.to, DIAL_PATIENCE) else {
+        let Ok(listener) = TcpStream::connect_timeout(&self.to, DIAL_TIMEOUT) else {
             return;
         };
         for socket in [dialler, &listener] {
             let ready = socket
                 .set_nodelay(true)
-                .and_then(|()| socket.set_read_timeout(Some(LOOK_UP)));
+                .and_then(|()| socket.set_read_timeout(Some(POLL_INTERVAL)));
             if ready.is_err() {
                 return;
             }
         }
         thread::scope(|scope| {
-            scope.spawn(|| self.carry(Way::Back, &listener, dialler));
-            self.carry(Way::There, dialler, &listener);
+            scope.spawn(|| self.forward(Direction::Downstream, &listener, dialler));
+            self.forward(Direction::Upstream, dialler, &listener);
         });
     }
 
-    /// Carries until the sender ends; where the connection fails, both its ends are closed.
-    fn carry(&self, way: Way, from: &TcpStream, to: &TcpStream) {
-        if self.carry_until_end(way, from, to).is_err() {
+    /// Forwards bytes until EOF. On an error, closes both sockets.
+    fn forward(&self, direction: Direction, from: &TcpStream, to: &TcpStream) {
+        if self.forward_until_eof(direction, from, to).is_err() {
             for end in [from, to] {
-                // It fails where the end is gone already.
+                // This fails if the socket is already closed.
                 let _ = end.shutdown(Shutdown::Both);
             }
         }
     }
 
-    fn carry_until_end(
+    fn forward_until_eof(
         &self,
-        way: Way,
+        direction: Direction,
         mut from: &TcpStream,
         mut to: &TcpStream,
     ) -> io::Result<()> {
-        let mut buffer = vec![0; PIECE_BYTES];
+        let mut buffer = vec![0; CHUNK_BYTES];
         loop {
             let length = match from.read(&mut buffer) {
                 Ok(length) => length,
-                Err(error) if is_pause(&error) => {
-                    self.wait_until_open(way)?;
+                Err(error) if is_transient(&error) => {
+                    self.wait_until_open(direction)?;
                     continue;
                 }
                 Err(error) => return Err(error),
             };
-            self.wait_until_open(way)?;
+            self.wait_until_open(direction)?;
             if length == 0 {
                 return to.shutdown(Shutdown::Write);
             }
-            if way == Way::There {
-                self.put_instead(&mut buffer[..length]);
+            if direction == Direction::Upstream {
+                self.apply_rewrite(&mut buffer[..length]);
             }
             to.write_all(&buffer[..length])?;
         }
     }
 
-    /// Waits while bytes are held; an error once the wire is over.
-    fn wait_until_open(&self, way: Way) -> io::Result<()> {
-        let is_held = |state: &mut State| state.flow[way as usize] == Flow::Held && !state.is_over;
+    /// Blocks while the direction is paused. Fails once the proxy is dropped.
+    fn wait_until_open(&self, direction: Direction) -> io::Result<()> {
+        let is_held =
+            |state: &mut State| state.flow[direction as usize] == Flow::Held && !state.is_closed;
         let waited = self.changed.wait_while(self.lock(), is_held);
-        if waited.unwrap_or_else(PoisonError::into_inner).is_over {
+        if waited.unwrap_or_else(PoisonError::into_inner).is_closed {
             return Err(ErrorKind::ConnectionAborted.into());
         }
         Ok(())
     }
 
-    fn put_instead(&self, piece: &mut [u8]) {
+    fn apply_rewrite(&self, chunk: &mut [u8]) {
         let state = self.lock();
-        let Some((said, instead)) = &state.instead else {
+        let Some((pattern, replacement)) = &state.rewrite else {
             return;
         };
-        for at in 0..piece.len().saturating_sub(said.len() - 1) {
-            let end = at + said.len();
-            if piece[at..end] == **said {
-                piece[at..end].copy_from_slice(instead);
+        for at in 0..chunk.len().saturating_sub(pattern.len() - 1) {
+            let end = at + pattern.len();
+            if chunk[at..end] == **pattern {
+                chunk[at..end].copy_from_slice(replacement);
             }
         }
     }
 }
 
-fn is_pause(error: &io::Error) -> bool {
+fn is_transient(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         ErrorKind::WouldBlock | ErrorKind::TimedOut | ErrorKind::Interrupted
     )
 }
 
-/// How often a carrier looks whether its wire is over.
-const LOOK_UP: Duration = Duration::from_millis(20);
-const DIAL_PATIENCE: Duration = Duration::from_secs(2);
-const PIECE_BYTES: usize = 64 * 1024;
+/// How often a forwarding thread checks whether the proxy was dropped.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
+const CHUNK_BYTES: usize = 64 * 1024;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// Two ends, and the wire between them.
-    fn connected() -> (Wire, TcpStream, TcpStream) {
+    /// A proxy, and both ends of a connection through it.
+    fn connected() -> (Proxy, TcpStream, TcpStream) {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
-        let wire = Wire::start(0, listener.local_addr().expect("bound")).expect("a wire");
-        let dialler = TcpStream::connect(wire.address()).expect("it takes connections");
-        let (accepted, _) = listener.accept().expect("it carries");
-        (wire, dialler, accepted)
+        let proxy = Proxy::start(0, listener.local_addr().expect("bound")).expect("a proxy");
+        let dialler = TcpStream::connect(proxy.address()).expect("connected");
+        let (accepted, _) = listener.accept().expect("forwarded");
+        (proxy, dialler, accepted)
     }
 
     #[test]
-    fn bytes_go_both_ways_and_an_end_is_passed_on() {
+    fn bytes_and_eof_are_forwarded_in_both_directions() {
         let (_wire, mut dialler, mut accepted) = connected();
         dialler.write_all(b"there").expect("open");
         dialler.shutdown(Shutdown::Write).expect("open");
@@ -242,9 +241,9 @@ mod tests {
     }
 
     #[test]
-    fn what_the_dialler_says_is_replaced_and_what_it_is_answered_is_not() {
-        let (wire, mut dialler, mut accepted) = connected();
-        wire.replace(b"12345", b"54321");
+    fn only_upstream_traffic_is_rewritten() {
+        let (proxy, mut dialler, mut accepted) = connected();
+        proxy.replace(b"12345", b"54321");
         dialler.write_all(b"at 12345, not 1234").expect("open");
         dialler.shutdown(Shutdown::Write).expect("open");
         let mut text = String::new();
@@ -258,17 +257,17 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_are_held_arrive_once_the_wire_is_open_again() {
-        let (wire, mut dialler, mut accepted) = connected();
-        wire.set_flow(Way::There, Flow::Held);
-        dialler.write_all(b"held").expect("the wire takes it");
+    fn held_bytes_arrive_after_reopening() {
+        let (proxy, mut dialler, mut accepted) = connected();
+        proxy.set_flow(Direction::Upstream, Flow::Held);
+        dialler.write_all(b"held").expect("buffered");
         accepted.write_all(b"back").expect("the other way is open");
         let mut four = [0; 4];
         dialler
             .read_exact(&mut four)
             .expect("the other way is open");
         assert_eq!(&four, b"back");
-        wire.set_flow(Way::There, Flow::Open);
+        proxy.set_flow(Direction::Upstream, Flow::Open);
         accepted.read_exact(&mut four).expect("it is open again");
         assert_eq!(&four, b"held");
     }

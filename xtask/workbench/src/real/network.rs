@@ -1,0 +1,201 @@
+//! A network that can be partitioned: a proxy on every path between two servers, or between a client and a server.
+
+use super::instructions::{Machine, Port, Route};
+use crate::ensemble::{Ensemble, free_ports};
+use crate::proxy::{BOTH, Direction, Flow, Proxy};
+use anyhow::Result;
+use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, SocketAddr};
+
+/// Identifies a proxy by the dialling machine, the target server and its port.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Link {
+    dialler: Dialler,
+    server: usize,
+    port: TargetPort,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Dialler {
+    Server(usize),
+    Client(usize),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum TargetPort {
+    Quorum,
+    Election,
+    Client,
+}
+
+pub(crate) struct Network {
+    proxies: BTreeMap<Link, Proxy>,
+    servers: usize,
+}
+
+impl Network {
+    /// Starts the proxies, and points every `zoo.cfg` at them. The servers must not be running yet.
+    pub(crate) fn start_proxies(
+        ensemble: &Ensemble,
+        clients: usize,
+        extra: &str,
+    ) -> Result<Network> {
+        let servers = ensemble.size();
+        let mut links = Vec::new();
+        for server in 0..servers {
+            for dialler in (0..servers).filter(|other| *other != server) {
+                let [quorum, election] = ensemble.peer_ports(server);
+                let dialler = Dialler::Server(dialler);
+                for (port, to) in [
+                    (TargetPort::Quorum, quorum),
+                    (TargetPort::Election, election),
+                ] {
+                    let link = Link {
+                        dialler,
+                        server,
+                        port,
+                    };
+                    links.push((link, SocketAddr::from((Ipv4Addr::LOCALHOST, to))));
+                }
+            }
+            for client in 0..clients {
+                let link = Link {
+                    dialler: Dialler::Client(client),
+                    server,
+                    port: TargetPort::Client,
+                };
+                links.push((link, ensemble.client(server)));
+            }
+        }
+        let ports = free_ports(links.len())?;
+        let proxies = links.into_iter().zip(ports);
+        let proxies = proxies.map(|((link, to), port)| Ok((link, Proxy::start(port, to)?)));
+        let network = Network {
+            proxies: proxies.collect::<Result<_>>()?,
+            servers,
+        };
+        ensemble.configure(extra, |from, to| {
+            [TargetPort::Quorum, TargetPort::Election]
+                .map(|port| network.between(from, to, port).address().port())
+        })?;
+        Ok(network)
+    }
+
+    /// The proxy addresses through which a client reaches each server.
+    pub(crate) fn client(&self, client: usize) -> Vec<SocketAddr> {
+        let link = |server| Link {
+            dialler: Dialler::Client(client),
+            server,
+            port: TargetPort::Client,
+        };
+        let servers = 0..self.servers;
+        servers
+            .map(|server| self.proxies[&link(server)].address())
+            .collect()
+    }
+
+    /// Apache servers advertise their election address, and peers dial it. The proxies rewrite it so that they are not
+    /// bypassed.
+    pub(crate) fn rewrite_election_addresses(&self, ensemble: &Ensemble) {
+        for (link, proxy) in &self.proxies {
+            let (Dialler::Server(from), TargetPort::Election) = (link.dialler, link.port) else {
+                continue;
+            };
+            let [_, own] = ensemble.peer_ports(from);
+            let back = self.between(link.server, from, TargetPort::Election);
+            let advertised = |port: u16| format!("127.0.0.1:{port}").into_bytes();
+            proxy.replace(&advertised(own), &advertised(back.address().port()));
+        }
+    }
+
+    /// Blocks these routes, and unblocks all others.
+    pub(crate) fn block(&self, routes: &[Route]) {
+        for (link, proxy) in &self.proxies {
+            for direction in BOTH {
+                let is_blocked = routes.iter().any(|route| carries(*link, direction, *route));
+                let flow = if is_blocked { Flow::Held } else { Flow::Open };
+                proxy.set_flow(direction, flow);
+            }
+        }
+    }
+
+    /// Blocks all traffic between a server and its peers, and unblocks all other routes.
+    pub(crate) fn isolate(&self, server: usize) {
+        let route = |from, to| Route {
+            from: Machine::Server(from),
+            to: Machine::Server(to),
+            port: None,
+        };
+        let routes = (0..self.servers).flat_map(|peer| [route(server, peer), route(peer, server)]);
+        self.block(&routes.collect::<Vec<_>>());
+    }
+
+    fn between(&self, from: usize, to: usize, port: TargetPort) -> &Proxy {
+        &self.proxies[&Link {
+            dialler: Dialler::Server(from),
+            server: to,
+            port,
+        }]
+    }
+}
+
+/// Whether traffic on `route` passes through the link's proxy in this direction.
+fn carries(link: Link, direction: Direction, route: Route) -> bool {
+    let dialler = match link.dialler {
+        Dialler::Server(server) => Machine::Server(server),
+        Dialler::Client(client) => Machine::Client(client),
+    };
+    let server = Machine::Server(link.server);
+    let (from, to) = match direction {
+        Direction::Upstream => (dialler, server),
+        Direction::Downstream => (server, dialler),
+    };
+    let is_port = match route.port {
+        None => true,
+        Some(Port::Quorum) => link.port == TargetPort::Quorum,
+        Some(Port::Election) => link.port == TargetPort::Election,
+        Some(Port::Client) => link.port == TargetPort::Client,
+    };
+    (route.from, route.to) == (from, to) && is_port
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_route_matches_links_dialled_from_either_end() {
+        let link = |dialler, server, port| Link {
+            dialler,
+            server,
+            port,
+        };
+        let route = |from, to, port| Route { from, to, port };
+        let (first, second) = (Machine::Server(0), Machine::Server(1));
+        let dialled = link(Dialler::Server(0), 1, TargetPort::Quorum);
+        assert!(carries(
+            dialled,
+            Direction::Upstream,
+            route(first, second, None)
+        ));
+        assert!(!carries(
+            dialled,
+            Direction::Downstream,
+            route(first, second, None)
+        ));
+        assert!(carries(
+            dialled,
+            Direction::Downstream,
+            route(second, first, None)
+        ));
+        let quorum = route(first, second, Some(Port::Quorum));
+        let votes = route(first, second, Some(Port::Election));
+        assert!(carries(dialled, Direction::Upstream, quorum));
+        assert!(!carries(dialled, Direction::Upstream, votes));
+        let client = link(Dialler::Client(0), 1, TargetPort::Client);
+        let answers = route(second, Machine::Client(0), None);
+        assert!(carries(client, Direction::Downstream, answers));
+        assert!(!carries(client, Direction::Upstream, answers));
+        assert!(!carries(client, Direction::Downstream, quorum));
+    }
+}
