@@ -14,18 +14,18 @@ use zk_types::{Bytes, Membership};
 pub struct ConfigRecord<'b> {
     /// The members, with the zxid of their first record as version.
     pub members: Membership,
-    /// Opaque to the protocol; empty where no client asked for these members, and
-    /// [`ConfigRecord::REFOUNDED`] where earlier members have no say.
+    /// Opaque to the protocol. Empty if no client requested the change; [`ConfigRecord::REFOUNDED`] if the change needs no quorum
+    /// of the previous members.
     pub payload: &'b [u8],
 }
 
 impl ConfigRecord<'_> {
-    /// The payload of the first members of an ensemble that begins with an old log.
+    /// Marks the first configuration of an ensemble that is bootstrapped from an existing log.
     pub const REFOUNDED: &'static [u8] = b"refounded";
 }
 
 impl<'b> ConfigRecord<'b> {
-    /// A body with these members under a number of their own.
+    /// Encodes `members`, replacing their version with `version`.
     ///
     /// # Panics
     /// When the text reaches 4 GiB.
@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_body_is_read_as_it_was_written_and_anything_else_is_none() {
+    fn a_body_round_trips_and_malformed_bodies_are_rejected() {
         let members =
             Membership::parse("server.1=a:1:2\nserver.2=b:1:2:observer\nversion=1f").unwrap();
         let body = ConfigRecord::encode(&members, 31, b"origin");

@@ -1,5 +1,5 @@
-//! Who belongs to the ensemble, as the log says. A configuration record is in force when it is
-//! committed; until then decisions need a quorum of the old members and one of the new ones.
+//! Tracks the ensemble's membership from the log. A configuration record takes effect when it is committed; until then, decisions
+//! need a quorum of both the old and the new members.
 //!
 //! Source: `zab.md` §12 and §13.
 
@@ -16,28 +16,29 @@ pub(crate) struct Configs {
     /// The proposed members. At most one change is uncommitted: a leader proposes the next change after the commit of
     /// this one.
     pending: Option<Listed>,
-    /// What servers of a new ensemble go by, whatever their logs say: they are its beginning.
+    /// The config file's members. During bootstrap they override any members in the log.
     founding: Option<Listed>,
     rule: QuorumRule,
     /// The servers of the configuration file, observers too. One of them may lead when all members that the log names are gone.
     listed: BTreeSet<ServerId>,
-    /// How often the members changed, for those who follow the changes.
+    /// Counts membership changes, so that callers can detect them.
     changes: u64,
-    /// Whether this server stands alone, whatever members its log names.
+    /// A standalone server ignores configuration records.
     is_alone: bool,
 }
 
+/// One configuration: a member list and its quorum rule.
 #[derive(Clone, Debug)]
 struct Listed {
     /// The first record with these members; zero for those of a configuration file.
     at: Zxid,
-    /// None where only the rule is known.
+    /// Empty if only the quorum rule was configured.
     members: Membership,
     rule: QuorumRule,
 }
 
 impl Configs {
-    /// Before the first record of a log. `members` may be empty, where only the rule is known.
+    /// The membership before the first log record. `members` is empty if only the quorum rule was configured.
     pub(crate) fn new(rule: QuorumRule, members: Membership) -> Self {
         let voters = rule.voters();
         let listed = voters
@@ -60,7 +61,7 @@ impl Configs {
         }
     }
 
-    /// Of a server that stands alone. Its log may be that of an ensemble, whose other servers are not asked.
+    /// The membership of a standalone server. Its log may come from an ensemble, whose other members are ignored.
     pub(crate) fn alone(me: ServerId) -> Self {
         Configs {
             is_alone: true,
@@ -68,18 +69,17 @@ impl Configs {
         }
     }
 
-    /// This server founds an ensemble, or never joined an ensemble: the members in its log are of an earlier ensemble,
-    /// or incomplete.
-    pub(crate) fn found(&mut self, rule: QuorumRule, members: Membership) {
+    /// Overrides the log's members until this server joins an ensemble: they are incomplete, or belong to an earlier ensemble.
+    pub(crate) fn begin_bootstrap(&mut self, rule: QuorumRule, members: Membership) {
         let at = Zxid::ZERO;
         self.founding = Some(Listed { at, members, rule });
-        self.renew();
+        self.update_rule();
     }
 
-    /// This server belongs to an ensemble from now on.
+    /// Ends the bootstrap: the log determines the members from now on.
     pub(crate) fn join(&mut self) {
         if self.founding.take().is_some() {
-            self.renew();
+            self.update_rule();
         }
     }
 
@@ -88,7 +88,7 @@ impl Configs {
         self.founding.is_some()
     }
 
-    /// Which servers decide.
+    /// The quorum rule, which is a joint rule during a reconfiguration.
     pub(crate) fn rule(&self) -> &QuorumRule {
         &self.rule
     }
@@ -120,7 +120,7 @@ impl Configs {
     }
 
     /// Whether a record of the log names members.
-    pub(crate) fn is_stated(&self) -> bool {
+    pub(crate) fn is_logged(&self) -> bool {
         self.current.at > Zxid::ZERO || self.pending.is_some()
     }
 
@@ -129,9 +129,8 @@ impl Configs {
         self.current.at
     }
 
-    /// Whether this server founds an ensemble, and the last members that its log names stand before `marker`: they are
-    /// those of an earlier ensemble.
-    pub(crate) fn are_of_earlier(&self, marker: Zxid) -> bool {
+    /// Whether this server is bootstrapping and its log's latest members precede `marker`, and so belong to an earlier ensemble.
+    pub(crate) fn is_from_earlier_ensemble(&self, marker: Zxid) -> bool {
         let at = self.latest().at;
         self.founding.is_some() && at > Zxid::ZERO && at < marker
     }
@@ -141,12 +140,12 @@ impl Configs {
         self.pending.as_ref().unwrap_or(&self.current)
     }
 
-    /// A record is appended; says whether it names members.
-    pub(crate) fn take(&mut self, record: &Record) -> bool {
+    /// Processes an appended record. Returns whether it is a configuration record.
+    pub(crate) fn on_append(&mut self, record: &Record) -> bool {
         if self.is_alone {
             return false;
         }
-        // A learner is sent the records behind a change before its leader tells it what is committed.
+        // A synchronising learner receives the records after a reconfiguration before it receives any `COMMIT`.
         self.commit(record.committed_upto);
         let RecordBody::Config(body) = &record.body else {
             return false;
@@ -176,33 +175,33 @@ impl Configs {
         } else {
             self.pending = Some(next);
         }
-        self.renew();
+        self.update_rule();
     }
 
-    /// Everything through `upto` is committed.
+    /// Activates the pending members if their record is at or before `upto`.
     pub(crate) fn commit(&mut self, upto: Zxid) {
         if self.pending.as_ref().is_some_and(|next| next.at <= upto) {
-            self.current = self.pending.take().expect("it is there");
-            self.renew();
+            self.current = self.pending.take().expect("checked above");
+            self.update_rule();
         }
     }
 
-    /// Everything after `to` is cut.
+    /// Discards the pending members if their record is after `to`.
     pub(crate) fn truncate(&mut self, to: Zxid) {
         if self.pending.as_ref().is_some_and(|next| next.at > to) {
             self.pending = None;
-            self.renew();
+            self.update_rule();
         }
     }
 
-    /// A snapshot takes the place of the log; `stated` are the members that it names, if any record did.
+    /// Restarts from a snapshot that replaces the log. `stated` holds the snapshot's members, if it has any.
     pub(crate) fn restart(&mut self, stated: Option<Membership>) {
         if let Some(members) = stated {
             let (at, rule) = (Zxid(members.version()), QuorumRule::from(&members));
             self.current = Listed { at, members, rule };
         }
         self.pending = None;
-        self.renew();
+        self.update_rule();
     }
 
     /// The log is empty again. The members in force stay, as if a configuration file listed them.
@@ -211,7 +210,7 @@ impl Configs {
         self.restart(None);
     }
 
-    fn renew(&mut self) {
+    fn update_rule(&mut self) {
         self.changes += 1;
         self.rule = match (&self.founding, &self.pending) {
             (Some(founding), _) => founding.rule.clone(),
@@ -224,8 +223,7 @@ impl Configs {
         };
     }
 
-    /// The highest record that enough servers have. Records before those of new members need the old
-    /// quorum alone, later ones both.
+    /// The highest zxid that a quorum has acknowledged. From a pending configuration record on, both quorums are needed.
     pub(crate) fn reached(&self, acked: &mut [(Zxid, ServerId)]) -> Option<Zxid> {
         let Some(next) = self.pending.as_ref().filter(|_| self.founding.is_none()) else {
             return reached_by_quorum(&self.rule, acked);
@@ -263,7 +261,7 @@ mod tests {
         Zxid::new(Epoch(1), counter)
     }
 
-    fn of_three() -> Configs {
+    fn three_voters() -> Configs {
         let three = members(&[1, 2, 3], 0);
         Configs::new(QuorumRule::from(&three), three)
     }
@@ -277,7 +275,7 @@ mod tests {
 
     #[test]
     fn records_from_new_members_on_need_both_quorums_until_they_are_committed() {
-        let mut configs = of_three();
+        let mut configs = three_voters();
         configs.append(z(5), members(&[3, 4, 5], z(5).0));
         let old_only = [(9, 1), (8, 2), (2, 3)];
         assert_eq!(reached(&configs, &old_only), Some(z(4)));
@@ -290,43 +288,43 @@ mod tests {
     }
 
     #[test]
-    fn members_go_with_the_record_that_is_cut() {
-        let mut configs = of_three();
+    fn truncation_discards_pending_members() {
+        let mut configs = three_voters();
         configs.append(z(5), members(&[1], z(5).0));
         assert!(configs.pending().is_some());
         configs.truncate(z(4));
         assert!(configs.pending().is_none());
-        assert_eq!(configs.rule(), of_three().rule());
+        assert_eq!(configs.rule(), three_voters().rule());
     }
 
     #[test]
-    fn a_new_server_goes_by_proposed_members_only_beside_those_in_force() {
-        let mut configs = of_three();
-        configs.found(configs.rule().clone(), configs.members().clone());
+    fn pending_members_stay_pending_after_bootstrap() {
+        let mut configs = three_voters();
+        configs.begin_bootstrap(configs.rule().clone(), configs.members().clone());
         configs.append(z(5), members(&[1], z(5).0));
         configs.join();
-        assert_eq!(configs.members(), of_three().members());
+        assert_eq!(configs.members(), three_voters().members());
         assert_eq!(configs.pending(), Some(&members(&[1], z(5).0)));
         configs.truncate(z(4));
-        assert_eq!(configs.rule(), of_three().rule());
+        assert_eq!(configs.rule(), three_voters().rule());
     }
 
     #[test]
-    fn a_record_tells_that_the_members_before_it_are_in_force() {
+    fn a_later_record_commits_pending_members() {
         let two = members(&[1, 2], z(5).0);
         let body = RecordBody::Config(ConfigRecord::encode(&two, z(5).0, &[]));
         let txn = RecordBody::Txn(zk_types::Bytes::from([1]));
-        let mut configs = of_three();
-        configs.take(&Record::new(Chain::default(), z(5), z(4), body));
-        configs.take(&Record::new(Chain::default(), z(6), z(4), txn.clone()));
+        let mut configs = three_voters();
+        configs.on_append(&Record::new(Chain::default(), z(5), z(4), body));
+        configs.on_append(&Record::new(Chain::default(), z(6), z(4), txn.clone()));
         assert_eq!(configs.pending(), Some(&two));
-        configs.take(&Record::new(Chain::default(), z(7), z(5), txn));
+        configs.on_append(&Record::new(Chain::default(), z(7), z(5), txn));
         assert_eq!((configs.members(), configs.pending()), (&two, None));
     }
 
     #[test]
-    fn members_that_are_stated_again_are_those_of_their_first_record() {
-        let mut configs = of_three();
+    fn logging_the_same_members_again_changes_nothing() {
+        let mut configs = three_voters();
         let two = members(&[1, 2], z(5).0);
         configs.append(z(5), two.clone());
         configs.commit(z(5));
@@ -337,19 +335,19 @@ mod tests {
     }
 
     #[test]
-    fn a_new_ensemble_does_not_go_by_the_members_of_an_old_log() {
-        let mut configs = of_three();
+    fn a_bootstrap_ignores_the_members_of_an_old_log() {
+        let mut configs = three_voters();
         configs.append(z(5), members(&[7, 8, 9], z(5).0));
         configs.commit(z(5));
         let two = members(&[1, 2], 0);
-        configs.found(QuorumRule::from(&two), two.clone());
+        configs.begin_bootstrap(QuorumRule::from(&two), two.clone());
         assert_eq!(configs.members(), &two);
         assert_eq!(reached(&configs, &[(9, 1), (9, 2)]), Some(z(9)));
-        assert!(configs.are_of_earlier(z(8)));
+        assert!(configs.is_from_earlier_ensemble(z(8)));
         let body = ConfigRecord::encode(&two, z(9).0, ConfigRecord::REFOUNDED);
         let body = RecordBody::Config(body);
-        assert!(configs.take(&Record::new(Chain::default(), z(9), z(8), body)));
-        assert!(!configs.are_of_earlier(z(8)));
+        assert!(configs.on_append(&Record::new(Chain::default(), z(9), z(8), body)));
+        assert!(!configs.is_from_earlier_ensemble(z(8)));
         assert_eq!(configs.members(), &two);
         configs.join();
         assert!(configs.pending().is_none());

@@ -1,4 +1,4 @@
-//! What every role works with: configuration, store, timers, outputs.
+//! State shared by all roles: settings, store, timers and outputs.
 
 use crate::configs::Configs;
 use crate::disk_watch::DiskWatch;
@@ -25,52 +25,48 @@ pub(crate) struct Context {
     pub(crate) timers: Timers,
     pub(crate) outbox: Outbox,
     rng: ChaCha8Rng,
-    /// The last role that was shown to the world.
+    /// The role in the last [`Output::Role`].
     role: Role,
-    /// Rises with each time of looking, and with what is heard.
+    /// The election round. It increases with each election, and jumps to any higher round received.
     pub(crate) round: u64,
-    /// The highest promise any learner told of: a new epoch has to be above it.
+    /// The highest accepted epoch that any learner reported. A new epoch must exceed it.
     pub(crate) epoch_floor: Epoch,
-    /// Who asked for a leader lately, and is told when one is established.
+    /// Looking voters to notify once the epoch is established.
     askers: ServerSet,
     links_dialled: u64,
     /// See [`crate::io::Input::VotersHinted`].
     pub(crate) hinted: BTreeSet<ServerId>,
-    /// Whose disks are marked as new.
     pub(crate) marks: Marks,
     pub(crate) disk_watch: DiskWatch,
     /// The disk was too slow for the last role, and has not caught up.
     disk_is_stalled: bool,
-    /// The last leader that could not be followed to the end, and how often in a row.
+    /// The leader of the last term that failed before it was established, and its number of consecutive failures.
     pub(crate) failures: (Option<ServerId>, u32),
-    /// Failed terms in a row, of any leader.
     terms_failed: u32,
-    /// Elected leaders that could not be reached, and until when this server does not vote for
-    /// them. A server that cannot reach the leader looks again meanwhile, and finds a leader within reach of all
-    /// servers.
+    /// Elected leaders that could not be reached, and until when votes for them are ignored. This lets the next election find a
+    /// leader that all servers can reach.
     pub(crate) out_of_reach: (ServerSet, Instant),
-    /// Until when this server votes for itself last, because it was elected and no quorum came to
-    /// it: peers may hear this server without being able to dial it.
+    /// Until this time, this server gives its own candidacy the lowest rank, because it was elected but no quorum connected.
+    /// Peers may receive its votes and still be unable to dial it.
     pub(crate) passed_over: Option<Instant>,
-    /// No quorum was heard while this server looked: until a quorum is heard, this server votes for
-    /// itself last.
+    /// This server received no votes from a quorum while looking. Until it does, it gives its own candidacy the lowest rank.
     pub(crate) is_remote: bool,
 }
 
-/// A leader that cannot be reached is dialled for a tick, and no less than this.
-const PATIENCE_MIN: Duration = Duration::from_secs(1);
+/// The lower bound of the dial timeout, which is otherwise one tick.
+const DIAL_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
-/// What a role asks the whole machine to do after an input.
+/// The role transition that follows an input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
 pub(crate) enum Next {
-    /// Go on.
+    /// Keep the current role.
     Stay,
-    /// Look for a leader; nothing can be heard of these servers.
+    /// Look for a leader, without waiting for votes from `unreachable`.
     Look { unreachable: ServerSet },
-    /// Lead, with the support of these.
+    /// Lead, elected by the voters in `support`.
     Lead { vote: Vote, support: ServerSet },
-    /// Follow.
+    /// Follow the elected leader.
     Follow { vote: Vote },
     /// Follow the leader that answered over this link.
     Learn {
@@ -137,7 +133,7 @@ impl Context {
         self.quorum().voters()
     }
 
-    /// Which servers decide; while the members change, quorums of both rules.
+    /// The quorum rule, which is a joint rule during a reconfiguration.
     pub(crate) fn quorum(&self) -> &QuorumRule {
         self.store.configs().rule()
     }
@@ -149,19 +145,19 @@ impl Context {
     }
 
     /// Whether the members may have changed without this server's knowledge.
-    pub(crate) fn may_be_left_out(&self) -> bool {
+    pub(crate) fn members_may_be_stale(&self) -> bool {
         self.settings.reconfigurable || !self.hinted.is_empty()
     }
 
-    /// Whether an observer master may feed this server. A leader knows whether a server that is no member yet
-    /// can get a vote, and feeds such servers itself.
+    /// Whether an observer master may feed `server`. The leader feeds non-members itself, because it decides whether they can
+    /// become voters.
     pub(crate) fn has_masters_for(&self, server: ServerId) -> bool {
         let members = self.store.configs().members();
         let is_member = members.is_empty() || members.get(server).is_some();
         self.settings.observer_masters && is_member && !self.votes(server)
     }
 
-    /// Whether this server may feed another server. The leader has to hear every voter itself.
+    /// Whether this server may act as the observer master of `server`. Voters must connect to the leader.
     pub(crate) fn may_feed(&self, server: ServerId) -> bool {
         self.votes(self.me) && server != self.me && self.has_masters_for(server)
     }
@@ -170,13 +166,12 @@ impl Context {
         self.marks.note(server, mark, self.voters());
     }
 
-    /// How long a leader is dialled.
-    pub(crate) fn patience(&self) -> Duration {
-        let patience = self.settings.tick.max(PATIENCE_MIN);
-        patience.min(self.ticks(self.settings.init_limit))
+    pub(crate) fn dial_timeout(&self) -> Duration {
+        let timeout = self.settings.tick.max(DIAL_TIMEOUT_MIN);
+        timeout.min(self.ticks(self.settings.init_limit))
     }
 
-    /// The epoch of this server is established.
+    /// Resets the failure history once an epoch is established.
     pub(crate) fn on_established(&mut self) {
         self.failures = (None, 0);
         self.terms_failed = 0;
@@ -209,18 +204,18 @@ impl Context {
         pause + Duration::from_micros(self.rng.next_u64() % quarter.saturating_add(1))
     }
 
-    /// How long a leader waits for a quorum, and its followers half as long again for its epoch:
-    /// the leader may have stopped, or lost its quorum. The wait grows with each failed term,
-    /// because all disks may be slow; the founding of an ensemble waits for all servers.
-    pub(crate) fn forbearance(&self) -> Duration {
+    /// How long a new leader waits for a quorum. Followers wait 1.5 times as long for its epoch, in case it has stopped or lost
+    /// its quorum. The timeout doubles with each failed term, because all disks may be slow. A bootstrap gets the maximum,
+    /// because it waits for all servers.
+    pub(crate) fn discovery_timeout(&self) -> Duration {
         let longest = self.ticks(self.settings.init_limit);
         if self.standing() == Standing::Fresh {
             return longest;
         }
-        (self.patience() * (2 << self.terms_failed.min(6))).min(longest)
+        (self.dial_timeout() * (2 << self.terms_failed.min(6))).min(longest)
     }
 
-    /// What began with the election of this leader came to nothing.
+    /// Records that a term of `leader` ended before it was established.
     pub(crate) fn count_failure(&mut self, leader: ServerId) {
         let (failed, count) = self.failures;
         let before = if failed == Some(leader) { count } else { 0 };
@@ -258,7 +253,7 @@ impl Context {
         self.role
     }
 
-    pub(crate) fn show_role(&mut self, role: Role) {
+    pub(crate) fn report_role(&mut self, role: Role) {
         if self.role != role {
             self.role = role;
             self.outbox.push_back(Output::Role(role));
@@ -269,8 +264,8 @@ impl Context {
         self.store.promise().standing
     }
 
-    /// Whether this server may vote now: its vote has a weight, its standing allows a vote, and its
-    /// disk has the standing and keeps up.
+    /// Whether this server may vote now: it has a weight, its voter state is durable and allows voting, and its disk is not
+    /// stalled.
     pub(crate) fn may_vote(&self) -> bool {
         self.quorum().electors().contains(self.me)
             && may_propose(self.standing())
@@ -292,14 +287,14 @@ impl Context {
             self.store.promise().accepted
         );
         let (epoch, zxid) = if self.passed_over.is_some() || self.is_remote {
-            // Servers that missed the cutover of a migration join only when a vote shows that somebody has data.
+            // Servers that missed the cutover of a migration join only when a vote shows that a server has data.
             let has_imported =
                 self.standing() == Standing::Fresh && !self.store.log.last().is_marker();
             let shows_data =
                 zk_types::mutant!("cutover-hidden-from-late-servers", has_imported, false);
             (Epoch(0), Zxid(shows_data.into()))
         } else if self.marks.has(self.me) {
-            // Of empty servers a marked one should lead: it may found an ensemble without the others.
+            // Among empty servers, prefer one marked as new: it can bootstrap without waiting for all voters.
             (epoch, self.store.log.last().max(Zxid(1)))
         } else {
             (epoch, self.store.log.last())
@@ -312,13 +307,13 @@ impl Context {
         })
     }
 
-    /// The first message to a leader: what this server's disk holds of promises.
+    /// The first message to a leader.
     pub(crate) fn follower_info(&self) -> Message {
         let Promise { accepted, standing } = self.store.promise();
         Message::FollowerInfo { accepted, standing }
     }
 
-    /// Makes `e` this server's promise.
+    /// Raises this server's promise to `epoch`.
     pub(crate) fn promise_epoch(&mut self, epoch: Epoch) {
         self.settings.ran_standalone = false;
         let promise = Promise {
@@ -328,35 +323,34 @@ impl Context {
         self.store.write_promise(&mut self.outbox, promise);
     }
 
-    pub(crate) fn become_standing(&mut self, standing: Standing) {
+    pub(crate) fn set_standing(&mut self, standing: Standing) {
         self.store.write_standing(&mut self.outbox, standing);
         self.note(Note::Standing(standing));
     }
 
-    /// Gives up the history. The disk says that this server must not vote before it loses any record.
+    /// Discards the history. The loss of the vote is persisted before any record is removed.
     pub(crate) fn set_aside(&mut self) {
         if zk_types::mutant!(
             "diverged-keeps-its-vote",
             may_propose(self.standing()),
             false
         ) {
-            self.become_standing(Standing::Damaged);
+            self.set_standing(Standing::Damaged);
         }
         self.store.set_aside(&mut self.outbox);
     }
 
-    /// Takes notice of another voter's standing; returns the new standing of this server if it
-    /// changed.
-    pub(crate) fn meet(&mut self, theirs: Standing) -> Option<Standing> {
+    /// Updates this server's voter state on contact with another voter. Returns the new state if it changed.
+    pub(crate) fn on_contact(&mut self, theirs: Standing) -> Option<Standing> {
         let log = if self.store.durable() == Zxid::ZERO {
             standing::Log::Empty
         } else if self.settings.ran_standalone {
             standing::Log::Standalone
         } else {
-            standing::Log::Holds
+            standing::Log::Ensemble
         };
-        let becomes = standing::after_meeting(self.standing(), theirs, log)?;
-        self.become_standing(becomes);
+        let becomes = standing::after_contact(self.standing(), theirs, log)?;
+        self.set_standing(becomes);
         Some(becomes)
     }
 
@@ -380,17 +374,17 @@ impl Context {
         }
     }
 
-    /// Answers a notification as one that has decided, and remembers who may want to hear more.
+    /// Answers a looking voter with the elected vote, and remembers to notify it again once the epoch is established.
     pub(crate) fn answer(
         &mut self,
         from: ServerId,
-        said: &Notification,
+        notification: &Notification,
         vote: Vote,
         state: PeerState,
     ) {
-        match said.state {
+        match notification.state {
             PeerState::Looking => {
-                // The voters change, and a set of servers has few places for numbers above 255.
+                // Drop former voters: a `ServerSet` holds only a few ids above 255.
                 self.askers = self.askers.intersection(self.voters());
                 self.askers.insert(from);
                 self.notify(from, Some(vote), state);
@@ -403,7 +397,7 @@ impl Context {
         self.askers.remove(server);
     }
 
-    /// Tells servers that asked for a leader before the epoch was established.
+    /// Notifies servers that asked for a leader before the epoch was established.
     pub(crate) fn notify_askers(&mut self, vote: Vote, state: PeerState) {
         let askers = core::mem::take(&mut self.askers);
         for server in askers.iter() {

@@ -7,13 +7,13 @@ use zk_types::{Instant, Zxid};
 /// A disk lags if it still lacks a record this long after the others have committed it.
 const LAG_MIN: Duration = Duration::from_secs(1);
 
-/// Times the disk by samples, so that a write costs nothing for it.
+/// Measures disk latency by sampling, which adds no cost to each write.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct DiskWatch {
-    /// The last record at the time of the last sample that found the previous one durable.
+    /// The record being timed. Once it is durable, the next sample moves on to the log's last record.
     pub(crate) awaited: Zxid,
     since: Instant,
-    /// The same for the commit point.
+    /// The commit point being timed, and when it was sampled.
     committed: (Zxid, Instant),
 }
 

@@ -1,7 +1,6 @@
-//! Fast leader election, as a pure machine: votes in, a verdict out.
+//! Fast leader election: turns received votes into a verdict.
 //!
-//! The result is a hint. Nothing but speed depends on it: discovery decides who leads. Source:
-//! `zab.md` §6.
+//! The result is only a hint. Safety does not depend on it, because discovery decides who leads. Source: `zab.md` §6.
 
 use crate::message::{Notification, PeerState, Vote};
 use crate::quorum::Quorum;
@@ -10,7 +9,7 @@ use crate::standing::counts_among;
 use alloc::collections::BTreeMap;
 use zk_types::{ServerId, Standing, mutant};
 
-/// One time of looking for a leader.
+/// The state of one election.
 #[derive(Clone, Debug)]
 pub(crate) struct Election {
     me: ServerId,
@@ -22,7 +21,7 @@ pub(crate) struct Election {
     vote: Option<Vote>,
     /// Votes of this round.
     tally: BTreeMap<ServerId, Vote>,
-    /// The statements of decided servers, in any round.
+    /// The last notification of each server that is following or leading, in any round.
     settled: BTreeMap<ServerId, Settled>,
 }
 
@@ -33,15 +32,15 @@ struct Settled {
     state: PeerState,
 }
 
-/// The receivers of this server's vote.
+/// The servers to which this server must send its vote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Tell {
-    Nobody,
+pub(crate) enum Recipients {
+    None,
     One(ServerId),
     All,
 }
 
-/// Where an election stands.
+/// The outcome of the election so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     /// No quorum agrees.
@@ -86,50 +85,54 @@ impl Election {
         self.vote
     }
 
-    pub(crate) fn on_notification(&mut self, from: ServerId, said: &Notification) -> Tell {
-        if said.state == PeerState::Looking {
-            // It has left its leader, whether its vote counts or not.
+    pub(crate) fn on_notification(
+        &mut self,
+        from: ServerId,
+        received: &Notification,
+    ) -> Recipients {
+        if received.state == PeerState::Looking {
+            // The sender has left its leader, whether its vote counts or not.
             self.settled.remove(&from);
         }
-        let Some(vote) = said.vote else {
-            return Tell::Nobody;
+        let Some(vote) = received.vote else {
+            return Recipients::None;
         };
-        let counts = counts_among(self.standing, said.standing)
+        let counts = counts_among(self.standing, received.standing)
             && self.voters.contains(from)
             && self.voters.contains(vote.leader);
         if !counts || from == self.me {
-            return Tell::Nobody;
+            return Recipients::None;
         }
-        match said.state {
-            PeerState::Looking => self.on_looking(from, said.round, vote),
+        match received.state {
+            PeerState::Looking => self.on_looking(from, received.round, vote),
             PeerState::Following | PeerState::Leading => {
                 let settled = Settled {
                     vote,
-                    round: said.round,
-                    state: said.state,
+                    round: received.round,
+                    state: received.state,
                 };
                 self.settled.insert(from, settled);
-                if said.round == self.round && self.own.is_some() {
+                if received.round == self.round && self.own.is_some() {
                     self.tally.insert(from, vote);
                 }
-                Tell::Nobody
+                Recipients::None
             }
         }
     }
 
     /// Changes this server's vote for itself.
-    pub(crate) fn propose(&mut self, own: Vote) -> Tell {
+    pub(crate) fn propose(&mut self, own: Vote) -> Recipients {
         self.own = Some(own);
         if self.vote.is_none_or(|vote| is_better(&own, &vote)) {
             self.set_vote(own);
-            Tell::All
+            Recipients::All
         } else {
-            Tell::Nobody
+            Recipients::None
         }
     }
 
-    /// While this server votes for itself, counts `server` as a supporter: it asks for a leader, and follows whoever
-    /// leads. It may vote for itself all the same, if this server has no weight by the members that it knows.
+    /// Counts `server`, which has connected as a learner, as a supporter while this server votes for itself. It will follow any
+    /// leader, but may still vote for itself if its own configuration gives this server no weight.
     pub(crate) fn join(&mut self, server: ServerId) {
         if let Some(vote) = self.vote.filter(|vote| vote.leader == self.me)
             && self
@@ -141,35 +144,35 @@ impl Election {
         }
     }
 
-    /// What a server said before is not its word any more.
+    /// Discards a server's earlier notifications.
     pub(crate) fn forget(&mut self, from: ServerId) {
         self.tally.remove(&from);
         self.settled.remove(&from);
     }
 
-    fn on_looking(&mut self, from: ServerId, round: u64, vote: Vote) -> Tell {
+    fn on_looking(&mut self, from: ServerId, round: u64, vote: Vote) -> Recipients {
         let (Some(own), Some(mine)) = (self.own, self.vote) else {
-            return Tell::Nobody;
+            return Recipients::None;
         };
         if round < self.round {
-            return Tell::One(from);
+            return Recipients::One(from);
         }
-        let tell = if round > self.round {
+        let recipients = if round > self.round {
             self.round = round;
             mutant!("votes-of-earlier-rounds-kept", self.tally.clear(), ());
             self.set_vote(if is_better(&vote, &own) { vote } else { own });
-            Tell::All
+            Recipients::All
         } else if is_better(&vote, &mine) {
             self.set_vote(vote);
-            Tell::All
+            Recipients::All
         } else if vote != mine {
-            // While it followed a leader, the server dropped the votes of this server.
-            Tell::One(from)
+            // The sender may have dropped this server's vote while it was still following.
+            Recipients::One(from)
         } else {
-            Tell::Nobody
+            Recipients::None
         };
         self.tally.insert(from, vote);
-        tell
+        recipients
     }
 
     fn set_vote(&mut self, vote: Vote) {
@@ -177,7 +180,7 @@ impl Election {
         self.tally.insert(self.me, vote);
     }
 
-    /// Where the election stands when nothing can be heard from `unreachable`.
+    /// Evaluates the votes, without waiting for those of `unreachable`.
     pub(crate) fn verdict(&self, quorum: &impl Quorum, unreachable: ServerSet) -> Verdict {
         if let Some(verdict) = self.settled_verdict(quorum) {
             return verdict;
@@ -197,9 +200,10 @@ impl Election {
             support,
         };
         if !quorum.is_quorum(support) {
-            // A leader's own statement is enough, because the leader hears a quorum.
-            let led = self.settled.get(&vote.leader).is_some_and(|said| {
-                said.state == PeerState::Leading && (said.round, said.vote) == (self.round, vote)
+            // The leader's own notification is enough: it has seen a quorum of votes.
+            let led = self.settled.get(&vote.leader).is_some_and(|received| {
+                received.state == PeerState::Leading
+                    && (received.round, received.vote) == (self.round, vote)
             });
             return if led { decided } else { Verdict::Open };
         }
@@ -224,7 +228,7 @@ impl Election {
         }
     }
 
-    /// The decision when the quiet time is over and nothing better came.
+    /// Decides for `vote` after `finalize_wait` passed without a better one.
     pub(crate) fn finalize(&self, vote: Vote) -> Verdict {
         let support = self.tally.iter().filter(|(_, theirs)| **theirs == vote);
         let support = support.map(|(server, _)| *server).collect();
@@ -235,11 +239,11 @@ impl Election {
         }
     }
 
-    /// A quorum that already agrees on a leader and its epoch, in whatever round, when that leader
-    /// says itself that it leads; rounds and zxids of such votes differ and do not matter.
+    /// Finds an existing leader: one that reports `Leading`, and on whose id and epoch a quorum agrees. The rounds and zxids of
+    /// those votes may differ.
     fn settled_verdict(&self, quorum: &impl Quorum) -> Option<Verdict> {
-        self.settled.iter().find_map(|(server, said)| {
-            let Settled { vote, round, state } = said;
+        self.settled.iter().find_map(|(server, received)| {
+            let Settled { vote, round, state } = received;
             if *state != PeerState::Leading || vote.leader != *server {
                 return None;
             }
@@ -259,23 +263,23 @@ impl Election {
     }
 
     /// The best vote among servers that claim to lead.
-    pub(crate) fn who_leads(&self, out_of_reach: ServerSet) -> Option<Vote> {
-        let leads = |(server, said): (&ServerId, &Settled)| {
-            let leads = said.state == PeerState::Leading && said.vote.leader == *server;
-            (leads && !out_of_reach.contains(*server)).then_some(said.vote)
+    pub(crate) fn best_claimed_leader(&self, out_of_reach: ServerSet) -> Option<Vote> {
+        let leads = |(server, received): (&ServerId, &Settled)| {
+            let leads = received.state == PeerState::Leading && received.vote.leader == *server;
+            (leads && !out_of_reach.contains(*server)).then_some(received.vote)
         };
         let better = |one: Vote, other| if is_better(&one, &other) { one } else { other };
         self.settled.iter().filter_map(leads).reduce(better)
     }
 
-    /// Whether a leader can be followed, or this server can lead, now that other servers follow. A
-    /// vanished leader stays in the votes of its followers, so only its own statement counts.
+    /// Whether `leader` is this server or has itself reported `Leading`. Its followers' votes are no evidence, because they still
+    /// name it after it has crashed.
     fn is_leading(&self, leader: ServerId) -> bool {
         leader == self.me
             || self
                 .settled
                 .get(&leader)
-                .is_some_and(|said| said.state == PeerState::Leading)
+                .is_some_and(|received| received.state == PeerState::Leading)
     }
 }
 

@@ -3,24 +3,23 @@
 use alloc::vec::Vec;
 use zk_types::{Epoch, Promise, Record, ServerId, SnapshotId, SnapshotMeta, Zxid};
 
-/// One incarnation of a connection between two servers; a closed one is never used again. The
-/// machine counts the links it dials upwards from 1; accepted ones need numbers out of their way.
+/// Identifies one connection between two servers, and is never reused. Dialled links are numbered from 1; the caller must number
+/// accepted links from a disjoint range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LinkId(pub u64);
 
-/// Names one write or read that was asked of the disk. The machine gives them out ascending. Writes
-/// outlive a change of role: their completion is wanted in any case.
+/// Matches a disk request to its completion. Tickets increase. Report every completion, even after a change of role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
-/// The name of a client's sync at this server.
+/// The caller's identifier for a sync request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SyncTag(pub u64);
 
 /// What recovery found on the disk.
 #[derive(Clone, Debug)]
 pub struct Recovered {
-    /// The promise and the standing.
+    /// The promise and the voter state.
     pub promise: Promise,
     /// The base snapshot, or `None` for an empty base.
     pub base: Option<(SnapshotId, SnapshotMeta)>,
@@ -30,13 +29,13 @@ pub struct Recovered {
     pub committed: Zxid,
 }
 
-/// What the operator of a server says of its disk.
+/// Whether the operator declared a disk new, with an `initialize` file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum DiskMark {
-    /// Nothing: an empty disk may be new, or wiped.
+    /// Unmarked: an empty disk may be new, or wiped.
     #[default]
     None,
-    /// The disk never belonged to this ensemble. A quorum of such servers founds one without the others.
+    /// The disk never belonged to this ensemble. A quorum of such servers can bootstrap it without the others.
     New,
 }
 
@@ -57,14 +56,14 @@ pub enum Role {
     },
     /// Follows `leader` and is being synchronised.
     FollowingPrepare {
-        /// Whom.
+        /// The leader.
         leader: ServerId,
     },
     /// Follows `leader` in `epoch` and serves.
     Following {
-        /// Whom.
+        /// The leader.
         leader: ServerId,
-        /// In which epoch.
+        /// The epoch.
         epoch: Epoch,
     },
 }
@@ -72,7 +71,7 @@ pub enum Role {
 /// Why a link was closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CloseReason {
-    /// The role behind the link is over.
+    /// The role that used the link has ended.
     RoleEnded,
     /// The peer was silent for too long.
     Silence,
@@ -86,6 +85,6 @@ pub enum CloseReason {
     Replaced,
     /// The histories contradict each other: committed data would be lost.
     Contradiction,
-    /// The peer has to learn first where its disk stands towards the ensemble.
+    /// The peer's voter state or membership does not allow this link.
     Standing,
 }

@@ -11,7 +11,7 @@ pub use crate::message::Message;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Input {
-    /// The handshake of another server says how its disk is marked. Precedes [`Input::Connected`].
+    /// Another server's handshake reported its disk mark. Precedes [`Input::Connected`].
     DiskMarked {
         /// The other server.
         server: ServerId,
@@ -52,7 +52,7 @@ pub enum Input {
     Notification {
         /// Who sent it.
         from: ServerId,
-        /// What it says.
+        /// The notification.
         notification: Notification,
     },
     /// Another server knows newer members than this one, with these voters. While this server looks for a leader, it
@@ -67,13 +67,13 @@ pub enum Input {
         /// The write.
         ticket: Ticket,
     },
-    /// A new transaction for the zxid [`crate::Zab::next_zxid`], which must be some.
+    /// Proposes a transaction at [`crate::Zab::next_zxid`], which must be `Some`.
     Propose {
         /// The transaction, opaque.
         payload: Bytes,
     },
-    /// New members for the zxid [`crate::Zab::next_zxid`], which must be some and becomes their version. They take
-    /// effect once quorums of both the old and the new members have the record. No other members may be pending.
+    /// New members for the zxid [`crate::Zab::next_zxid`], which must be `Some` and becomes their version. They take effect once
+    /// quorums of both the old and the new members have the record. No other members may be pending.
     ProposeMembers {
         /// The new members.
         members: Membership,
@@ -85,12 +85,12 @@ pub enum Input {
         /// Comes back with [`Output::SyncDone`].
         tag: SyncTag,
     },
-    /// Something of the layer above, to the leader; dropped when no leader is being followed.
+    /// An application message for the leader. Dropped unless this server is following.
     ToLeader {
         /// Opaque.
         bytes: Bytes,
     },
-    /// Something of the layer above, to a learner in broadcast; dropped when it is gone.
+    /// An application message for a learner. Dropped unless the learner is in the broadcast phase.
     ToLearner {
         /// The learner.
         to: ServerId,
@@ -110,17 +110,17 @@ pub enum Input {
     SnapshotTaken {
         /// The file.
         id: SnapshotId,
-        /// What it stands for.
+        /// The history that it covers.
         meta: SnapshotMeta,
     },
-    /// Part of a snapshot file was read; empty bytes say that the file is gone.
+    /// Part of a snapshot file was read; empty bytes mean that the file is gone.
     SnapshotRead {
         /// The read.
         ticket: Ticket,
         /// The bytes, at most as many as asked for.
         bytes: Bytes,
     },
-    /// The oldest part of a snapshot that was staged is written, or given up; it need not be durable.
+    /// The oldest outstanding [`Output::StageSnapshot`] was written or abandoned. It need not be durable.
     Staged,
     /// A staged snapshot is verified, durable and the base of log and state.
     Installed {
@@ -167,23 +167,23 @@ pub enum Output {
     },
     /// Send over the election mesh; only the newest to each voter matters.
     Notify {
-        /// To whom.
+        /// The recipient.
         to: ServerId,
-        /// What.
+        /// The notification.
         notification: Notification,
     },
     /// Open a quorum link to the leader; answered by `Connected` or `Disconnected`.
     Dial {
-        /// The incarnation to use.
+        /// The new link's id.
         link: LinkId,
-        /// Whom to dial.
+        /// The server to dial.
         peer: ServerId,
     },
-    /// Close a link; nothing more is taken from it.
+    /// Close a link, and pass in no more messages from it.
     Close {
         /// The link.
         link: LinkId,
-        /// For people and counters.
+        /// The reason, for logs and metrics.
         why: CloseReason,
     },
     /// Send over a quorum link.
@@ -208,7 +208,7 @@ pub enum Output {
         /// One record.
         record: Record,
     },
-    /// Cut the log above `to` and make that durable; answered by `Persisted`.
+    /// Truncate the log after `to` and make that durable; answered by `Persisted`.
     Truncate {
         /// The write.
         ticket: Ticket,
@@ -225,7 +225,7 @@ pub enum Output {
         id: SnapshotId,
         /// Where to start.
         offset: u64,
-        /// How much.
+        /// The maximum length.
         bytes_max: u32,
     },
     /// Part of a snapshot came from the leader: keep the chunk at its offset; answered by `Staged`.
@@ -245,7 +245,7 @@ pub enum Output {
         ticket: Ticket,
         /// The file.
         id: SnapshotId,
-        /// What it must stand for.
+        /// The history that it must cover.
         meta: SnapshotMeta,
     },
     /// Empty the log, the snapshots and the state, after all earlier writes; answered by `SetAside`.
@@ -256,15 +256,14 @@ pub enum Output {
     /// The next committed record, to be applied now; also after a start, from the base on. It is durable here, unless
     /// [`crate::Settings::delivers_ahead_of_disk`] is set.
     Deliver(Record),
-    /// The role or its phase changed; everything of the earlier one is over. Requests that were
-    /// proposed and not delivered will not be answered by this term.
+    /// The role or its phase changed. Requests that were proposed and not delivered will not be answered by this term.
     Role(Role),
     /// The sync is done: everything it had to see has been delivered before this output.
     SyncDone {
         /// The sync.
         tag: SyncTag,
     },
-    /// Something of the layer above, from the leader or from a learner in broadcast.
+    /// An application message from the leader or from a learner in broadcast.
     App {
         /// Who sent it.
         from: ServerId,
@@ -275,7 +274,7 @@ pub enum Output {
     Note(Note),
 }
 
-/// Something worth a line in a log or a counter.
+/// An event for logs and metrics.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Note {
@@ -284,7 +283,7 @@ pub enum Note {
         /// The leader.
         leader: ServerId,
     },
-    /// A learner is brought up by this plan.
+    /// A learner's synchronisation has started.
     Synchronising {
         /// The learner.
         learner: ServerId,
@@ -295,7 +294,7 @@ pub enum Note {
     IllegalMessage {
         /// Who sent it.
         from: ServerId,
-        /// What it was.
+        /// The message's name.
         what: &'static str,
     },
     /// The histories of two servers contradict each other: one of the servers lost committed data.
@@ -305,7 +304,7 @@ pub enum Note {
     },
     /// The leader lost its quorum and steps down.
     QuorumLost,
-    /// This server's standing changed.
+    /// This server's voter state changed.
     Standing(zk_types::Standing),
     /// A voter has promised a later epoch than the leader's; the leader starts a new one for it.
     LockedOut {

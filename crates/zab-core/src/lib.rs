@@ -6,8 +6,6 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
-#[cfg(test)]
-mod cluster;
 mod compat;
 mod config_record;
 mod configs;
@@ -24,14 +22,14 @@ mod looking;
 mod message;
 mod plan;
 mod quorum;
-#[cfg(test)]
-mod scripted;
 mod seeking;
 mod server_set;
 mod settings;
 mod standing;
 mod store;
 mod summary;
+#[cfg(test)]
+mod tests;
 mod timers;
 mod zab;
 
@@ -45,3 +43,10 @@ pub use server_set::ServerSet;
 pub use settings::{Ensemble, Settings};
 pub use summary::*;
 pub use zab::Zab;
+
+// Types from other crates that appear in this crate's API.
+pub use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
+pub use zk_types::{
+    Bytes, Chain, Epoch, EpochSegments, Instant, Membership, Promise, Record, RecordBody, ServerId,
+    SnapshotId, SnapshotMeta, Standing, Zxid,
+};

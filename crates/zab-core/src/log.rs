@@ -1,23 +1,23 @@
-//! The replicated log as the machine holds it: the newest records in memory, the outline of all.
+//! The in-memory log: a window of the newest records, and the last zxid of each epoch.
 //!
-//! Records are here as soon as they were issued to the disk. What is cut off at the old end stays in
-//! the log on disk; a learner that needs it is sent a snapshot.
+//! A record is added as soon as its write is issued. Records trimmed from the window stay on disk, but a learner that needs them
+//! is sent a snapshot.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use zk_types::{Chain, EpochSegments, Record, RecordBody, SnapshotMeta, Zxid};
 
-/// Memory of a record beside its payload.
+/// A record's memory use, excluding its payload.
 const RECORD_OVERHEAD_BYTES: usize = 96;
 
-/// When records are forgotten, the memory of one part in so many is given back at once.
-const TRIM_PART: usize = 64;
-/// Slots per record, at most.
-const ROOM_PART: usize = 4;
+/// Trimming frees an extra 1/64 of the limit, so that records are dropped in batches.
+const TRIM_DIVISOR: usize = 64;
+/// The queue is shrunk when its capacity exceeds its length by this factor.
+const CAPACITY_FACTOR_MAX: usize = 4;
 
 /// Why a record does not continue a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Break {
+pub(crate) enum AppendError {
     /// The zxid does not follow the last one.
     Zxid,
     /// The chain belongs to another history.
@@ -58,7 +58,7 @@ impl Log {
             log.enter(last, record);
             last = record.zxid;
         }
-        // Its memory is taken over: a log may have a million records.
+        // Reuse the allocation: a log may have a million records.
         log.records = records.into();
         log
     }
@@ -91,19 +91,19 @@ impl Log {
     }
 
     /// Whether a record may be pushed.
-    pub(crate) fn check(&self, record: &Record) -> Result<(), Break> {
+    pub(crate) fn check(&self, record: &Record) -> Result<(), AppendError> {
         check_place(self.last(), record)?;
         if record.continues(self.last_chain()) {
             Ok(())
         } else {
-            Err(Break::Chain)
+            Err(AppendError::Chain)
         }
     }
 
-    /// Takes a record with a chain that was made or checked for this log.
+    /// Appends a record whose hash chain was computed or checked for this log.
     ///
     /// # Panics
-    /// When the record has no place behind the last one.
+    /// When the record cannot follow the last one.
     pub(crate) fn push(&mut self, record: Record) {
         self.enter(self.last(), &record);
         self.records.push_back(record);
@@ -117,12 +117,15 @@ impl Log {
         self.bytes += cost(record);
     }
 
-    /// Cuts everything above `to`.
+    /// Removes the records after `to`.
     ///
     /// # Panics
     /// When `to` is not in the log, or before the part in memory.
     pub(crate) fn truncate(&mut self, to: Zxid) {
-        assert!(self.holds(to) && to >= self.start, "{to:?} can be cut to");
+        assert!(
+            self.holds(to) && to >= self.start,
+            "{to:?} is not in the window"
+        );
         while self.last() > to {
             let record = self
                 .records
@@ -131,7 +134,7 @@ impl Log {
             self.bytes -= cost(&record);
         }
         self.segments.truncate(to);
-        assert_eq!(self.last(), to, "the history holds what it is cut to");
+        assert_eq!(self.last(), to, "the log ends at the truncation point");
     }
 
     /// Starts over after a snapshot.
@@ -139,13 +142,12 @@ impl Log {
         *self = Log::new(Some(meta));
     }
 
-    /// Forgets the oldest records in memory through `upto` at most, once there are more than
-    /// `bytes_max`; some more than need be, so that they go many at a time.
+    /// Drops the oldest records from memory once the window exceeds `bytes_max`, but none after `upto`.
     pub(crate) fn trim(&mut self, upto: Zxid, bytes_max: usize) {
         if self.bytes <= bytes_max {
             return;
         }
-        let target = bytes_max - bytes_max / TRIM_PART;
+        let target = bytes_max - bytes_max / TRIM_DIVISOR;
         let (mut count, mut bytes, mut last) = (0, self.bytes, None);
         for record in &self.records {
             if bytes <= target || record.zxid > upto {
@@ -157,13 +159,12 @@ impl Log {
             return;
         };
         (self.start, self.start_chain) = (last.zxid, last.chain);
-        // These were last touched long ago. Dropping a record waits for memory; touching all
-        // records first waits for many at once.
+        // These records are cold, and dropping them incurs one cache miss after another. Reading them first overlaps the misses.
         let holders: usize = self.records.iter().take(count).map(holders).sum();
         assert!(holders >= count, "the log holds each of its records");
         self.records.drain(..count);
-        // A start reserves room for the recovered records. The log would come to use the whole room in time.
-        if self.records.capacity() / ROOM_PART > self.records.len() {
+        // Recovery leaves a large ring buffer, all of which would eventually become resident.
+        if self.records.capacity() / CAPACITY_FACTOR_MAX > self.records.len() {
             self.records.shrink_to(2 * self.records.len());
         }
         self.bytes = bytes;
@@ -191,9 +192,9 @@ impl Log {
             .range(self.count_upto(zxid)..self.count_upto(upto))
     }
 
-    /// How many records in memory are not after `zxid`, which is not before them.
+    /// The number of records in memory up to and including `zxid`, which must not precede the window.
     fn count_upto(&self, zxid: Zxid) -> usize {
-        // Within an epoch counters have no gaps, and nearly all questions are for its end.
+        // Counters have no gaps within an epoch, and nearly all lookups are in the last epoch.
         let last = self.last();
         if zxid >= Zxid::marker(last.epoch()) && zxid <= last {
             let later = usize::try_from(last.counter() - zxid.counter()).expect("a u32 fits");
@@ -204,12 +205,12 @@ impl Log {
     }
 }
 
-fn check_place(last: Zxid, record: &Record) -> Result<(), Break> {
+fn check_place(last: Zxid, record: &Record) -> Result<(), AppendError> {
     let is_marker_body = matches!(record.body, RecordBody::Marker);
     if is_marker_body != record.zxid.is_marker() || record.committed_upto >= record.zxid {
-        Err(Break::Form)
+        Err(AppendError::Form)
     } else if !last.is_followed_by(record.zxid) {
-        Err(Break::Zxid)
+        Err(AppendError::Zxid)
     } else {
         Ok(())
     }
@@ -219,7 +220,7 @@ pub(crate) fn cost(record: &Record) -> usize {
     record.body_length() + RECORD_OVERHEAD_BYTES
 }
 
-/// How many hold the payload of a record.
+/// The reference count of a record's payload.
 fn holders(record: &Record) -> usize {
     match &record.body {
         RecordBody::Marker => 1,
@@ -257,15 +258,15 @@ mod tests {
     fn a_record_that_leaves_a_gap_or_belongs_elsewhere_does_not_continue() {
         let log = log_of(&[z(1, 0), z(1, 1)]);
         assert_eq!(log.check(&next(&log, z(1, 2))), Ok(()));
-        assert_eq!(log.check(&next(&log, z(1, 3))), Err(Break::Zxid));
+        assert_eq!(log.check(&next(&log, z(1, 3))), Err(AppendError::Zxid));
         let foreign = next(&log_of(&[z(1, 0)]), z(1, 2));
-        assert_eq!(log.check(&foreign), Err(Break::Chain));
+        assert_eq!(log.check(&foreign), Err(AppendError::Chain));
         let ahead = Record::new(log.last_chain(), z(2, 0), z(2, 0), RecordBody::Marker);
-        assert_eq!(log.check(&ahead), Err(Break::Form));
+        assert_eq!(log.check(&ahead), Err(AppendError::Form));
     }
 
     #[test]
-    fn what_was_cut_can_be_written_again_on_the_same_chain() {
+    fn truncation_restores_the_hash_chain() {
         let whole = log_of(&[z(1, 0), z(1, 1), z(2, 0)]);
         let mut log = log_of(&[z(1, 0), z(1, 1), z(1, 2), z(1, 3)]);
         log.truncate(z(1, 1));
@@ -276,16 +277,16 @@ mod tests {
     }
 
     #[test]
-    fn trimming_leaves_a_little_less_than_it_may() {
+    fn trimming_frees_slightly_more_than_required() {
         let mut log = log_of(&(0..400).map(|at| z(1, at)).collect::<Vec<_>>());
         let (bound, record) = (log.bytes() - 1, cost(&next(&log, z(1, 400))));
         log.trim(z(1, 399), bound);
-        let room = bound / TRIM_PART;
+        let room = bound / TRIM_DIVISOR;
         assert!((room..room + record).contains(&(bound - log.bytes())));
     }
 
     #[test]
-    fn trimming_keeps_what_is_not_done_with_and_the_chain() {
+    fn trimming_keeps_needed_records_and_the_hash_chain() {
         let mut log = log_of(&[z(1, 0), z(1, 1), z(1, 2), z(1, 3)]);
         let chain = log.last_chain();
         log.trim(z(1, 3), log.bytes());

@@ -1,7 +1,7 @@
-//! Looking for a leader: the role around an [`Election`].
+//! The looking role: drives an [`Election`] with timers and notifications.
 
 use crate::context::{Context, Next};
-use crate::election::{Election, Tell, Verdict};
+use crate::election::{Election, Recipients, Verdict};
 use crate::interface::{CloseReason, LinkId, Role};
 use crate::io::Note;
 use crate::learners::Waiting;
@@ -20,26 +20,26 @@ use zk_types::{Instant, ServerId, Standing, Zxid};
 pub(crate) struct Looking {
     election: Election,
     unreachable: ServerSet,
-    /// Who was heard and may support another leader than those out of reach.
+    /// Servers whose votes have arrived, excluding leaders that could not be dialled.
     within_reach: ServerSet,
-    /// The vote that the quiet time runs for.
+    /// The vote for which the finalize timer is running.
     finalizing: Option<Vote>,
     resend_after: Duration,
     began_at: Instant,
     /// Learners whose election ended earlier, with their messages.
     waiting: BTreeMap<ServerId, Waiting>,
-    /// Asks voters for a leader, soon if this server is new or hears no quorum: it may be no member yet, or
-    /// no longer, and members do not answer the votes of others.
+    /// Probes the voters' quorum ports for a leader. A server that is new or gets no quorum of votes may not be a member, and
+    /// members ignore the votes of non-members.
     seeking: Seeking,
 }
 
-/// Elections in a row that may come to nothing before a server asks for a leader at once.
+/// Consecutive failed terms after which a server probes for a leader immediately.
 const FAILURES_MAX: u32 = 3;
 
 impl Looking {
     pub(crate) fn start(cx: &mut Context, now: Instant, unreachable: ServerSet) -> (Self, Next) {
         cx.begin_role();
-        cx.show_role(Role::Looking);
+        cx.report_role(Role::Looking);
         cx.round = cx.round.saturating_add(1);
         let mut looking = Looking {
             election: election(cx),
@@ -51,7 +51,7 @@ impl Looking {
             waiting: BTreeMap::new(),
             seeking: Seeking::new(),
         };
-        // While a snapshot takes the place of the log, this server does not know what it has.
+        // The server cannot vote while its log is being replaced.
         if cx.store.is_installing() {
             return (looking, Next::Stay);
         }
@@ -65,14 +65,14 @@ impl Looking {
         self.finalizing = None;
         cx.notify_all(self.election.vote(), PeerState::Looking);
         self.arm_resend(cx, now);
-        // New servers can elect each other for ever while the founding lacks a server. Removed servers can do the same
-        // while the members have a leader.
+        // New servers can elect each other for ever while the bootstrap lacks a server. Removed servers can do the same while the
+        // members have a leader.
         let others_may_lead =
-            cx.may_be_left_out() && (is_new(cx) || cx.store.configs().is_stated());
+            cx.members_may_be_stale() && (is_new(cx) || cx.store.configs().is_logged());
         if others_may_lead && cx.terms_failed() > FAILURES_MAX {
             self.seeking.ask(cx, now);
         }
-        self.judge(cx, now)
+        self.evaluate(cx, now)
     }
 
     pub(crate) fn vote(&self) -> Option<Vote> {
@@ -121,56 +121,56 @@ impl Looking {
         cx: &mut Context,
         now: Instant,
         from: ServerId,
-        said: &Notification,
+        received: &Notification,
     ) -> Next {
         if cx.store.is_installing() {
             return Next::Stay;
         }
         let out_of_reach = cx.out_of_reach.0;
-        if said.vote.is_some() && !out_of_reach.contains(from) {
-            self.reach(cx, from);
+        if received.vote.is_some() && !out_of_reach.contains(from) {
+            self.mark_reachable(cx, from);
         }
-        if said
+        if received
             .vote
             .is_some_and(|vote| out_of_reach.contains(vote.leader))
         {
             self.election.forget(from);
-            return self.judge(cx, now);
+            return self.evaluate(cx, now);
         }
         self.unreachable.remove(from);
-        let tell = self.election.on_notification(from, said);
+        let recipients = self.election.on_notification(from, received);
         cx.round = self.election.round();
         // A follower that suspects its leader learns that this server has none either.
-        let is_question = (said.state, said.vote, said.standing)
+        let is_question = (received.state, received.vote, received.standing)
             == (PeerState::Looking, None, Standing::Member)
             && cx.settings.failover_timeout_in_effect().is_some();
-        match tell {
-            Tell::Nobody if is_question && self.election.vote().is_some() => {
+        match recipients {
+            Recipients::None if is_question && self.election.vote().is_some() => {
                 cx.notify(from, self.election.vote(), PeerState::Looking);
             }
-            Tell::Nobody => {}
-            Tell::One(server) => cx.notify(server, self.election.vote(), PeerState::Looking),
-            Tell::All => cx.notify_all(self.election.vote(), PeerState::Looking),
+            Recipients::None => {}
+            Recipients::One(server) => cx.notify(server, self.election.vote(), PeerState::Looking),
+            Recipients::All => cx.notify_all(self.election.vote(), PeerState::Looking),
         }
-        self.judge(cx, now)
+        self.evaluate(cx, now)
     }
 
-    fn reach(&mut self, cx: &mut Context, server: ServerId) {
+    fn mark_reachable(&mut self, cx: &mut Context, server: ServerId) {
         self.within_reach.insert(server);
         if cx.is_remote && cx.quorum().is_quorum(self.within_reach) {
             cx.is_remote = false;
             if let Some(own) = cx.own_vote()
-                && self.election.propose(own) == Tell::All
+                && self.election.propose(own) == Recipients::All
             {
                 cx.notify_all(self.election.vote(), PeerState::Looking);
             }
         }
     }
 
-    /// A voter that has yet to learn of its membership sends no vote. The voter asks for a leader, and would follow
+    /// Counts connected learners as supporters. A voter that does not yet know of its promotion sends no vote, but would follow
     /// this server.
     fn count_waiting(&mut self, cx: &mut Context) {
-        if !cx.store.configs().is_stated() {
+        if !cx.store.configs().is_logged() {
             return;
         }
         let would_follow = |(server, waiting): (&ServerId, &Waiting)| {
@@ -179,17 +179,17 @@ impl Looking {
         };
         let waiting: Vec<ServerId> = self.waiting.iter().filter_map(would_follow).collect();
         for server in waiting {
-            self.reach(cx, server);
+            self.mark_reachable(cx, server);
             self.election.join(server);
         }
     }
 
-    /// A write became durable, or an install ended: the standing of this server may be clear now.
+    /// Restarts the election if a finished write or install now lets this server take part.
     pub(crate) fn on_settled(&mut self, cx: &mut Context, now: Instant) -> Next {
         self.seeking.inform(cx);
         let silent = !cx.timers.is_set(Timer::Resend);
-        let unheard = cx.may_vote() && self.election.vote().is_none();
-        if !cx.store.is_installing() && (silent || unheard) {
+        let has_not_voted = cx.may_vote() && self.election.vote().is_none();
+        if !cx.store.is_installing() && (silent || has_not_voted) {
             self.begin(cx, now)
         } else {
             Next::Stay
@@ -202,8 +202,8 @@ impl Looking {
                 if now >= cx.out_of_reach.1 || !cx.quorum().is_quorum(self.within_reach) {
                     cx.out_of_reach.0 = ServerSet::EMPTY;
                 }
-                if now.since(self.began_at) >= cx.patience() {
-                    if let Some(vote) = self.election.who_leads(cx.out_of_reach.0) {
+                if now.since(self.began_at) >= cx.dial_timeout() {
+                    if let Some(vote) = self.election.best_claimed_leader(cx.out_of_reach.0) {
                         return Next::Follow { vote };
                     }
                     if !cx.is_remote && !cx.quorum().is_quorum(self.within_reach) {
@@ -213,12 +213,12 @@ impl Looking {
                 }
                 let is_alone = !cx.quorum().is_quorum(self.within_reach);
                 let asks_after = match (is_new(cx), is_alone) {
-                    // An operator waits for a server that joins.
+                    // Probe at once: an operator is waiting for this server to join.
                     (true, true) => Duration::ZERO,
-                    (true, false) | (false, true) => cx.patience(),
-                    (false, false) => cx.patience() * 3,
+                    (true, false) | (false, true) => cx.dial_timeout(),
+                    (false, false) => cx.dial_timeout() * 3,
                 };
-                if cx.may_be_left_out() && now.since(self.began_at) >= asks_after {
+                if cx.members_may_be_stale() && now.since(self.began_at) >= asks_after {
                     self.seeking.ask(cx, now);
                 }
                 let longest = cx.settings.notification_interval.1;
@@ -238,7 +238,7 @@ impl Looking {
             | Timer::Pulse
             | Timer::Renew
             | Timer::Feed
-            | Timer::Heartbeat => unreachable!("a role that begins clears the timers of others"),
+            | Timer::Heartbeat => unreachable!("the previous role's timers were cleared"),
         }
     }
 
@@ -284,12 +284,12 @@ impl Looking {
             && waiting.info.is_none()
         {
             waiting.info = Some((*accepted, *standing));
-            return if cx.votes(peer) && cx.meet(*standing).is_some() {
+            return if cx.votes(peer) && cx.on_contact(*standing).is_some() {
                 Next::LOOK
             } else if cx.store.is_installing() {
                 Next::Stay
             } else {
-                self.judge(cx, now)
+                self.evaluate(cx, now)
             };
         }
         self.waiting.remove(&peer);
@@ -310,7 +310,7 @@ impl Looking {
         cx.set_timer(Timer::Resend, at);
     }
 
-    fn judge(&mut self, cx: &mut Context, now: Instant) -> Next {
+    fn evaluate(&mut self, cx: &mut Context, now: Instant) -> Next {
         self.count_waiting(cx);
         match self.election.verdict(cx.quorum(), self.unreachable) {
             Verdict::Open => {

@@ -17,7 +17,7 @@ pub struct Vote {
     pub leader: ServerId,
 }
 
-/// The state of a server, as it tells its peers in an election.
+/// The state that a server reports in an election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum PeerState {
     /// Looking for a leader.
@@ -37,7 +37,7 @@ pub struct Notification {
     pub round: u64,
     /// What the sender is doing.
     pub state: PeerState,
-    /// Where the sender's disk stands: the fresh are counted among the fresh only.
+    /// The sender's voter state. Votes of fresh servers count only at other fresh servers.
     pub standing: Standing,
 }
 
@@ -50,7 +50,7 @@ pub enum Message {
     FollowerInfo {
         /// The highest epoch it has promised.
         accepted: Epoch,
-        /// Where its disk stands.
+        /// Its voter state.
         standing: Standing,
     },
     /// Leader: the epoch it wants to lead.
@@ -60,11 +60,11 @@ pub enum Message {
     },
     /// Learner: the learner's history, and whether the promise counts.
     AckEpoch {
-        /// Outline of its history; the last zxid and `currentEpoch` follow from it.
+        /// The last zxid of each epoch in its history; the last zxid and `currentEpoch` follow from it.
         segments: EpochSegments,
-        /// Its base: nothing at or below can be cut.
+        /// Its base snapshot's zxid, below which it cannot truncate.
         base: Zxid,
-        /// Its commit point: nothing at or below may be cut.
+        /// Its commit point, below which it must not truncate.
         committed: Zxid,
         /// Whether the learner gave its promise for the epoch to this leader now.
         counted: bool,
@@ -73,16 +73,16 @@ pub enum Message {
     },
     /// Leader: your history is a prefix of mine; records follow.
     Diff,
-    /// Leader: cut everything above; records follow.
+    /// Leader: truncate your log; records follow.
     Trunc {
         /// The last record to keep.
         to: Zxid,
     },
-    /// Leader: take this snapshot first, chunk by chunk.
+    /// Leader: download this snapshot first, chunk by chunk.
     Snap {
         /// The file.
         id: SnapshotId,
-        /// What it stands for.
+        /// The history that it covers.
         meta: SnapshotMeta,
     },
     /// Learner: send the chunk at this offset.
@@ -106,9 +106,9 @@ pub enum Message {
     },
     /// Learner: the snapshot is installed (or was refused); this is what I have now, plan again.
     SnapDone {
-        /// Outline of its history.
+        /// The last zxid of each epoch in its history.
         segments: EpochSegments,
-        /// Its base.
+        /// Its base snapshot's zxid.
         base: Zxid,
         /// Its commit point.
         committed: Zxid,
@@ -142,14 +142,14 @@ pub enum Message {
     },
     /// Leader: your vote counts from now on.
     Readmitted,
-    /// Leader: are you there?
+    /// Leader: checks that the learner still follows.
     Ping {
         /// Grows by one from round to round.
         round: u64,
         /// The commit point.
         committed: Zxid,
     },
-    /// Learner: yes.
+    /// Learner: answers a ping.
     Pong {
         /// The round it answers.
         round: u64,
@@ -164,7 +164,7 @@ pub enum Message {
         /// The sync it answers.
         serial: u64,
     },
-    /// Something of the layer above.
+    /// An application message, in either direction.
     App {
         /// Opaque.
         #[serde(with = "zk_types::blob")]
@@ -175,7 +175,7 @@ pub enum Message {
         /// The silence after which the learner should suspect the leader; 0 if only `sync_limit` applies.
         timeout_ms: u32,
     },
-    /// Voter: I hear you.
+    /// Voter: acknowledges heartbeats.
     HeartbeatAck,
 }
 

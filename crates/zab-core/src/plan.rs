@@ -1,9 +1,9 @@
-//! How a learner's history is made a prefix of its leader's. Source: `zab.md` §8.1, §8.2.
+//! Chooses `DIFF`, `TRUNC` or `SNAP` to make a learner's history a prefix of its leader's. Source: `zab.md` §8.1, §8.2.
 
 use crate::message::Message;
 use zk_types::{EpochSegments, Zxid, mutant};
 
-/// The history of a learner, as it says.
+/// The history that a learner reported.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Position {
     pub(crate) segments: EpochSegments,
@@ -35,7 +35,7 @@ impl Position {
     }
 }
 
-/// Whether an outline from a link is well formed.
+/// Validates epoch segments received from a peer.
 pub(crate) fn is_well_formed(segments: &EpochSegments) -> bool {
     let lasts = segments.lasts();
     lasts.len() <= EpochSegments::LENGTH_MAX
@@ -47,17 +47,17 @@ pub(crate) fn is_well_formed(segments: &EpochSegments) -> bool {
             .all(|pair| pair[0].epoch() < pair[1].epoch())
 }
 
-/// The way from a learner's history to the leader's.
+/// How to synchronise a learner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Plan {
     /// Send the records after the learner's last one.
     Diff,
-    /// Cut to the common point, then send the later records.
+    /// Truncate to the common point, then send the later records.
     Trunc(Zxid),
     /// The learner needs records that are no longer in memory: a snapshot after this point comes
     /// first.
     Snap(Zxid),
-    /// The learner would have to cut committed records: somebody lost data.
+    /// The learner would have to truncate committed records, so one of the two servers has lost data.
     Contradiction,
 }
 
@@ -81,9 +81,8 @@ impl Plan {
     }
 }
 
-/// Plans against the whole log of the leader, its outstanding proposals included: cutting a record
-/// that a follower has acknowledged while the acknowledgement counts would commit it on too few
-/// disks.
+/// Plans against the whole log of the leader, its outstanding proposals included: truncating a record that a follower has
+/// acknowledged while the acknowledgement counts would commit it on too few disks.
 ///
 /// `window_start` is the record before the first one the leader can still send.
 pub(crate) fn plan(leader: &EpochSegments, window_start: Zxid, learner: &Position) -> Plan {
@@ -106,7 +105,7 @@ pub(crate) fn plan(leader: &EpochSegments, window_start: Zxid, learner: &Positio
     mutant!("diff-instead-of-trunc", Plan::Trunc(common), Plan::Diff)
 }
 
-/// Whether the learner's last epoch may be one of those the outline no longer names.
+/// Whether the learner's last epoch may have been dropped from the leader's bounded list of segments.
 fn has_forgotten(leader: &EpochSegments, last: Zxid) -> bool {
     let lasts = leader.lasts();
     lasts.len() == EpochSegments::LENGTH_MAX
@@ -175,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn every_plan_over_three_epochs_parts_the_histories_where_they_part() {
+    fn every_plan_over_three_epochs_finds_the_common_prefix() {
         for n in 0..27 {
             let parent = [0, n % 3, n / 3 % 3];
             for cut in [
@@ -209,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn an_outline_that_forgot_the_learners_epoch_asks_for_a_snapshot() {
+    fn a_learner_older_than_all_segments_gets_a_snapshot() {
         let count = u32::try_from(EpochSegments::LENGTH_MAX).unwrap();
         let leader =
             EpochSegments::from_lasts((0..count).map(|n| z(n + 100, 3)).collect()).unwrap();

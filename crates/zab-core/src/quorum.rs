@@ -1,4 +1,4 @@
-//! Which sets of servers decide. Source: `zab.md` §12; for groups `operations.md` §4.2 and Apache
+//! Quorum rules: majority, hierarchical and joint. Source: `zab.md` §12; for groups `operations.md` §4.2 and Apache
 //! `QuorumHierarchical.java`.
 
 use crate::server_set::ServerSet;
@@ -10,7 +10,7 @@ use zk_types::{Member, Membership, ServerId, mutant};
 /// A rule for quorums. Any two quorums of one rule must share a server: the safety of the protocol
 /// depends on that.
 pub trait Quorum {
-    /// Whether `set` decides; servers outside the rule's members change nothing.
+    /// Whether `set` is a quorum. Non-voters in it are ignored.
     fn is_quorum(&self, set: ServerSet) -> bool;
 }
 
@@ -53,7 +53,7 @@ enum Decides {
     Majority(Majority),
     /// More than half of the groups, each by more than half of its weight.
     Groups(Vec<Group>),
-    /// A quorum of either rule alone is not enough.
+    /// A quorum of both rules.
     Both(Box<(QuorumRule, QuorumRule)>),
 }
 
@@ -77,8 +77,7 @@ impl QuorumRule {
         }
     }
 
-    /// While an ensemble changes its members: what is decided has a quorum of the old members and a
-    /// quorum of the new ones.
+    /// The rule during a reconfiguration: a quorum of both the old and the new members.
     #[must_use]
     pub fn joint(old: QuorumRule, new: QuorumRule) -> Self {
         QuorumRule {
@@ -103,7 +102,7 @@ impl From<&Membership> for QuorumRule {
     /// A majority of the voters, or of their groups where they have groups.
     ///
     /// # Panics
-    /// When nobody votes.
+    /// When there are no voters.
     fn from(members: &Membership) -> Self {
         let voters: ServerSet = members.voters().map(|(id, _)| id).collect();
         if !members.has_groups() {
@@ -153,7 +152,7 @@ impl Quorum for QuorumRule {
     }
 }
 
-/// The highest value that a quorum has reached, or `None` when those given are no quorum.
+/// The highest value that a quorum has reached, or `None` when the given servers are not a quorum.
 pub(crate) fn reached_by_quorum<V: Ord + Copy>(
     quorum: &impl Quorum,
     reached: &mut [(V, ServerId)],
@@ -245,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn while_members_change_a_quorum_is_one_of_the_old_and_one_of_the_new() {
+    fn a_joint_quorum_overlaps_all_old_and_new_quorums() {
         let old = QuorumRule::majority([1, 2, 3].map(ServerId));
         let new = QuorumRule::majority([3, 4, 5].map(ServerId));
         let joint = quorums(&QuorumRule::joint(old.clone(), new.clone()), 5);
@@ -254,14 +253,14 @@ mod tests {
     }
 
     #[test]
-    fn strangers_do_not_help() {
+    fn non_voters_do_not_count() {
         let rule = Majority::new([1, 2, 3].map(ServerId).into_iter().collect());
         assert!(!rule.is_quorum([1, 4, 5, 6].map(ServerId).into_iter().collect()));
         assert!(rule.is_quorum([1, 3, 9].map(ServerId).into_iter().collect()));
     }
 
     #[test]
-    fn what_a_quorum_reached_is_the_highest_value_that_enough_have() {
+    fn reached_by_quorum_returns_the_highest_value_on_a_quorum() {
         let rule = Majority::new((1..=5).map(ServerId).collect());
         let mut reached = [(9, ServerId(1)), (4, ServerId(2)), (7, ServerId(3))];
         assert_eq!(reached_by_quorum(&rule, &mut reached), Some(4));

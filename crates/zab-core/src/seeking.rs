@@ -3,15 +3,15 @@
 //! until they know. So observers need no place in elections, and voters need no addresses of observers.
 //! An observer master answers like a leader, and a leader leaves observers to the observer masters for a while.
 //!
-//! When no voter answers, an observer asks the other observers too. Every server also asks the voters that it only
-//! knows from a hint: whoever answers with an epoch leads, and its log then says who the members are.
+//! When no voter answers, an observer asks the other observers too. Every server also asks the voters that it only knows from a
+//! hint: the one that answers with an epoch is the leader, and its log supplies the members.
 //!
 //! From LEADERINFO on, the handshake of an observer is that of a follower: `follower/discovery.rs`.
 //!
 //! Source: `zab.md` §11.
 
 use crate::context::{Context, Next};
-use crate::follower::put_off;
+use crate::follower::dial_backoff;
 use crate::interface::{CloseReason, LinkId, Role};
 use crate::io::Output;
 use crate::message::Message;
@@ -24,8 +24,8 @@ use zk_types::{Instant, ServerId};
 
 /// First and longest pause before voters are asked again.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
-/// In so many tries, which outlast a usual election, an observer leaves other observers out. A hundred observers open ten
-/// thousand links to each other.
+/// For this many attempts, which outlast a typical election, an observer dials only voters. Otherwise a hundred observers would
+/// open ten thousand links to each other.
 const VOTERS_FIRST: u32 = 4;
 
 #[derive(Clone, Debug)]
@@ -46,14 +46,13 @@ struct Asked {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     Dialling,
-    /// The link is up; the disk has not settled.
+    /// Connected; waits for pending writes.
     Connected,
     /// `FOLLOWERINFO` was sent.
     Informed,
 }
 
 impl Seeking {
-    /// Nobody asked yet.
     pub(crate) fn new() -> Self {
         Seeking {
             asked: BTreeMap::new(),
@@ -64,12 +63,12 @@ impl Seeking {
 
     pub(crate) fn start(cx: &mut Context, now: Instant) -> Self {
         cx.begin_role();
-        cx.show_role(Role::Looking);
+        cx.report_role(Role::Looking);
         let mut seeking = Seeking::new();
         let failures = cx.terms_failed();
-        match put_off(cx, failures) {
+        match dial_backoff(cx, failures) {
             Some(pause) => cx.set_timer(Timer::Dial, now + pause),
-            None => seeking.ask_often(cx, now),
+            None => seeking.ask_and_rearm(cx, now),
         }
         seeking
     }
@@ -80,19 +79,19 @@ impl Seeking {
         }
     }
 
-    /// Gives up the link on which this server has lately introduced itself to `leader`, without closing it. The leader
-    /// counts on that link, and would end its term if the link were closed for a new one.
+    /// Hands over the open link on which `FOLLOWERINFO` was recently sent to `leader`. The leader counts on that link, and would
+    /// end its term if the link were closed for a new one.
     pub(crate) fn take_link_to(
         &mut self,
         cx: &Context,
         now: Instant,
         leader: ServerId,
     ) -> Option<LinkId> {
-        let is_it = |asked: &Asked| {
+        let is_usable = |asked: &Asked| {
             (asked.voter, asked.stage) == (leader, Stage::Informed)
-                && now.since(asked.at) < cx.patience()
+                && now.since(asked.at) < cx.dial_timeout()
         };
-        let (&link, _) = self.asked.iter().find(|(_, asked)| is_it(asked))?;
+        let (&link, _) = self.asked.iter().find(|(_, asked)| is_usable(asked))?;
         self.asked.remove(&link);
         Some(link)
     }
@@ -104,8 +103,8 @@ impl Seeking {
     /// Dials the voters without a link, and those that have kept silent for long: their end of the link
     /// may be gone.
     pub(crate) fn ask(&mut self, cx: &mut Context, now: Instant) {
-        let patience = cx.patience() * 2;
-        let is_stale = |asked: &Asked| now.since(asked.at) > patience;
+        let timeout = cx.dial_timeout() * 2;
+        let is_stale = |asked: &Asked| now.since(asked.at) > timeout;
         let stale: Vec<LinkId> = self
             .asked
             .iter()
@@ -125,7 +124,7 @@ impl Seeking {
         let is_asked = |id: &ServerId| asks_all || !observes(*id);
         let mut voters: BTreeSet<ServerId> = voters.chain(members).filter(is_asked).collect();
         voters.extend(&cx.hinted);
-        for voter in self.in_turn(cx, voters) {
+        for voter in self.dial_order(cx, voters) {
             if voter != cx.me && self.asked.values().all(|asked| asked.voter != voter) {
                 let link = cx.next_link();
                 let stage = Stage::Dialling;
@@ -142,9 +141,9 @@ impl Seeking {
         }
     }
 
-    /// Observers that look for an observer master ask in an order of their own: whoever is asked first often answers
-    /// first. A server that could not be followed is asked later than the others.
-    fn in_turn(&mut self, cx: &Context, voters: BTreeSet<ServerId>) -> Vec<ServerId> {
+    /// Orders the servers to dial. With observer masters, each observer uses its own order to spread the load, since the first
+    /// dialled often answers first. A server that just failed is skipped for some attempts.
+    fn dial_order(&mut self, cx: &Context, voters: BTreeSet<ServerId>) -> Vec<ServerId> {
         let mut voters: Vec<ServerId> = voters.into_iter().collect();
         if cx.settings.observer_masters && !cx.votes(cx.me) {
             let (failed, count) = cx.failures;
@@ -157,7 +156,7 @@ impl Seeking {
         voters
     }
 
-    fn ask_often(&mut self, cx: &mut Context, now: Instant) {
+    fn ask_and_rearm(&mut self, cx: &mut Context, now: Instant) {
         self.ask(cx, now);
         let pause = cx.jittered(self.ask_after);
         self.ask_after = (self.ask_after * 2).min(PAUSE.1);
@@ -166,7 +165,7 @@ impl Seeking {
 
     pub(crate) fn on_timer(&mut self, cx: &mut Context, now: Instant, timer: Timer) {
         match timer {
-            Timer::Dial => self.ask_often(cx, now),
+            Timer::Dial => self.ask_and_rearm(cx, now),
             Timer::Resend
             | Timer::Finalize
             | Timer::Connect
@@ -175,7 +174,7 @@ impl Seeking {
             | Timer::Pulse
             | Timer::Renew
             | Timer::Feed
-            | Timer::Heartbeat => unreachable!("a role that begins clears the timers of others"),
+            | Timer::Heartbeat => unreachable!("the previous role's timers were cleared"),
         }
     }
 
@@ -190,7 +189,7 @@ impl Seeking {
         self.asked.remove(&link);
     }
 
-    /// Introduces this server over open links, once the promise and the log are durable.
+    /// Sends `FOLLOWERINFO` over open links, once the promise and the log are durable.
     pub(crate) fn inform(&mut self, cx: &mut Context) {
         if !cx.store.promise_is_settled() || !cx.store.log_is_settled() || cx.store.is_installing()
         {

@@ -19,7 +19,7 @@ impl ServerSet {
         large: [0; ServerSet::LARGE_IDS_MAX],
     };
 
-    /// Members with ids above 255 at most.
+    /// The most ids above 255 that a set can hold.
     pub const LARGE_IDS_MAX: usize = 9;
 
     /// Adds a server.
@@ -37,7 +37,7 @@ impl ServerSet {
         }
     }
 
-    /// Takes a server out, if it is in.
+    /// Removes a server, if present.
     pub fn remove(&mut self, server: ServerId) {
         if let Some((word, bit)) = place(server) {
             self.small[word] &= !bit;
@@ -47,7 +47,7 @@ impl ServerSet {
         }
     }
 
-    /// Whether the server is in.
+    /// Whether the set contains `server`.
     pub fn contains(&self, server: ServerId) -> bool {
         match place(server) {
             Some((word, bit)) => self.small[word] & bit != 0,
@@ -55,13 +55,13 @@ impl ServerSet {
         }
     }
 
-    /// How many are in.
+    /// The number of servers.
     pub fn len(&self) -> u32 {
         let small: u32 = self.small.iter().map(|word| word.count_ones()).sum();
         small + self.large.iter().map(|id| u32::from(*id != 0)).sum::<u32>()
     }
 
-    /// Whether none is in.
+    /// Whether the set is empty.
     pub fn is_empty(&self) -> bool {
         *self == ServerSet::EMPTY
     }
@@ -125,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn members_come_and_go_whatever_their_ids() {
+    fn set_operations_work_for_small_and_large_ids() {
         let mut set = ServerSet::EMPTY;
         assert!(set.is_empty());
         for id in [0, 63, 64, 255] {

@@ -1,4 +1,4 @@
-//! Everything that a machine is told before it starts.
+//! The settings of one server.
 
 use crate::interface::DiskMark;
 use crate::quorum::QuorumRule;
@@ -6,7 +6,7 @@ use core::num::NonZeroUsize;
 use core::time::Duration;
 use zk_types::{Membership, ServerId};
 
-/// A leader sends so many heartbeats within [`Settings::failover_timeout`].
+/// A leader sends this many heartbeats within [`Settings::failover_timeout`].
 pub(crate) const HEARTBEATS_PER_TIMEOUT: u32 = 4;
 
 /// The ensemble that a server is configured for.
@@ -45,16 +45,16 @@ pub struct Settings {
     pub observer_snapshots_max: NonZeroUsize,
     /// The unit of every limit below.
     pub tick: Duration,
-    /// Ticks that discovery may take, and synchronisation again.
+    /// The timeout of discovery and of synchronisation, in ticks.
     pub init_limit: u32,
     /// Ticks that a peer may stay silent afterwards.
     pub sync_limit: u32,
-    /// While this server leads, its followers replace it after so much silence, if a quorum of them agrees. With `None`,
-    /// less than a millisecond, or at least `sync_limit` ticks, only `sync_limit` applies.
+    /// While this server leads, its followers replace it after this much silence, if a quorum of them agrees. With `None`, less
+    /// than a millisecond, or at least `sync_limit` ticks, only `sync_limit` applies.
     pub failover_timeout: Option<Duration>,
-    /// Whether committed records are delivered before this server's own disk has them, so that a slow disk delays
-    /// nobody. The caller must then complete a snapshot only once its last record is durable. Delivery runs at most
-    /// about `learner_backlog_bytes_max` ahead.
+    /// Whether committed records are delivered before this server's own disk has them, so that a slow disk does not delay
+    /// clients. The caller must then complete a snapshot only once its last record is durable. Delivery runs at most about
+    /// `learner_backlog_bytes_max` ahead.
     pub delivers_ahead_of_disk: bool,
     /// How long an elected vote waits for a better one. Skipped when every voter has voted.
     pub finalize_wait: Duration,

@@ -1,25 +1,23 @@
-//! Who may be counted: disks that were wiped must not vote as if they remembered.
+//! Voter states ([`Standing`]): keeps a server that lost data from voting as if it still had its promises and log.
 //!
-//! A disk without a promise may be new or wiped, and nothing on the disk tells the difference. So
-//! the rule is about company. An ensemble is *founded* by all voters together, as long as all are
-//! [`Standing::Fresh`]: with less, wiped disks and one that never joined could found a second one
-//! while the rest is away. An operator who knows that a disk is new can mark it ([`DiskMark::New`]), and a
-//! quorum of marked disks is enough. A fresh leader counts fresh servers only. Once it is established every
-//! server of it durably becomes a [`Standing::Member`], the leader before it serves and a follower
-//! before it acknowledges a transaction; from then on leaders are members and count members only.
+//! An empty disk may be new or wiped, and the disk alone does not show which. A server finds out from the state of its peers.
 //!
-//! A fresh server that meets a member learns that an ensemble was founded. If its own log is not
-//! empty it took part in the founding with this very disk, has forgotten nothing, and is a member.
-//! (Otherwise a crash in the middle of a founding could leave fewer members than a quorum and
-//! nobody to join them.) If its log is empty it may have been wiped: it becomes
-//! [`Standing::Amnesiac`], counts nowhere, and waits for a leader to readmit it.
+//! **Bootstrap.** Servers start as [`Standing::Fresh`], and a fresh leader counts only fresh servers. It needs all voters: with
+//! just a quorum, wiped servers and one that never joined could start a second ensemble while the rest are down. A quorum
+//! suffices only if the operator marked each of its disks as new ([`DiskMark::New`]). Once the epoch is established, each server
+//! durably becomes a [`Standing::Member`]: the leader before it serves, a follower before it acknowledges a transaction. From
+//! then on only members lead or count.
 //!
-//! The log of a standalone server proves no such part. That server is fresh, and bootstraps an ensemble with its data
-//! if all other voters are fresh too. If it meets a member instead, it is amnesiac like an empty one.
+//! **A fresh server that contacts a member** learns that the ensemble exists. Its new state depends on its log:
 //!
-//! A [`Standing::Damaged`] server lost records and remembers its promise: old epochs are refused,
-//! so the server counts again with its next acknowledged `NEWLEADER`. A server that has diverged makes itself damaged
-//! before it sets its log aside.
+//! - Records of an ensemble: this disk took part in the bootstrap and has lost nothing, so the server becomes a member. Otherwise
+//!   a crash during bootstrap could leave fewer members than a quorum for good.
+//! - Empty: the disk may have been wiped. The server becomes [`Standing::Amnesiac`], and counts in no quorum until a leader
+//!   readmits it.
+//! - Written in standalone mode: also amnesiac. (Among fresh voters, such a server bootstraps an ensemble with its data.)
+//!
+//! A [`Standing::Damaged`] server lost records but kept its promise. It still rejects old epochs, so it counts again once it
+//! acknowledges `NEWLEADER`. A diverged server marks itself damaged before it discards its log.
 //!
 //! Source: `zab.md` §17.
 
@@ -30,12 +28,12 @@ use zk_types::{ServerId, Standing, mutant};
 
 /// Whether votes and promises of a server with standing `theirs` count for one with `mine`.
 pub(crate) fn counts_among(mine: Standing, theirs: Standing) -> bool {
-    let honest = match theirs {
+    let counts = match theirs {
         Standing::Fresh => mine == Standing::Fresh,
         Standing::Member => mine != Standing::Fresh,
         Standing::Damaged | Standing::Amnesiac => false,
     };
-    mutant!("forgetful-disks-counted", honest, true)
+    mutant!("forgetful-disks-counted", counts, true)
 }
 
 /// Whether a server may propose a leader, and be one.
@@ -48,25 +46,24 @@ pub(crate) fn may_propose(standing: Standing) -> bool {
     }
 }
 
-/// The servers whose disks are marked as new. A mark is a word about the disk alone: a server with a mark that
-/// meets a member has lost its data, like any other empty one.
+/// The servers whose disks are marked as new. A mark matters only for bootstrap: a marked server that contacts a member becomes
+/// amnesiac, like any other empty server.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Marks(ServerSet);
 
-/// Who is there to found an ensemble.
+/// Whether the available servers can bootstrap an ensemble.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Founders {
+pub(crate) enum Bootstrap {
     /// Every voter.
     All,
-    /// A quorum of marked disks. A member may be on its way, and is given time to speak up.
+    /// A quorum of marked disks. The leader waits a while first, in case an existing member appears.
     Marked,
-    /// Too few.
     TooFew,
 }
 
 impl Marks {
-    /// Notes how the disk of a server is marked. Only `voters` found an ensemble. Others may be many, and a set has
-    /// few places for numbers above 255.
+    /// Records a voter's disk mark. Non-voters are ignored: they take no part in a bootstrap, and a `ServerSet` holds only a few
+    /// ids above 255.
     pub(crate) fn note(&mut self, server: ServerId, mark: DiskMark, voters: ServerSet) {
         self.0 = self.0.intersection(voters);
         match mark {
@@ -79,31 +76,31 @@ impl Marks {
         self.0.contains(server)
     }
 
-    /// What the fresh servers `present` can found, led by one of them.
-    pub(crate) fn founders(
+    /// Whether the fresh servers in `present` can bootstrap an ensemble under `leader`.
+    pub(crate) fn bootstrap_quorum(
         self,
         rule: &QuorumRule,
         present: ServerSet,
         leader: ServerId,
-    ) -> Founders {
+    ) -> Bootstrap {
         let marked = mutant!("founded-by-a-quorum", present.intersection(self.0), present);
         if present.intersection(rule.voters()) == rule.voters() {
-            Founders::All
+            Bootstrap::All
         } else if marked.contains(leader) && rule.is_quorum(marked) {
-            Founders::Marked
+            Bootstrap::Marked
         } else {
-            Founders::TooFew
+            Bootstrap::TooFew
         }
     }
 }
 
-/// The new standing of a server after a meeting, if it changes.
-pub(crate) fn after_meeting(mine: Standing, theirs: Standing, log: Log) -> Option<Standing> {
-    let founded = theirs != Standing::Fresh;
+/// A server's new voter state after contact with a peer in state `theirs`, if it changes.
+pub(crate) fn after_contact(mine: Standing, theirs: Standing, log: Log) -> Option<Standing> {
+    let ensemble_exists = theirs != Standing::Fresh;
     match (mine, log) {
-        (Standing::Fresh, Log::Empty) if founded => Some(Standing::Amnesiac),
-        (Standing::Fresh, Log::Holds) if founded => Some(Standing::Member),
-        // Without a member there is nobody to readmit it, and its data may be all that is left.
+        (Standing::Fresh, Log::Empty) if ensemble_exists => Some(Standing::Amnesiac),
+        (Standing::Fresh, Log::Ensemble) if ensemble_exists => Some(Standing::Member),
+        // Only a member can readmit this server. Without one, its data may be all that is left.
         (Standing::Fresh, Log::Standalone) if theirs == Standing::Member => {
             Some(Standing::Amnesiac)
         }
@@ -111,13 +108,13 @@ pub(crate) fn after_meeting(mine: Standing, theirs: Standing, log: Log) -> Optio
     }
 }
 
-/// What a server's durable log holds.
+/// The contents of a server's durable log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Log {
     Empty,
     /// Records of an ensemble.
-    Holds,
-    /// Records that the server wrote alone.
+    Ensemble,
+    /// Records written in standalone mode.
     Standalone,
 }
 
@@ -133,7 +130,7 @@ mod tests {
     ];
 
     #[test]
-    fn the_fresh_count_among_the_fresh_and_members_everywhere_else() {
+    fn fresh_servers_count_only_fresh_peers_and_others_only_members() {
         for mine in ALL {
             for theirs in ALL {
                 let expected = matches!(
@@ -150,24 +147,24 @@ mod tests {
     }
 
     #[test]
-    fn a_quorum_founds_an_ensemble_where_each_of_it_is_marked() {
+    fn bootstrap_needs_all_voters_or_a_marked_quorum() {
         let servers = |ids: &[u64]| ids.iter().copied().map(ServerId).collect::<ServerSet>();
         let rule = QuorumRule::majority((1..=5).map(ServerId));
-        let found = |marked: &[u64], present: &[u64], leader| {
+        let bootstrap = |marked: &[u64], present: &[u64], leader| {
             let marks = Marks(servers(marked));
-            marks.founders(&rule, servers(present), ServerId(leader))
+            marks.bootstrap_quorum(&rule, servers(present), ServerId(leader))
         };
-        assert_eq!(found(&[], &[1, 2, 3, 4], 1), Founders::TooFew);
-        assert_eq!(found(&[], &[1, 2, 3, 4, 5], 1), Founders::All);
-        assert_eq!(found(&[1, 2, 3], &[1, 2, 3], 1), Founders::Marked);
-        assert_eq!(found(&[1, 2, 3], &[1, 2, 4], 1), Founders::TooFew);
-        // What an unmarked leader has promised may be forgotten.
-        assert_eq!(found(&[1, 2, 3], &[1, 2, 3, 4], 4), Founders::TooFew);
-        assert_eq!(found(&[1, 2, 3, 7], &[1, 2, 7], 1), Founders::TooFew);
+        assert_eq!(bootstrap(&[], &[1, 2, 3, 4], 1), Bootstrap::TooFew);
+        assert_eq!(bootstrap(&[], &[1, 2, 3, 4, 5], 1), Bootstrap::All);
+        assert_eq!(bootstrap(&[1, 2, 3], &[1, 2, 3], 1), Bootstrap::Marked);
+        assert_eq!(bootstrap(&[1, 2, 3], &[1, 2, 4], 1), Bootstrap::TooFew);
+        // An unmarked leader may have lost earlier promises.
+        assert_eq!(bootstrap(&[1, 2, 3], &[1, 2, 3, 4], 4), Bootstrap::TooFew);
+        assert_eq!(bootstrap(&[1, 2, 3, 7], &[1, 2, 7], 1), Bootstrap::TooFew);
     }
 
     #[test]
-    fn marks_of_many_servers_without_a_vote_are_passed_over() {
+    fn marks_of_non_voters_are_ignored() {
         let voters = (1..=3).map(ServerId).collect();
         let mut marks = Marks::default();
         for id in (1..=3).chain(1_001..=1_030) {
@@ -179,22 +176,25 @@ mod tests {
     }
 
     #[test]
-    fn only_a_fresh_server_changes_by_meeting_one_that_is_not() {
+    fn only_a_fresh_server_changes_state_on_contact_with_a_non_fresh_peer() {
         for mine in ALL {
             for theirs in ALL {
                 let changes = mine == Standing::Fresh && theirs != Standing::Fresh;
-                assert_eq!(after_meeting(mine, theirs, Log::Empty).is_some(), changes);
-                assert_eq!(after_meeting(mine, theirs, Log::Holds).is_some(), changes);
+                assert_eq!(after_contact(mine, theirs, Log::Empty).is_some(), changes);
+                assert_eq!(
+                    after_contact(mine, theirs, Log::Ensemble).is_some(),
+                    changes
+                );
             }
         }
-        let met = |log| after_meeting(Standing::Fresh, Standing::Member, log);
+        let met = |log| after_contact(Standing::Fresh, Standing::Member, log);
         assert_eq!(met(Log::Empty), Some(Standing::Amnesiac));
-        assert_eq!(met(Log::Holds), Some(Standing::Member));
+        assert_eq!(met(Log::Ensemble), Some(Standing::Member));
     }
 
     #[test]
     fn the_log_of_a_standalone_server_never_makes_it_a_member() {
-        let met = ALL.map(|theirs| after_meeting(Standing::Fresh, theirs, Log::Standalone));
+        let met = ALL.map(|theirs| after_contact(Standing::Fresh, theirs, Log::Standalone));
         assert_eq!(met, [None, Some(Standing::Amnesiac), None, None]);
     }
 }

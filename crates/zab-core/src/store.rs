@@ -1,8 +1,7 @@
-//! What this server has: log, promise, commit point, snapshots, and which of it is durable.
+//! This server's log, promise, commit point and snapshots, and how much of them is durable.
 //!
-//! The store outlives every role. Its memory is ahead of the disk only by writes that are queued in
-//! order, so nothing it states can turn out never to have been written, but by a crash, which ends
-//! the memory too. Source: `zab.md` §3.
+//! The store outlives every role. It is ahead of the disk only by writes that are queued in order. Only a crash can lose those,
+//! and a crash discards the store too. Source: `zab.md` §3.
 
 use crate::configs::Configs;
 use crate::interface::{Recovered, Ticket};
@@ -16,15 +15,15 @@ use zk_types::{
     Zxid, mutant,
 };
 
-/// Own snapshots that a server remembers for learners.
+/// How many local snapshots are tracked for learners.
 const SNAPSHOTS_MAX: usize = 4;
 
-/// How many times the bound of the window a pin may hold; where a snapshot is larger, as much as
-/// that, up to a limit. Who takes it more slowly than records come would never catch up.
+/// A pin retains up to this multiple of the window, or the newest snapshot's size (capped at `PINNED_BYTES_MAX`) if that is
+/// larger. A learner that downloads more slowly than records arrive would never catch up anyway.
 const PIN_FACTOR: usize = 16;
 const PINNED_BYTES_MAX: usize = 1 << 30;
 
-/// More outputs than follow a delivery.
+/// Spare capacity for the outputs that follow a delivery.
 const OUTPUTS_AFTER: usize = 64;
 
 pub(crate) type Outbox = VecDeque<Output>;
@@ -32,13 +31,11 @@ pub(crate) type Outbox = VecDeque<Output>;
 /// A write to the log that is not durable yet.
 #[derive(Clone, Copy, Debug)]
 enum LogWrite {
-    /// A record: the log reaches it.
     Append(Zxid),
-    /// A cut: the log ends there.
     Truncate(Zxid),
 }
 
-/// A snapshot that came in part.
+/// A partly downloaded snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Staged {
     pub(crate) id: SnapshotId,
@@ -58,7 +55,7 @@ pub(crate) struct Store {
     ahead_bytes: usize,
     pub(crate) ahead_bytes_max: usize,
     log_writes: VecDeque<(Ticket, LogWrite)>,
-    /// How many of them cut the log.
+    /// The number of truncations in `log_writes`.
     cuts_under_way: usize,
     promise: Promise,
     promise_durable: Promise,
@@ -66,7 +63,7 @@ pub(crate) struct Store {
     install: Option<(Ticket, SnapshotId, SnapshotMeta)>,
     setting_aside: Option<Ticket>,
     pub(crate) staged: Option<Staged>,
-    /// Chunks that wait for the disk, with chunks of abandoned transfers.
+    /// Chunks that wait for the disk, including those of abandoned transfers.
     pub(crate) staging: usize,
     /// Ascending by zxid.
     snapshots: Vec<(SnapshotId, SnapshotMeta)>,
@@ -82,7 +79,7 @@ impl Store {
     /// When the recovered records do not continue each other.
     pub(crate) fn new(recovered: Recovered, mut configs: Configs, window_bytes_max: usize) -> Self {
         for record in &recovered.records {
-            if mutant!("members-not-rebuilt", configs.take(record), false) {
+            if mutant!("members-not-rebuilt", configs.on_append(record), false) {
                 configs.commit(recovered.committed);
             }
         }
@@ -119,7 +116,6 @@ impl Store {
         }
     }
 
-    /// Who belongs to the ensemble.
     pub(crate) fn configs(&self) -> &Configs {
         &self.configs
     }
@@ -177,7 +173,7 @@ impl Store {
         Ticket(self.tickets)
     }
 
-    /// The record that follows the log.
+    /// Builds the log's next record.
     pub(crate) fn record(&self, zxid: Zxid, body: RecordBody) -> Record {
         Record::new(self.log.last_chain(), zxid, self.committed, body)
     }
@@ -190,7 +186,7 @@ impl Store {
         let ticket = self.next_ticket();
         self.log_writes
             .push_back((ticket, LogWrite::Append(record.zxid)));
-        self.configs.take(&record);
+        self.configs.on_append(&record);
         self.log.push(record.clone());
         outbox.push_back(Output::Append { ticket, record });
         self.trim();
@@ -199,7 +195,7 @@ impl Store {
     pub(crate) fn truncate(&mut self, outbox: &mut Outbox, to: Zxid) {
         assert!(
             to >= self.committed && to >= self.base,
-            "what is committed is never cut"
+            "committed records are never truncated"
         );
         self.log.truncate(to);
         self.configs.truncate(to);
@@ -212,7 +208,7 @@ impl Store {
         }
     }
 
-    /// Raises the promise or changes the standing.
+    /// Raises the promise or changes the voter state.
     pub(crate) fn write_promise(&mut self, outbox: &mut Outbox, promise: Promise) {
         assert!(
             promise.accepted >= self.promise.accepted,
@@ -251,7 +247,10 @@ impl Store {
                 .front()
                 .is_some_and(|(asked, _)| *asked <= ticket)
             {
-                let (_, promise) = self.promise_writes.pop_front().expect("there is a front");
+                let (_, promise) = self
+                    .promise_writes
+                    .pop_front()
+                    .expect("the queue is not empty");
                 self.promise_durable = promise;
             }
         } else {
@@ -261,7 +260,7 @@ impl Store {
                 .front()
                 .is_some_and(|(asked, _)| *asked <= ticket)
             {
-                let (_, write) = self.log_writes.pop_front().expect("there is a front");
+                let (_, write) = self.log_writes.pop_front().expect("the queue is not empty");
                 match write {
                     LogWrite::Append(zxid) => self.durable = zxid,
                     LogWrite::Truncate(zxid) => {
@@ -277,7 +276,7 @@ impl Store {
         }
     }
 
-    /// What will be left of the durable part when every cut under way is done.
+    /// The last durable record that survives all pending truncations.
     fn durable_after_cuts(&self) -> Zxid {
         self.log_writes
             .iter()
@@ -288,7 +287,7 @@ impl Store {
     }
 
     /// # Panics
-    /// When the log does not hold `zxid`; whoever says so is checked before.
+    /// When the log does not hold `zxid`; callers validate peers' messages first.
     pub(crate) fn commit(&mut self, zxid: Zxid) {
         assert!(self.log.holds(zxid), "{zxid:?} is in the log");
         self.committed = self.committed.max(zxid);
@@ -301,7 +300,7 @@ impl Store {
         self.ahead_bytes < self.ahead_bytes_max && self.configs.at() <= self.durable
     }
 
-    /// Whether the others have committed without this disk, where delivery is not meant to wait for it.
+    /// Whether delivery may run ahead of the disk and some committed records are not yet durable here.
     pub(crate) fn is_behind_commit(&self) -> bool {
         self.ahead_bytes_max > 0 && self.committed > self.durable
     }
@@ -323,7 +322,7 @@ impl Store {
         let first = outbox.len();
         if self.delivered < upto {
             let records = self.log.between(self.delivered, upto);
-            // Together with their successors: a start delivers all of the log.
+            // Reserve once, for the following outputs too: at startup the whole log is delivered.
             outbox.reserve(records.len() + OUTPUTS_AFTER);
             outbox.extend(records.cloned().map(Output::Deliver));
             self.delivered = upto;
@@ -354,7 +353,7 @@ impl Store {
     pub(crate) fn on_snapshot_taken(&mut self, id: SnapshotId, meta: SnapshotMeta) {
         assert!(
             meta.zxid <= self.delivered,
-            "a snapshot holds what was delivered only"
+            "a snapshot covers only delivered records"
         );
         self.base = self.base.max(meta.zxid);
         self.snapshots.retain(|(known, _)| *known != id);

@@ -1,11 +1,11 @@
-//! What can be seen of a machine from outside: for oracles, counters and pictures.
+//! A read-only view of a server's state, for oracles, metrics and diagrams.
 
 use crate::interface::{LinkId, Role};
 use crate::message::Vote;
 use alloc::vec::Vec;
 use zk_types::{Chain, Epoch, ServerId, Standing, Zxid};
 
-/// How far a role has come. Source: `zab.md` §4.
+/// The ZAB phase. Source: `zab.md` §4.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Phase {
     /// No leader is known.
@@ -18,18 +18,18 @@ pub enum Phase {
     Broadcast,
 }
 
-/// A machine at one moment.
+/// A server's state at one moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Summary {
     /// This server.
     pub me: ServerId,
     /// The server's role.
     pub role: Role,
-    /// How far its role has come.
+    /// Its phase.
     pub phase: Phase,
-    /// Where its disk stands, as it last asked the disk to remember.
+    /// Its voter state, which may not be durable yet.
     pub standing: Standing,
-    /// Its promise, as it last asked the disk to remember (`acceptedEpoch`).
+    /// Its promise (`acceptedEpoch`), which may not be durable yet.
     pub accepted: Epoch,
     /// Epoch of its last record (`currentEpoch`).
     pub current: Epoch,
@@ -39,7 +39,7 @@ pub struct Summary {
     pub last_chain: Chain,
     /// Its last durable record.
     pub durable: Zxid,
-    /// Whether nothing that it asked the disk for is still under way.
+    /// Whether all of its disk writes have completed.
     pub settled: bool,
     /// The highest commit point it knows of.
     pub committed: Zxid,
@@ -64,9 +64,9 @@ pub struct Summary {
 pub struct LearnerSummary {
     /// The learner.
     pub server: ServerId,
-    /// Over which link.
+    /// Its link.
     pub link: LinkId,
-    /// How far it has come.
+    /// Its progress.
     pub state: LearnerState,
     /// The last record it was sent.
     pub sent: Zxid,
@@ -76,16 +76,16 @@ pub struct LearnerSummary {
     pub counted: bool,
 }
 
-/// How far a learner has come with its leader.
+/// A learner's progress through discovery and synchronisation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LearnerState {
     /// Connected.
     Connected,
-    /// Said what it promised.
+    /// Sent `FOLLOWERINFO`.
     Informed,
-    /// Said what it has.
+    /// Sent `ACKEPOCH`.
     Positioned,
-    /// Waits for a snapshot, or takes one.
+    /// Waits for a snapshot, or downloads one.
     Transfer,
     /// Is sent records and has not acknowledged `NEWLEADER`.
     Synchronising,

@@ -5,7 +5,7 @@ use zk_types::Instant;
 /// The events that timers wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Timer {
-    /// Looking: say the vote again.
+    /// Looking: resend the vote.
     Resend,
     /// Looking: no better vote came.
     Finalize,
@@ -13,7 +13,7 @@ pub(crate) enum Timer {
     Dial,
     /// Follower: the leader could not be reached.
     Connect,
-    /// Follower: nothing was heard of the leader.
+    /// Follower: the leader has been silent for too long.
     Silence,
     /// Leader: discovery or synchronisation takes too long.
     Prepare,

@@ -1,4 +1,4 @@
-//! The whole machine behind one face: the role takes the input, the face carries out what follows.
+//! The top-level state machine: passes each input to the current role, and performs role transitions.
 
 mod inputs;
 mod invariants;
@@ -67,21 +67,21 @@ impl RoleState {
 }
 
 impl Zab {
-    /// Takes one input. The caller drains [`Zab::poll`] before the next.
+    /// Processes one input. The caller drains [`Zab::poll`] before the next.
     ///
     /// # Panics
-    /// When outputs are still waiting, or the world breaks the contract of [`Input`].
+    /// When outputs are still waiting, or the caller breaks the contract of [`Input`].
     pub fn step(&mut self, now: Instant, input: Input) {
         assert!(
             self.cx.outbox.is_empty(),
             "outputs are drained between inputs"
         );
-        let next = self.take(now, input);
-        self.go(now, next);
+        let next = self.dispatch(now, input);
+        self.transition(now, next);
         invariants::check(self);
     }
 
-    /// The next thing the world has to do, in order.
+    /// Returns the next action for the caller to perform.
     pub fn poll(&mut self) -> Option<Output> {
         let configs = self.cx.store.configs();
         if self.members_shown != configs.changes() {
@@ -93,7 +93,7 @@ impl Zab {
         }
         let output = self.cx.outbox.pop_front();
         if output.is_none() {
-            // A start delivers all of the log at once.
+            // Release the capacity used at startup, when the whole log is delivered at once.
             self.cx.outbox.shrink_to(OUTBOX_KEPT);
         }
         output
@@ -104,8 +104,8 @@ impl Zab {
         self.cx.timers.next()
     }
 
-    /// The zxid that the next [`Input::Propose`] gets; some only while this server leads and serves,
-    /// below the last counter of the epoch.
+    /// The zxid that the next [`Input::Propose`] gets; `Some` only while this server leads and serves, below the last counter of
+    /// the epoch.
     pub fn next_zxid(&self) -> Option<Zxid> {
         match &self.role {
             RoleState::Leading(leader) => leader.next_zxid(&self.cx),
@@ -113,12 +113,12 @@ impl Zab {
         }
     }
 
-    /// The members in force; empty where the machine was given a rule alone.
+    /// The members in force. Empty if only a quorum rule was configured.
     pub fn members(&self) -> &Membership {
         self.cx.store.configs().members()
     }
 
-    /// Whether this server founds an ensemble, or has not joined one yet: the members in force are those of the
+    /// Whether this server is bootstrapping an ensemble, or has not joined one yet: the members in force are those of the
     /// configuration file, whatever the log says.
     pub fn is_founding(&self) -> bool {
         self.cx.store.configs().is_founding()
@@ -129,12 +129,12 @@ impl Zab {
         self.cx.store.configs().pending()
     }
 
-    /// Which servers are a quorum.
+    /// The current quorum rule.
     pub fn quorum(&self) -> &QuorumRule {
         self.cx.quorum()
     }
 
-    /// Whether this server leads and each server of a quorum was heard lately.
+    /// Whether this server leads and has recently received messages from a quorum.
     pub fn hears_a_quorum(&self, now: Instant) -> bool {
         match &self.role {
             RoleState::Leading(leader) => leader.hears_a_quorum(&self.cx, now),
@@ -142,7 +142,7 @@ impl Zab {
         }
     }
 
-    /// What can be seen from outside.
+    /// Returns a view of the current state.
     pub fn summary(&self) -> Summary {
         let store = &self.cx.store;
         let (phase, vote) = match &self.role {
@@ -185,8 +185,8 @@ impl Zab {
         }
     }
 
-    /// Changes roles until one stays. The old role's links are closed before the new one begins.
-    fn go(&mut self, now: Instant, mut next: Next) {
+    /// Performs role transitions until one returns [`Next::Stay`]. The old role's links are closed before the new one begins.
+    fn transition(&mut self, now: Instant, mut next: Next) {
         loop {
             if let Next::Lead { .. } | Next::Follow { .. } | Next::Learn { .. } = next {
                 self.cx.disk_watch.restart(now);
@@ -244,8 +244,7 @@ impl Zab {
                 } => {
                     self.end_role(now);
                     self.cx.note(Note::Elected { leader });
-                    let (follower, next) =
-                        Follower::learn(&mut self.cx, now, (leader, link), epoch);
+                    let (follower, next) = Follower::learn(&mut self.cx, now, leader, link, epoch);
                     self.role = RoleState::Following(follower);
                     next
                 }

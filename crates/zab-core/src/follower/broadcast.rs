@@ -9,7 +9,7 @@ use crate::message::Message;
 use zk_types::{Bytes, Instant, Promise, Standing, Zxid, mutant};
 
 impl Follower {
-    /// Acknowledges everything durable that may be.
+    /// Acknowledges all durable records, if the stage allows it.
     pub(super) fn acknowledge(&mut self, cx: &mut Context) {
         match self.stage {
             Stage::Acknowledged | Stage::Broadcasting => {}
@@ -29,8 +29,7 @@ impl Follower {
             cx.store.durable(),
             cx.store.log.last()
         );
-        // A transaction is acknowledged by members only: after any crash the participants know that
-        // the ensemble is founded.
+        // Only members acknowledge transactions, so that after a crash they still know that the bootstrap has completed.
         let is_fresh = mutant!(
             "fresh-acknowledges",
             cx.store.promise_durable().standing == Standing::Fresh,
@@ -110,7 +109,7 @@ impl Follower {
         }
     }
 
-    /// The commit of everything that was proposed before the sync came before this message.
+    /// Handles `SYNCDONE`, which follows the commits of everything proposed before the sync.
     pub(super) fn on_sync_done(
         &mut self,
         cx: &mut Context,
@@ -163,7 +162,7 @@ impl Follower {
         Ok(())
     }
 
-    /// Says that promises are remembered again; acknowledgements count from here on.
+    /// Reports to the leader that the readmission is durable. Acknowledgements count from then on.
     pub(super) fn confirm_readmission(&mut self, cx: &mut Context) {
         if self.readmission == Readmission::Writing && cx.store.promise_is_settled() {
             self.readmission = Readmission::None;

@@ -1,5 +1,4 @@
-//! The link to the leader: dialled at once, dialled again in growing pauses, given up soon. An
-//! election costs less than waiting for a server that is gone.
+//! Connects to the leader, with exponential backoff and a short timeout: an election costs less than waiting for a dead server.
 
 use crate::context::{Context, Next};
 use crate::follower::{Follower, Stage};
@@ -13,17 +12,16 @@ use zk_types::{Instant, mutant};
 pub(super) const REDIAL: (Duration, Duration) =
     (Duration::from_millis(20), Duration::from_millis(200));
 
-/// How often a leader may fail this server in a row before dialling it is put off.
-const FAILURES_FREE: u32 = 2;
+/// Consecutive failed terms after which dialling is delayed.
+const FAILURES_BEFORE_BACKOFF: u32 = 2;
 
-/// The longest time dialling is put off, and no more than a part of what a leader waits for
-/// followers: a follower that waits longer is never found ready.
-const PUT_OFF_MAX: Duration = Duration::from_secs(1);
+/// The longest dial delay. It is also capped at a quarter of `init_limit`, or the leader would give up before the follower dials.
+const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
-/// How long dialling is put off after so many failures in a row, if it is.
-pub(crate) fn put_off(cx: &mut Context, failures: u32) -> Option<Duration> {
-    let doublings = failures.checked_sub(FAILURES_FREE + 1)?.min(6);
-    let longest = PUT_OFF_MAX.min(cx.ticks(cx.settings.init_limit) / 4);
+/// The delay before dialling after `failures` consecutive failures, if any.
+pub(crate) fn dial_backoff(cx: &mut Context, failures: u32) -> Option<Duration> {
+    let doublings = failures.checked_sub(FAILURES_BEFORE_BACKOFF + 1)?.min(6);
+    let longest = BACKOFF_MAX.min(cx.ticks(cx.settings.init_limit) / 4);
     let pause = (REDIAL.0 * (1 << doublings)).min(longest);
     Some(cx.jittered(pause))
 }
@@ -36,7 +34,7 @@ impl Follower {
         } else {
             0
         };
-        match put_off(cx, count) {
+        match dial_backoff(cx, count) {
             Some(pause) => cx.set_timer(Timer::Dial, now + pause),
             None => self.dial(cx, now),
         }
@@ -44,7 +42,7 @@ impl Follower {
 
     pub(super) fn dial(&mut self, cx: &mut Context, now: Instant) {
         if !cx.timers.is_set(Timer::Connect) {
-            cx.set_timer(Timer::Connect, now + cx.patience());
+            cx.set_timer(Timer::Connect, now + cx.dial_timeout());
         }
         self.link = cx.next_link();
         cx.outbox.push_back(Output::Dial {
@@ -78,11 +76,11 @@ impl Follower {
         Next::Stay
     }
 
-    /// The leader was heard.
+    /// Restarts the timeout for the leader's next message.
     pub(super) fn arm_silence(&mut self, cx: &mut Context, now: Instant) {
-        let patience = match self.stage {
+        let timeout = match self.stage {
             Stage::Dialling | Stage::Informing | Stage::Informed => {
-                (cx.forbearance() * 3 / 2).min(cx.ticks(cx.settings.init_limit))
+                (cx.discovery_timeout() * 3 / 2).min(cx.ticks(cx.settings.init_limit))
             }
             Stage::Promising { .. }
             | Stage::Planned
@@ -93,7 +91,7 @@ impl Follower {
         };
         mutant!(
             "silence-timer-not-armed",
-            cx.set_timer(Timer::Silence, now + patience),
+            cx.set_timer(Timer::Silence, now + timeout),
             ()
         );
     }

@@ -8,9 +8,9 @@ use crate::standing::may_propose;
 use zk_types::{Epoch, mutant};
 
 impl Follower {
-    /// Introduces this server, once its disk has the standing and the promise.
+    /// Sends `FOLLOWERINFO` once all pending writes are durable.
     pub(super) fn inform(&mut self, cx: &mut Context) {
-        // What waits for a disk that hangs must not be added to with every new link.
+        // Otherwise every new link would add to the write queue of a stalled disk.
         if cx.store.promise_is_settled() && cx.store.log_is_settled() {
             self.stage = Stage::Informed;
             let info = cx.follower_info();
@@ -27,7 +27,7 @@ impl Follower {
             return Err(Refusal::StaleEpoch);
         }
         self.epoch = epoch;
-        // A promise of this epoch that was given before may have been given to another leader.
+        // An earlier promise of the same epoch may have gone to another leader.
         let is_new = mutant!("promise-given-twice", epoch > accepted, true);
         let counted = if is_new && may_propose(cx.standing()) {
             Counted::Yes

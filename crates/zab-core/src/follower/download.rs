@@ -1,5 +1,5 @@
-//! The learner's end of a snapshot transfer. Chunks are asked for a little ahead and staged on arrival. Staged chunks
-//! survive the link: the next transfer continues behind them.
+//! The learner's end of a snapshot transfer. Chunks are requested slightly ahead and staged on arrival. Staged chunks outlive the
+//! link, so an interrupted transfer can resume.
 
 use crate::context::Context;
 use crate::follower::{Follower, Refusal, Stage};
@@ -32,20 +32,20 @@ impl Follower {
         id: SnapshotId,
         meta: SnapshotMeta,
     ) -> Result<(), Refusal> {
-        let is_sound = matches!(self.stage, Stage::Planned)
+        let is_valid = matches!(self.stage, Stage::Planned)
             && self.late_chunks == 0
             && id.bytes > 0
             && is_well_formed(&meta.segments)
             && meta.segments.last() == meta.zxid
             && meta.zxid == id.zxid
             && meta.zxid.epoch() <= self.epoch;
-        if !is_sound {
+        if !is_valid {
             return Err(Refusal::Illegal);
         }
         if meta.zxid <= cx.store.committed() {
             return Err(Refusal::Contradiction);
         }
-        // A log that goes on after the snapshot would lose what the snapshot does not hold.
+        // The log already contains the snapshot's last record, so installing it would discard any later records.
         if cx.store.log.holds(meta.zxid) {
             return Err(Refusal::Illegal);
         }
@@ -58,7 +58,7 @@ impl Follower {
             stride: 0,
             wants: VecDeque::new(),
         });
-        self.ask(cx);
+        self.request_chunks(cx);
         self.install_when_whole(cx);
         Ok(())
     }
@@ -90,20 +90,19 @@ impl Follower {
             self.report(cx);
             return Ok(());
         }
-        // A chunk that was shorter than the one before leaves a gap behind it, which is asked for
-        // once everything beyond it has come and was passed over.
+        // A short chunk leaves a gap. Chunks beyond the gap are discarded, and then the gap is requested.
         if offset == download.have {
             download.have += length;
             download.stride = length;
             cx.store.stage(&mut cx.outbox, id, offset, bytes);
         }
-        self.ask(cx);
+        self.request_chunks(cx);
         self.install_when_whole(cx);
         Ok(())
     }
 
-    /// Asks for what is next, as far as the disk keeps up.
-    pub(crate) fn ask(&mut self, cx: &mut Context) {
+    /// Requests the next chunks, unless too many are waiting for the disk.
+    pub(crate) fn request_chunks(&mut self, cx: &mut Context) {
         let Stage::Loading(download) = &mut self.stage else {
             return;
         };
@@ -137,7 +136,7 @@ impl Follower {
         }
     }
 
-    /// Installs a snapshot that is here in full, once nothing older is on its way to the log.
+    /// Installs a complete snapshot once no log writes are pending.
     pub(super) fn install_when_whole(&mut self, cx: &mut Context) {
         if let Stage::Loading(download) = &self.stage
             && download.have == download.id.bytes
@@ -150,7 +149,7 @@ impl Follower {
         }
     }
 
-    /// The install is over, whichever way: the leader plans again.
+    /// Reports the history after a successful or failed install, so that the leader plans again.
     pub(crate) fn on_install_ended(&mut self, cx: &mut Context) {
         assert!(
             matches!(self.stage, Stage::Installing),

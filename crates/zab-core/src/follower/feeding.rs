@@ -1,4 +1,4 @@
-//! When an observer master sends committed records to its observers, and answers their syncs.
+//! Schedules an observer master's sending of committed records and sync replies.
 //!
 //! Each batch for each observer is a system call on the thread that acknowledges the leader's proposals. So records go
 //! to all observers in rounds, with a pause after each. An observer whose client waits does not wait for a round.
@@ -14,8 +14,8 @@ use alloc::vec::Vec;
 use core::time::Duration;
 use zk_types::{Instant, ServerId, Zxid, mutant};
 
-/// The system calls for a batch and its acknowledgement take some 10 µs, so they take a few percent of a master's time,
-/// however many observers it has. Copying each record for each observer comes on top.
+/// The system calls for a batch and its acknowledgement take about 10 µs, so they take a few percent of a master's time, however
+/// many observers it has. Copying each record for each observer comes on top.
 const PAUSE_PER_OBSERVER: Duration = Duration::from_micros(400);
 /// The pause stays far below the limits that are counted in ticks.
 const PAUSES_PER_TICK_MIN: u32 = 8;
@@ -31,13 +31,13 @@ pub(super) struct Feeding {
     syncs: VecDeque<ObserverSync>,
 }
 
-/// A sync of an observer: asked of the leader, or confirmed and waiting until the observer was told the commit point.
+/// An observer's sync. It waits for the leader's confirmation, and then until the observer has been sent that commit point.
 #[derive(Clone, Copy, Debug)]
 struct ObserverSync {
     link: LinkId,
-    /// The observer's number for it.
+    /// The serial on the observer's link.
     serial: u64,
-    /// This server's number for it.
+    /// The serial on the leader's link.
     asked: u64,
     confirmed: Option<Zxid>,
 }
@@ -45,7 +45,7 @@ struct ObserverSync {
 impl Follower {
     /// Sends the observers what is committed, now or when the pause after the last round is over. A change of the
     /// members starts a round at once.
-    pub(super) fn tend_observers(&mut self, cx: &mut Context, now: Instant) {
+    pub(super) fn feed_when_due(&mut self, cx: &mut Context, now: Instant) {
         let known = (cx.store.committed(), cx.store.configs().changes());
         let feeding = &mut self.master.feeding;
         if feeding.fed == known {
@@ -65,7 +65,7 @@ impl Follower {
         let learners = learners.map(|learner| (learner.link, learner.server));
         for (link, server) in learners.collect::<Vec<_>>() {
             if !cx.may_feed(server) {
-                // It has a vote now, or will have one: the leader has to hear it.
+                // The observer is becoming a voter, and must connect to the leader.
                 self.drop_observer(cx, link, CloseReason::Standing);
                 continue;
             }
@@ -102,10 +102,10 @@ impl Follower {
         }
     }
 
-    /// Ends the pause with the role: the next master may come only after an election.
+    /// Sends a final round when the role ends: the observers may find no other master until after an election.
     pub(super) fn feed_last_round(&mut self, cx: &mut Context, now: Instant) {
         self.master.feeding.next_round = now;
-        self.tend_observers(cx, now);
+        self.feed_when_due(cx, now);
     }
 
     /// Sends an observer its next records, the commit point, and the answers to its syncs.
@@ -115,7 +115,7 @@ impl Follower {
             return self.drop_observer(cx, link, why);
         }
         if let Some(learner) = learners.by_link.get_mut(&link) {
-            learner.tell_commit(cx);
+            learner.send_commit(cx);
         }
         self.answer_observer_syncs(cx);
     }
@@ -147,7 +147,7 @@ impl Follower {
         Ok(())
     }
 
-    /// The leader confirms the oldest sync of the observers, if it has this number.
+    /// Handles the leader's `SYNCDONE`. Returns whether it matches the oldest unconfirmed observer sync.
     pub(super) fn on_observer_sync_done(
         &mut self,
         cx: &mut Context,

@@ -15,18 +15,18 @@ use crate::timers::Timer;
 use core::time::Duration;
 use zk_types::{Instant, ServerId, Standing, mutant};
 
-/// What a learner knows of a leader that sends heartbeats.
+/// The state of the failure detector.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Heartbeats {
     /// The leader's failover timeout.
     timeout_ms: u32,
     /// Intervals of silence that will have passed when the timer expires.
     missed: u32,
-    /// When the leader is next told that it is heard.
+    /// When the next `HEARTBEATACK` is due.
     ack_due: Instant,
     /// When the observers of this server next get a heartbeat.
     relay_due: Instant,
-    /// Voters that have said that they lack this leader, since it was last heard.
+    /// Voters that have reported losing this leader since its last message.
     leaderless: ServerSet,
 }
 
@@ -69,7 +69,7 @@ impl Follower {
 
     /// Any bytes from the leader count as a heartbeat, and are acknowledged as one: a real one may be queued behind
     /// megabytes of proposals.
-    pub(crate) fn on_leader_heard(&mut self, cx: &mut Context, now: Instant) {
+    pub(crate) fn on_leader_traffic(&mut self, cx: &mut Context, now: Instant) {
         let Some(heartbeats) = &mut self.heartbeats else {
             return;
         };
@@ -117,21 +117,23 @@ impl Follower {
         self.heartbeats.is_some_and(|known| known.has_timed_out())
     }
 
-    /// Counts what a voter says while the leader is suspected. It gets no answer: this server repeats its own question.
-    pub(super) fn on_opinion(
+    /// Counts a voter's notification while the leader is suspected. No reply is needed: this server keeps sending its own.
+    pub(super) fn on_suspicion_reply(
         &mut self,
         cx: &mut Context,
         from: ServerId,
-        said: &Notification,
+        received: &Notification,
     ) -> Next {
-        let its_leader = said.vote.filter(|_| said.state != PeerState::Looking);
+        let its_leader = received
+            .vote
+            .filter(|_| received.state != PeerState::Looking);
         if its_leader.is_some_and(|vote| vote.epoch > self.epoch) {
             return self.leave_silent_leader(cx);
         }
-        let lacks_leader = said.state == PeerState::Looking
+        let lacks_leader = received.state == PeerState::Looking
             || its_leader.is_some_and(|vote| vote.leader != self.vote.leader);
         let heartbeats = self.heartbeats.as_mut().expect("the leader is suspected");
-        if lacks_leader && said.standing == Standing::Member {
+        if lacks_leader && received.standing == Standing::Member {
             heartbeats.leaderless.insert(from);
         } else {
             heartbeats.leaderless.remove(from);

@@ -1,7 +1,7 @@
 //! An observer master: a follower that feeds observers, which then cost the leader little.
 //!
-//! Observers are sent what this server knows to be committed, by the messages of a leader. What they ask goes on to the
-//! leader. Links to observers end with the link to the leader: no observer follows a server without a leader.
+//! The master sends committed records with the same messages as a leader, and forwards its observers' requests to the leader.
+//! Links to observers end with the link to the leader: no observer follows a server without a leader.
 //!
 //! Source: `operations.md` §12.5.
 
@@ -29,21 +29,21 @@ pub(crate) struct Master {
 /// Which observers this server feeds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Takes {
-    /// None: the leader has not agreed to take what they ask.
+    /// None: the leader has not agreed to accept forwarded requests.
     #[default]
     None,
-    /// Its part of them. After an election all observers wait at every follower, and each would follow the first that
-    /// is ready.
+    /// Only its share. After an election all observers wait at every follower, and would otherwise all pick the first that is
+    /// ready.
     Part,
-    /// All that come: those that are left have found no other follower.
+    /// Any observer: those still waiting have found no other follower.
     All,
 }
 
-/// How long other followers have to take their part of the observers, as a part of a tick.
-const OTHERS_FIRST: u32 = 8;
+/// Other followers get a tick divided by this to accept their share of the observers.
+const SHARE_WAIT_DIVISOR: u32 = 8;
 
 impl Follower {
-    /// Observers that came while this server looked for a leader wait on.
+    /// Takes over the observers that connected during the election.
     pub(crate) fn keep_observers(
         &mut self,
         cx: &mut Context,
@@ -61,18 +61,18 @@ impl Follower {
         }
     }
 
-    pub(super) fn begin_tending(cx: &mut Context, now: Instant) {
+    pub(super) fn arm_pulse(cx: &mut Context, now: Instant) {
         if cx.settings.observer_masters && cx.votes(cx.me) {
             cx.set_timer(Timer::Pulse, now + cx.settings.tick / 2);
         }
     }
 
-    /// The leader takes what observers of this server ask.
+    /// Starts accepting observers, now that the leader accepts forwarded requests.
     pub(crate) fn feed_observers(&mut self, cx: &mut Context, now: Instant) {
         if matches!(self.stage, Stage::Broadcasting) {
             self.master.takes = Takes::Part;
-            // A server that had no vote yet when it began to follow has not begun to ping.
-            cx.set_timer(Timer::Pulse, now + cx.settings.tick / OTHERS_FIRST);
+            // The pulse is not running yet if this server was promoted to voter while following.
+            cx.set_timer(Timer::Pulse, now + cx.settings.tick / SHARE_WAIT_DIVISOR);
             self.admit_observers(cx);
         }
     }
@@ -115,7 +115,7 @@ impl Follower {
         };
         learner.heard_at = now;
         let (from, what) = (learner.server, message.name());
-        let taken = match message {
+        let result = match message {
             Message::FollowerInfo { accepted, standing } => {
                 self.on_observer_info(cx, now, link, accepted, standing)
             }
@@ -185,7 +185,7 @@ impl Follower {
             | Message::Ping { .. }
             | Message::SyncDone { .. } => Err(()),
         };
-        if taken.is_err() {
+        if result.is_err() {
             cx.note(Note::IllegalMessage { from, what });
             self.drop_observer(cx, link, CloseReason::Illegal);
         }
@@ -211,12 +211,12 @@ impl Follower {
         Ok(())
     }
 
-    /// Tells observers the epoch. One that has promised a later epoch waits for the leader, which begins a new epoch.
+    /// Sends waiting observers the epoch. One that has promised a later epoch waits for the leader, which begins a new epoch.
     pub(super) fn admit_observers(&mut self, cx: &mut Context) {
         let (epoch, leader, takes) = (self.epoch, self.vote.leader, self.master.takes);
         let takes = |cx: &Context, observer| match takes {
             Takes::None => false,
-            Takes::Part => is_of_part(cx, leader, observer),
+            Takes::Part => is_in_share(cx, leader, observer),
             Takes::All => true,
         };
         for learner in self.master.learners.by_link.values_mut() {
@@ -228,8 +228,8 @@ impl Follower {
         }
     }
 
-    /// Plans for an observer, once this server knows as much as the observer: another server of the epoch may have fed
-    /// the observer before.
+    /// Synchronises an observer. If another server has already fed it beyond this server's commit point, it waits until this
+    /// server catches up.
     pub(super) fn synchronise_observer(
         &mut self,
         cx: &mut Context,
@@ -265,7 +265,7 @@ impl Follower {
         if !was_synced {
             learner.progress_at = now;
             learner.await_readmission(ping_round);
-            learner.tell_uptodate(cx);
+            learner.send_uptodate(cx);
         }
         // Otherwise the observer gets its records with the next round.
         if !was_synced || was_backlogged {
@@ -274,17 +274,18 @@ impl Follower {
         Ok(())
     }
 
-    /// Twice per tick: observers that are silent or slow go, the others are pinged.
+    /// Runs twice per tick: drops silent or slow observers and pings the rest.
     pub(super) fn on_pulse(&mut self, cx: &mut Context, now: Instant) {
-        Follower::begin_tending(cx, now);
+        Follower::arm_pulse(cx, now);
         if self.master.takes == Takes::None {
             return;
         }
         self.master.takes = Takes::All;
         self.admit_observers(cx);
         let learners = self.master.learners.by_link.values();
-        let doomed = learners.filter_map(|learner| Some((learner.link, learner.verdict(cx, now)?)));
-        for (link, why) in doomed.collect::<Vec<_>>() {
+        let timed_out =
+            learners.filter_map(|learner| Some((learner.link, learner.drop_reason(cx, now)?)));
+        for (link, why) in timed_out.collect::<Vec<_>>() {
             self.drop_observer(cx, link, why);
         }
         for (link, position) in self.master.learners.queued() {
@@ -319,8 +320,8 @@ impl Follower {
     }
 }
 
-/// Whether an observer is of this server's part: observers and followers are dealt out in the order of their numbers.
-fn is_of_part(cx: &Context, leader: ServerId, observer: ServerId) -> bool {
+/// Whether an observer belongs to this server's share. Observers are assigned to followers round-robin, in id order.
+fn is_in_share(cx: &Context, leader: ServerId, observer: ServerId) -> bool {
     let members = cx.store.configs().members().iter().map(|(id, _)| id);
     let mut observers = members.filter(|id| !cx.votes(*id));
     let Some(place) = observers.position(|id| id == observer) else {

@@ -1,5 +1,4 @@
-//! Following: tell the leader the promise and the history, take the leader's history, then its
-//! stream.
+//! The follower role, which observers share: report the promise and history, adopt the leader's history, then log its proposals.
 //!
 //! ```text
 //! Dialling --connected--> Informing --promise settled, FOLLOWERINFO--> Informed
@@ -17,7 +16,7 @@ mod heartbeat;
 mod master;
 mod synchronisation;
 
-pub(crate) use connection::put_off;
+pub(crate) use connection::dial_backoff;
 
 use crate::context::{Context, Next};
 use crate::interface::{CloseReason, LinkId, Role, SyncTag};
@@ -43,11 +42,11 @@ pub(crate) struct Follower {
     stage: Stage,
     /// The pause before the link is dialled once more.
     redial_after: Duration,
-    /// The epoch the leader told.
+    /// The epoch from `LEADERINFO`.
     epoch: Epoch,
     /// The last record that was acknowledged.
     acked: Zxid,
-    /// Chunks that were asked for in a transfer that is over.
+    /// Outstanding chunks of a finished transfer, to be discarded on arrival.
     late_chunks: usize,
     /// The leader offered readmission, and it is being written.
     readmission: Readmission,
@@ -62,19 +61,19 @@ pub(crate) struct Follower {
 enum Stage {
     /// No link yet.
     Dialling,
-    /// The link is up; what was promised is not all durable.
+    /// Connected; waits for pending writes before sending `FOLLOWERINFO`.
     Informing,
     /// Waits for the epoch.
     Informed,
     /// Writes the promise.
     Promising { counted: Counted },
-    /// Waits for a plan.
+    /// Waits for `DIFF`, `TRUNC` or `SNAP`.
     Planned,
-    /// Takes a snapshot.
+    /// Downloads a snapshot.
     Loading(Download),
     /// Installs it.
     Installing,
-    /// Takes the records of the plan, and then live records.
+    /// Receives the missing records. `target` is set by `NEWLEADER`.
     Synchronising { target: Option<Zxid> },
     /// `NEWLEADER` is acknowledged.
     Acknowledged,
@@ -95,7 +94,7 @@ enum Readmission {
     Writing,
 }
 
-/// A sync on its way: asked of the leader, or confirmed and waiting for this server's own disk.
+/// A sync that waits for the leader's confirmation, and then for delivery up to the confirmed zxid.
 #[derive(Clone, Copy, Debug)]
 struct PendingSync {
     tag: SyncTag,
@@ -112,13 +111,13 @@ enum Refusal {
 }
 
 impl Follower {
-    /// Follows an elected leader, on the link over which this server has asked it already, if there is one.
+    /// Follows an elected leader. `asked` is a link on which `FOLLOWERINFO` was already sent to it.
     pub(crate) fn start(cx: &mut Context, now: Instant, vote: Vote, asked: Option<LinkId>) -> Self {
         cx.begin_role();
-        cx.show_role(Role::FollowingPrepare {
+        cx.report_role(Role::FollowingPrepare {
             leader: vote.leader,
         });
-        Follower::begin_tending(cx, now);
+        Follower::arm_pulse(cx, now);
         let mut follower = Follower::new(cx, vote);
         match asked {
             Some(link) => {
@@ -152,12 +151,13 @@ impl Follower {
     pub(crate) fn learn(
         cx: &mut Context,
         now: Instant,
-        (leader, link): (ServerId, LinkId),
+        leader: ServerId,
+        link: LinkId,
         epoch: Epoch,
     ) -> (Self, Next) {
         cx.begin_role();
-        cx.show_role(Role::FollowingPrepare { leader });
-        Follower::begin_tending(cx, now);
+        cx.report_role(Role::FollowingPrepare { leader });
+        Follower::arm_pulse(cx, now);
         let zxid = cx.store.log.last();
         let vote = Vote {
             epoch,
@@ -171,13 +171,13 @@ impl Follower {
         (follower, next)
     }
 
-    /// Ends the role before or after its link.
+    /// Ends the role and closes its links.
     pub(crate) fn end(&mut self, cx: &mut Context, now: Instant) {
         if !matches!(self.stage, Stage::Broadcasting) {
             cx.count_failure(self.vote.leader);
             let has = (cx.store.current_epoch(), cx.store.log.last());
             if matches!(self.stage, Stage::Planned) && has > (self.vote.epoch, self.vote.zxid) {
-                // The elected server saw the need for this server's records.
+                // The leader lacked this server's records, so this server must be a full candidate again.
                 cx.passed_over = None;
                 cx.is_remote = false;
             }
@@ -199,7 +199,7 @@ impl Follower {
         self.vote.leader
     }
 
-    /// Whether this server dialled the link and still waits for an answer.
+    /// Whether `link` is the link to the leader.
     pub(crate) fn dialled(&self, link: LinkId) -> bool {
         link == self.link
     }
@@ -222,18 +222,18 @@ impl Follower {
         &mut self,
         cx: &mut Context,
         from: ServerId,
-        said: &Notification,
+        received: &Notification,
     ) -> Next {
         if self.suspects_leader() {
-            return self.on_opinion(cx, from, said);
+            return self.on_suspicion_reply(cx, from, received);
         }
-        cx.answer(from, said, self.vote, PeerState::Following);
+        cx.answer(from, received, self.vote, PeerState::Following);
         let waits = matches!(
             self.stage,
             Stage::Dialling | Stage::Informing | Stage::Informed
         );
-        let left = match said.state {
-            PeerState::Looking => said.round != self.round,
+        let left = match received.state {
+            PeerState::Looking => received.round != self.round,
             PeerState::Following => true,
             PeerState::Leading => false,
         };
@@ -264,7 +264,7 @@ impl Follower {
             return Next::LOOK;
         }
         let what = message.name();
-        let taken = match message {
+        let result = match message {
             Message::LeaderInfo { epoch } => self.on_leader_info(cx, epoch),
             Message::Diff => self.on_diff(),
             Message::Trunc { to } => self.on_trunc(cx, to),
@@ -293,12 +293,12 @@ impl Follower {
             | Message::Pong { .. }
             | Message::Sync { .. } => Err(Refusal::Illegal),
         };
-        match taken {
+        match result {
             Ok(()) => {
                 self.arm_silence(cx, now);
-                self.on_leader_heard(cx, now);
+                self.on_leader_traffic(cx, now);
                 if cx.settings.observer_masters {
-                    self.tend_observers(cx, now);
+                    self.feed_when_due(cx, now);
                 }
                 Next::Stay
             }
@@ -331,10 +331,10 @@ impl Follower {
                 Next::Stay
             }
             Timer::Connect | Timer::Silence => {
-                // Only voters are elected, and a set has few places for large ids.
+                // Only voters are elected, and a `ServerSet` holds only a few large ids.
                 if self.phase() == Phase::Discovery && cx.votes(self.vote.leader) {
                     cx.out_of_reach.0.insert(self.vote.leader);
-                    cx.out_of_reach.1 = now + cx.patience() * 2;
+                    cx.out_of_reach.1 = now + cx.dial_timeout() * 2;
                 }
                 self.close_silent_link(cx)
             }
@@ -344,11 +344,11 @@ impl Follower {
                 Next::Stay
             }
             Timer::Feed => {
-                self.tend_observers(cx, now);
+                self.feed_when_due(cx, now);
                 Next::Stay
             }
             Timer::Resend | Timer::Finalize | Timer::Prepare | Timer::Renew => {
-                unreachable!("a role that begins clears the timers of others")
+                unreachable!("the previous role's timers were cleared")
             }
         }
     }
@@ -361,14 +361,14 @@ impl Follower {
         self.give_up()
     }
 
-    /// Looks for another leader, unless the present one answers.
+    /// Starts an election that does not wait for the current leader's vote.
     fn give_up(&self) -> Next {
         let mut unreachable = ServerSet::EMPTY;
         unreachable.insert(self.vote.leader);
         Next::Look { unreachable }
     }
 
-    /// Something became durable.
+    /// Resumes the step that was waiting for the disk.
     pub(crate) fn on_persisted(&mut self, cx: &mut Context) {
         match self.stage {
             Stage::Informing => self.inform(cx),

@@ -71,8 +71,7 @@ impl Follower {
         Ok(())
     }
 
-    /// Acknowledges `NEWLEADER` when everything through its target is durable, and the disk knows that
-    /// this server may be counted.
+    /// Acknowledges `NEWLEADER` once the records through its target and the voter state are durable.
     pub(super) fn acknowledge_new_leader(&mut self, cx: &mut Context) {
         let Stage::Synchronising {
             target: Some(target),
@@ -91,7 +90,7 @@ impl Follower {
             Standing::Member | Standing::Amnesiac => false,
         };
         if becomes_member {
-            cx.become_standing(Standing::Member);
+            cx.set_standing(Standing::Member);
         }
         if !cx.store.promise_is_settled() {
             return;
@@ -107,15 +106,15 @@ impl Follower {
         cx: &mut Context,
         committed: Zxid,
     ) -> Result<(), Refusal> {
-        let is_sound = matches!(self.stage, Stage::Acknowledged)
+        let is_valid = matches!(self.stage, Stage::Acknowledged)
             && committed >= Zxid::marker(self.epoch)
             && committed <= self.acked
             && cx.store.log.holds(committed);
-        if !is_sound {
+        if !is_valid {
             return Err(Refusal::Illegal);
         }
         if cx.standing() == Standing::Fresh {
-            cx.become_standing(Standing::Member);
+            cx.set_standing(Standing::Member);
         }
         self.stage = Stage::Broadcasting;
         self.vote.epoch = self.epoch;
@@ -126,7 +125,7 @@ impl Follower {
             cx.store.log.last()
         ));
         self.deliver(cx);
-        cx.show_role(Role::Following {
+        cx.report_role(Role::Following {
             leader: self.vote.leader,
             epoch: self.epoch,
         });

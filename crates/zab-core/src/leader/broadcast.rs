@@ -84,14 +84,14 @@ impl Leader {
         if !was_synced {
             learner.progress_at = now;
             learner.await_readmission(self.learners.ping_round);
-            // The learner lost the promise with its disk, or a stranger spoke in its name.
+            // The learner is no longer locked out: it lost the later promise with its disk, or an impostor reported that promise.
             self.locked_out.remove(&learner.server);
             if self.locked_out.is_empty() {
                 cx.timers.clear(Timer::Renew);
             }
             let is_established = matches!(self.stage, Stage::Broadcasting(_));
             if mutant!("uptodate-before-quorum", is_established, true) {
-                learner.tell_uptodate(cx);
+                learner.send_uptodate(cx);
             }
         }
         let next = self.advance(cx, now);
@@ -99,24 +99,24 @@ impl Leader {
             return Ok(next);
         }
         if !was_synced && matches!(self.stage, Stage::Broadcasting(_)) {
-            // A sync waits for who was pinged, and it was not yet.
+            // Pending syncs need a quorum of pongs, and this learner may not have been pinged yet.
             self.learners.begin_round(cx);
         }
         Ok(self.catch_up(cx, now, link))
     }
 
-    /// Sends more records to a learner that took some, and advances the commit.
+    /// Sends a learner more records and the commit point, now that its backlog has shrunk.
     pub(super) fn catch_up(&mut self, cx: &mut Context, now: Instant, link: LinkId) -> Next {
         let next = self.pump(cx, now, link);
         if let Some(learner) = self.learners.by_link.get_mut(&link) {
-            learner.tell_commit(cx);
+            learner.send_commit(cx);
         }
         self.answer_syncs(cx);
         next
     }
 
-    /// Commits the highest record of this epoch with acknowledgements of a quorum. Records of
-    /// earlier epochs commit with the marker and only so.
+    /// Commits the highest record of this epoch that a quorum has acknowledged. Records of earlier epochs are only committed
+    /// together with the epoch marker.
     pub(super) fn advance_commit(&mut self, cx: &mut Context, now: Instant, epoch: Epoch) -> Next {
         let own = mutant!(
             "leader-ack-before-durable",
@@ -134,7 +134,7 @@ impl Leader {
         acked.push((own, cx.me));
         let changes = cx.store.configs().changes();
         let mut before = None;
-        // Once new members are in force, they decide about the records behind theirs.
+        // Committing a reconfiguration changes the quorum for later records, so evaluate again.
         while cx.may_lead() && before != Some(cx.store.configs().changes()) {
             before = Some(cx.store.configs().changes());
             let reached = mutant!(
@@ -147,7 +147,7 @@ impl Leader {
             }
         }
         if cx.store.configs().changes() != changes {
-            self.tell_epoch_to_all(cx, now);
+            self.send_epoch_to_all(cx, now);
         }
         cx.store.deliver(&mut cx.outbox);
         let next = self.pump_all(cx, now, Learners::Observers);
@@ -155,17 +155,17 @@ impl Leader {
             return next;
         }
         for learner in self.learners.by_link.values_mut() {
-            learner.tell_commit(cx);
+            learner.send_commit(cx);
         }
         self.answer_syncs(cx);
-        let next = self.state_members(cx, now);
+        let next = self.maintain_members(cx, now);
         if next != Next::Stay {
             return next;
         }
         self.check_counter(cx, now)
     }
 
-    /// When the epoch has no zxids left and everything is done, a new one begins.
+    /// Steps down, to start a new epoch, once the zxid counter is exhausted and all records are delivered.
     fn check_counter(&mut self, cx: &mut Context, _now: Instant) -> Next {
         let last = cx.store.log.last();
         let is_done = cx.store.delivered() == last && cx.store.committed() == last;

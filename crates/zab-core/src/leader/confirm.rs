@@ -1,5 +1,5 @@
-//! Proof that this server leads: a sync is answered when everything before it is committed and a
-//! quorum has answered a ping that was sent after it came. Source: `zab.md` §14.
+//! Leader confirmation: a sync is answered when everything before it is committed and a quorum has answered a ping that was sent
+//! after the sync arrived. Source: `zab.md` §14.
 
 use crate::context::{Context, Next};
 use crate::interface::{LinkId, SyncTag};
@@ -108,7 +108,7 @@ impl Leader {
         }
     }
 
-    /// Whether each server of a quorum was heard lately; each is pinged twice in a tick.
+    /// Whether a quorum has sent a message within 1.5 ticks. Learners are pinged twice per tick.
     pub(crate) fn hears_a_quorum(&self, cx: &Context, now: Instant) -> bool {
         let mut heard: ServerSet = self
             .learners
@@ -135,8 +135,7 @@ impl Leader {
         reached_by_quorum(cx.quorum(), &mut answered).unwrap_or(0)
     }
 
-    /// Answers syncs whose conditions hold. Later ones of a source have later conditions, so the order
-    /// of each source is kept.
+    /// Answers the syncs that are ready. Later syncs wait for later zxids and rounds, so each source's order is preserved.
     pub(super) fn answer_syncs(&mut self, cx: &mut Context) {
         if self.syncs.is_empty() {
             return;

@@ -1,5 +1,5 @@
-//! Discovery at the leader: the epoch is above all promises of a quorum, and a quorum promises it.
-//! Source: `zab.md` §7.
+//! Discovery at the leader: choose an epoch above a quorum's accepted epochs, and collect a quorum of promises for it. Source:
+//! `zab.md` §7.
 
 use crate::context::{Context, Next};
 use crate::interface::{CloseReason, LinkId, Role};
@@ -10,13 +10,13 @@ use crate::message::{Message, PeerState};
 use crate::plan::Position;
 use crate::quorum::Quorum;
 use crate::server_set::ServerSet;
-use crate::standing::{Founders, counts_among};
+use crate::standing::{Bootstrap, counts_among};
 use crate::timers::Timer;
 use alloc::vec::Vec;
 use zk_types::{Epoch, Instant, RecordBody, Standing, Zxid, mutant};
 
-/// By how much one claim raises the epoch at most. Epochs run out, and then nobody ever leads again: a single claim
-/// must not use up all of them. A server whose promise really is so high follows after some more epochs.
+/// The most that one `FOLLOWERINFO` can raise the epoch. No server can lead once the epochs run out, so one false report must not
+/// exhaust them. A server whose promise really is that high joins after a few more elections.
 const EPOCHS_AHEAD_MAX: u32 = 1 << 20;
 
 impl Leader {
@@ -32,7 +32,7 @@ impl Leader {
             .learners
             .by_link
             .get_mut(&link)
-            .expect("the learner is here");
+            .expect("the link has a learner");
         let server = learner.server;
         // No epoch can start above the highest number, so no honest server promised one.
         if accepted >= Epoch::MAX {
@@ -44,14 +44,14 @@ impl Leader {
             return self.check_support(cx);
         }
         let votes = cx.votes(server);
-        if votes && cx.meet(standing).is_some() {
+        if votes && cx.on_contact(standing).is_some() {
             return Next::LOOK;
         }
         let learner = self
             .learners
             .by_link
             .get_mut(&link)
-            .expect("the learner is here");
+            .expect("the link has a learner");
         cx.stopped_asking(server);
         if votes && standing == Standing::Fresh && cx.standing() != Standing::Fresh {
             cx.notify(server, Some(self.vote), PeerState::Leading);
@@ -86,20 +86,20 @@ impl Leader {
                 if accepted > epoch {
                     return self.on_locked_out(cx, now, link);
                 }
-                self.tell_epoch(cx, now, link);
+                self.send_epoch(cx, now, link);
                 Next::Stay
             }
         }
     }
 
-    /// A server with a promise of a later epoch can never follow this one. Without a new epoch the
-    /// ensemble would bear one failure less from now on, or an observer that once voted stay outside.
+    /// Handles a learner that has promised a later epoch, and so can never follow this one. Without a new epoch the ensemble
+    /// would tolerate one failure fewer, or a former voter could never observe.
     fn on_locked_out(&mut self, cx: &mut Context, now: Instant, link: LinkId) -> Next {
         let learner = self
             .learners
             .by_link
             .get(&link)
-            .expect("the learner is here");
+            .expect("the link has a learner");
         let (learner, counts) = (learner.server, counts_among(self.basis, learner.standing));
         self.drop_learner(cx, link, CloseReason::StaleEpoch);
         cx.note(Note::LockedOut { learner });
@@ -130,7 +130,7 @@ impl Leader {
         }
     }
 
-    /// Goes as far as what is known and durable allows.
+    /// Advances through the stages as far as received messages and durable writes allow.
     pub(crate) fn advance(&mut self, cx: &mut Context, now: Instant) -> Next {
         match self.stage {
             Stage::Choosing => self.choose(cx, now),
@@ -144,9 +144,9 @@ impl Leader {
     fn choose(&mut self, cx: &mut Context, now: Instant) -> Next {
         let informed: ServerSet = self.promises.keys().copied().collect();
         let began = self.established_at;
-        let waits = match self.founders(cx, informed) {
-            Some(Founders::Marked) => now.since(began) < cx.ticks(cx.settings.init_limit) / 2,
-            Some(Founders::All | Founders::TooFew) | None => false,
+        let waits = match self.bootstrap_quorum(cx, informed) {
+            Some(Bootstrap::Marked) => now.since(began) < cx.ticks(cx.settings.init_limit) / 2,
+            Some(Bootstrap::All | Bootstrap::TooFew) | None => false,
         };
         if waits || !self.suffices(cx, informed) {
             return Next::Stay;
@@ -171,10 +171,10 @@ impl Leader {
         self.announce(cx, now, epoch)
     }
 
-    /// Whether these servers may begin an epoch: a quorum, or the founders of an ensemble.
+    /// Whether these servers may begin an epoch: a quorum, or enough to bootstrap an ensemble.
     fn suffices(&self, cx: &Context, servers: ServerSet) -> bool {
-        match self.founders(cx, servers) {
-            Some(founders) => founders != Founders::TooFew,
+        match self.bootstrap_quorum(cx, servers) {
+            Some(bootstrap) => bootstrap != Bootstrap::TooFew,
             None => mutant!(
                 "discovery-asks-only-the-committed-members",
                 cx.quorum().is_quorum(servers),
@@ -183,35 +183,35 @@ impl Leader {
         }
     }
 
-    /// What these servers can found, if there is no ensemble yet.
-    fn founders(&self, cx: &Context, servers: ServerSet) -> Option<Founders> {
+    /// Whether `servers` can bootstrap an ensemble. `None` if one already exists.
+    fn bootstrap_quorum(&self, cx: &Context, servers: ServerSet) -> Option<Bootstrap> {
         let is_new = self.basis == Standing::Fresh;
-        is_new.then(|| cx.marks.founders(cx.quorum(), servers, cx.me))
+        is_new.then(|| cx.marks.bootstrap_quorum(cx.quorum(), servers, cx.me))
     }
 
-    /// The epoch is told to nobody, and this server counts nowhere, before its promise is durable:
-    /// after a crash it would choose the same epoch again.
+    /// Announces the epoch and counts this server's own promise, but only once that is durable. Otherwise it could choose the
+    /// same epoch again after a crash.
     fn announce(&mut self, cx: &mut Context, now: Instant, epoch: Epoch) -> Next {
         if !cx.store.promise_is_settled() {
             return Next::Stay;
         }
         self.stage = Stage::Collecting(epoch);
         self.promised.insert(cx.me);
-        cx.show_role(Role::LeadingPrepare { epoch: Some(epoch) });
-        self.tell_epoch_to_all(cx, now);
+        cx.report_role(Role::LeadingPrepare { epoch: Some(epoch) });
+        self.send_epoch_to_all(cx, now);
         self.collect(cx, now, epoch)
     }
 
-    pub(super) fn tell_epoch_to_all(&mut self, cx: &mut Context, now: Instant) {
+    pub(super) fn send_epoch_to_all(&mut self, cx: &mut Context, now: Instant) {
         let links: Vec<LinkId> = self.learners.by_link.keys().copied().collect();
         for link in links {
-            self.tell_epoch(cx, now, link);
+            self.send_epoch(cx, now, link);
         }
     }
 
-    /// Observers hear of an epoch once it is established: they learn only what is committed. Servers that
-    /// are no members hear of it once the log names the members: they would go by their own list.
-    fn tell_epoch(&mut self, cx: &mut Context, now: Instant, link: LinkId) {
+    /// Sends `LEADERINFO` if the learner may have it. Observers wait until the epoch is established, because they only receive
+    /// committed records. Non-members wait until the log names the members, or they would use their own config file.
+    fn send_epoch(&mut self, cx: &mut Context, now: Instant, link: LinkId) {
         let epoch = match self.stage {
             Stage::Choosing | Stage::Promising(_) => return,
             Stage::Collecting(epoch) | Stage::Synchronising(epoch) | Stage::Broadcasting(epoch) => {
@@ -227,7 +227,7 @@ impl Leader {
             .learners
             .by_link
             .get_mut(&link)
-            .expect("the learner is here");
+            .expect("the link has a learner");
         let may_know = may_learn || cx.votes(learner.server);
         if may_know && matches!(learner.stage, LearnerStage::Informed) {
             learner.stage = LearnerStage::EpochSent;
@@ -267,7 +267,7 @@ impl Leader {
                     .iter()
                     .all(|last| last.is_marker());
                 learner.stage = LearnerStage::Positioned(position);
-                // Members may be in force that this server took for proposed: then they alone decide.
+                // The learner may know that a pending reconfiguration is committed. Then only the new members form quorums.
                 if committed > cx.store.committed() && cx.store.log.holds(committed) {
                     cx.store.commit(committed);
                 }
@@ -275,7 +275,8 @@ impl Leader {
                 if !counted || !votes || !counts_among(self.basis, learner.standing) {
                     return Ok(self.collect(cx, now, epoch));
                 }
-                // A founder without weight is never elected, and the marker of a failed founding is no data to wait for.
+                // During bootstrap, ignore a longer log if it has only markers of failed attempts and its server, having no
+                // weight, can never be elected.
                 let is_negligible = self.basis == Standing::Fresh
                     && !has_data
                     && !cx.quorum().electors().contains(learner.server);
@@ -284,10 +285,10 @@ impl Leader {
                     if self.basis == Standing::Fresh {
                         return Ok(Next::LOOK);
                     }
-                    // It was passed over, or spoke up late. What a quorum of others does not have was not
-                    // committed.
+                    // The learner is ahead: it ranked itself last, or voted late. Continue without it, since a record that a
+                    // quorum of other voters lacks cannot be committed.
                     self.supporters.remove(learner.server);
-                    cx.set_timer(Timer::Prepare, now + cx.forbearance());
+                    cx.set_timer(Timer::Prepare, now + cx.discovery_timeout());
                     return Ok(self.check_support(cx));
                 }
                 self.promised.insert(learner.server);
@@ -303,7 +304,7 @@ impl Leader {
         }
     }
 
-    /// A quorum has promised the epoch: this server's history is the initial history.
+    /// Once a quorum has promised the epoch, appends the epoch marker and starts synchronising the learners to this log.
     fn collect(&mut self, cx: &mut Context, now: Instant, epoch: Epoch) -> Next {
         if !self.suffices(cx, self.promised) {
             return Next::Stay;
@@ -330,7 +331,7 @@ impl Leader {
         let mut next = Next::Stay;
         for (link, position) in positioned {
             if !cx.votes(self.learners.by_link[&link].server) {
-                // It lost its vote meanwhile, and learns from an established epoch.
+                // The learner has become an observer, and must wait until the epoch is established.
                 self.drop_learner(cx, link, CloseReason::Standing);
             } else if next == Next::Stay {
                 next = self.synchronise(cx, now, link, position);

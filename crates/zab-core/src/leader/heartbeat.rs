@@ -11,12 +11,12 @@ use crate::timers::Timer;
 use core::time::Duration;
 use zk_types::{Instant, mutant};
 
-/// A leader steps down when it finds itself isolated at so many heartbeats in a row. After a pause of the whole
-/// machine, its followers thus have two intervals to answer.
+/// A leader steps down when it finds itself isolated at this many heartbeats in a row. After a pause of the whole machine, its
+/// followers thus have two intervals to answer.
 const ISOLATED_HEARTBEATS_MAX: u32 = 3;
 
 impl Leader {
-    /// Starts the heartbeats of a learner that was just told the epoch.
+    /// Starts the heartbeats of a learner that was just sent the epoch.
     pub(super) fn begin_heartbeats(&mut self, cx: &mut Context, now: Instant, link: LinkId) {
         let timeout_ms = self.timeout_ms(cx);
         let learner = &self.learners.by_link[&link];

@@ -1,4 +1,4 @@
-//! Changes of the members at the leader. Source: `zab.md` §13.
+//! Reconfiguration at the leader. Source: `zab.md` §13.
 
 use crate::config_record::ConfigRecord;
 use crate::context::{Context, Next};
@@ -8,12 +8,13 @@ use crate::quorum::Quorum;
 use zk_types::{Instant, Membership, RecordBody, ServerId, Zxid};
 
 impl Leader {
-    /// Proposes the next members. The caller has seen that no change is under way.
+    /// Proposes new members. The caller has checked that no reconfiguration is pending.
     pub(crate) fn propose_members(
         &mut self,
         cx: &mut Context,
         now: Instant,
-        (members, version): (&Membership, u64),
+        members: &Membership,
+        version: u64,
         payload: &[u8],
     ) -> Next {
         let body = ConfigRecord::encode(members, version, payload);
@@ -24,7 +25,7 @@ impl Leader {
         next
     }
 
-    /// Has the log of a new ensemble name its members, in place of those of an earlier one.
+    /// Logs the members of a new ensemble that was bootstrapped from an earlier ensemble's log.
     pub(super) fn refound(&mut self, cx: &mut Context, now: Instant, marker: Zxid) -> Next {
         let zxid = marker.successor().expect("an epoch has transactions");
         let members = cx.store.configs().members();
@@ -32,20 +33,20 @@ impl Leader {
         self.append(cx, now, zxid, RecordBody::Config(body))
     }
 
-    /// Whether a server that is no member has to wait until the log names the members.
+    /// Whether a non-member has to wait until the log names the members.
     pub(super) fn lacks_members_for(&self, cx: &Context, server: ServerId) -> bool {
         let configs = cx.store.configs();
         let members = configs.members();
         configs.at() == Zxid::ZERO && !members.is_empty() && members.get(server).is_none()
     }
 
-    /// Has the log say who belongs to the ensemble, where somebody has to know:
+    /// Completes a reconfiguration, and logs the current members when needed:
     ///
-    /// - A leader outside the members ends its term, once its clients know the committed results.
-    /// - Records behind a change state that the change is committed. Without such a record, a restarted server would
-    ///   need the old members too, which may be gone.
-    /// - A server that is no member and learns takes the members from the log.
-    pub(super) fn state_members(&mut self, cx: &mut Context, now: Instant) -> Next {
+    /// - A removed leader steps down once it has delivered all committed records.
+    /// - Only a later record proves that a reconfiguration is committed. Without one, a restarted server would also need a quorum
+    ///   of the old members, which may be gone.
+    /// - A learner that is not a member needs the members from the log.
+    pub(super) fn maintain_members(&mut self, cx: &mut Context, now: Instant) -> Next {
         if !matches!(self.stage, Stage::Broadcasting(_)) {
             return Next::Stay;
         }
@@ -59,7 +60,7 @@ impl Leader {
         };
         if configs.at() > self.stated {
             let members = configs.members().clone();
-            return self.propose_members(cx, now, (&members, members.version()), &[]);
+            return self.propose_members(cx, now, &members, members.version(), &[]);
         }
         let waits = |server| self.lacks_members_for(cx, server);
         let mut learners = self.learners.by_link.values();
@@ -68,7 +69,7 @@ impl Leader {
         });
         if is_asked {
             let members = configs.members().clone();
-            return self.propose_members(cx, now, (&members, next.0), &[]);
+            return self.propose_members(cx, now, &members, next.0, &[]);
         }
         Next::Stay
     }

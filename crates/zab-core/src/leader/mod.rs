@@ -1,4 +1,4 @@
-//! Leading: an epoch is chosen and promised, histories are made equal, then transactions flow.
+//! The leader role: agree on an epoch, synchronise the learners, then broadcast transactions.
 //!
 //! ```text
 //! Choosing --quorum of FOLLOWERINFO--> Promising --own promise durable--> Collecting
@@ -39,15 +39,15 @@ pub(crate) struct Leader {
     /// The round of the election.
     round: u64,
     stage: Stage,
-    /// Whether this server was fresh or a member when it began: it counts its like.
+    /// This server's voter state when the term began. Only promises from voters in the same state count.
     basis: Standing,
-    /// The earlier promises of the counted servers, this server included.
+    /// The accepted epochs that eligible voters reported, including this server's.
     promises: BTreeMap<ServerId, Epoch>,
-    /// Servers with a promise of the epoch to this leader. A promise outlives the link.
+    /// Servers that promised the epoch to this leader. A promise outlives the link.
     promised: ServerSet,
-    /// Who may still be expected to follow, before the epoch is established.
+    /// Voters that are still expected to follow. Used until the epoch is established.
     supporters: ServerSet,
-    /// Who showed a later promise than this epoch, and has not followed since; observers too.
+    /// Learners, including observers, that promised a later epoch and have not synchronised since.
     locked_out: BTreeSet<ServerId>,
     pub(crate) learners: Learners,
     syncs: VecDeque<PendingSync>,
@@ -57,8 +57,8 @@ pub(crate) struct Leader {
     isolated_heartbeats: u32,
     /// The highest commit point that a record of this leader states.
     stated: Zxid,
-    /// Until when a quorum of the members in force is support enough: a follower has fed the new voters so far, and they
-    /// are on their way to this server.
+    /// Until this time, a quorum of the old members keeps this leader in office. Promoted observers need that long to move over
+    /// from their observer masters.
     awaits_voters: Option<Instant>,
 }
 
@@ -71,7 +71,7 @@ pub(crate) enum Stage {
     Promising(Epoch),
     /// Waits for a quorum to promise the epoch.
     Collecting(Epoch),
-    /// The history is the initial history; a quorum has to get it.
+    /// Waits for a quorum to acknowledge `NEWLEADER`.
     Synchronising(Epoch),
     /// Established.
     Broadcasting(Epoch),
@@ -86,8 +86,8 @@ impl Leader {
         waiting: Vec<(ServerId, Waiting)>,
     ) -> (Self, Next) {
         cx.begin_role();
-        cx.show_role(Role::LeadingPrepare { epoch: None });
-        cx.set_timer(Timer::Prepare, now + cx.forbearance());
+        cx.report_role(Role::LeadingPrepare { epoch: None });
+        cx.set_timer(Timer::Prepare, now + cx.discovery_timeout());
         cx.set_timer(Timer::Pulse, now + cx.settings.tick / 2);
         let mut leader = Leader {
             vote,
@@ -118,16 +118,16 @@ impl Leader {
         (leader, next)
     }
 
-    /// Ends the term: nobody hears of it again.
+    /// Ends the term and closes all learner links.
     pub(crate) fn end(&mut self, cx: &mut Context, now: Instant) {
-        let patience = cx.patience();
+        let timeout = cx.dial_timeout();
         let lasted = now.since(self.established_at);
         if !matches!(self.stage, Stage::Broadcasting(_)) {
             cx.count_failure(cx.me);
         }
-        if matches!(self.stage, Stage::Choosing) && lasted >= patience / 2 {
+        if matches!(self.stage, Stage::Choosing) && lasted >= timeout / 2 {
             // Other candidates get a chance meanwhile.
-            cx.passed_over = Some(now + patience * cx.voters().len());
+            cx.passed_over = Some(now + timeout * cx.voters().len());
         }
         self.learners.end(cx);
     }
@@ -184,7 +184,7 @@ impl Leader {
         };
         learner.heard_at = now;
         let what = message.name();
-        let taken = match message {
+        let result = match message {
             Message::FollowerInfo { accepted, standing } => match learner.stage {
                 LearnerStage::Connected => {
                     Ok(self.on_follower_info(cx, now, link, accepted, standing))
@@ -243,7 +243,7 @@ impl Leader {
             | Message::Ping { .. }
             | Message::SyncDone { .. } => Err(()),
         };
-        taken.unwrap_or_else(|()| {
+        result.unwrap_or_else(|()| {
             if let Some(learner) = self.learners.by_link.get(&link) {
                 cx.note(Note::IllegalMessage {
                     from: learner.server,
@@ -259,18 +259,18 @@ impl Leader {
         &mut self,
         cx: &mut Context,
         from: ServerId,
-        said: &Notification,
+        received: &Notification,
     ) -> Next {
-        cx.answer(from, said, self.vote, PeerState::Leading);
+        cx.answer(from, received, self.vote, PeerState::Leading);
         let linked = self
             .learners
             .by_link
             .values()
             .any(|learner| learner.server == from);
-        let follows = match said.state {
-            PeerState::Looking => said.round == self.round,
+        let follows = match received.state {
+            PeerState::Looking => received.round == self.round,
             PeerState::Following | PeerState::Leading => {
-                said.vote.is_some_and(|vote| vote.leader == cx.me)
+                received.vote.is_some_and(|vote| vote.leader == cx.me)
             }
         };
         if !linked && !follows {
@@ -294,14 +294,18 @@ impl Leader {
             | Timer::Connect
             | Timer::Silence
             | Timer::Feed => {
-                unreachable!("a role that begins clears the timers of others")
+                unreachable!("the previous role's timers were cleared")
             }
         }
     }
 
-    /// Whether the learner stays, as [`Learners`] says of it.
-    fn judge(&mut self, cx: &mut Context, link: LinkId, fate: Result<(), CloseReason>) -> Next {
-        match fate {
+    fn drop_on_error(
+        &mut self,
+        cx: &mut Context,
+        link: LinkId,
+        result: Result<(), CloseReason>,
+    ) -> Next {
+        match result {
             Ok(()) => Next::Stay,
             Err(why) => {
                 self.drop_learner(cx, link, why);
@@ -310,7 +314,6 @@ impl Leader {
         }
     }
 
-    /// Takes a learner off its link.
     fn drop_learner(&mut self, cx: &mut Context, link: LinkId, why: CloseReason) {
         if self.forget(cx, link) {
             cx.close(link, why);
@@ -326,7 +329,7 @@ impl Leader {
         true
     }
 
-    /// Whether a quorum is still here, or may still come. A term that cannot succeed ends at once.
+    /// Ends the term at once unless a quorum is following or may still follow.
     fn check_support(&mut self, cx: &mut Context) -> Next {
         let set = match self.stage {
             Stage::Choosing
@@ -347,7 +350,7 @@ impl Leader {
         }
     }
 
-    /// Voters with an acknowledgement of `NEWLEADER`, the leader included.
+    /// Voters that acknowledged `NEWLEADER`, the leader included.
     fn synced(&self, cx: &Context) -> ServerSet {
         let mut set: ServerSet = self
             .learners

@@ -1,5 +1,5 @@
-//! What a leader does twice per tick: drop silent and slow learners, check the quorum, ping, and
-//! readmit servers that lost their promises. Source: `zab.md` §10, §17.
+//! The leader's periodic work, twice per tick: drop silent and slow learners, check the quorum, ping, and readmit servers that
+//! lost their promises. Source: `zab.md` §10, §17.
 
 use crate::context::{Context, Next};
 use crate::interface::{CloseReason, LinkId};
@@ -16,13 +16,13 @@ impl Leader {
             cx.on_disk_stalled();
             return Next::LOOK;
         }
-        let doomed: Vec<(LinkId, CloseReason)> = self
+        let timed_out: Vec<(LinkId, CloseReason)> = self
             .learners
             .by_link
             .values()
-            .filter_map(|learner| Some((learner.link, self.verdict(cx, now, learner)?)))
+            .filter_map(|learner| Some((learner.link, self.drop_reason(cx, now, learner)?)))
             .collect();
-        for (link, why) in doomed {
+        for (link, why) in timed_out {
             self.drop_learner(cx, link, why);
         }
         self.learners.forget_interrupted(cx, now);
@@ -36,20 +36,18 @@ impl Leader {
         }
         if next == Next::Stay {
             if cx.settings.observer_masters {
-                self.tell_epoch_to_all(cx, now);
+                self.send_epoch_to_all(cx, now);
             }
             self.learners.begin_round(cx);
             self.readmit(cx);
             self.answer_syncs(cx);
-            return self.state_members(cx, now);
+            return self.maintain_members(cx, now);
         }
         next
     }
 
-    /// Whether a write waits for longer than a follower may owe it, and the followers committed it
-    /// without this server: every commit then needs one more follower than it should. Where
-    /// all disks are as slow another leader would be no better, and nobody could take the place of
-    /// one that is alone.
+    /// Whether a local write has exceeded `sync_limit` and the followers committed it without this server, so that every commit
+    /// needs an extra follower. Stepping down would not help if all disks were that slow, or if this were the only voter.
     fn disk_stalls(&self, cx: &mut Context, now: Instant) -> bool {
         let waited = cx.disk_watch.sample(&cx.store, now);
         let goes_on_without = match self.stage {
@@ -62,23 +60,22 @@ impl Leader {
         goes_on_without && cx.voters().len() > 1 && waited > cx.ticks(cx.settings.sync_limit)
     }
 
-    /// Why a learner has to go, if it has. Before the epoch is chosen and promised nobody can be synchronised.
-    fn verdict(&self, cx: &Context, now: Instant, learner: &Learner) -> Option<CloseReason> {
+    /// The reason to drop a learner, if any. Learners cannot synchronise during discovery, so they do not time out then.
+    fn drop_reason(&self, cx: &Context, now: Instant, learner: &Learner) -> Option<CloseReason> {
         let may_wait = match self.stage {
             Stage::Choosing | Stage::Promising(_) | Stage::Collecting(_) => !learner.is_synced(),
             Stage::Synchronising(_) | Stage::Broadcasting(_) => false,
         };
-        learner.verdict(cx, now).filter(|_| !may_wait)
+        learner.drop_reason(cx, now).filter(|_| !may_wait)
     }
 
     /// Offers readmission to amnesiac learners when all voters follow.
     ///
-    /// What a wiped disk may have forgotten is a promise to a candidate, and candidates are voters.
-    /// The other voters are synchronised in this epoch, and have answered a ping that was sent
-    /// after the synchronisation of the amnesiac learner. So no voter had promised anything above
-    /// this epoch, and none was a candidate; later candidates ask for new promises, which the
-    /// learner will remember. Hence a forgotten promise is of this epoch or of an earlier epoch, and is covered by the
-    /// learner's promise of this epoch.
+    /// A wiped disk may have lost a promise to a candidate, and candidates are voters. The other voters are synchronised in this
+    /// epoch, and have answered a ping that was sent after the synchronisation of the amnesiac learner. So no voter had promised
+    /// anything above this epoch, and none was a candidate; later candidates ask for new promises, which the learner will
+    /// remember. Hence a forgotten promise is of this epoch or of an earlier epoch, and is covered by the learner's promise of
+    /// this epoch.
     ///
     /// No candidate counts the promise of an observer, so an observer has forgotten nothing that matters.
     pub(super) fn readmit(&mut self, cx: &mut Context) {
@@ -95,7 +92,9 @@ impl Leader {
             .collect();
         for link in offered {
             let learner = self.learners.by_link.get_mut(&link);
-            learner.expect("the learner is here").offer_readmission(cx);
+            learner
+                .expect("the link has a learner")
+                .offer_readmission(cx);
         }
     }
 
@@ -118,7 +117,7 @@ impl Leader {
         mutant!("readmitted-without-all", all, true)
     }
 
-    /// A learner that was offered readmission remembers promises again.
+    /// Handles a learner's confirmation that its readmission is durable.
     pub(super) fn on_readmitted(
         &mut self,
         cx: &mut Context,

@@ -20,15 +20,15 @@ impl Leader {
         position: Position,
     ) -> Next {
         let epoch = self.epoch().expect("learners are sent records of an epoch");
-        let fate = self.learners.synchronise(cx, now, link, position, epoch);
-        self.judge(cx, link, fate)
+        let result = self.learners.synchronise(cx, now, link, position, epoch);
+        self.drop_on_error(cx, link, result)
     }
 
     /// Sends a learner its next messages.
     pub(super) fn pump(&mut self, cx: &mut Context, now: Instant, link: LinkId) -> Next {
         let epoch = self.epoch().expect("learners are sent records of an epoch");
-        let fate = self.learners.pump(cx, now, link, epoch);
-        self.judge(cx, link, fate)
+        let result = self.learners.pump(cx, now, link, epoch);
+        self.drop_on_error(cx, link, result)
     }
 
     /// The epoch of the term, once it is chosen.
@@ -61,15 +61,15 @@ impl Leader {
             return Next::Stay;
         }
         if cx.standing() == Standing::Fresh {
-            // A member goes by its log. Members of an earlier ensemble may be gone for ever, so the log names the new ones
-            // first: this term may end at any moment.
-            if cx.store.configs().are_of_earlier(marker) {
+            // A member takes its configuration from the log, and an earlier ensemble's servers may be gone for good. This term
+            // can end at any moment, so log the new members first.
+            if cx.store.configs().is_from_earlier_ensemble(marker) {
                 return self.refound(cx, now, marker);
             }
             if cx.store.durable() < cx.store.log.last() {
                 return Next::Stay;
             }
-            cx.become_standing(Standing::Member);
+            cx.set_standing(Standing::Member);
         }
         if cx.store.promise_durable().standing != Standing::Member {
             return Next::Stay;
@@ -81,17 +81,16 @@ impl Leader {
         cx.timers.clear(Timer::Prepare);
         cx.store.commit(marker);
         cx.store.deliver(&mut cx.outbox);
-        cx.show_role(Role::Leading { epoch });
+        cx.report_role(Role::Leading { epoch });
         for learner in self.learners.by_link.values_mut() {
-            learner.tell_uptodate(cx);
+            learner.send_uptodate(cx);
         }
-        self.tell_epoch_to_all(cx, now);
+        self.send_epoch_to_all(cx, now);
         cx.notify_askers(self.vote, PeerState::Leading);
         self.advance_commit(cx, now, epoch)
     }
 
-    /// What must not be done: a record of an earlier epoch that is on many disks may still be cut by a
-    /// leader of an epoch between.
+    /// A deliberate bug: an earlier epoch's record can still be truncated by another leader, even if a quorum has it.
     #[cfg(mutants)]
     fn commit_by_count(&self, cx: &mut Context) {
         let mut held: alloc::vec::Vec<(Zxid, zk_types::ServerId)> = self

@@ -1,4 +1,4 @@
-//! Learners that need a snapshot are planned for again when they have it, or when it is ready.
+//! Resumes a learner's synchronisation after the leader has taken a snapshot, or the learner has installed one.
 
 use crate::context::{Context, Next};
 use crate::interface::LinkId;
@@ -15,7 +15,7 @@ impl Leader {
         next
     }
 
-    /// Plans for learners that wait for a snapshot.
+    /// Retries the synchronisation of learners that were waiting for a snapshot.
     pub(super) fn plan_again(
         &mut self,
         cx: &mut Context,

@@ -22,7 +22,7 @@ pub(crate) struct Learner {
     pub(crate) heard_at: Instant,
     /// See [`crate::io::Input::ReadsHeartbeats`].
     pub(crate) reads_heartbeats: bool,
-    /// When it last came nearer to being synchronised.
+    /// When its synchronisation last made progress.
     pub(crate) progress_at: Instant,
     /// The last ping round it answered.
     pub(crate) pong: u64,
@@ -36,31 +36,31 @@ pub(crate) struct Learner {
 pub(crate) enum LearnerStage {
     /// Its link is up.
     Connected,
-    /// The learner told its promise, and waits for the epoch.
+    /// The learner sent `FOLLOWERINFO`, and waits for the epoch.
     Informed,
-    /// It was told the epoch.
+    /// It was sent `LEADERINFO`.
     EpochSent,
-    /// The learner told its history, and waits for the leader's initial history.
+    /// The learner sent `ACKEPOCH`, and waits for the leader's initial history.
     Positioned(Position),
     /// The learner needs a snapshot that is not ready, or is queued for a transfer.
     Waiting(Position),
-    /// It takes a snapshot.
+    /// It is downloading a snapshot.
     Transfer(Upload),
     /// It is sent records.
     Streaming(Stream),
 }
 
-/// The records of one learner.
+/// The progress of replication to one learner.
 #[derive(Clone, Debug)]
 pub(crate) struct Stream {
     /// The last record that was sent.
     pub(crate) sent: Zxid,
     /// The last record on the learner's disk.
     pub(crate) matched: Zxid,
-    /// Where the plan ends.
+    /// The last record to send before `NEWLEADER`.
     target: Zxid,
     announcement: Announcement,
-    /// The commit point it was told last.
+    /// The last commit point sent.
     pub(crate) told: Zxid,
     flights: VecDeque<Flight>,
     flight_bytes: usize,
@@ -86,12 +86,13 @@ pub(crate) enum Announcement {
 /// How far the readmission of an amnesiac learner has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Readmission {
-    /// Everybody has to answer a ping of this round or a later one first.
+    /// Every voter must answer a ping of this round or a later one first.
     After(u64),
     /// It was offered.
     Offered,
 }
 
+/// A record in flight: sent, but not yet acknowledged.
 #[derive(Clone, Copy, Debug)]
 struct Flight {
     zxid: Zxid,
@@ -99,15 +100,15 @@ struct Flight {
     sent_at: Instant,
 }
 
-/// What stopped records from being sent.
+/// Why [`Learner::pump`] stopped sending records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Pumped {
-    /// It has everything, or acknowledgements are owed.
+    /// Everything was sent, or the backlog is full and a reply is expected.
     Enough,
-    /// It is owed too much, and cannot acknowledge before the plan ends.
+    /// The backlog is full, but the learner cannot acknowledge before `NEWLEADER`. A ping must confirm receipt instead.
     WantsCredit,
     /// The next record is no longer in memory.
-    Fell,
+    BehindWindow,
 }
 
 impl Learner {
@@ -127,8 +128,8 @@ impl Learner {
         }
     }
 
-    /// Whether what it acknowledges counts. The fresh were let in only while the leader was fresh,
-    /// and a damaged server is a member before it acknowledges anything.
+    /// Whether its acknowledgements count. Only a fresh leader admits fresh voters, and a damaged server becomes a member before
+    /// it acknowledges anything.
     pub(crate) fn counts(&self) -> bool {
         match self.standing {
             Standing::Fresh | Standing::Member | Standing::Damaged => true,
@@ -167,7 +168,7 @@ impl Learner {
     }
 
     /// The learner's last record, now or after its snapshot, if it is being synchronised.
-    pub(crate) fn has_before_it_is_synced(&self) -> Option<Zxid> {
+    pub(crate) fn sync_position(&self) -> Option<Zxid> {
         match &self.stage {
             LearnerStage::Transfer(upload) => Some(upload.id.zxid),
             LearnerStage::Streaming(stream) if !self.is_synced() => Some(stream.matched),
@@ -185,7 +186,7 @@ impl Learner {
             .is_some_and(|stream| stream.announcement == Announcement::Serving)
     }
 
-    /// Whether it was told the epoch, and is pinged.
+    /// Whether it was sent the epoch, and is pinged.
     pub(crate) fn is_pinged(&self) -> bool {
         !matches!(self.stage, LearnerStage::Connected | LearnerStage::Informed)
     }
@@ -222,7 +223,7 @@ impl Learner {
         });
     }
 
-    /// Sends what may be sent now.
+    /// Sends records until the learner has them all or its backlog is full.
     pub(crate) fn pump(&mut self, cx: &mut Context, now: Instant, epoch: Epoch) -> Pumped {
         let link = self.link;
         let limit = cx.settings.learner_backlog_bytes_max;
@@ -245,7 +246,7 @@ impl Learner {
                 };
             }
             let Some(record) = cx.store.log.after(stream.sent).cloned() else {
-                return Pumped::Fell;
+                return Pumped::BehindWindow;
             };
             let bytes = log::cost(&record);
             stream.sent = record.zxid;
@@ -259,8 +260,8 @@ impl Learner {
         }
     }
 
-    /// Tells it the commit point, as far as it was sent the records.
-    pub(crate) fn tell_commit(&mut self, cx: &mut Context) {
+    /// Sends the commit point, capped at the last record sent.
+    pub(crate) fn send_commit(&mut self, cx: &mut Context) {
         let link = self.link;
         if let Some(stream) = self.stream_mut()
             && stream.announcement
@@ -278,9 +279,8 @@ impl Learner {
         }
     }
 
-    /// Tells the learner that the epoch is established. The learner's first records to apply are
-    /// durable.
-    pub(crate) fn tell_uptodate(&mut self, cx: &mut Context) {
+    /// Sends `UPTODATE`, with a commit point that is already durable at the learner.
+    pub(crate) fn send_uptodate(&mut self, cx: &mut Context) {
         let link = self.link;
         if let Some(stream) = self.stream_mut()
             && stream.announcement == Announcement::Acked
@@ -323,21 +323,21 @@ impl Learner {
         }
     }
 
-    /// Notes an answered ping. Whether more may be sent now.
+    /// Records a pong. Returns whether more records may be sent now.
     pub(crate) fn on_pong(&mut self, now: Instant, round: u64) -> bool {
         self.pong = self.pong.max(round);
         if let Some(stream) = self.stream_mut()
             && let Some((_, zxid)) = stream.credit.filter(|(asked, _)| *asked <= round)
         {
             stream.credit = None;
-            stream.landed(zxid);
+            stream.on_received(zxid);
             self.progress_at = now;
             return true;
         }
         false
     }
 
-    /// Takes an acknowledgement; an error if the link cannot give it.
+    /// Records an acknowledgement. Fails if it violates the protocol.
     pub(crate) fn on_ack(&mut self, cx: &Context, zxid: Zxid) -> Result<(), ()> {
         let stream = self.stream_mut().ok_or(())?;
         match stream.announcement {
@@ -353,28 +353,27 @@ impl Learner {
             }
         }
         stream.matched = zxid;
-        stream.landed(zxid);
+        stream.on_received(zxid);
         Ok(())
     }
 
-    /// It was synchronised just now: before it may be readmitted, everybody has to answer a ping
-    /// that was not sent yet.
+    /// Defers readmission until every voter has answered a ping sent after this learner's synchronisation.
     pub(crate) fn await_readmission(&mut self, ping_round: u64) {
         if let Some(stream) = self.stream_mut() {
             stream.readmission = Readmission::After(ping_round + 1);
         }
     }
 
-    /// Since when the learner owes an acknowledgement that it could give.
-    pub(crate) fn owes_since(&self) -> Option<Instant> {
+    /// When the oldest unacknowledged record was sent, if the learner is synchronised.
+    pub(crate) fn unacked_since(&self) -> Option<Instant> {
         let stream = self
             .stream()
             .filter(|s| s.announcement >= Announcement::Acked)?;
         stream.flights.front().map(|flight| flight.sent_at)
     }
 
-    /// Why a learner that may be synchronised has to go, if it has.
-    pub(crate) fn verdict(&self, cx: &Context, now: Instant) -> Option<CloseReason> {
+    /// The reason to drop this learner, if it has timed out.
+    pub(crate) fn drop_reason(&self, cx: &Context, now: Instant) -> Option<CloseReason> {
         let init = cx.ticks(cx.settings.init_limit);
         let sync = cx.ticks(cx.settings.sync_limit);
         if self.is_synced() {
@@ -383,7 +382,7 @@ impl Learner {
                 return Some(CloseReason::Silence);
             }
             let owes = self
-                .owes_since()
+                .unacked_since()
                 .is_some_and(|since| now.since(since) > sync);
             return owes.then_some(CloseReason::Slow);
         }
@@ -393,7 +392,6 @@ impl Learner {
         (now.since(self.progress_at) > init + sync).then_some(CloseReason::Slow)
     }
 
-    /// Offers an amnesiac learner to count again.
     pub(crate) fn offer_readmission(&mut self, cx: &mut Context) {
         let link = self.link;
         let stream = self
@@ -403,7 +401,7 @@ impl Learner {
         cx.send(link, Message::Readmitted);
     }
 
-    /// A learner that was offered readmission remembers promises again.
+    /// Handles the learner's confirmation that its readmission is durable.
     pub(crate) fn on_readmitted(
         &mut self,
         epoch: Epoch,
@@ -457,18 +455,17 @@ impl Stream {
         }
     }
 
-    fn landed(&mut self, upto: Zxid) {
+    fn on_received(&mut self, upto: Zxid) {
         while self
             .flights
             .front()
             .is_some_and(|flight| flight.zxid <= upto)
         {
-            let flight = self.flights.pop_front().expect("there is a front");
+            let flight = self.flights.pop_front().expect("the queue is not empty");
             self.flight_bytes -= flight.bytes;
         }
     }
 }
 
 #[cfg(test)]
-#[path = "learner_tests.rs"]
 mod tests;

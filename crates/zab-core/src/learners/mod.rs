@@ -33,12 +33,12 @@ impl Waiting {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Learners {
     pub(crate) by_link: BTreeMap<LinkId, Learner>,
-    /// Learners that left before the end of their synchronisation, with their last record, and the time when they were
-    /// last heard. Most come back, and would need another snapshot if the log went on without them.
+    /// Learners that left before the end of their synchronisation, with their last record, and the time of their last message.
+    /// Most come back, and would need another snapshot if the log went on without them.
     interrupted: BTreeMap<ServerId, (Zxid, Instant)>,
     /// The last round of pings.
     pub(crate) ping_round: u64,
-    /// A snapshot was asked for when this was the last applied record.
+    /// The last delivered zxid at the time of the outstanding `TakeSnapshot`.
     snapshot_asked: Option<Zxid>,
 }
 
@@ -57,10 +57,10 @@ impl Learners {
         learner.map(|learner| learner.link)
     }
 
-    /// The link is gone, or about to be closed.
+    /// Removes a learner whose link is closed or about to be.
     pub(crate) fn forget(&mut self, cx: &mut Context, link: LinkId) -> Option<Learner> {
         let learner = self.by_link.remove(&link)?;
-        if let Some(has) = learner.has_before_it_is_synced() {
+        if let Some(has) = learner.sync_position() {
             let heard = (has, learner.heard_at);
             self.interrupted.insert(learner.server, heard);
         }
@@ -68,19 +68,18 @@ impl Learners {
         Some(learner)
     }
 
-    /// Records are not kept for ever for learners that do not come back.
+    /// Stops retaining records for learners that have been gone for `init_limit`.
     pub(crate) fn forget_interrupted(&mut self, cx: &mut Context, now: Instant) {
-        let patience = cx.ticks(cx.settings.init_limit);
+        let timeout = cx.ticks(cx.settings.init_limit);
         self.interrupted
-            .retain(|_, (_, heard)| now.since(*heard) <= patience);
+            .retain(|_, (_, heard)| now.since(*heard) <= timeout);
         self.pin(cx);
     }
 
-    /// Plans for a learner and registers it for everything that is proposed from now on, in one step:
-    /// nothing can fall between.
+    /// Starts a learner's synchronisation and subscribes it to new proposals in one step, so that it misses no record.
     ///
     /// # Errors
-    /// Why the learner has to go.
+    /// The reason to drop the learner.
     pub(crate) fn synchronise(
         &mut self,
         cx: &mut Context,
@@ -95,7 +94,7 @@ impl Learners {
         };
         let server = learner.server;
         if core::mem::take(&mut learner.is_queued) {
-            // The time in the queue is no slowness of the learner.
+            // Time spent in the queue does not count against the learner.
             learner.progress_at = now;
         }
         let from = match plan {
@@ -142,12 +141,12 @@ impl Learners {
                 learner.await_credit(self.ping_round + 1);
                 self.begin_round(cx);
             }
-            Pumped::Fell => return Err(CloseReason::Slow),
+            Pumped::BehindWindow => return Err(CloseReason::Slow),
         }
         Ok(())
     }
 
-    /// Pings everybody.
+    /// Pings all learners.
     pub(crate) fn begin_round(&mut self, cx: &mut Context) {
         self.ping_round += 1;
         for learner in self.by_link.values_mut() {
@@ -161,17 +160,17 @@ impl Learners {
         }
     }
 
-    /// Takes over what was learned of a link while this server looked for a leader.
+    /// Carries over the capabilities that a learner reported during the election.
     pub(crate) fn adopt(&mut self, waiting: &Waiting) {
         if let Some(learner) = self.by_link.get_mut(&waiting.link) {
             learner.reads_heartbeats = waiting.reads_heartbeats;
         }
     }
 
-    /// Notes an answered ping. Whether the learner may be sent more now.
+    /// Records a pong. Returns whether more records may be sent now.
     ///
     /// # Errors
-    /// When the learner was not pinged so.
+    /// When the round was never sent or was already answered.
     pub(crate) fn on_pong(&mut self, now: Instant, link: LinkId, round: u64) -> Result<bool, ()> {
         let learner = self.by_link.get_mut(&link).ok_or(())?;
         if round > self.ping_round || round <= learner.pong {

@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use xxhash_rust::xxh3::xxh3_64;
 use zk_types::{Bytes, Instant, SnapshotId, SnapshotMeta, Zxid};
 
-/// Chunks a learner may ask for before the first of them was sent.
+/// The most outstanding chunk requests per learner.
 pub(crate) const WANTS_MAX: usize = 2;
 
 impl Learners {
@@ -25,7 +25,7 @@ impl Learners {
         position: Position,
     ) {
         let is_queued = self.must_queue(cx, link);
-        let learner = self.by_link.get_mut(&link).expect("the learner is here");
+        let learner = self.by_link.get_mut(&link).expect("the link has a learner");
         match cx.store.snapshot_for(common, learner.staged) {
             _ if is_queued => {
                 learner.stage = LearnerStage::Waiting(position);
@@ -65,14 +65,14 @@ impl Learners {
         ahead.count() >= cx.settings.observer_snapshots_max.get()
     }
 
-    /// The observers that are queued for a transfer, to be planned for again at each pulse.
+    /// The observers that are queued for a transfer, to be retried at each pulse.
     pub(crate) fn queued(&self) -> Vec<(LinkId, Position)> {
         let mut waiting = self.waiting();
         waiting.retain(|(link, _)| self.by_link[link].is_queued);
         waiting
     }
 
-    /// A snapshot is ready. Returns the learners that waited for it, to be planned for again.
+    /// Returns the learners that were waiting for the new snapshot.
     pub(crate) fn on_snapshot_taken(&mut self) -> Vec<(LinkId, Position)> {
         self.snapshot_asked = None;
         self.waiting()
@@ -127,7 +127,7 @@ impl Learners {
         Ok(())
     }
 
-    /// Reads for learners that are gone are answered too, and passed over here.
+    /// Sends completed reads in request order. Ignores reads for learners that have disconnected.
     pub(crate) fn on_snapshot_read(&mut self, cx: &mut Context, ticket: Ticket, bytes: &Bytes) {
         for learner in self.by_link.values_mut() {
             let link = learner.link;
@@ -142,13 +142,13 @@ impl Learners {
                 cx.store.forget_snapshot(upload.id);
             }
             while let Some(bytes) = upload.wants.front().and_then(|want| want.bytes.clone()) {
-                let want = upload.wants.pop_front().expect("there is a front");
+                let want = upload.wants.pop_front().expect("the queue is not empty");
                 cx.send(link, chunk(upload.id, want.offset, bytes));
             }
         }
     }
 
-    /// The learner has installed the snapshot, or could not: it has to be planned for again.
+    /// Ends a transfer, whether or not the install succeeded. The caller then synchronises the learner again.
     pub(crate) fn on_snap_done(
         &mut self,
         cx: &mut Context,

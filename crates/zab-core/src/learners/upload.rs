@@ -1,10 +1,9 @@
-//! A snapshot on its way to a learner.
+//! The sender's state of a snapshot transfer.
 
 use crate::interface::Ticket;
 use alloc::collections::VecDeque;
 use zk_types::{Bytes, SnapshotId};
 
-/// A snapshot on its way to a learner.
 #[derive(Clone, Debug)]
 pub(crate) struct Upload {
     pub(crate) id: SnapshotId,
@@ -21,7 +20,6 @@ pub(super) struct Want {
 }
 
 impl Upload {
-    /// A snapshot of which the learner has asked for nothing yet.
     pub(super) fn new(id: SnapshotId) -> Self {
         Upload {
             id,

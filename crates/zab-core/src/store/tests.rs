@@ -96,7 +96,7 @@ fn the_newest_ticket_of_a_batch_stands_for_all_of_it() {
 }
 
 #[test]
-fn what_is_cut_while_it_was_being_written_never_counts_as_durable() {
+fn a_record_truncated_during_its_write_never_counts_as_durable() {
     let (mut store, mut outbox) = empty(1 << 20);
     let first = append(&mut store, &mut outbox, &[z(1, 0), z(1, 1), z(1, 2)]);
     store.on_persisted(first[0]);
@@ -130,7 +130,7 @@ fn a_promise_becomes_durable_apart_from_the_log() {
 }
 
 #[test]
-fn only_what_is_committed_and_durable_is_delivered_once_and_in_order() {
+fn committed_durable_records_are_delivered_once_and_in_order() {
     let (mut store, mut outbox) = empty(1 << 20);
     let tickets = append(&mut store, &mut outbox, &[z(1, 0), z(1, 1), z(1, 2)]);
     store.commit(z(1, 2));
@@ -165,7 +165,7 @@ fn a_pin_holds_records_back_up_to_a_bound() {
 }
 
 #[test]
-fn a_snapshot_is_offered_only_when_memory_goes_on_from_it() {
+fn a_snapshot_is_offered_only_if_later_records_are_in_memory() {
     let (mut store, mut outbox) = empty(0);
     let tickets = append(
         &mut store,

@@ -1,4 +1,4 @@
-//! Which method of the present role takes an input.
+//! Dispatches each input to the current role.
 
 use super::{RoleState, Zab};
 use crate::context::Next;
@@ -9,7 +9,7 @@ use crate::timers::Timer;
 use zk_types::{Instant, RecordBody, ServerId, Standing};
 
 impl Zab {
-    pub(super) fn take(&mut self, now: Instant, input: Input) -> Next {
+    pub(super) fn dispatch(&mut self, now: Instant, input: Input) -> Next {
         let cx = &mut self.cx;
         match input {
             Input::DiskMarked { server, mark } => {
@@ -29,7 +29,7 @@ impl Zab {
                 if let RoleState::Following(follower) = &mut self.role
                     && follower.dialled(link)
                 {
-                    follower.on_leader_heard(cx, now);
+                    follower.on_leader_traffic(cx, now);
                 } else if let Some(learner) = self.role.learner_mut(link) {
                     learner.heard_at = now;
                 }
@@ -89,7 +89,7 @@ impl Zab {
                     panic!("members are proposed to a leader that serves");
                 };
                 let version = leader.next_zxid(cx).expect("members may be proposed").0;
-                leader.propose_members(cx, now, (&members, version), &payload)
+                leader.propose_members(cx, now, &members, version, &payload)
             }
             Input::Sync { tag } => {
                 match &mut self.role {
@@ -145,7 +145,7 @@ impl Zab {
             Input::Staged => {
                 cx.store.on_staged();
                 if let RoleState::Following(follower) = &mut self.role {
-                    follower.ask(cx);
+                    follower.request_chunks(cx);
                 }
                 Next::Stay
             }
@@ -192,7 +192,7 @@ impl Zab {
         }
     }
 
-    /// Learners need no vote; whoever lets strangers in decides who may learn.
+    /// Accepts any peer as a learner, voter or not. Access control is the caller's job.
     fn on_connected(&mut self, now: Instant, link: LinkId, peer: ServerId) -> Next {
         let cx = &mut self.cx;
         match &mut self.role {
@@ -211,42 +211,42 @@ impl Zab {
         Next::Stay
     }
 
-    fn on_notification(&mut self, now: Instant, from: ServerId, said: &Notification) -> Next {
+    fn on_notification(&mut self, now: Instant, from: ServerId, received: &Notification) -> Next {
         let cx = &mut self.cx;
         if from == cx.me {
             return Next::Stay;
         }
         if !cx.votes(cx.me) || !cx.votes(from) {
-            // The sender goes by members that this server does not know yet. A leader accepts no fresh voter, so a
-            // new disk has to learn here that the ensemble exists.
-            let is_heard = match self.role {
+            // The sender uses a configuration that this server does not know yet. A leader accepts no fresh voter, so a new disk
+            // has to learn here that the ensemble exists.
+            let is_relevant = match self.role {
                 RoleState::Seeking(_) => true,
                 RoleState::Looking(_) => cx.hinted.contains(&from),
                 RoleState::Leading(_) | RoleState::Following(_) => false,
             };
-            let learns = is_heard && cx.meet(said.standing).is_some();
+            let learns = is_relevant && cx.on_contact(received.standing).is_some();
             return if learns { Next::LOOK } else { Next::Stay };
         }
         let of_own_leader = match &self.role {
             RoleState::Following(follower) => follower.leader() == from,
             RoleState::Looking(_) | RoleState::Seeking(_) | RoleState::Leading(_) => false,
         };
-        // The leader of a founding becomes a member first; its followers hear of it over the link.
+        // During bootstrap the leader becomes a member first. Its followers learn that over the quorum link instead.
         let met = if of_own_leader {
             None
         } else {
-            cx.meet(said.standing)
+            cx.on_contact(received.standing)
         };
         match (&mut self.role, met) {
             (RoleState::Following(follower), None | Some(Standing::Member)) => {
-                follower.on_notification(cx, from, said)
+                follower.on_notification(cx, from, received)
             }
-            (RoleState::Seeking(_), _) => unreachable!("whoever votes takes part in elections"),
+            (RoleState::Seeking(_), _) => unreachable!("a voter takes part in elections"),
             (RoleState::Looking(_) | RoleState::Leading(_) | RoleState::Following(_), Some(_)) => {
                 Next::LOOK
             }
-            (RoleState::Looking(looking), None) => looking.on_notification(cx, now, from, said),
-            (RoleState::Leading(leader), None) => leader.on_notification(cx, from, said),
+            (RoleState::Looking(looking), None) => looking.on_notification(cx, now, from, received),
+            (RoleState::Leading(leader), None) => leader.on_notification(cx, from, received),
         }
     }
 
@@ -281,7 +281,7 @@ impl Zab {
                 follower.on_install_ended(&mut self.cx);
                 Next::Stay
             }
-            RoleState::Leading(_) => unreachable!("nobody leads while its log is replaced"),
+            RoleState::Leading(_) => unreachable!("a server cannot lead while its log is replaced"),
         }
     }
 

@@ -1,5 +1,4 @@
-//! What holds of a machine between any two inputs. The sentences are checked after every input,
-//! also in release: going on would mean to lose data quietly.
+//! Invariants checked after every input, in release builds too: continuing after a violation could silently lose data.
 
 use crate::leader::{Leader, Stage};
 use crate::learners::Learners;
@@ -8,28 +7,28 @@ use crate::zab::{RoleState, Zab};
 use zk_types::{Standing, Zxid};
 
 pub(crate) fn check(zab: &Zab) {
-    assert!(what_is_delivered_is_committed_and_durable(zab));
-    assert!(what_is_committed_is_in_the_log(zab));
+    assert!(delivered_records_are_committed_and_durable(zab));
+    assert!(committed_records_are_in_the_log(zab));
     assert!(memory_holds_everything_that_is_not_delivered(zab));
     assert!(no_record_is_of_an_epoch_above_the_promise(zab));
-    assert!(the_disk_never_promised_more_than_memory_knows(zab));
+    assert!(durable_promise_is_not_ahead_of_memory(zab));
     if let RoleState::Leading(leader) = &zab.role {
-        assert!(only_the_entitled_lead(zab));
+        assert!(leader_is_eligible(zab));
         assert!(a_leader_serves_only_with_its_marker_committed(zab, leader));
     }
     if let Some(learners) = zab.role.learners() {
-        assert!(learners_are_told_only_what_they_were_sent(zab, learners));
+        assert!(learner_progress_is_consistent(zab, learners));
         assert!(one_server_has_one_link(learners));
     }
 }
 
-pub(crate) fn what_is_delivered_is_committed_and_durable(zab: &Zab) -> bool {
+pub(crate) fn delivered_records_are_committed_and_durable(zab: &Zab) -> bool {
     let store = &zab.cx.store;
     store.delivered() <= store.committed()
         && (zab.cx.settings.delivers_ahead_of_disk || store.delivered() <= store.durable())
 }
 
-pub(crate) fn what_is_committed_is_in_the_log(zab: &Zab) -> bool {
+pub(crate) fn committed_records_are_in_the_log(zab: &Zab) -> bool {
     let store = &zab.cx.store;
     store.committed() <= store.log.last()
 }
@@ -42,16 +41,16 @@ pub(crate) fn no_record_is_of_an_epoch_above_the_promise(zab: &Zab) -> bool {
     zab.cx.store.current_epoch() <= zab.cx.store.promise().accepted
 }
 
-pub(crate) fn the_disk_never_promised_more_than_memory_knows(zab: &Zab) -> bool {
+pub(crate) fn durable_promise_is_not_ahead_of_memory(zab: &Zab) -> bool {
     zab.cx.store.promise_durable().accepted <= zab.cx.store.promise().accepted
 }
 
-pub(crate) fn only_the_entitled_lead(zab: &Zab) -> bool {
-    let entitled = match zab.cx.standing() {
+pub(crate) fn leader_is_eligible(zab: &Zab) -> bool {
+    let eligible = match zab.cx.standing() {
         Standing::Fresh | Standing::Member => true,
         Standing::Damaged | Standing::Amnesiac => false,
     };
-    zk_types::mutant!("forgetful-disks-counted", entitled, true)
+    zk_types::mutant!("forgetful-disks-counted", eligible, true)
 }
 
 pub(crate) fn a_leader_serves_only_with_its_marker_committed(zab: &Zab, leader: &Leader) -> bool {
@@ -70,7 +69,7 @@ pub(crate) fn a_leader_serves_only_with_its_marker_committed(zab: &Zab, leader: 
     }
 }
 
-pub(crate) fn learners_are_told_only_what_they_were_sent(zab: &Zab, learners: &Learners) -> bool {
+pub(crate) fn learner_progress_is_consistent(zab: &Zab, learners: &Learners) -> bool {
     learners
         .by_link
         .values()

@@ -1,4 +1,4 @@
-//! How a machine starts from what recovery found.
+//! Starts a server from its recovered state.
 
 use super::{Zab, invariants, look};
 use crate::configs::Configs;
@@ -29,7 +29,7 @@ impl Zab {
             members_shown: 0,
             expected_members: None,
         };
-        zab.go(now, next);
+        zab.transition(now, next);
         invariants::check(&zab);
         zab
     }
@@ -45,15 +45,15 @@ fn configs(settings: &Settings, standing: Standing) -> Configs {
             let mut configs = Configs::new(rule.clone(), listed.clone());
             configs.restart(settings.snapshot_members.clone());
             if standing == Standing::Fresh {
-                configs.found(rule, listed.clone());
+                configs.begin_bootstrap(rule, listed.clone());
             }
             configs
         }
     }
 }
 
-/// A log of a later epoch than the promise means that the promise is lost. A server that stands
-/// alone has promised nothing to a peer, and goes on.
+/// A log of a later epoch than the promise means that the promise is lost. A server that is the only voter has promised nothing
+/// to a peer, and remains a member.
 fn heal_promise(cx: &mut Context) {
     let found = cx.store.promise();
     let mut promise = found;

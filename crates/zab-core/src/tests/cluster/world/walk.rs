@@ -1,4 +1,4 @@
-//! A random walk over what may happen.
+//! The random walk: picks the next event, request or fault.
 
 use super::events::Event;
 use super::{Elections, World};
@@ -12,23 +12,23 @@ use zk_types::{Membership, ServerId};
 
 impl World {
     /// One step of the walk.
-    pub(in crate::cluster) fn step(&mut self) {
+    pub(crate) fn step(&mut self) {
         self.steps += 1;
-        let micros = u64::try_from(self.chance.below(self.setup.step_micros) + 1).unwrap();
+        let micros = u64::try_from(self.random.below(self.setup.step_micros) + 1).unwrap();
         self.now += Duration::from_micros(micros);
-        // Faults come in storms, with enough calm between for something to be lost.
+        // Faults come in bursts, so that the ensemble can commit records in between.
         let calm = if self.steps % 400 < 100 { 1 } else { 8 };
-        if self.setup.fault_every > 0 && self.chance.one_in(self.setup.fault_every * calm) {
+        if self.setup.fault_every > 0 && self.random.one_in(self.setup.fault_every * calm) {
             self.fault();
         }
-        self.come_back();
-        match self.chance.below(20) {
+        self.restart_due();
+        match self.random.below(20) {
             0..=2 => self.propose_somewhere(),
             3 => self.sync_somewhere(),
             4 if self.setup.elections == Elections::Adversarial => self.suggest_somewhere(),
-            6 if self.setup.reconfigures && self.chance.one_in(8) => self.change_members(),
-            5 if self.chance.one_in(10) => {
-                let id = self.anybody();
+            6 if self.setup.reconfigures && self.random.one_in(8) => self.change_members(),
+            5 if self.random.one_in(10) => {
+                let id = self.random_server();
                 self.snapshot(id);
             }
             _ => {
@@ -36,9 +36,9 @@ impl World {
                 if events.is_empty() {
                     self.now += Duration::from_millis(5);
                 } else {
-                    let event = events[self.chance.below(events.len())];
-                    if (!self.is_slow(event) || self.chance.one_in(50))
-                        && (!self.is_late(event) || self.chance.one_in(300))
+                    let event = events[self.random.below(events.len())];
+                    if (!self.is_slow(event) || self.random.one_in(50))
+                        && (!self.is_late(event) || self.random.one_in(300))
                     {
                         self.run(event);
                     }
@@ -47,7 +47,7 @@ impl World {
         }
     }
 
-    /// Whether an end learns late, and now, that its peer is gone.
+    /// Whether the event is a close that this end should be slow to notice.
     fn is_late(&self, event: Event) -> bool {
         let Event::Receive(index, side) = event else {
             return false;
@@ -57,13 +57,13 @@ impl World {
     }
 
     fn is_slow(&self, event: Event) -> bool {
-        let way = match event {
+        let route = match event {
             Event::Receive(index, side) => {
                 let connection = &self.connections[index];
                 (connection.ends[1 - side].0, connection.ends[side].0)
             }
             Event::Dial(index) => (self.dials[index].0, self.dials[index].2),
-            Event::Hear(index) => (self.mesh[index].0, self.mesh[index].1),
+            Event::Notification(index) => (self.mesh[index].0, self.mesh[index].1),
             Event::LogWritten(id)
             | Event::PromiseWritten(id)
             | Event::Staged(id)
@@ -72,14 +72,14 @@ impl World {
             | Event::Snapshot(id) => (id, id),
             Event::Timeout(_) | Event::Feed(_) => return false,
         };
-        self.slow.contains(&way)
+        self.slow.contains(&route)
     }
 
-    pub(super) fn anybody(&mut self) -> ServerId {
-        ServerId(u64::try_from(self.chance.below(self.nodes.len())).unwrap() + 1)
+    pub(super) fn random_server(&mut self) -> ServerId {
+        ServerId(u64::try_from(self.random.below(self.nodes.len())).unwrap() + 1)
     }
 
-    fn come_back(&mut self) {
+    fn restart_due(&mut self) {
         let steps = self.steps;
         let due: Vec<ServerId> = self
             .nodes
@@ -91,12 +91,12 @@ impl World {
     }
 
     fn propose_somewhere(&mut self) {
-        let id = self.anybody();
-        let length = self.chance.below(40);
+        let id = self.random_server();
+        let length = self.random.below(40);
         self.propose(id, length);
     }
 
-    pub(in crate::cluster) fn propose(&mut self, id: ServerId, length: usize) {
+    pub(crate) fn propose(&mut self, id: ServerId, length: usize) {
         let node = &self.nodes[&id];
         if node
             .zab
@@ -120,7 +120,7 @@ impl World {
         let Some(leader) = self.leader() else {
             return;
         };
-        let lines = self.nodes_all().map(|id| match self.chance.below(4) {
+        let lines = self.server_ids().map(|id| match self.random.below(4) {
             0 => std::string::String::new(),
             1 => std::format!("server.{id}=h{id}:1:2:observer\n"),
             _ => std::format!("server.{id}=h{id}:1:2\n"),
@@ -145,7 +145,7 @@ impl World {
     }
 
     fn sync_somewhere(&mut self) {
-        let id = self.anybody();
+        let id = self.random_server();
         self.tags += 1;
         let tag = SyncTag(self.tags);
         let finished = self.oracle.ledger.len();
@@ -165,19 +165,19 @@ impl World {
     }
 
     fn suggest_somewhere(&mut self) {
-        let leader = self.anybody();
-        let all = self.chance.one_in(3);
+        let leader = self.random_server();
+        let all = self.random.one_in(3);
         for _ in 0..if all { self.nodes.len() } else { 1 } {
-            let id = self.anybody();
+            let id = self.random_server();
             let now = self.now;
             if let Some(zab) = self.node(id).zab.as_mut() {
                 zab.step(now, Input::Suggest { leader });
                 self.drain(id);
             }
         }
-        // Some notifications are delivered, because servers learn standings from notifications.
+        // Some notifications are delivered, because servers learn voter states from notifications.
         if let Some((from, to, notification)) = self.mesh.pop()
-            && self.chance.one_in(4)
+            && self.random.one_in(4)
         {
             self.handle(to, Input::Notification { from, notification });
         }

@@ -1,11 +1,11 @@
-//! Runs of the whole: random runs by seed, and a few scripted ones.
+//! Whole-cluster tests: seeded random runs, and a few scripted scenarios.
 
+mod bootstrap;
 #[cfg(mutants)]
 mod every_mutant;
-mod founding;
 
-use super::chance::Chance;
 use super::disk::Image;
+use super::random::Random;
 use super::world::{Elections, Setup, World};
 use crate::interface::Role;
 use crate::io::Input;
@@ -15,37 +15,31 @@ use std::format;
 use std::vec::Vec;
 use zk_types::{Epoch, ServerId, Standing, Zxid};
 
-/// Longer than any ensemble needs to come to rest: two full discoveries and synchronisations, and all
-/// elections between.
-const REST: Duration = Duration::from_secs(60);
+/// Longer than any ensemble needs to converge: two full discoveries and synchronisations, and all elections between.
+const CONVERGE_TIMEOUT: Duration = Duration::from_secs(60);
 
 fn setup(seed: u64) -> Setup {
-    let mut chance = Chance::new(seed ^ 0x5e7_0b5e);
-    let elections = if chance.one_in(2) {
+    let mut random = Random::new(seed ^ 0x5e7_0b5e);
+    let elections = if random.one_in(2) {
         Elections::Adversarial
     } else {
         Elections::Honest
     };
     Setup {
-        size: chance.pick(&[1, 2, 3, 3, 3, 3, 4, 5, 5]),
-        observers: 0,
-        has_masters: false,
-        groups: "",
-        reconfigures: false,
-        marked: 0,
-        late: 0,
-        counter_max: chance.pick(&[3, 12, 1000, 1000]),
-        window_bytes_max: chance.pick(&[0, 300, 2_000, 1 << 20]),
-        backlog_bytes_max: chance.pick(&[100, 400, 1 << 20]),
-        snapshot_bytes: chance.pick(&[1, 16, 50, 300]),
+        size: random.pick(&[1, 2, 3, 3, 3, 3, 4, 5, 5]),
+        counter_max: random.pick(&[3, 12, 1000, 1000]),
+        window_bytes_max: random.pick(&[0, 300, 2_000, 1 << 20]),
+        backlog_bytes_max: random.pick(&[100, 400, 1 << 20]),
+        snapshot_bytes: random.pick(&[1, 16, 50, 300]),
         elections,
-        fault_every: chance.pick(&[0, 3, 6, 12, 25, 50, 100]),
-        loss_every: chance.pick(&[0, 0, 2, 5]),
-        step_micros: chance.pick(&[50, 500, 500, 4_000]),
+        fault_every: random.pick(&[0, 3, 6, 12, 25, 50, 100]),
+        loss_every: random.pick(&[0, 0, 2, 5]),
+        step_micros: random.pick(&[50, 500, 500, 4_000]),
+        ..fault_free(0)
     }
 }
 
-fn quiet(size: u64) -> Setup {
+fn fault_free(size: u64) -> Setup {
     Setup {
         size,
         observers: 0,
@@ -65,7 +59,7 @@ fn quiet(size: u64) -> Setup {
     }
 }
 
-/// A random walk, then rest, then work.
+/// Runs a random walk, heals all faults, and checks that the ensemble converges and commits again.
 pub(super) fn run(seed: u64, steps: usize) -> World {
     run_with(setup(seed), seed, steps)
 }
@@ -76,21 +70,21 @@ fn run_with(setup: Setup, seed: u64, steps: usize) -> World {
         world.step();
     }
     world.heal();
-    if !world.can_come_to_rest() {
-        world.settle(Duration::from_secs(3), |_| false);
+    if !world.can_converge() {
+        world.run_until(Duration::from_secs(3), |_| false);
         return world;
     }
-    rest(&mut world, &format!("seed {seed}"));
+    converge(&mut world, &format!("seed {seed}"));
     for length in 0..5 {
-        let leader = world.leader().expect("an ensemble at rest has a leader");
+        let leader = world.leader().expect("a converged ensemble has a leader");
         world.propose(leader, length);
-        rest(
+        converge(
             &mut world,
             &format!("seed {seed}, after {length} proposals"),
         );
     }
     world.check_disks();
-    stays_at_rest(&mut world, seed);
+    assert_stable(&mut world, seed);
     assert_eq!(
         world.links() + 1,
         usize::try_from(world.setup.size).unwrap(),
@@ -100,29 +94,29 @@ fn run_with(setup: Setup, seed: u64, steps: usize) -> World {
 }
 
 /// Without faults no leader is replaced.
-fn stays_at_rest(world: &mut World, seed: u64) {
-    let leader = world.leader().expect("an ensemble at rest has a leader");
+fn assert_stable(world: &mut World, seed: u64) {
+    let leader = world.leader().expect("a converged ensemble has a leader");
     let role = world.role(leader);
-    world.settle(Duration::from_secs(3), |_| false);
+    world.run_until(Duration::from_secs(3), |_| false);
     assert_eq!(
         world.role(leader),
         role,
-        "seed {seed}: a leader goes without need"
+        "seed {seed}: the leader changed without a fault"
     );
-    assert!(world.is_at_rest());
+    assert!(world.has_converged());
 }
 
-fn rest(world: &mut World, what: &str) {
-    let is_done = world.settle(REST, World::is_at_rest);
+fn converge(world: &mut World, what: &str) {
+    let is_done = world.run_until(CONVERGE_TIMEOUT, World::has_converged);
     assert!(
         is_done,
-        "{what}: no rest\n{:?}\n{}",
+        "{what}: did not converge\n{:?}\n{}",
         world.setup,
-        world.picture()
+        world.describe()
     );
 }
 
-pub(super) fn range(name: &str, default: u64) -> u64 {
+pub(super) fn env_or(name: &str, default: u64) -> u64 {
     std::env::var(name)
         .ok()
         .and_then(|text| text.parse().ok())
@@ -131,11 +125,11 @@ pub(super) fn range(name: &str, default: u64) -> u64 {
 
 /// `ZAB_SEED` and `ZAB_SEEDS` choose other seeds, `ZAB_STEPS` longer runs, `ZAB_TRACE` shows a run.
 #[test]
-fn random_runs_agree_lose_nothing_and_come_to_rest() {
-    let first = range("ZAB_SEED", 0);
+fn random_runs_are_safe_and_converge() {
+    let first = env_or("ZAB_SEED", 0);
     let mut counts: std::collections::BTreeMap<std::string::String, usize> = Default::default();
-    let steps = usize::try_from(range("ZAB_STEPS", 1500)).unwrap();
-    for seed in first..first + range("ZAB_SEEDS", 60) {
+    let steps = usize::try_from(env_or("ZAB_STEPS", 1500)).unwrap();
+    for seed in first..first + env_or("ZAB_SEEDS", 60) {
         match std::panic::catch_unwind(|| run(seed, steps)) {
             Ok(world) => {
                 for (name, count) in world.counts {
@@ -155,18 +149,18 @@ fn random_runs_agree_lose_nothing_and_come_to_rest() {
     std::println!("{counts:#?}");
 }
 
-/// As above, where groups and weights decide.
+/// As above, with hierarchical quorums.
 #[test]
-fn random_runs_of_groups_agree_lose_nothing_and_come_to_rest() {
-    let steps = usize::try_from(range("ZAB_STEPS", 1500)).unwrap();
+fn random_runs_with_groups_are_safe_and_converge() {
+    let steps = usize::try_from(env_or("ZAB_STEPS", 1500)).unwrap();
     let ensembles = [
         (3, "group.1=1:2:3\nweight.3=0"),
         (4, "group.1=1\ngroup.2=2\ngroup.3=3:4"),
         (5, "group.1=1:2:3:4:5\nweight.1=3"),
         (6, "group.1=1:2:3\ngroup.2=4:5\ngroup.3=6\nweight.6=0"),
     ];
-    let first = range("ZAB_SEED", 0);
-    for seed in first..first + range("ZAB_SEEDS", 40) {
+    let first = env_or("ZAB_SEED", 0);
+    for seed in first..first + env_or("ZAB_SEEDS", 40) {
         let (size, groups) = ensembles[usize::try_from(seed).unwrap() % ensembles.len()];
         let setup = Setup {
             size,
@@ -180,10 +174,10 @@ fn random_runs_of_groups_agree_lose_nothing_and_come_to_rest() {
 
 /// As above, with observers.
 #[test]
-fn random_runs_with_observers_agree_lose_nothing_and_come_to_rest() {
-    let steps = usize::try_from(range("ZAB_STEPS", 1500)).unwrap();
-    let first = range("ZAB_SEED", 0);
-    for seed in first..first + range("ZAB_SEEDS", 40) {
+fn random_runs_with_observers_are_safe_and_converge() {
+    let steps = usize::try_from(env_or("ZAB_STEPS", 1500)).unwrap();
+    let first = env_or("ZAB_SEED", 0);
+    for seed in first..first + env_or("ZAB_SEEDS", 40) {
         let mut setup = setup(seed);
         setup.observers = 1 + seed % 2;
         setup.size += setup.observers;
@@ -194,11 +188,11 @@ fn random_runs_with_observers_agree_lose_nothing_and_come_to_rest() {
 
 /// As above, where followers may feed the observers.
 #[test]
-fn random_runs_with_observer_masters_agree_lose_nothing_and_come_to_rest() {
-    let steps = usize::try_from(range("ZAB_STEPS", 1500)).unwrap();
-    let first = range("ZAB_SEED", 0);
+fn random_runs_with_observer_masters_are_safe_and_converge() {
+    let steps = usize::try_from(env_or("ZAB_STEPS", 1500)).unwrap();
+    let first = env_or("ZAB_SEED", 0);
     let mut fed = 0;
-    for seed in first..first + range("ZAB_SEEDS", 60) {
+    for seed in first..first + env_or("ZAB_SEEDS", 60) {
         let mut setup = setup(seed);
         setup.observers = 1 + seed % 3;
         setup.size = setup.size.max(2) + setup.observers;
@@ -213,10 +207,10 @@ fn random_runs_with_observer_masters_agree_lose_nothing_and_come_to_rest() {
 
 /// As above, with members that change at any time.
 #[test]
-fn random_runs_with_changing_members_agree_lose_nothing_and_come_to_rest() {
-    let steps = usize::try_from(range("ZAB_STEPS", 1500)).unwrap();
-    let first = range("ZAB_SEED", 0);
-    for seed in first..first + range("ZAB_SEEDS", 80) {
+fn random_runs_with_reconfiguration_are_safe_and_converge() {
+    let steps = usize::try_from(env_or("ZAB_STEPS", 1500)).unwrap();
+    let first = env_or("ZAB_SEED", 0);
+    for seed in first..first + env_or("ZAB_SEEDS", 80) {
         let mut setup = setup(seed);
         setup.reconfigures = true;
         std::eprintln!("seed {seed}: {setup:?}");
@@ -224,23 +218,23 @@ fn random_runs_with_changing_members_agree_lose_nothing_and_come_to_rest() {
     }
 }
 
-pub(super) fn founded(size: u64) -> World {
-    let mut world = World::new(quiet(size), size);
+pub(super) fn bootstrapped(size: u64) -> World {
+    let mut world = World::new(fault_free(size), size);
     world.heal();
-    rest(&mut world, "founding");
+    converge(&mut world, "bootstrap");
     world
 }
 
 #[test]
 fn a_new_leader_serves_soon_after_the_old_one_died() {
     for seed in 0..20 {
-        let mut world = World::new(quiet(3), seed);
+        let mut world = World::new(fault_free(3), seed);
         world.heal();
-        rest(&mut world, "founding");
+        converge(&mut world, "bootstrap");
         let old = world.leader().unwrap();
         world.crash_and_stay_down(old);
         let start = world.now;
-        let has_leader = world.settle(REST, |world| world.leader().is_some());
+        let has_leader = world.run_until(CONVERGE_TIMEOUT, |world| world.leader().is_some());
         assert!(has_leader);
         let took = world.now.since(start);
         assert!(
@@ -251,63 +245,55 @@ fn a_new_leader_serves_soon_after_the_old_one_died() {
 }
 
 #[test]
-fn a_wiped_server_counts_again_once_everybody_is_here() {
-    let mut world = founded(3);
+fn a_wiped_server_is_readmitted_once_all_voters_are_up() {
+    let mut world = bootstrapped(3);
     let leader = world.leader().unwrap();
-    let wiped = if leader == ServerId(1) {
-        ServerId(2)
-    } else {
-        ServerId(1)
-    };
+    let wiped = ServerId(if leader.0 == 1 { 2 } else { 1 });
     let other = ServerId(6 - leader.0 - wiped.0);
     world.crash_and_stay_down(wiped);
     world.wipe(wiped);
     world.crash_and_stay_down(other);
     world.start(wiped);
-    world.settle(Duration::from_secs(5), |_| false);
+    world.run_until(Duration::from_secs(5), |_| false);
     assert_eq!(world.standing(wiped), Standing::Amnesiac);
     assert_eq!(world.leader(), None, "an amnesiac server makes no quorum");
     world.start(other);
-    rest(&mut world, "readmission");
+    converge(&mut world, "readmission");
     assert_eq!(world.standing(wiped), Standing::Member);
 }
 
 #[test]
-fn a_server_that_was_away_for_long_is_brought_up_by_a_snapshot() {
+fn a_server_far_behind_catches_up_by_snapshot() {
     let mut world = World::new(
         Setup {
             window_bytes_max: 300,
-            ..quiet(3)
+            ..fault_free(3)
         },
         5,
     );
     world.heal();
-    rest(&mut world, "founding");
+    converge(&mut world, "bootstrap");
     let leader = world.leader().unwrap();
-    let away = if leader == ServerId(1) {
-        ServerId(2)
-    } else {
-        ServerId(1)
-    };
+    let away = ServerId(if leader.0 == 1 { 2 } else { 1 });
     world.crash_and_stay_down(away);
     for _ in 0..50 {
         world.propose(leader, 30);
-        world.settle(Duration::from_millis(5), |_| false);
+        world.run_until(Duration::from_millis(5), |_| false);
     }
     world.start(away);
-    rest(&mut world, "return");
+    converge(&mut world, "return");
     assert!(!world.snapshots_of(away).is_empty());
 }
 
 #[test]
 fn a_leader_that_is_cut_off_steps_down_and_the_rest_goes_on() {
-    let mut world = founded(3);
+    let mut world = bootstrapped(3);
     let old = world.leader().unwrap();
     for id in (1..=3).map(ServerId).filter(|id| *id != old) {
         world.block(old, id);
     }
     let start = world.now;
-    let is_down = world.settle(REST, |world| {
+    let is_down = world.run_until(CONVERGE_TIMEOUT, |world| {
         world.leader().is_some_and(|leader| leader != old)
             && !matches!(world.role(old), Role::Leading { .. })
     });
@@ -315,35 +301,44 @@ fn a_leader_that_is_cut_off_steps_down_and_the_rest_goes_on() {
     assert!(world.now.since(start) < Duration::from_millis(1500));
 }
 
-/// Half a tick passes before a timer of an ensemble at rest is due.
+/// Shorter than any timer of an idle ensemble, which is at least half a tick.
 const SOON: Duration = Duration::from_millis(20);
 
 #[test]
-fn in_an_ensemble_at_rest_nothing_waits_for_a_timer() {
+fn writes_and_syncs_never_wait_for_a_timer() {
     for size in 1..=5 {
-        let mut world = founded(size);
+        let mut world = bootstrapped(size);
         let leader = world.leader().unwrap();
         for id in (1..=size).map(ServerId) {
             for length in [10, 0] {
                 world.propose(leader, length);
-                assert!(world.settle(SOON, World::is_at_rest), "a write of {size}");
+                assert!(
+                    world.run_until(SOON, World::has_converged),
+                    "a write of {size}"
+                );
                 world.sync(id);
-                assert!(world.settle(SOON, World::is_at_rest), "a sync at {id:?}");
+                assert!(
+                    world.run_until(SOON, World::has_converged),
+                    "a sync at {id:?}"
+                );
                 world.propose(leader, length);
                 for _ in 0..3 {
                     world.sync(id);
                     world.sync(leader);
-                    world.settle(Duration::from_micros(60), |_| false);
+                    world.run_until(Duration::from_micros(60), |_| false);
                 }
-                assert!(world.settle(SOON, World::is_at_rest), "syncs at {id:?}");
+                assert!(
+                    world.run_until(SOON, World::has_converged),
+                    "syncs at {id:?}"
+                );
             }
         }
     }
 }
 
 #[test]
-fn what_the_layer_above_says_reaches_whom_it_is_for() {
-    let (mut world, leader, a, b) = founded_three();
+fn application_messages_reach_their_recipients() {
+    let (mut world, leader, a, b) = three_servers();
     let bytes = zk_types::Bytes::from([7]);
     for from in [a, b] {
         let bytes = bytes.clone();
@@ -356,14 +351,14 @@ fn what_the_layer_above_says_reaches_whom_it_is_for() {
         wait(&mut world, 1);
     }
     assert_eq!(
-        world.heard,
+        world.app_messages,
         [(a, leader), (b, leader), (leader, a), (leader, b)]
     );
 }
 
 #[test]
-fn a_leader_pings_twice_per_tick_and_asks_nothing_else_of_the_idle() {
-    let mut world = founded(3);
+fn an_idle_leader_only_pings_twice_per_tick() {
+    let mut world = bootstrapped(3);
     wait(&mut world, 500);
     let before = world.counts.clone();
     wait(&mut world, 1000);
@@ -377,8 +372,8 @@ fn a_leader_pings_twice_per_tick_and_asks_nothing_else_of_the_idle() {
 }
 
 /// The three servers of an ensemble: its leader, and the others.
-fn founded_three() -> (World, ServerId, ServerId, ServerId) {
-    let world = founded(3);
+fn three_servers() -> (World, ServerId, ServerId, ServerId) {
+    let world = bootstrapped(3);
     let leader = world.leader().unwrap();
     let mut others = (1..=3).map(ServerId).filter(|id| *id != leader);
     let (a, b) = (others.next().unwrap(), others.next().unwrap());
@@ -386,17 +381,17 @@ fn founded_three() -> (World, ServerId, ServerId, ServerId) {
 }
 
 fn wait(world: &mut World, millis: u64) {
-    world.settle(Duration::from_millis(millis), |_| false);
+    world.run_until(Duration::from_millis(millis), |_| false);
 }
 
 #[test]
-fn a_deposed_leader_blesses_no_stale_read() {
-    let (mut world, old, a, b) = founded_three();
+fn a_deposed_leader_confirms_no_sync() {
+    let (mut world, old, a, b) = three_servers();
     for other in [a, b] {
         world.cut_unaware(old, other);
         world.block(old, other);
     }
-    let is_replaced = world.settle(Duration::from_millis(300), |world| {
+    let is_replaced = world.run_until(Duration::from_millis(300), |world| {
         [a, b]
             .iter()
             .any(|id| matches!(world.role(*id), Role::Leading { .. }))
@@ -415,11 +410,11 @@ fn a_deposed_leader_blesses_no_stale_read() {
     wait(&mut world, 100);
 }
 
-/// The wiped server promised the candidate an epoch above the leader's. Were it readmitted behind the
-/// candidate's back, leader and candidate would both have a quorum.
+/// The wiped server promised the candidate an epoch above the leader's. If it were readmitted while the candidate is unreachable,
+/// leader and candidate would both have a quorum.
 #[test]
-fn nobody_is_readmitted_while_a_voter_does_not_answer() {
-    let (mut world, leader, wiped, candidate) = founded_three();
+fn readmission_waits_for_a_partitioned_voter() {
+    let (mut world, leader, wiped, candidate) = three_servers();
     world.hold_disk(wiped);
     for other in [candidate, wiped] {
         world.cut_unaware(leader, other);
@@ -427,7 +422,7 @@ fn nobody_is_readmitted_while_a_voter_does_not_answer() {
     }
     let promised =
         |world: &World| world.summary(candidate).unwrap().phase == Phase::Synchronisation;
-    assert!(world.settle(Duration::from_millis(50), promised));
+    assert!(world.run_until(Duration::from_millis(50), promised));
     wait(&mut world, 1);
     world.crash_and_stay_down(wiped);
     world.wipe(wiped);
@@ -445,17 +440,16 @@ fn nobody_is_readmitted_while_a_voter_does_not_answer() {
     wait(&mut world, 50);
     assert_eq!(world.standing(wiped), Standing::Amnesiac);
     world.heal();
-    rest(&mut world, "healing");
+    converge(&mut world, "healing");
 }
 
-/// Raft's figure 8: what an earlier leader wrote is on two disks of three, and the third has a later
-/// epoch's marker in its place.
+/// Raft's figure 8: an earlier leader's record is on two disks of three, and the third has a later epoch's marker in its place.
 #[test]
 fn a_record_of_an_earlier_epoch_is_not_committed_by_being_on_many_disks() {
     let z = |epoch, counter| Zxid::new(Epoch(epoch), counter);
     let old = Image::holding(&[z(1, 0), z(1, 1)], Epoch(3));
     let late = Image::holding(&[z(1, 0), z(2, 0)], Epoch(3));
-    let mut world = World::of_images(quiet(3), 1, &[old.clone(), old, late]);
+    let mut world = World::of_images(fault_free(3), 1, &[old.clone(), old, late]);
     let [a, b, c] = [1, 2, 3].map(ServerId);
     for id in [a, b] {
         world.block(id, c);
@@ -467,40 +461,36 @@ fn a_record_of_an_earlier_epoch_is_not_committed_by_being_on_many_disks() {
     world.free_disk(a);
     world.free_disk(b);
     world.heal();
-    rest(&mut world, "healing");
+    converge(&mut world, "healing");
 }
 
 #[test]
 fn a_leader_whose_disk_stalls_gives_way_to_one_that_can_write() {
-    let (mut world, old, a, b) = founded_three();
+    let (mut world, old, a, b) = three_servers();
     world.hold_disk(old);
     world.propose(old, 5);
-    let is_replaced = world.settle(Duration::from_secs(3), |world| {
+    let is_replaced = world.run_until(Duration::from_secs(3), |world| {
         [a, b]
             .iter()
             .any(|id| matches!(world.role(*id), Role::Leading { .. }))
     });
-    assert!(is_replaced, "{}", world.picture());
+    assert!(is_replaced, "{}", world.describe());
     world.free_disk(old);
-    rest(&mut world, "the disk works again");
+    converge(&mut world, "the disk works again");
 }
 
 #[test]
-fn a_transfer_goes_on_where_the_last_link_broke() {
+fn a_snapshot_transfer_resumes_after_a_broken_link() {
     let setup = Setup {
         window_bytes_max: 300,
         snapshot_bytes: 1_000,
-        ..quiet(3)
+        ..fault_free(3)
     };
     let mut world = World::new(setup, 5);
     world.heal();
-    rest(&mut world, "founding");
+    converge(&mut world, "bootstrap");
     let leader = world.leader().unwrap();
-    let away = if leader == ServerId(1) {
-        ServerId(2)
-    } else {
-        ServerId(1)
-    };
+    let away = ServerId(if leader.0 == 1 { 2 } else { 1 });
     world.crash_and_stay_down(away);
     for _ in 0..50 {
         world.propose(leader, 30);
@@ -508,9 +498,9 @@ fn a_transfer_goes_on_where_the_last_link_broke() {
     }
     world.start(away);
     let staged = |world: &World| world.counts.get("StageSnapshot").copied().unwrap_or(0);
-    assert!(world.settle(REST, |world| staged(world) >= 40));
+    assert!(world.run_until(CONVERGE_TIMEOUT, |world| staged(world) >= 40));
     world.cut_unaware(leader, away);
-    rest(&mut world, "return");
+    converge(&mut world, "return");
     assert!(
         staged(&world) < 90,
         "{} chunks of 63 were staged",
@@ -520,7 +510,7 @@ fn a_transfer_goes_on_where_the_last_link_broke() {
 
 #[test]
 fn a_voter_that_promised_a_later_epoch_is_let_in_by_a_new_one() {
-    let (mut world, leader, a, b) = founded_three();
+    let (mut world, leader, a, b) = three_servers();
     world.cut_unaware(leader, a);
     world.block(leader, a);
     world.suggest(a, a);
@@ -529,26 +519,28 @@ fn a_voter_that_promised_a_later_epoch_is_let_in_by_a_new_one() {
     world.suggest(b, a);
     wait(&mut world, 5);
     world.heal();
-    rest(&mut world, "healing");
+    converge(&mut world, "healing");
 }
 
 #[test]
 fn no_epoch_begins_for_a_voter_that_lost_its_later_promise_and_follows() {
     let marker = Zxid::new(Epoch(1), 0);
     let images = [1, 1, 9].map(|promised| Image::holding(&[marker], Epoch(promised)));
-    let mut world = World::of_images(quiet(3), 1, &images);
+    let mut world = World::of_images(fault_free(3), 1, &images);
     let [a, b, late] = [1, 2, 3].map(ServerId);
     world.block(a, late);
     world.block(b, late);
-    assert!(world.settle(REST, |world| world.leader().is_some()));
+    assert!(world.run_until(CONVERGE_TIMEOUT, |world| world.leader().is_some()));
     let leader = world.leader();
     world.unblock_all();
-    let is_turned_away = world.settle(REST, |world| world.counts.contains_key("LockedOut"));
-    assert!(is_turned_away, "{}", world.picture());
+    let is_turned_away = world.run_until(CONVERGE_TIMEOUT, |world| {
+        world.counts.contains_key("LockedOut")
+    });
+    assert!(is_turned_away, "{}", world.describe());
     world.crash_and_stay_down(late);
     world.wipe(late);
     world.heal();
-    rest(&mut world, "all are back");
-    assert_eq!(world.leader(), leader, "{}", world.picture());
-    stays_at_rest(&mut world, 1);
+    converge(&mut world, "all are back");
+    assert_eq!(world.leader(), leader, "{}", world.describe());
+    assert_stable(&mut world, 1);
 }

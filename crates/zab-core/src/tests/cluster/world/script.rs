@@ -1,4 +1,4 @@
-//! Actions of scripts on a world, and their observations.
+//! Actions and queries for scripted scenarios.
 
 use super::super::disk::{Disk, Image};
 use super::{Connection, Node, World};
@@ -13,25 +13,21 @@ use std::vec::Vec;
 use zk_types::{Epoch, ServerId, SnapshotId, Standing, Zxid};
 
 impl World {
-    /// Ends all faults and lets everything come to rest.
-    pub(in crate::cluster) fn heal(&mut self) {
-        self.say(|| "heal".into());
+    /// Ends all faults and restarts stopped servers.
+    pub(crate) fn heal(&mut self) {
+        self.log(|| "heal".into());
         self.healed = true;
         self.blocked.clear();
         self.mesh.clear();
-        for id in self.nodes_all() {
+        for id in self.server_ids() {
             if self.nodes[&id].zab.is_none() {
                 self.start(id);
             }
         }
     }
 
-    /// Runs without faults until `done` or for `limit` of simulated time; says whether it was done.
-    pub(in crate::cluster) fn settle(
-        &mut self,
-        limit: Duration,
-        done: impl Fn(&World) -> bool,
-    ) -> bool {
+    /// Runs without faults until `done` or for `limit` of simulated time. Returns whether `done` held.
+    pub(crate) fn run_until(&mut self, limit: Duration, done: impl Fn(&World) -> bool) -> bool {
         let end = self.now + limit;
         while self.now < end {
             self.steps += 1;
@@ -41,7 +37,7 @@ impl World {
             let events = self.events();
             match events.first() {
                 Some(_) => {
-                    let event = events[self.chance.below(events.len())];
+                    let event = events[self.random.below(events.len())];
                     self.now += Duration::from_micros(20);
                     self.run(event);
                 }
@@ -55,29 +51,28 @@ impl World {
         done(self)
     }
 
-    /// Whether enough disks remember enough to make a quorum. After wipes, and crashes during the
-    /// founding, an ensemble may be unable to come to rest.
-    pub(in crate::cluster) fn can_come_to_rest(&self) -> bool {
+    /// Whether a quorum of disks is still eligible to vote. Wipes, and crashes during bootstrap, can make convergence impossible.
+    pub(crate) fn can_converge(&self) -> bool {
         let fresh = |node: &Node| node.disk.image.promise.standing == Standing::Fresh;
-        let entitled = |node: &Node| {
+        let eligible = |node: &Node| {
             node.disk.image.promise.standing == Standing::Member
                 || fresh(node) && node.disk.image.last() > Zxid::ZERO
         };
-        let entitled = self.nodes.iter().filter(|(_, node)| entitled(node));
-        let best = entitled
+        let eligible = self.nodes.iter().filter(|(_, node)| eligible(node));
+        let best = eligible
             .clone()
             .max_by_key(|(_, node)| node.disk.image.last());
-        let entitled = entitled.map(|(id, _)| *id).collect();
+        let eligible = eligible.map(|(id, _)| *id).collect();
         let listed = QuorumRule::from(&self.listed);
         let rule = best.map_or(listed.clone(), |(_, node)| {
             self.oracle.rule_of(&node.disk.image, &self.listed)
         });
         let mut voters = listed.voters().iter().map(|id| &self.nodes[&id]);
-        voters.all(fresh) || rule.is_quorum(entitled)
+        voters.all(fresh) || rule.is_quorum(eligible)
     }
 
     /// Whether one server leads and its peers follow, all as members with the same applied records.
-    pub(in crate::cluster) fn is_at_rest(&self) -> bool {
+    pub(crate) fn has_converged(&self) -> bool {
         let leads = |role: Role| match role {
             Role::Leading { epoch } => Some(epoch),
             Role::Looking
@@ -119,7 +114,7 @@ impl World {
     }
 
     /// The number of servers that follow a follower.
-    pub(in crate::cluster) fn fed(&self) -> usize {
+    pub(crate) fn fed(&self) -> usize {
         let is_fed = |node: &&Node| match node.role {
             Role::Following { leader, .. } => {
                 matches!(self.nodes[&leader].role, Role::Following { .. })
@@ -132,15 +127,15 @@ impl World {
         self.nodes.values().filter(is_fed).count()
     }
 
-    /// Connections whose ends both take something.
-    pub(in crate::cluster) fn links(&self) -> usize {
+    /// The number of connections that are open at both ends.
+    pub(crate) fn links(&self) -> usize {
         let is_whole = |connection: &&Connection| {
             connection.open == [true, true] && connection.gone == [false, false]
         };
         self.connections.iter().filter(is_whole).count()
     }
 
-    pub(in crate::cluster) fn leader(&self) -> Option<ServerId> {
+    pub(crate) fn leader(&self) -> Option<ServerId> {
         let leads = |node: &Node| matches!(node.role, Role::Leading { .. });
         self.nodes
             .iter()
@@ -148,14 +143,14 @@ impl World {
             .map(|(id, _)| *id)
     }
 
-    pub(in crate::cluster) fn crash_and_stay_down(&mut self, id: ServerId) {
+    pub(crate) fn crash_and_stay_down(&mut self, id: ServerId) {
         self.crash(id);
         let node = self.node(id);
         node.role = Role::Looking;
         node.down_until = None;
     }
 
-    pub(in crate::cluster) fn wipe(&mut self, id: ServerId) {
+    pub(crate) fn wipe(&mut self, id: ServerId) {
         let node = self.node(id);
         assert!(node.zab.is_none());
         node.wipes += 1;
@@ -163,21 +158,21 @@ impl World {
         node.disk = Disk::new(Image::empty());
     }
 
-    pub(in crate::cluster) fn role(&self, id: ServerId) -> Role {
+    pub(crate) fn role(&self, id: ServerId) -> Role {
         self.nodes[&id].role
     }
 
-    pub(in crate::cluster) fn standing(&self, id: ServerId) -> Standing {
+    pub(crate) fn standing(&self, id: ServerId) -> Standing {
         self.nodes[&id].disk.image.promise.standing
     }
 
-    pub(in crate::cluster) fn block(&mut self, a: ServerId, b: ServerId) {
+    pub(crate) fn block(&mut self, a: ServerId, b: ServerId) {
         self.blocked.insert((a, b));
         self.blocked.insert((b, a));
     }
 
-    /// Votes are heard, but no link leads from `from` to `to` any more.
-    pub(in crate::cluster) fn close_port(&mut self, from: ServerId, to: ServerId) {
+    /// Stops `from` from dialling the quorum port of `to`. Votes still pass.
+    pub(crate) fn close_port(&mut self, from: ServerId, to: ServerId) {
         self.closed.insert((from, to));
         for index in 0..self.connections.len() {
             if self.connections[index].ends.map(|(id, _)| id) == [from, to] {
@@ -186,21 +181,21 @@ impl World {
         }
     }
 
-    pub(in crate::cluster) fn picture(&self) -> std::string::String {
-        let mut picture = std::string::String::new();
+    pub(crate) fn describe(&self) -> std::string::String {
+        let mut describe = std::string::String::new();
         for (id, node) in &self.nodes {
             let summary = node.zab.as_ref().map(Zab::summary);
             let members = node
                 .zab
                 .as_ref()
                 .map(|zab| (zab.members(), zab.pending_members()));
-            picture += &format!("{id:?}: {summary:?} {members:?}\n");
+            describe += &format!("{id:?}: {summary:?} {members:?}\n");
         }
-        picture
+        describe
     }
 
-    /// All links between two servers are gone, and `unaware` does not learn it.
-    pub(in crate::cluster) fn cut_unaware(&mut self, unaware: ServerId, other: ServerId) {
+    /// Breaks all links between two servers, and notifies only `other`.
+    pub(crate) fn cut_unaware(&mut self, unaware: ServerId, other: ServerId) {
         let mut aware = Vec::new();
         for connection in &mut self.connections {
             let ends = connection.ends.map(|(id, _)| id);
@@ -218,20 +213,20 @@ impl World {
         }
     }
 
-    pub(in crate::cluster) fn hold_disk(&mut self, id: ServerId) {
+    pub(crate) fn hold_disk(&mut self, id: ServerId) {
         self.held.insert(id);
     }
 
-    pub(in crate::cluster) fn free_disk(&mut self, id: ServerId) {
+    pub(crate) fn free_disk(&mut self, id: ServerId) {
         self.held.remove(&id);
     }
 
-    pub(in crate::cluster) fn unblock_all(&mut self) {
+    pub(crate) fn unblock_all(&mut self) {
         self.blocked.clear();
     }
 
     /// Asks for a sync; it must see everything that is applied anywhere now.
-    pub(in crate::cluster) fn sync(&mut self, id: ServerId) {
+    pub(crate) fn sync(&mut self, id: ServerId) {
         self.tags += 1;
         let tag = SyncTag(self.tags);
         let finished = self.oracle.ledger.len();
@@ -239,7 +234,7 @@ impl World {
         self.handle(id, Input::Sync { tag });
     }
 
-    pub(in crate::cluster) fn suggest(&mut self, id: ServerId, leader: ServerId) {
+    pub(crate) fn suggest(&mut self, id: ServerId, leader: ServerId) {
         let now = self.now;
         self.node(id)
             .zab
@@ -249,11 +244,11 @@ impl World {
         self.drain(id);
     }
 
-    pub(in crate::cluster) fn summary(&self, id: ServerId) -> Option<crate::summary::Summary> {
+    pub(crate) fn summary(&self, id: ServerId) -> Option<crate::summary::Summary> {
         self.nodes[&id].zab.as_ref().map(Zab::summary)
     }
 
-    pub(in crate::cluster) fn snapshots_of(&self, id: ServerId) -> Vec<SnapshotId> {
+    pub(crate) fn snapshots_of(&self, id: ServerId) -> Vec<SnapshotId> {
         self.nodes[&id]
             .disk
             .image

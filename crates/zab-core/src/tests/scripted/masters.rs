@@ -1,5 +1,6 @@
-//! Observer masters: what observers are sent by a follower, and what a leader leaves to its followers.
+//! Observer masters: how followers feed observers, and when the leader takes over.
 
+use super::at_follower::proposal;
 use super::at_leader::{connect, inform, leading, link};
 use super::*;
 use crate::timers::Timer;
@@ -12,14 +13,7 @@ const MEMBER: Promise = Promise {
 };
 
 /// The link to the leader.
-const UP: LinkId = LinkId(1);
-
-fn proposal(counter: u32) -> Message {
-    let mut zxids = std::vec![z(1, 0), z(1, 1)];
-    zxids.extend((0..=counter).map(|counter| z(2, counter)));
-    let record = records(&zxids).0.pop().expect("there is a last one");
-    Message::Proposal { record }
-}
+const LEADER: LinkId = LinkId(1);
 
 /// Server 2 follows server 1 and may feed observers.
 fn following() -> Machine {
@@ -46,14 +40,14 @@ fn following_with_two_observers() -> Machine {
 
 fn follow(mut machine: Machine) -> Machine {
     machine.suggest(1);
-    let (link, peer) = (UP, ServerId(1));
-    machine.give(Input::Connected { link, peer });
-    machine.say(UP, Message::LeaderInfo { epoch: E });
-    machine.say(UP, Message::Diff);
-    machine.say(UP, proposal(0));
+    let (link, peer) = (LEADER, ServerId(1));
+    machine.step(Input::Connected { link, peer });
+    machine.recv(LEADER, Message::LeaderInfo { epoch: E });
+    machine.recv(LEADER, Message::Diff);
+    machine.recv(LEADER, proposal(0));
     let target = z(2, 0);
-    machine.say(UP, Message::NewLeader { epoch: E, target });
-    machine.say(UP, Message::UpToDate { committed: target });
+    machine.recv(LEADER, Message::NewLeader { epoch: E, target });
+    machine.recv(LEADER, Message::UpToDate { committed: target });
     machine.take();
     machine
 }
@@ -61,7 +55,7 @@ fn follow(mut machine: Machine) -> Machine {
 fn position(zxids: &[Zxid]) -> Message {
     let last = zxids.last().copied().unwrap_or(Zxid::ZERO);
     Message::AckEpoch {
-        segments: outline(zxids),
+        segments: segments_of(zxids),
         base: Zxid::ZERO,
         committed: last,
         counted: false,
@@ -75,18 +69,17 @@ fn feeding() -> Machine {
 }
 
 fn feed(mut machine: Machine) -> Machine {
-    machine.zab.step(machine.now, Input::FeedObservers);
-    machine.drain();
+    machine.step(Input::FeedObservers);
     inform(&mut machine, 4, MEMBER);
-    machine.say(link(4), position(&[z(1, 0), z(1, 1)]));
-    machine.say(link(4), Message::Ack { zxid: z(2, 0) });
-    let told = sent(&mut machine, link(4));
+    machine.recv(link(4), position(&[z(1, 0), z(1, 1)]));
+    machine.recv(link(4), Message::Ack { zxid: z(2, 0) });
+    let messages = sent(&mut machine, link(4));
     let committed = z(2, 0);
-    assert_eq!(told.last(), Some(&Message::UpToDate { committed }));
+    assert_eq!(messages.last(), Some(&Message::UpToDate { committed }));
     machine
 }
 
-fn sent(machine: &mut Machine, over: LinkId) -> Vec<Message> {
+pub(super) fn sent(machine: &mut Machine, over: LinkId) -> Vec<Message> {
     let sent = machine.take().into_iter().filter_map(|output| {
         if let Output::Send { link, message } = output
             && link == over
@@ -104,10 +97,9 @@ fn observers_wait_until_the_leader_agrees() {
     let mut machine = following();
     inform(&mut machine, 4, MEMBER);
     assert_eq!(machine.messages(), []);
-    machine.zab.step(machine.now, Input::FeedObservers);
-    machine.drain();
-    let told = [Message::LeaderInfo { epoch: E }];
-    assert_eq!(sent(&mut machine, link(4)), told);
+    machine.step(Input::FeedObservers);
+    let messages = [Message::LeaderInfo { epoch: E }];
+    assert_eq!(sent(&mut machine, link(4)), messages);
 }
 
 #[test]
@@ -116,15 +108,14 @@ fn followers_share_the_observers_that_wait_after_an_election() {
     inform(&mut machine, 4, MEMBER);
     inform(&mut machine, 5, MEMBER);
     machine.take();
-    machine.zab.step(machine.now, Input::FeedObservers);
-    machine.drain();
-    let told = [Message::LeaderInfo { epoch: E }];
-    assert_eq!(sent(&mut machine.clone(), link(4)), told);
+    machine.step(Input::FeedObservers);
+    let messages = [Message::LeaderInfo { epoch: E }];
+    assert_eq!(sent(&mut machine.clone(), link(4)), messages);
     assert_eq!(sent(&mut machine, link(5)), [], "it is for server 3");
     machine.wait(TICK / 8);
-    machine.give(Input::Timeout);
+    machine.step(Input::Timeout);
     let later = sent(&mut machine, link(5));
-    assert_eq!(later[..1], told, "server 3 does not come");
+    assert_eq!(later[..1], messages, "server 3 does not come");
 }
 
 #[test]
@@ -134,12 +125,13 @@ fn observers_are_pinged_by_a_server_that_began_to_follow_without_a_vote() {
     let mut machine = feed(machine);
     for _ in 0..3 {
         machine.wait(TICK / 2);
-        machine.give(Input::Timeout);
-        let told = sent(&mut machine, link(4));
+        machine.step(Input::Timeout);
+        let messages = sent(&mut machine, link(4));
         assert!(
-            told.iter()
+            messages
+                .iter()
                 .any(|message| matches!(message, Message::Ping { .. })),
-            "{told:?}"
+            "{messages:?}"
         );
     }
 }
@@ -147,18 +139,18 @@ fn observers_are_pinged_by_a_server_that_began_to_follow_without_a_vote() {
 #[test]
 fn an_observer_is_sent_a_record_when_its_master_knows_that_it_is_committed() {
     let mut machine = feeding();
-    machine.say(UP, proposal(1));
+    machine.recv(LEADER, proposal(1));
     assert_eq!(sent(&mut machine, link(4)), []);
     let commit = Message::Commit { zxid: z(2, 1) };
-    machine.say(UP, commit.clone());
+    machine.recv(LEADER, commit.clone());
     assert_eq!(sent(&mut machine, link(4)), [proposal(1), commit]);
 }
 
 /// The leader proposes and commits a record.
 fn commit(machine: &mut Machine, counter: u32) -> Message {
     let zxid = z(2, counter);
-    machine.say(UP, proposal(counter));
-    machine.say(UP, Message::Commit { zxid });
+    machine.recv(LEADER, proposal(counter));
+    machine.recv(LEADER, Message::Commit { zxid });
     Message::Commit { zxid }
 }
 
@@ -174,13 +166,13 @@ fn pausing() -> Machine {
 fn commits_during_a_pause_go_to_an_observer_together_at_its_end() {
     let mut machine = pausing();
     commit(&mut machine, 2);
-    machine.say(link(4), Message::Ack { zxid: z(2, 1) });
+    machine.recv(link(4), Message::Ack { zxid: z(2, 1) });
     let last = commit(&mut machine, 3);
     assert_eq!(sent(&mut machine, link(4)), []);
     let pause = Duration::from_micros(400);
     assert_eq!(machine.zab.next_deadline(), Some(machine.now + pause));
     machine.wait(pause);
-    machine.give(Input::Timeout);
+    machine.step(Input::Timeout);
     let round = [proposal(2), proposal(3), last];
     assert_eq!(sent(&mut machine, link(4)), round);
     machine.wait(pause);
@@ -195,19 +187,16 @@ fn commits_during_a_pause_go_to_an_observer_together_at_its_end() {
 #[test]
 fn an_observer_whose_client_waits_does_not_wait_for_the_end_of_a_pause() {
     let mut machine = pausing();
-    machine.say(UP, proposal(2));
+    machine.recv(LEADER, proposal(2));
     let observer = ServerId(4);
-    machine
-        .zab
-        .step(machine.now, Input::HurryObserver { observer });
-    machine.drain();
+    machine.step(Input::HurryObserver { observer });
     assert_eq!(sent(&mut machine, link(4)), [], "it is not committed");
     let write = Message::Commit { zxid: z(2, 2) };
-    machine.say(UP, write.clone());
+    machine.recv(LEADER, write.clone());
     assert_eq!(sent(&mut machine, link(4)), [proposal(2), write]);
-    machine.say(link(4), Message::Sync { serial: 7 });
+    machine.recv(link(4), Message::Sync { serial: 7 });
     let other = commit(&mut machine, 3);
-    machine.say(UP, Message::SyncDone { serial: 1 });
+    machine.recv(LEADER, Message::SyncDone { serial: 1 });
     let answer = [proposal(3), other, Message::SyncDone { serial: 7 }];
     assert_eq!(sent(&mut machine, link(4)), answer);
 }
@@ -216,7 +205,7 @@ fn an_observer_whose_client_waits_does_not_wait_for_the_end_of_a_pause() {
 fn a_master_that_loses_its_leader_during_a_pause_sends_what_is_committed() {
     let mut machine = pausing();
     let last = commit(&mut machine, 2);
-    machine.give(Input::Disconnected { link: UP });
+    machine.step(Input::Disconnected { link: LEADER });
     assert_eq!(sent(&mut machine, link(4)), [proposal(2), last]);
 }
 
@@ -227,21 +216,20 @@ fn an_observer_with_a_full_backlog_is_sent_more_when_it_acknowledges() {
     machine.wait(TICK / 100);
     let held = commit(&mut machine, 2);
     assert_eq!(sent(&mut machine, link(4)), []);
-    machine.say(link(4), Message::Ack { zxid: z(2, 1) });
+    machine.recv(link(4), Message::Ack { zxid: z(2, 1) });
     assert_eq!(sent(&mut machine, link(4)), [proposal(2), held]);
 }
 
 #[test]
 fn an_observer_that_knows_more_than_its_master_waits() {
     let mut machine = following();
-    machine.zab.step(machine.now, Input::FeedObservers);
-    machine.drain();
+    machine.step(Input::FeedObservers);
     inform(&mut machine, 4, MEMBER);
     machine.take();
-    machine.say(link(4), position(&[z(1, 0), z(1, 1), z(2, 0), z(2, 1)]));
-    machine.say(UP, proposal(1));
+    machine.recv(link(4), position(&[z(1, 0), z(1, 1), z(2, 0), z(2, 1)]));
+    machine.recv(LEADER, proposal(1));
     assert_eq!(sent(&mut machine, link(4)), []);
-    machine.say(UP, Message::Commit { zxid: z(2, 1) });
+    machine.recv(LEADER, Message::Commit { zxid: z(2, 1) });
     let (epoch, target) = (E, z(2, 1));
     let plan = [Message::Diff, Message::NewLeader { epoch, target }];
     assert_eq!(sent(&mut machine, link(4)), plan);
@@ -250,22 +238,26 @@ fn an_observer_that_knows_more_than_its_master_waits() {
 #[test]
 fn a_sync_of_an_observer_is_answered_by_the_leader() {
     let mut machine = feeding();
-    machine.say(link(4), Message::Sync { serial: 7 });
-    assert_eq!(sent(&mut machine, UP), [Message::Sync { serial: 1 }]);
-    machine.say(UP, proposal(1));
-    machine.say(UP, Message::Commit { zxid: z(2, 1) });
+    machine.recv(link(4), Message::Sync { serial: 7 });
+    assert_eq!(sent(&mut machine, LEADER), [Message::Sync { serial: 1 }]);
+    machine.recv(LEADER, proposal(1));
+    machine.recv(LEADER, Message::Commit { zxid: z(2, 1) });
     machine.take();
-    machine.say(UP, Message::SyncDone { serial: 1 });
+    machine.recv(LEADER, Message::SyncDone { serial: 1 });
     let done = [Message::SyncDone { serial: 7 }];
     assert_eq!(sent(&mut machine, link(4)), done);
-    let refusal = machine.refusal(UP, Message::SyncDone { serial: 1 });
-    assert_eq!(refusal, Some(CloseReason::Illegal), "it is answered once");
+    let close_reason = machine.close_reason(LEADER, Message::SyncDone { serial: 1 });
+    assert_eq!(
+        close_reason,
+        Some(CloseReason::Illegal),
+        "it is answered once"
+    );
 }
 
 #[test]
-fn observers_leave_with_the_leader() {
+fn a_master_drops_its_observers_when_it_loses_the_leader() {
     let mut machine = feeding();
-    machine.give(Input::Disconnected { link: UP });
+    machine.step(Input::Disconnected { link: LEADER });
     assert_eq!(machine.closed(), [(link(4), CloseReason::RoleEnded)]);
 }
 
@@ -277,22 +269,22 @@ fn a_silent_observer_is_dropped_and_voters_are_sent_away() {
     for _ in 0..12 {
         machine.wait(TICK / 2);
         let (round, committed) = (1, z(2, 0));
-        machine.say(UP, Message::Ping { round, committed });
-        machine.give(Input::Timeout);
+        machine.recv(LEADER, Message::Ping { round, committed });
+        machine.step(Input::Timeout);
     }
     assert_eq!(machine.closed(), [(link(4), CloseReason::Silence)]);
 }
 
 #[test]
-fn a_leader_takes_an_observer_that_found_no_master_for_a_tick() {
+fn a_leader_accepts_an_observer_that_found_no_master_for_a_tick() {
     let mut machine = leading();
     machine.zab.cx.settings.observer_masters = true;
     inform(&mut machine, 4, MEMBER);
     assert_eq!(machine.messages(), []);
     for _ in 0..3 {
         machine.wait(TICK / 2);
-        machine.give(Input::Timeout);
+        machine.step(Input::Timeout);
     }
-    let told = sent(&mut machine, link(4));
-    assert_eq!(told.first(), Some(&Message::LeaderInfo { epoch: E }));
+    let messages = sent(&mut machine, link(4));
+    assert_eq!(messages.first(), Some(&Message::LeaderInfo { epoch: E }));
 }

@@ -14,7 +14,7 @@ use zk_types::{Bytes, ServerId, SnapshotMeta, Standing, Zxid};
 pub(super) enum Event {
     Receive(usize, usize),
     Dial(usize),
-    Hear(usize),
+    Notification(usize),
     LogWritten(ServerId),
     PromiseWritten(ServerId),
     Staged(ServerId),
@@ -39,10 +39,10 @@ impl World {
             }
         }
         events.extend((0..self.dials.len()).map(Event::Dial));
-        let heard = self.setup.elections == Elections::Honest || self.healed;
+        let delivers_votes = self.setup.elections == Elections::Honest || self.healed;
         for (index, (from, to, _)) in self.mesh.iter().enumerate() {
-            if heard && !self.is_blocked(*from, *to) {
-                events.push(Event::Hear(index));
+            if delivers_votes && !self.is_blocked(*from, *to) {
+                events.push(Event::Notification(index));
             }
         }
         for (id, node) in &self.nodes {
@@ -82,7 +82,7 @@ impl World {
         match event {
             Event::Receive(index, side) => self.receive(index, side),
             Event::Dial(index) => self.dial(index),
-            Event::Hear(index) => {
+            Event::Notification(index) => {
                 let (from, to, notification) = self.mesh.swap_remove(index);
                 self.handle(to, Input::Notification { from, notification });
             }
@@ -91,7 +91,7 @@ impl World {
                 let count = if self.healed {
                     waiting
                 } else {
-                    1 + self.chance.below(waiting)
+                    1 + self.random.below(waiting)
                 };
                 let tickets = self.node(id).disk.complete_log(count);
                 self.check_disks();
@@ -99,7 +99,7 @@ impl World {
             }
             Event::PromiseWritten(id) => {
                 let waiting = self.node(id).disk.promise_queue.len();
-                let count = 1 + self.chance.below(waiting);
+                let count = 1 + self.random.below(waiting);
                 let tickets = self.node(id).disk.complete_promise(count);
                 let node = self.node(id);
                 if node.disk.image.promise.standing == Standing::Member {
@@ -125,7 +125,7 @@ impl World {
 
     /// A shell may report each write, or the newest of a batch only.
     fn persisted(&mut self, id: ServerId, tickets: &[Ticket]) {
-        let first = if self.chance.one_in(2) {
+        let first = if self.random.one_in(2) {
             tickets.len() - 1
         } else {
             0
@@ -156,7 +156,7 @@ impl World {
         }
         self.accepted += 1;
         let accepted = LinkId(1 << 63 | self.accepted);
-        self.dialled.insert((from, link), self.life(to));
+        self.dialled.insert((from, link), self.incarnation(to));
         self.connections
             .retain(|connection| connection.open != [false, false]);
         self.connections.push(Connection {
@@ -164,7 +164,7 @@ impl World {
             queues: [VecDeque::new(), VecDeque::new()],
             open: [true, true],
             gone: [false, false],
-            late: [self.chance.one_in(2), self.chance.one_in(2)],
+            late: [self.random.one_in(2), self.random.one_in(2)],
         });
         let mark = self.nodes[&from].disk.image.mark;
         self.handle(to, Input::DiskMarked { server: from, mark });
@@ -185,7 +185,10 @@ impl World {
             InstallEnd::Done => {
                 let applied = self.oracle.position(meta.zxid);
                 let node = self.node(id);
-                assert!(applied >= node.app.applied, "{id:?} goes back");
+                assert!(
+                    applied >= node.app.applied,
+                    "{id:?} installed an older state"
+                );
                 node.app = App {
                     applied,
                     zxid: meta.zxid,
@@ -201,15 +204,15 @@ impl World {
     }
 
     fn read(&mut self, id: ServerId) {
-        let gone = !self.healed && self.chance.one_in(60);
-        let rots = !self.healed && self.chance.one_in(60);
-        let short = self.chance.one_in(20);
+        let gone = !self.healed && self.random.one_in(60);
+        let corrupts = !self.healed && self.random.one_in(60);
+        let short = self.random.one_in(20);
         let disk = &mut self.node(id).disk;
         let (ticket, file, offset, bytes_max) = disk.reads.pop_front().unwrap();
         if gone {
             disk.image.snapshots.remove(&file);
         }
-        if rots && let Some(bytes) = disk.image.snapshots.get_mut(&file) {
+        if corrupts && let Some(bytes) = disk.image.snapshots.get_mut(&file) {
             bytes[0] ^= 1;
         }
         let bytes = disk
@@ -225,7 +228,7 @@ impl World {
         self.handle(id, Input::SnapshotRead { ticket, bytes });
     }
 
-    pub(in crate::cluster) fn snapshot(&mut self, id: ServerId) {
+    pub(crate) fn snapshot(&mut self, id: ServerId) {
         let length = self.setup.snapshot_bytes;
         let node = self.node(id);
         node.snapshot_wanted = false;

@@ -1,6 +1,6 @@
-//! A disk that keeps what it was asked to in order, later, and forgets the rest in a crash.
+//! A simulated disk. Writes complete later and in order, and a crash may lose pending ones.
 
-use super::chance::Chance;
+use super::random::Random;
 use crate::interface::{DiskMark, Recovered, Ticket};
 use std::collections::{BTreeMap, VecDeque};
 use std::vec::Vec;
@@ -15,7 +15,7 @@ pub(super) enum LogOp {
     Truncate(Zxid),
 }
 
-/// What survives a crash.
+/// The durable contents of a disk.
 #[derive(Clone, Debug)]
 pub(super) struct Image {
     pub(super) promise: Promise,
@@ -31,7 +31,7 @@ pub(super) struct Disk {
     pub(super) log_queue: VecDeque<(Ticket, LogOp)>,
     pub(super) promise_queue: VecDeque<(Ticket, Promise)>,
     pub(super) staged: Option<(SnapshotId, Vec<u8>)>,
-    /// Staged chunks whose writing is to be told.
+    /// Staged chunks whose completion has not been reported yet.
     pub(super) unwritten: usize,
     pub(super) install: Option<(Ticket, SnapshotId, SnapshotMeta)>,
     pub(super) reads: VecDeque<(Ticket, SnapshotId, u64, u32)>,
@@ -67,7 +67,7 @@ impl Image {
     }
 
     /// Whether it is fresh and marked as new.
-    pub(super) fn may_found(&self) -> bool {
+    pub(super) fn may_bootstrap(&self) -> bool {
         self.promise.standing == Standing::Fresh && self.mark == DiskMark::New
     }
 
@@ -218,8 +218,8 @@ impl Disk {
     pub(super) fn complete_install(&mut self) -> Option<(Ticket, InstallEnd, SnapshotMeta)> {
         assert!(self.log_queue.is_empty(), "an install waits for the log");
         let (ticket, id, meta) = self.install.take()?;
-        let (staged, bytes) = self.staged.take().expect("what is installed was staged");
-        assert_eq!(staged, id, "what is installed was staged");
+        let (staged, bytes) = self.staged.take().expect("the snapshot was staged");
+        assert_eq!(staged, id, "the snapshot was staged");
         if super::snapshot_id(meta.zxid, &bytes) != id {
             return Some((ticket, InstallEnd::Failed, meta));
         }
@@ -227,14 +227,14 @@ impl Disk {
         Some((ticket, InstallEnd::Done, meta))
     }
 
-    /// Power loss: a part of what was written and not yet durable is there nevertheless.
-    pub(super) fn crash(mut self, chance: &mut Chance) -> Image {
-        if self.install.is_some() && chance.one_in(2) {
+    /// Simulates power loss: a random prefix of the pending writes survives.
+    pub(super) fn crash(mut self, random: &mut Random) -> Image {
+        if self.install.is_some() && random.one_in(2) {
             self.complete_install();
         }
-        let kept = chance.below(self.log_queue.len() + 1) * chance.below(2);
+        let kept = random.below(self.log_queue.len() + 1) * random.below(2);
         self.complete_log(kept);
-        let kept = chance.below(self.promise_queue.len() + 1);
+        let kept = random.below(self.promise_queue.len() + 1);
         self.complete_promise(kept);
         self.image
     }

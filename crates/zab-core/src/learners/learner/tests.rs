@@ -15,8 +15,8 @@ fn z(counter: u32) -> Zxid {
     Zxid::new(E, counter)
 }
 
-/// A leader's side with records up to `last`, and a learner that has nothing and is sent them.
-fn begun(last: u32, backlog: usize) -> (Context, Learner) {
+/// A leader with records up to `last`, and an empty learner whose stream has just begun.
+fn setup(last: u32, backlog: usize) -> (Context, Learner) {
     let quorum = QuorumRule::majority((1..=3).map(ServerId));
     let config = Settings {
         learner_backlog_bytes_max: backlog,
@@ -76,7 +76,7 @@ fn proposals(messages: &[Message]) -> usize {
 
 #[test]
 fn newleader_follows_the_plan_and_live_records_follow_it() {
-    let (mut cx, mut learner) = begun(2, 1 << 20);
+    let (mut cx, mut learner) = setup(2, 1 << 20);
     assert_eq!(learner.pump(&mut cx, Instant::ZERO, E), Pumped::Enough);
     let plan = sent(&mut cx);
     assert_eq!(proposals(&plan), 3);
@@ -95,11 +95,8 @@ fn newleader_follows_the_plan_and_live_records_follow_it() {
 
 #[test]
 fn the_first_acknowledgement_is_of_newleader_and_of_nothing_else() {
-    let (mut cx, mut learner) = begun(2, 1 << 20);
-    assert!(
-        learner.on_ack(&cx, z(0)).is_err(),
-        "it was told nothing yet"
-    );
+    let (mut cx, mut learner) = setup(2, 1 << 20);
+    assert!(learner.on_ack(&cx, z(0)).is_err(), "nothing was sent yet");
     learner.pump(&mut cx, Instant::ZERO, E);
     assert!(learner.on_ack(&cx, z(1)).is_err());
     assert!(!learner.is_synced());
@@ -110,8 +107,8 @@ fn the_first_acknowledgement_is_of_newleader_and_of_nothing_else() {
 }
 
 #[test]
-fn a_learner_that_owes_too_much_is_sent_nothing_until_it_acknowledges() {
-    let (mut cx, mut learner) = begun(0, 250);
+fn a_full_backlog_stops_proposals_until_an_acknowledgement() {
+    let (mut cx, mut learner) = setup(0, 250);
     learner.pump(&mut cx, Instant::ZERO, E);
     learner.on_ack(&cx, z(0)).unwrap();
     sent(&mut cx);
@@ -120,9 +117,9 @@ fn a_learner_that_owes_too_much_is_sent_nothing_until_it_acknowledges() {
         learner.pump(&mut cx, Instant::from_millis(u64::from(counter)), E);
     }
     assert_eq!(proposals(&sent(&mut cx)), 3);
-    assert_eq!(learner.owes_since(), Some(Instant::from_millis(1)));
+    assert_eq!(learner.unacked_since(), Some(Instant::from_millis(1)));
     learner.on_ack(&cx, z(2)).unwrap();
-    assert_eq!(learner.owes_since(), Some(Instant::from_millis(3)));
+    assert_eq!(learner.unacked_since(), Some(Instant::from_millis(3)));
     assert_eq!(
         learner.pump(&mut cx, Instant::from_millis(20), E),
         Pumped::Enough
@@ -132,7 +129,7 @@ fn a_learner_that_owes_too_much_is_sent_nothing_until_it_acknowledges() {
 
 #[test]
 fn before_newleader_an_answered_ping_makes_room_for_more() {
-    let (mut cx, mut learner) = begun(9, 250);
+    let (mut cx, mut learner) = setup(9, 250);
     assert_eq!(learner.pump(&mut cx, Instant::ZERO, E), Pumped::WantsCredit);
     learner.await_credit(4);
     assert_eq!(learner.pump(&mut cx, Instant::ZERO, E), Pumped::Enough);
@@ -144,36 +141,39 @@ fn before_newleader_an_answered_ping_makes_room_for_more() {
 }
 
 #[test]
-fn a_learner_hears_of_commits_it_was_sent_the_records_of() {
-    let (mut cx, mut learner) = begun(0, 150);
+fn commits_are_capped_at_the_last_record_sent() {
+    let (mut cx, mut learner) = setup(0, 150);
     learner.pump(&mut cx, Instant::ZERO, E);
     learner.on_ack(&cx, z(0)).unwrap();
     cx.store.commit(z(0));
-    learner.tell_uptodate(&mut cx);
+    learner.send_uptodate(&mut cx);
     for counter in 1..=5 {
         write(&mut cx, counter);
     }
     sent(&mut cx);
     cx.store.commit(z(5));
-    learner.tell_commit(&mut cx);
+    learner.send_commit(&mut cx);
     assert_eq!(sent(&mut cx).len(), 0);
     learner.pump(&mut cx, Instant::ZERO, E);
-    learner.tell_commit(&mut cx);
+    learner.send_commit(&mut cx);
     let messages = sent(&mut cx);
     assert_eq!(proposals(&messages), 2);
     assert_eq!(messages.last(), Some(&Message::Commit { zxid: z(2) }));
 }
 
 #[test]
-fn a_learner_that_fell_behind_the_window_is_told_apart() {
-    let (mut cx, mut learner) = begun(5, 1 << 20);
+fn a_learner_behind_the_window_is_detected() {
+    let (mut cx, mut learner) = setup(5, 1 << 20);
     cx.store.log.trim(z(3), 0);
-    assert_eq!(learner.pump(&mut cx, Instant::ZERO, E), Pumped::Fell);
+    assert_eq!(
+        learner.pump(&mut cx, Instant::ZERO, E),
+        Pumped::BehindWindow
+    );
 }
 
 #[test]
-fn pings_tell_the_commit_point_to_learners_that_serve() {
-    let (mut cx, mut learner) = begun(0, 1 << 20);
+fn pings_carry_the_commit_point_only_after_uptodate() {
+    let (mut cx, mut learner) = setup(0, 1 << 20);
     learner.pump(&mut cx, Instant::ZERO, E);
     learner.on_ack(&cx, z(0)).unwrap();
     cx.store.commit(z(0));
@@ -181,11 +181,11 @@ fn pings_tell_the_commit_point_to_learners_that_serve() {
     let told = |cx: &mut Context, learner: &mut Learner| {
         learner.ping(cx, 3);
         let Some(Message::Ping { committed, .. }) = sent(cx).pop() else {
-            panic!("it is pinged");
+            panic!("expected a ping");
         };
         committed
     };
     assert_eq!(told(&mut cx, &mut learner), Zxid::ZERO);
-    learner.tell_uptodate(&mut cx);
+    learner.send_uptodate(&mut cx);
     assert_eq!(told(&mut cx, &mut learner), z(0));
 }

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use std::vec::Vec;
 use zk_types::{Chain, Epoch, Membership, Record, RecordBody, ServerId, Standing, Zxid};
 
-/// One life of a server's process: the server and how often it was started.
-pub(super) type Life = (ServerId, u32);
+/// One run of a server's process: the server and its start count.
+pub(super) type Incarnation = (ServerId, u32);
 
 #[derive(Debug, Default)]
 pub(super) struct Oracle {
@@ -20,10 +20,10 @@ pub(super) struct Oracle {
     chains: BTreeMap<Zxid, Chain>,
     /// The members that records name.
     named: BTreeMap<Zxid, Membership>,
-    /// Who leads which epoch.
-    leaders: BTreeMap<Epoch, Life>,
-    /// Whom a server promised an epoch, counted.
-    promises: BTreeMap<(ServerId, Epoch), Life>,
+    /// The leader of each epoch.
+    leaders: BTreeMap<Epoch, Incarnation>,
+    /// The leader to which each server gave its counted promise for an epoch.
+    promises: BTreeMap<(ServerId, Epoch), Incarnation>,
 }
 
 impl Oracle {
@@ -46,13 +46,13 @@ impl Oracle {
     }
 
     /// S4: one incarnation leads an epoch.
-    pub(super) fn on_marker(&mut self, epoch: Epoch, life: Life) {
-        let known = *self.leaders.entry(epoch).or_insert(life);
-        assert_eq!(known, life, "two leaders of {epoch:?}");
+    pub(super) fn on_marker(&mut self, epoch: Epoch, incarnation: Incarnation) {
+        let known = *self.leaders.entry(epoch).or_insert(incarnation);
+        assert_eq!(known, incarnation, "two leaders of {epoch:?}");
     }
 
     /// S3: a server supports one incarnation in an epoch, even if its disk was wiped meanwhile.
-    pub(super) fn on_counted(&mut self, server: ServerId, epoch: Epoch, leader: Life) {
+    pub(super) fn on_counted(&mut self, server: ServerId, epoch: Epoch, leader: Incarnation) {
         let known = *self.promises.entry((server, epoch)).or_insert(leader);
         assert_eq!(known, leader, "{server:?} promised {epoch:?} twice");
     }
@@ -113,7 +113,7 @@ impl Oracle {
         configs.restart(self.members_at(image.base_zxid()));
         let committed = image.recovered().committed;
         for record in &image.records {
-            configs.take(record);
+            configs.on_append(record);
             configs.commit(committed);
         }
         configs.rule().clone()
@@ -134,7 +134,7 @@ impl Oracle {
         );
     }
 
-    /// S22: whoever can be elected, by the members that its own log names, holds the whole ledger.
+    /// S22: every server that could be elected, under the configuration in its own log, holds the whole ledger.
     pub(super) fn check_survival(&self, images: &[(&Image, bool)], listed: &Membership) {
         let Some((zxid, chain)) = self.ledger.last() else {
             return;
@@ -152,7 +152,7 @@ impl Oracle {
         for leader in lacking.filter(|id| !image_of(*id).holds(*zxid, *chain)) {
             let rule = self.rule_of(image_of(leader), listed);
             let voters: Vec<ServerId> = rule.voters().iter().collect();
-            // The fresh found an ensemble all together, or as a quorum of marked disks.
+            // A bootstrap needs all voters, or a quorum of marked disks.
             let is_fresh = |id: &ServerId| image_of(*id).promise.standing == Standing::Fresh;
             let all_fresh = voters.iter().all(is_fresh);
             for set in 0..1_u32 << voters.len() {
@@ -162,8 +162,8 @@ impl Oracle {
                     continue;
                 }
                 let may_lead = chosen.iter().all(|id| counts(image_of(*id)));
-                let may_found = chosen.iter().all(|id| image_of(*id).may_found());
-                if !(may_lead || may_found || all_fresh && chosen.len() == voters.len()) {
+                let may_bootstrap = chosen.iter().all(|id| image_of(*id).may_bootstrap());
+                if !(may_lead || may_bootstrap || all_fresh && chosen.len() == voters.len()) {
                     continue;
                 }
                 let best = chosen.iter().map(|id| image_of(*id).last()).max().unwrap();

@@ -1,4 +1,4 @@
-//! What goes wrong.
+//! Fault injection.
 
 use super::super::disk::{Disk, Image};
 use super::{Node, World};
@@ -11,22 +11,22 @@ use zk_types::{ServerId, Standing};
 
 impl World {
     pub(super) fn fault(&mut self) {
-        let id = self.anybody();
-        let other = self.anybody();
-        match self.chance.below(20) {
+        let id = self.random_server();
+        let other = self.random_server();
+        match self.random.below(20) {
             0..=2 => {
                 if self.nodes[&id].zab.is_some() {
                     self.crash(id);
-                    if self.setup.loss_every > 0 && self.chance.one_in(self.setup.loss_every) {
-                        self.lose(id);
+                    if self.setup.loss_every > 0 && self.random.one_in(self.setup.loss_every) {
+                        self.lose_data(id);
                     }
-                    let pause = self.chance.pick(&[0, 20, 200, 1000]);
+                    let pause = self.random.pick(&[0, 20, 200, 1000]);
                     self.node(id).down_until = Some(self.steps + pause);
                 }
             }
             3 => {
-                self.say(|| "all crash".into());
-                for id in self.nodes_all() {
+                self.log(|| "all crash".into());
+                for id in self.server_ids() {
                     if self.nodes[&id].zab.is_some() {
                         self.crash(id);
                     }
@@ -35,13 +35,13 @@ impl World {
             }
             4..=6 => {
                 if !self.connections.is_empty() {
-                    let index = self.chance.below(self.connections.len());
+                    let index = self.random.below(self.connections.len());
                     self.reset(index);
                 }
             }
             7 => {
                 self.blocked.insert((id, other));
-                if self.chance.one_in(2) {
+                if self.random.one_in(2) {
                     self.blocked.insert((other, id));
                 }
             }
@@ -52,29 +52,29 @@ impl World {
             13 => self.slow.clear(),
             14 => {
                 self.slow.clear();
-                for other in self.nodes_all() {
+                for other in self.server_ids() {
                     self.slow.insert((id, other));
-                    if self.chance.one_in(2) {
+                    if self.random.one_in(2) {
                         self.slow.insert((other, id));
                     }
                 }
             }
-            15..=18 => self.usurp(),
+            15..=18 => self.isolate_leader(),
             10 => {
-                let jump = self.chance.pick(&[30, 100, 600, 1500]);
+                let jump = self.random.pick(&[30, 100, 600, 1500]);
                 self.now += Duration::from_millis(jump);
             }
             _ => {
                 if !self.mesh.is_empty() {
-                    let index = self.chance.below(self.mesh.len());
+                    let index = self.random.below(self.mesh.len());
                     self.mesh.swap_remove(index);
                 }
             }
         }
     }
 
-    /// A leader loses its links and learns it late, or not at all for a while.
-    pub(super) fn usurp(&mut self) {
+    /// Resets most of a leader's links, so that its followers notice long before it does.
+    pub(super) fn isolate_leader(&mut self) {
         let leads = |node: &Node| {
             matches!(
                 node.role,
@@ -90,12 +90,12 @@ impl World {
         if leaders.is_empty() {
             return;
         }
-        let leader = self.chance.pick(&leaders);
-        self.say(|| format!("usurp {leader:?}"));
+        let leader = self.random.pick(&leaders);
+        self.log(|| format!("isolate {leader:?}"));
         for index in 0..self.connections.len() {
             let ends = self.connections[index].ends;
             if let Some(side) = ends.iter().position(|(id, _)| *id == leader) {
-                if self.chance.one_in(4) {
+                if self.random.one_in(4) {
                     continue;
                 }
                 self.reset(index);
@@ -103,13 +103,13 @@ impl World {
                 self.connections[index].late[1 - side] = false;
             }
         }
-        if self.chance.one_in(2) {
-            for id in self.nodes_all().filter(|id| *id != leader) {
+        if self.random.one_in(2) {
+            for id in self.server_ids().filter(|id| *id != leader) {
                 self.slow.insert((id, leader));
                 self.slow.insert((leader, id));
             }
         }
-        for length in 0..self.chance.below(4) {
+        for length in 0..self.random.below(4) {
             self.propose(leader, length);
         }
     }
@@ -118,32 +118,32 @@ impl World {
         let connection = &mut self.connections[index];
         for side in 0..2 {
             connection.gone[side] = true;
-            let kept = self.chance.below(connection.queues[side].len() + 1);
+            let kept = self.random.below(connection.queues[side].len() + 1);
             connection.queues[side].truncate(kept);
         }
     }
 
-    /// A disk is wiped, or loses the end of its log, when the ensemble can bear it.
-    pub(super) fn lose(&mut self, id: ServerId) {
+    /// Wipes a disk or drops the end of its log, if the ensemble can tolerate that.
+    pub(super) fn lose_data(&mut self, id: ServerId) {
         let voters = self.oracle.rule(&self.listed).voters();
-        let bearable = usize::try_from((voters.len() - 1) / 2).unwrap();
+        let tolerated = usize::try_from((voters.len() - 1) / 2).unwrap();
         let lost = self
             .nodes
             .iter()
             .filter(|(other, node)| **other != id && node.lost && voters.contains(**other))
             .count();
-        let is_bearable = lost < bearable || !voters.contains(id);
+        let is_tolerated = lost < tolerated || !voters.contains(id);
         let node = self.nodes.get_mut(&id).unwrap();
-        if !is_bearable || node.disk.image.promise.standing == Standing::Fresh {
+        if !is_tolerated || node.disk.image.promise.standing == Standing::Fresh {
             return;
         }
         node.lost = true;
-        if self.chance.one_in(2) {
+        if self.random.one_in(2) {
             node.wipes += 1;
             node.disk = Disk::new(Image::empty());
             self.mark_by_mistake(id);
         } else {
-            let kept = self.chance.below(node.disk.image.records.len() + 1);
+            let kept = self.random.below(node.disk.image.records.len() + 1);
             node.disk.image.records.truncate(kept);
             if node.disk.image.promise.standing == Standing::Member {
                 node.disk.image.promise.standing = Standing::Damaged;
@@ -151,19 +151,19 @@ impl World {
         }
         let wipes = self.nodes[&id].wipes;
         self.check_disks();
-        self.say(|| format!("{id:?} lost data, wipes {wipes}"));
+        self.log(|| format!("{id:?} lost data, wipes {wipes}"));
     }
 
-    /// The operator marks a wiped disk as new, as in a new ensemble. A quorum of such disks knows no better than
-    /// to found another one, so there are fewer.
+    /// The operator wrongly marks a wiped disk as new. Never marks a quorum, which would legitimately bootstrap a second
+    /// ensemble.
     fn mark_by_mistake(&mut self, id: ServerId) {
-        if self.setup.marked == 0 || self.chance.one_in(2) {
+        if self.setup.marked == 0 || self.random.one_in(2) {
             return;
         }
         let marked = self
             .nodes
             .iter()
-            .filter(|(_, node)| node.disk.image.may_found());
+            .filter(|(_, node)| node.disk.image.may_bootstrap());
         let marked = marked.map(|(other, _)| *other).chain([id]).collect();
         if !QuorumRule::from(&self.listed).is_quorum(marked) {
             self.node(id).disk.image.mark = DiskMark::New;

@@ -1,10 +1,10 @@
-//! What a start makes of a promise that does not fit the log, and what is seen from outside.
+//! Startup: repair of a lost promise, and the initial summary and deadline.
 
 use super::*;
 use crate::interface::Role;
 
 #[test]
-fn a_promise_below_the_log_is_lost_and_the_log_tells_the_epoch() {
+fn a_promise_older_than_the_log_makes_the_server_amnesiac() {
     for (accepted, standing) in [(2, Standing::Amnesiac), (3, Standing::Member)] {
         let member = promise(accepted, Standing::Member);
         let machine = Machine::new(config(1, 3), recovered(&[z(1, 0), z(3, 0)], member));
@@ -15,7 +15,7 @@ fn a_promise_below_the_log_is_lost_and_the_log_tells_the_epoch() {
 }
 
 #[test]
-fn one_that_stands_alone_needs_nobody_to_be_readmitted() {
+fn a_sole_voter_readmits_itself() {
     let of = |standing, voters| {
         let lost = recovered(&[z(1, 0)], promise(1, standing));
         Machine::new(config(1, voters), lost).zab.summary()
@@ -30,32 +30,30 @@ fn one_that_stands_alone_needs_nobody_to_be_readmitted() {
 }
 
 #[test]
-fn a_summary_says_whether_the_disk_has_all_that_was_asked_of_it() {
+fn the_summary_reports_pending_writes() {
     let member = promise(1, Standing::Member);
     let mut machine = Machine::new(config(2, 3), recovered(&[z(1, 0)], member));
     assert!(machine.zab.summary().settled);
     machine.disk = Disk::Hangs;
-    machine.suggest(1);
-    let (link, peer) = (LinkId(1), ServerId(1));
-    machine.give(Input::Connected { link, peer });
-    machine.say(link, Message::LeaderInfo { epoch: Epoch(2) });
+    let link = machine.connect_to_leader();
+    machine.recv(link, Message::LeaderInfo { epoch: Epoch(2) });
     assert!(!machine.zab.summary().settled, "a promise is under way");
-    let ticket = machine.last_write().expect("a promise");
-    machine.give(Input::Persisted { ticket });
+    let ticket = machine.pop_write().expect("a promise");
+    machine.step(Input::Persisted { ticket });
     assert!(machine.zab.summary().settled);
 }
 
 #[test]
-fn nothing_is_due_before_the_deadline_that_is_told() {
+fn a_timeout_before_the_deadline_has_no_effect() {
     let member = promise(1, Standing::Member);
     let mut machine = Machine::new(config(2, 3), recovered(&[z(1, 0)], member));
-    let due = machine.zab.next_deadline().expect("a vote is said again");
+    let due = machine.zab.next_deadline().expect("the vote is resent");
     assert!(due > machine.now);
     machine.take();
-    machine.give(Input::Timeout);
+    machine.step(Input::Timeout);
     assert!(machine.take().is_empty());
     machine.now = due;
-    machine.give(Input::Timeout);
-    let said = machine.take();
-    assert_eq!(said.len(), 2, "the two others are told: {said:?}");
+    machine.step(Input::Timeout);
+    let outputs = machine.take();
+    assert_eq!(outputs.len(), 2, "both peers are notified: {outputs:?}");
 }

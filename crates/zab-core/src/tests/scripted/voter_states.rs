@@ -32,42 +32,46 @@ fn with_an_amnesiac() -> (Machine, u64) {
     inform(&mut machine, 3, promise(1, Standing::Amnesiac));
     synchronise(&mut machine, 3);
     machine.wait(TICK);
-    machine.give(Input::Timeout);
+    machine.step(Input::Timeout);
     let round = pings(&mut machine)[0].1;
-    machine.say(link(3), Message::Ack { zxid: z(2, 0) });
+    machine.recv(link(3), Message::Ack { zxid: z(2, 0) });
     let next = [(link(2), round + 1), (link(3), round + 1)];
-    assert_eq!(pings(&mut machine), next, "who is new is pinged at once");
+    assert_eq!(pings(&mut machine), next, "the first ack causes a ping");
     (machine, round)
 }
 
 #[test]
-fn an_amnesiac_is_readmitted_when_all_answered_what_was_asked_after_it_came() {
+fn an_amnesiac_is_readmitted_after_all_voters_answer_a_later_ping() {
     let (mut machine, round) = with_an_amnesiac();
     let info = |standing| Message::FollowerInfo {
         accepted: E,
         standing,
     };
-    let refusal = |machine: &Machine, standing| machine.refusal(link(3), info(standing));
+    let close_reason = |machine: &Machine, standing| machine.close_reason(link(3), info(standing));
     for peer in [2, 3] {
-        machine.say(link(peer), Message::Pong { round });
+        machine.recv(link(peer), Message::Pong { round });
     }
     assert!(!is_readmitted(&mut machine));
     let illegal = Some(CloseReason::Illegal);
-    assert_eq!(refusal(&machine, Standing::Member), illegal, "too soon");
+    assert_eq!(
+        close_reason(&machine, Standing::Member),
+        illegal,
+        "too soon"
+    );
     let round = round + 1;
-    machine.say(link(3), Message::Pong { round });
+    machine.recv(link(3), Message::Pong { round });
     assert!(!is_readmitted(&mut machine));
-    machine.say(link(2), Message::Pong { round });
+    machine.recv(link(2), Message::Pong { round });
     assert!(is_readmitted(&mut machine));
-    assert_eq!(refusal(&machine, Standing::Amnesiac), illegal);
+    assert_eq!(close_reason(&machine, Standing::Amnesiac), illegal);
     let counted = |machine: &Machine| machine.zab.summary().learners[1].counted;
     assert!(!counted(&machine));
-    machine.say(link(3), info(Standing::Member));
+    machine.recv(link(3), info(Standing::Member));
     assert!(counted(&machine));
 }
 
 #[test]
-fn nobody_is_readmitted_while_a_voter_is_away() {
+fn readmission_waits_for_a_missing_voter() {
     let mut machine = super::at_leader::choosing(5);
     for peer in [2, 3] {
         inform(&mut machine, peer, promise(1, Standing::Member));
@@ -77,15 +81,15 @@ fn nobody_is_readmitted_while_a_voter_is_away() {
         synchronise(&mut machine, peer);
     }
     for peer in [2, 3, 4] {
-        machine.say(link(peer), Message::Ack { zxid: z(2, 0) });
+        machine.recv(link(peer), Message::Ack { zxid: z(2, 0) });
     }
     assert!(matches!(machine.zab.summary().role, Role::Leading { .. }));
     for _ in 0..3 {
         machine.wait(TICK);
-        machine.give(Input::Timeout);
+        machine.step(Input::Timeout);
         assert!(!is_readmitted(&mut machine.clone()));
         for (link, round) in pings(&mut machine) {
-            machine.say(link, Message::Pong { round });
+            machine.recv(link, Message::Pong { round });
         }
         assert!(!is_readmitted(&mut machine));
     }
@@ -102,13 +106,13 @@ fn a_learner_is_counted_once_it_acknowledged_newleader_and_no_sooner() {
     };
     use crate::summary::LearnerState::{Synced, Synchronising};
     assert_eq!(seen(&machine), (Synchronising, false));
-    machine.say(link(3), Message::Ack { zxid: z(2, 0) });
+    machine.recv(link(3), Message::Ack { zxid: z(2, 0) });
     assert_eq!(seen(&machine), (Synced, true));
     machine.take();
     let payload = Bytes::from([1]);
-    machine.give(Input::Propose { payload });
-    machine.say(link(3), Message::Ack { zxid: z(2, 1) });
-    assert_eq!(pings(&mut machine), [], "only who is new is pinged for it");
+    machine.step(Input::Propose { payload });
+    machine.recv(link(3), Message::Ack { zxid: z(2, 1) });
+    assert_eq!(pings(&mut machine), [], "later acks cause no ping");
 }
 
 #[test]
@@ -118,20 +122,20 @@ fn a_sync_is_confirmed_by_servers_that_are_synchronised_and_counted() {
         inform(&mut machine, 3, promise(1, standing));
         if standing == Standing::Amnesiac {
             synchronise(&mut machine, 3);
-            machine.say(link(3), Message::Ack { zxid: z(2, 0) });
+            machine.recv(link(3), Message::Ack { zxid: z(2, 0) });
         }
         machine.wait(TICK);
-        machine.give(Input::Timeout);
+        machine.step(Input::Timeout);
         for (link, round) in pings(&mut machine) {
-            machine.say(link, Message::Pong { round });
+            machine.recv(link, Message::Pong { round });
         }
         machine.take();
-        machine.give(Input::Sync { tag: SyncTag(5) });
+        machine.step(Input::Sync { tag: SyncTag(5) });
         let asked = pings(&mut machine);
         let mut is_done = |peer: u64| {
             for (to, round) in &asked {
                 if *to == link(peer) {
-                    machine.say(*to, Message::Pong { round: *round });
+                    machine.recv(*to, Message::Pong { round: *round });
                 }
             }
             let done = |output: &Output| matches!(output, Output::SyncDone { .. });
@@ -147,30 +151,28 @@ fn a_full_epoch_ends_when_all_of_it_is_delivered() {
     let mut machine = leading();
     inform(&mut machine, 3, promise(1, Standing::Member));
     synchronise(&mut machine, 3);
-    machine.say(link(3), Message::Ack { zxid: z(2, 0) });
+    machine.recv(link(3), Message::Ack { zxid: z(2, 0) });
     machine.zab.cx.settings.counter_max = 1;
     machine.disk = Disk::Hangs;
     let payload = Bytes::from([1]);
-    machine.give(Input::Propose { payload });
+    machine.step(Input::Propose { payload });
     for peer in [2, 3] {
-        machine.say(link(peer), Message::Ack { zxid: z(2, 1) });
+        machine.recv(link(peer), Message::Ack { zxid: z(2, 1) });
     }
     let summary = machine.zab.summary();
     assert_eq!((summary.committed, summary.delivered), (z(2, 1), z(2, 0)));
     assert!(matches!(summary.role, Role::Leading { .. }));
-    let ticket = machine.last_write().expect("the last record");
-    machine.give(Input::Persisted { ticket });
+    let ticket = machine.pop_write().expect("the last record");
+    machine.step(Input::Persisted { ticket });
     assert!(!matches!(machine.zab.summary().role, Role::Leading { .. }));
 }
 
 /// Server 2 of three, without a history, which follows server 1.
 fn fresh() -> (Machine, LinkId) {
     let mut machine = Machine::new(config(2, 3), recovered(&[], promise(0, Standing::Fresh)));
-    machine.suggest(1);
-    let (link, peer) = (LinkId(1), ServerId(1));
-    machine.give(Input::Connected { link, peer });
-    machine.say(link, Message::LeaderInfo { epoch: Epoch(1) });
-    machine.say(link, Message::Diff);
+    let link = machine.connect_to_leader();
+    machine.recv(link, Message::LeaderInfo { epoch: Epoch(1) });
+    machine.recv(link, Message::Diff);
     machine.take();
     (machine, link)
 }
@@ -181,18 +183,18 @@ fn a_plan_beyond_the_marker_makes_a_fresh_follower_a_member_before_it_acknowledg
         let (mut machine, link) = fresh();
         let zxids: Vec<Zxid> = (0..=last).map(|counter| z(1, counter)).collect();
         for record in records(&zxids).0 {
-            machine.say(link, Message::Proposal { record });
+            machine.recv(link, Message::Proposal { record });
         }
         machine.take();
         let (epoch, target) = (Epoch(1), z(1, last));
-        machine.say(link, Message::NewLeader { epoch, target });
+        machine.recv(link, Message::NewLeader { epoch, target });
         assert_eq!(machine.messages(), [Message::Ack { zxid: target }]);
         assert_eq!(machine.zab.summary().standing, standing);
     }
 }
 
 #[test]
-fn a_fresh_follower_heeds_the_standing_of_all_but_its_leader() {
+fn a_fresh_follower_ignores_only_its_leaders_voter_state() {
     for (from, standing) in [(1, Standing::Fresh), (3, Standing::Amnesiac)] {
         let (mut machine, _) = fresh();
         let notification = Notification {
@@ -202,18 +204,16 @@ fn a_fresh_follower_heeds_the_standing_of_all_but_its_leader() {
             standing: Standing::Member,
         };
         let from = ServerId(from);
-        machine.give(Input::Notification { from, notification });
+        machine.step(Input::Notification { from, notification });
         assert_eq!(machine.zab.summary().standing, standing, "{from:?}");
     }
 }
 
 #[test]
-fn an_amnesiac_that_is_readmitted_says_so_when_its_disk_remembers() {
+fn readmission_is_confirmed_once_it_is_durable() {
     let lost = recovered(&[], promise(0, Standing::Amnesiac));
     let mut machine = Machine::new(config(2, 3), lost);
-    machine.suggest(1);
-    let (link, peer) = (LinkId(1), ServerId(1));
-    machine.give(Input::Connected { link, peer });
+    let link = machine.connect_to_leader();
     let (epoch, target) = (Epoch(1), z(1, 0));
     let record = records(&[target]).0.remove(0);
     for message in [
@@ -223,55 +223,53 @@ fn an_amnesiac_that_is_readmitted_says_so_when_its_disk_remembers() {
         Message::NewLeader { epoch, target },
         Message::UpToDate { committed: target },
     ] {
-        machine.say(link, message);
+        machine.recv(link, message);
     }
     machine.take();
     machine.disk = Disk::Hangs;
-    machine.say(link, Message::Readmitted);
-    let again = machine.refusal(link, Message::Readmitted);
+    machine.recv(link, Message::Readmitted);
+    let again = machine.close_reason(link, Message::Readmitted);
     assert_eq!(again, Some(CloseReason::Illegal));
     assert_eq!(machine.clone().messages(), []);
-    let ticket = machine.last_write().expect("a promise");
-    machine.give(Input::Persisted { ticket });
+    let ticket = machine.pop_write().expect("a promise");
+    machine.step(Input::Persisted { ticket });
     let (accepted, standing) = (Epoch(1), Standing::Member);
     let info = Message::FollowerInfo { accepted, standing };
     assert_eq!(machine.messages(), [info]);
 }
 
 #[test]
-fn a_follower_says_what_it_promised_when_its_disk_has_it() {
+fn followerinfo_waits_until_the_promise_is_durable() {
     let member = recovered(&[z(1, 0)], promise(1, Standing::Member));
     let mut machine = Machine::new(config(2, 3), member);
-    machine.suggest(1);
-    let (link, peer) = (LinkId(1), ServerId(1));
-    machine.give(Input::Connected { link, peer });
+    let link = machine.connect_to_leader();
     machine.disk = Disk::Hangs;
-    machine.say(link, Message::LeaderInfo { epoch: Epoch(2) });
-    machine.give(Input::Disconnected { link });
+    machine.recv(link, Message::LeaderInfo { epoch: Epoch(2) });
+    machine.step(Input::Disconnected { link });
     machine.suggest(1);
-    let link = LinkId(2);
+    let (link, peer) = (LinkId(2), ServerId(1));
     let mut written = machine.clone();
-    let ticket = machine.last_write().expect("a promise");
+    let ticket = machine.pop_write().expect("a promise");
     machine.take();
-    machine.give(Input::Connected { link, peer });
+    machine.step(Input::Connected { link, peer });
     assert_eq!(machine.messages(), []);
-    machine.give(Input::Persisted { ticket });
+    machine.step(Input::Persisted { ticket });
     let (accepted, standing) = (Epoch(2), Standing::Member);
     let info = Message::FollowerInfo { accepted, standing };
     assert_eq!(machine.messages(), [info]);
-    // Durable while it looks: the election does not begin again for it.
-    written.give(Input::Disconnected { link });
+    // A promise that becomes durable during an election does not restart it.
+    written.step(Input::Disconnected { link });
     written.wait(TICK * 10);
-    written.give(Input::Timeout);
+    written.step(Input::Timeout);
     assert_eq!(written.zab.summary().role, Role::Looking);
-    let ticket = written.last_write().expect("a promise");
+    let ticket = written.pop_write().expect("a promise");
     written.take();
-    written.give(Input::Persisted { ticket });
+    written.step(Input::Persisted { ticket });
     assert!(written.take().is_empty());
 }
 
 #[test]
-fn nobody_follows_a_stranger() {
+fn a_non_member_is_never_followed() {
     let member = recovered(&[z(1, 0)], promise(1, Standing::Member));
     let mut machine = Machine::new(config(2, 3), member);
     machine.suggest(9);
@@ -279,13 +277,13 @@ fn nobody_follows_a_stranger() {
 }
 
 #[test]
-fn a_stranger_may_learn_and_has_no_vote() {
+fn a_non_member_may_connect_but_not_vote() {
     let mut machine = leading();
     connect(&mut machine, 9);
     assert_eq!(machine.closed(), []);
     let stranger = ServerId(9);
     let (vote, state, standing) = (None, PeerState::Looking, Standing::Member);
-    machine.give(Input::Notification {
+    machine.step(Input::Notification {
         from: stranger,
         notification: Notification {
             vote,
@@ -297,38 +295,36 @@ fn a_stranger_may_learn_and_has_no_vote() {
     assert!(machine.take().is_empty());
 }
 
-/// The leader stops before a quorum has the record that leaves one voter, which is new.
+/// The leader stops before committing a reconfiguration that would make this fresh server the only voter.
 #[test]
-fn a_new_server_does_not_decide_alone_by_members_that_are_only_proposed() {
+fn pending_members_do_not_let_a_new_server_lead_alone() {
     let three = Membership::parse("server.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:2").unwrap();
     let alone = Membership::parse("server.2=b:1:2").unwrap();
     let found = recovered(&[], promise(0, Standing::Fresh));
     let mut machine = Machine::new(member_of(2, &three), found);
-    machine.suggest(1);
-    let (link, peer) = (LinkId(1), ServerId(1));
-    machine.give(Input::Connected { link, peer });
-    machine.say(link, Message::LeaderInfo { epoch: Epoch(1) });
-    machine.say(link, Message::Diff);
+    let link = machine.connect_to_leader();
+    machine.recv(link, Message::LeaderInfo { epoch: Epoch(1) });
+    machine.recv(link, Message::Diff);
     let marker = record(Chain::default(), z(1, 0));
     let body = RecordBody::Config(ConfigRecord::encode(&alone, z(1, 1).0, &[]));
     let proposed = Record::new(marker.chain, z(1, 1), z(1, 0), body);
     for record in [marker, proposed] {
-        machine.say(link, Message::Proposal { record });
+        machine.recv(link, Message::Proposal { record });
     }
     let (epoch, target) = (Epoch(1), z(1, 1));
-    machine.say(link, Message::NewLeader { epoch, target });
+    machine.recv(link, Message::NewLeader { epoch, target });
     assert_eq!(machine.zab.summary().standing, Standing::Member);
 
-    machine.give(Input::Disconnected { link });
+    machine.step(Input::Disconnected { link });
     machine.wait(TICK);
-    machine.give(Input::Timeout);
+    machine.step(Input::Timeout);
     assert_eq!(machine.zab.summary().role, Role::Looking);
     assert_eq!(machine.zab.members().len(), 3);
 }
 
 /// Two of the three servers that the log names are gone for ever.
 #[test]
-fn the_log_names_the_members_of_a_new_ensemble_before_its_founder_is_one() {
+fn a_bootstrapping_leader_logs_the_new_members_before_becoming_a_member() {
     let parse = |text| Membership::parse(text).unwrap();
     let old = parse("server.1=a:1:2\nserver.8=b:1:2\nserver.9=c:1:2");
     let new = parse("server.1=a:1:2\nserver.2=d:1:2");
@@ -345,17 +341,17 @@ fn the_log_names_the_members_of_a_new_ensemble_before_its_founder_is_one() {
     machine.take();
 
     machine.disk = Disk::Hangs;
-    machine.say(link(2), Message::Ack { zxid: z(2, 0) });
+    machine.recv(link(2), Message::Ack { zxid: z(2, 0) });
     let seen = |machine: &Machine| {
         let summary = machine.zab.summary();
         (summary.last, summary.standing)
     };
     assert_eq!(seen(&machine), (z(2, 1), Standing::Fresh));
-    let ticket = machine.last_write().expect("the members are written");
-    machine.give(Input::Persisted { ticket });
+    let ticket = machine.pop_write().expect("the members are written");
+    machine.step(Input::Persisted { ticket });
     assert_eq!(seen(&machine), (z(2, 1), Standing::Member));
-    let ticket = machine.last_write().expect("the standing is written");
-    machine.give(Input::Persisted { ticket });
+    let ticket = machine.pop_write().expect("the standing is written");
+    machine.step(Input::Persisted { ticket });
     let role = machine.zab.summary().role;
     assert!(matches!(role, Role::Leading { .. }), "{role:?}");
     assert_eq!(machine.zab.members().version(), z(2, 1).0);

@@ -1,9 +1,8 @@
-//! Peers that send any decodable message, often an almost legal one. The machine under test must
-//! neither panic nor break its own invariants, whatever they make it believe.
+//! Fuzzes one server with arbitrary, often almost legal, peer messages. It must neither panic nor violate its invariants.
 
-use super::chance::Chance;
 use super::disk::Disk;
 use super::disk::{Image, InstallEnd, LogOp};
+use super::random::Random;
 use super::{snapshot_bytes, snapshot_id};
 use crate::interface::{LinkId, Role, SyncTag};
 use crate::io::{Input, Output};
@@ -20,23 +19,23 @@ use zk_types::{
     SnapshotMeta, Standing, Zxid,
 };
 
-struct Victim {
+struct Fuzzer {
     zab: Zab,
     disk: Disk,
-    chance: Chance,
+    random: Random,
     now: Instant,
     links: BTreeMap<LinkId, ServerId>,
     up: BTreeSet<LinkId>,
-    /// How far a link has come in what a peer would say if it were honest.
+    /// The number of well-behaved messages sent on each link.
     progress: BTreeMap<LinkId, usize>,
     accepted: u64,
     role: Role,
     reached: BTreeMap<&'static str, usize>,
 }
 
-impl Victim {
+impl Fuzzer {
     fn new(seed: u64) -> Self {
-        let mut chance = Chance::new(seed);
+        let mut random = Random::new(seed);
         let voters = QuorumRule::majority((1..=3).map(ServerId));
         let config = Settings {
             tick: Duration::from_millis(100),
@@ -44,27 +43,27 @@ impl Victim {
             sync_limit: 5,
             finalize_wait: Duration::from_millis(20),
             notification_interval: (Duration::from_millis(20), Duration::from_millis(200)),
-            window_bytes_max: chance.pick(&[0, 300, 1 << 20]),
+            window_bytes_max: random.pick(&[0, 300, 1 << 20]),
             chunk_bytes: 16,
-            learner_backlog_bytes_max: chance.pick(&[100, 1 << 20]),
-            counter_max: chance.pick(&[2, 1000]),
+            learner_backlog_bytes_max: random.pick(&[100, 1 << 20]),
+            counter_max: random.pick(&[2, 1000]),
             ..Settings::new(ServerId(1), Ensemble::Voters(voters))
         };
         let mut image = Image::empty();
-        image.promise.standing = chance.pick(&[
+        image.promise.standing = random.pick(&[
             Standing::Fresh,
             Standing::Member,
             Standing::Damaged,
             Standing::Amnesiac,
         ]);
         let now = Instant::from_millis(1);
-        let zab = Zab::start(config, image.recovered(), chance.fork(), now);
+        let zab = Zab::start(config, image.recovered(), random.fork(), now);
         let role = Role::Looking;
         let disk = Disk::new(image);
-        let mut victim = Victim {
+        let mut fuzzer = Fuzzer {
             zab,
             disk,
-            chance,
+            random,
             now,
             links: BTreeMap::new(),
             up: BTreeSet::new(),
@@ -73,8 +72,8 @@ impl Victim {
             role,
             reached: BTreeMap::new(),
         };
-        victim.drain();
-        victim
+        fuzzer.drain();
+        fuzzer
     }
 
     fn handle(&mut self, input: Input) {
@@ -143,10 +142,10 @@ impl Victim {
     }
 
     fn step(&mut self) {
-        self.now += Duration::from_micros(u64::try_from(self.chance.below(3_000)).unwrap());
-        match self.chance.below(16) {
+        self.now += Duration::from_micros(u64::try_from(self.random.below(3_000)).unwrap());
+        match self.random.below(16) {
             0 => self.connect(),
-            1 if self.chance.one_in(4) => {
+            1 if self.random.one_in(4) => {
                 if let Some(link) = self.some_link() {
                     self.links.remove(&link);
                     self.handle(Input::Disconnected { link });
@@ -168,7 +167,7 @@ impl Victim {
             }
             _ => {
                 if let Some(link) = self.some_link() {
-                    let honest = !self.chance.one_in(12);
+                    let honest = !self.random.one_in(12);
                     let message = if honest {
                         self.expected(link)
                     } else {
@@ -183,7 +182,7 @@ impl Victim {
     fn connect(&mut self) {
         let dialled = self.links.iter().find(|(link, _)| link.0 < 1 << 63);
         if let Some((link, peer)) = dialled.map(|(link, peer)| (*link, *peer))
-            && self.chance.one_in(2)
+            && self.random.one_in(2)
         {
             self.up.insert(link);
             return self.handle(Input::Connected { link, peer });
@@ -230,24 +229,24 @@ impl Victim {
             .filter(|link| self.up.contains(link))
             .copied()
             .collect();
-        (!links.is_empty()).then(|| self.chance.pick(&links))
+        (!links.is_empty()).then(|| self.random.pick(&links))
     }
 
     fn peer(&mut self) -> ServerId {
-        ServerId(self.chance.pick(&[2, 2, 3, 3, 1, 4, 999]))
+        ServerId(self.random.pick(&[2, 2, 3, 3, 1, 4, 999]))
     }
 
     fn epoch(&mut self) -> Epoch {
         let near = self.zab.summary().accepted.0;
         Epoch(
-            self.chance
+            self.random
                 .pick(&[near, near, near + 1, near + 1, near.saturating_sub(1), 0]),
         )
     }
 
     fn zxid(&mut self) -> Zxid {
         let summary = self.zab.summary();
-        let any = Zxid::new(self.epoch(), u32::try_from(self.chance.below(3)).unwrap());
+        let any = Zxid::new(self.epoch(), u32::try_from(self.random.below(3)).unwrap());
         let near = [
             summary.last,
             summary.last,
@@ -255,12 +254,12 @@ impl Victim {
             summary.durable,
             any,
         ];
-        self.chance.pick(&near)
+        self.random.pick(&near)
     }
 
     fn standing(&mut self) -> Standing {
         let mine = self.zab.summary().standing;
-        self.chance.pick(&[
+        self.random.pick(&[
             mine,
             mine,
             mine,
@@ -279,21 +278,21 @@ impl Victim {
             leader,
         };
         let vote = self
-            .chance
+            .random
             .pick(&[summary.vote, Some(any), Some(any), None]);
-        let round = self.chance.pick(&[
+        let round = self.random.pick(&[
             summary.round,
             summary.round,
             summary.round.saturating_add(1),
             0,
             u64::MAX,
         ]);
-        let round = if round == u64::MAX && !self.chance.one_in(500) {
+        let round = if round == u64::MAX && !self.random.one_in(500) {
             summary.round
         } else {
             round
         };
-        let state = self.chance.pick(&[
+        let state = self.random.pick(&[
             PeerState::Looking,
             PeerState::Looking,
             PeerState::Following,
@@ -310,7 +309,7 @@ impl Victim {
     fn segments(&mut self) -> EpochSegments {
         let mut lasts = self.zab.cx.store.log.segments().lasts().to_vec();
         let zxid = self.zxid();
-        match self.chance.below(5) {
+        match self.random.below(5) {
             0 => lasts.push(zxid),
             1 => {
                 lasts.pop();
@@ -318,8 +317,8 @@ impl Victim {
             2 => lasts.clear(),
             _ => {}
         }
-        let words = postcard::to_allocvec(&lasts).unwrap();
-        postcard::from_bytes(&words).unwrap()
+        let encoded = postcard::to_allocvec(&lasts).unwrap();
+        postcard::from_bytes(&encoded).unwrap()
     }
 
     fn snapshot(&mut self) -> (SnapshotId, SnapshotMeta, Vec<u8>) {
@@ -343,9 +342,9 @@ impl Victim {
         );
         let epoch = self.epoch();
         let next = self
-            .chance
+            .random
             .pick(&[last.successor().unwrap(), Zxid::marker(epoch)]);
-        let zxid = if self.chance.one_in(8) {
+        let zxid = if self.random.one_in(8) {
             self.zxid()
         } else {
             next
@@ -356,12 +355,12 @@ impl Victim {
             RecordBody::Txn(Bytes::from([]))
         };
         let upto = self
-            .chance
+            .random
             .pick(&[Zxid::ZERO, Zxid::ZERO, Zxid::ZERO, zxid]);
         Record::new(chain, zxid, upto, body)
     }
 
-    /// What comes next on this link from an honest peer, or nearly.
+    /// Approximates a well-behaved peer's next message on this link.
     fn expected(&mut self, link: LinkId) -> Message {
         let summary = self.zab.summary();
         let step = self.progress.entry(link).or_default();
@@ -387,7 +386,7 @@ impl Victim {
                 staged: None,
             },
             3 => Message::Ack { zxid: summary.last },
-            _ => match self.chance.below(3) {
+            _ => match self.random.below(3) {
                 0 => Message::Pong { round: number },
                 1 => Message::Sync { serial: number },
                 _ => Message::Ack { zxid: summary.last },
@@ -431,7 +430,7 @@ impl Victim {
             5 => Message::UpToDate {
                 committed: summary.last,
             },
-            _ => match self.chance.below(6) {
+            _ => match self.random.below(6) {
                 0 => Message::Commit {
                     zxid: summary.durable,
                 },
@@ -446,10 +445,7 @@ impl Victim {
     }
 
     fn proposal(&mut self, zxid: Zxid) -> Message {
-        let (_, chain) = (
-            self.zab.cx.store.log.last(),
-            self.zab.cx.store.log.last_chain(),
-        );
+        let chain = self.zab.cx.store.log.last_chain();
         let body = if zxid.is_marker() {
             RecordBody::Marker
         } else {
@@ -462,9 +458,9 @@ impl Victim {
 
     fn message(&mut self) -> Message {
         let (zxid, epoch) = (self.zxid(), self.epoch());
-        let number = u64::try_from(self.chance.below(4)).unwrap();
+        let number = u64::try_from(self.random.below(4)).unwrap();
         let summary = self.zab.summary();
-        match self.chance.below(24) {
+        match self.random.below(24) {
             0 | 1 => Message::FollowerInfo {
                 accepted: epoch,
                 standing: self.standing(),
@@ -473,8 +469,8 @@ impl Victim {
             4 | 5 => Message::AckEpoch {
                 segments: self.segments(),
                 base: Zxid::ZERO,
-                committed: self.chance.pick(&[Zxid::ZERO, zxid]),
-                counted: self.chance.one_in(2),
+                committed: self.random.pick(&[Zxid::ZERO, zxid]),
+                counted: self.random.one_in(2),
                 staged: None,
             },
             6 | 7 => Message::Diff,
@@ -489,8 +485,8 @@ impl Victim {
             }
             11 => {
                 let (id, _, bytes) = self.snapshot();
-                let offset = self.chance.pick(&[0, 0, 10, 20]);
-                let to = (offset + self.chance.pick(&[10, 20])).min(20);
+                let offset = self.random.pick(&[0, 0, 10, 20]);
+                let to = (offset + self.random.pick(&[10, 20])).min(20);
                 let bytes = Bytes::from(&bytes[offset..to]);
                 let checksum = xxh3_64(&bytes);
                 Message::SnapChunk {
@@ -517,9 +513,9 @@ impl Victim {
             19 | 20 => Message::UpToDate { committed: zxid },
             21 => Message::Ping {
                 round: number,
-                committed: self.chance.pick(&[Zxid::ZERO, zxid]),
+                committed: self.random.pick(&[Zxid::ZERO, zxid]),
             },
-            22 => match self.chance.below(3) {
+            22 => match self.random.below(3) {
                 0 => Message::Pong { round: number },
                 1 => Message::Sync { serial: number },
                 _ => Message::App {
@@ -538,15 +534,15 @@ impl Victim {
 }
 
 #[test]
-fn nothing_a_peer_can_say_makes_a_machine_panic() {
-    let seeds = super::runs::range("ZAB_SEEDS", 150);
+fn no_peer_message_causes_a_panic() {
+    let seeds = super::runs::env_or("ZAB_SEEDS", 150);
     let mut reached: BTreeMap<&'static str, usize> = BTreeMap::new();
     for seed in 0..seeds {
-        let mut victim = Victim::new(seed);
+        let mut fuzzer = Fuzzer::new(seed);
         for _ in 0..1500 {
-            victim.step();
+            fuzzer.step();
         }
-        for (name, count) in victim.reached {
+        for (name, count) in fuzzer.reached {
             *reached.entry(name).or_default() += count;
         }
     }
@@ -554,7 +550,7 @@ fn nothing_a_peer_can_say_makes_a_machine_panic() {
     for name in ["leading", "following", "truncate", "install"] {
         assert!(
             reached.contains_key(name),
-            "no hostile run came to {name}: {reached:?}"
+            "no run reached {name}: {reached:?}"
         );
     }
 }

@@ -1,12 +1,11 @@
-//! The test of the tests: each wrong variant of this crate is noticed by a run.
+//! Checks that the cluster tests detect this crate's mutants.
 
 use super::{
-    a_deposed_leader_blesses_no_stale_read,
-    a_record_of_an_earlier_epoch_is_not_committed_by_being_on_many_disks, founding,
-    nobody_is_readmitted_while_a_voter_does_not_answer, range, run_with, setup,
+    a_deposed_leader_confirms_no_sync,
+    a_record_of_an_earlier_epoch_is_not_committed_by_being_on_many_disks, bootstrap, env_or,
+    readmission_waits_for_a_partitioned_voter, run_with, setup,
 };
 
-/// Wrong variants of this crate's own code, to be noticed by some run.
 const MUTANTS: [&str; 20] = [
     "founded-by-a-quorum",
     "quorum-off-by-one",
@@ -31,16 +30,16 @@ const MUTANTS: [&str; 20] = [
 ];
 
 const SCRIPTS: [fn(); 4] = [
-    founding::a_late_server_and_a_wiped_one_found_no_second_ensemble,
-    a_deposed_leader_blesses_no_stale_read,
-    nobody_is_readmitted_while_a_voter_does_not_answer,
+    bootstrap::a_late_and_a_wiped_server_do_not_bootstrap_again,
+    a_deposed_leader_confirms_no_sync,
+    readmission_waits_for_a_partitioned_voter,
     a_record_of_an_earlier_epoch_is_not_committed_by_being_on_many_disks,
 ];
 
 #[test]
 fn every_mutant_is_noticed() {
     std::panic::set_hook(std::boxed::Box::new(|_| {}));
-    let steps = usize::try_from(range("ZAB_STEPS", 1500)).unwrap();
+    let steps = usize::try_from(env_or("ZAB_STEPS", 1500)).unwrap();
     let only = std::env::var("ZAB_MUTANT").ok();
     let mut survivors = std::vec::Vec::new();
     for name in MUTANTS {
@@ -49,7 +48,7 @@ fn every_mutant_is_noticed() {
         }
         let mut killed = 0;
         let mut reason = std::string::String::new();
-        let seeds = range("ZAB_SEEDS", 1000);
+        let seeds = env_or("ZAB_SEEDS", 1000);
         for seed in 0..seeds {
             zk_types::activate_mutant(name);
             let script = usize::try_from(seed)

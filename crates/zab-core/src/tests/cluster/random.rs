@@ -1,14 +1,14 @@
-//! The source of all decisions of a run.
+//! The seeded random source of a run.
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 
 #[derive(Debug)]
-pub(super) struct Chance(ChaCha8Rng);
+pub(super) struct Random(ChaCha8Rng);
 
-impl Chance {
+impl Random {
     pub(super) fn new(seed: u64) -> Self {
-        Chance(ChaCha8Rng::seed_from_u64(seed))
+        Random(ChaCha8Rng::seed_from_u64(seed))
     }
 
     pub(super) fn below(&mut self, bound: usize) -> usize {

@@ -1,13 +1,13 @@
-//! Several machines in one process, with links, disks and crashes, driven by one seed.
+//! A simulated cluster of servers, links and disks, driven by one seed.
 //!
-//! A run is a random walk: a step is any event that the contract allows next. Then everything is healed, and the
-//! ensemble has to come to rest.
+//! A run is a random walk: each step is any event that the contract allows next. Then all faults are healed, and the ensemble
+//! must converge.
 
-mod chance;
 mod disk;
-mod hostile;
+mod fuzz;
 mod oracle;
 mod partitions;
+mod random;
 mod runs;
 mod world;
 

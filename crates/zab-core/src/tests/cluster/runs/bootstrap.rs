@@ -1,17 +1,17 @@
-//! How ensembles begin: with all servers, with a majority of marked servers, and never twice.
+//! Bootstrap: it needs all servers or a marked majority, and never happens twice.
 
-use super::{REST, quiet, range, rest, run_with, setup, wait};
-use crate::cluster::world::{Setup, World};
+use super::{CONVERGE_TIMEOUT, converge, env_or, fault_free, run_with, setup, wait};
+use crate::tests::cluster::world::{Setup, World};
 use core::time::Duration;
 use std::format;
 use zk_types::{ServerId, Standing};
 
-/// Random runs where some servers are marked as new and some come when the others have an ensemble.
+/// Random runs where some servers are marked as new and some start late.
 #[test]
-fn random_runs_of_marked_servers_found_one_ensemble_and_lose_nothing() {
-    let steps = usize::try_from(range("ZAB_STEPS", 2500)).unwrap();
-    let first = range("ZAB_SEED", 0);
-    for seed in first..first + range("ZAB_SEEDS", 80) {
+fn random_runs_with_marked_disks_bootstrap_only_one_ensemble() {
+    let steps = usize::try_from(env_or("ZAB_STEPS", 2500)).unwrap();
+    let first = env_or("ZAB_SEED", 0);
+    for seed in first..first + env_or("ZAB_SEEDS", 80) {
         let setup = with_marks(setup(seed), seed);
         std::eprintln!("seed {seed}: {setup:?}");
         run_with(setup, seed, steps);
@@ -26,12 +26,12 @@ fn with_marks(mut setup: Setup, seed: u64) -> Setup {
 }
 
 #[test]
-fn an_ensemble_of_any_size_is_founded_within_half_a_second() {
+fn an_ensemble_of_any_size_bootstraps_within_half_a_second() {
     for size in 1..=7 {
-        let mut world = World::new(quiet(size), size);
+        let mut world = World::new(fault_free(size), size);
         world.heal();
         let start = world.now;
-        rest(&mut world, "founding");
+        converge(&mut world, "bootstrap");
         assert!(
             world.now.since(start) < Duration::from_millis(500),
             "{size} servers"
@@ -40,51 +40,57 @@ fn an_ensemble_of_any_size_is_founded_within_half_a_second() {
 }
 
 #[test]
-fn a_majority_of_marked_servers_founds_an_ensemble_and_the_others_join() {
+fn a_marked_majority_bootstraps_and_the_others_join() {
     for (marked, unmarked) in [(3, 0), (2, 1)] {
-        let mut world = World::new(Setup { marked, ..quiet(3) }, marked);
+        let mut world = World::new(
+            Setup {
+                marked,
+                ..fault_free(3)
+            },
+            marked,
+        );
         let late = ServerId(3);
         world.crash_and_stay_down(late);
-        let is_founded = world.settle(REST, |world| world.leader().is_some());
-        assert!(is_founded, "{unmarked} unmarked\n{}", world.picture());
+        let has_leader = world.run_until(CONVERGE_TIMEOUT, |world| world.leader().is_some());
+        assert!(has_leader, "{unmarked} unmarked\n{}", world.describe());
         let leader = world.leader().unwrap();
         world.propose(leader, 9);
         wait(&mut world, 50);
         assert!(world.oracle.ledger.len() > 1);
         world.start(late);
-        rest(&mut world, "the last one has come");
+        converge(&mut world, "the last one has come");
     }
 }
 
 #[test]
-fn without_marks_an_ensemble_is_founded_by_all() {
+fn without_a_marked_quorum_bootstrap_needs_all_voters() {
     let mut world = World::new(
         Setup {
             marked: 1,
-            ..quiet(3)
+            ..fault_free(3)
         },
         1,
     );
     world.crash_and_stay_down(ServerId(3));
-    assert!(!world.settle(Duration::from_secs(20), |world| world.leader().is_some()));
+    assert!(!world.run_until(Duration::from_secs(20), |world| world.leader().is_some()));
     world.start(ServerId(3));
-    rest(&mut world, "all are here");
+    converge(&mut world, "all are here");
 }
 
 /// Two servers without a trace of the ensemble: the late server was never a member, and the wiped server lost
 /// its disk.
 #[test]
-pub(super) fn a_late_server_and_a_wiped_one_found_no_second_ensemble() {
+pub(super) fn a_late_and_a_wiped_server_do_not_bootstrap_again() {
     let mut world = World::new(
         Setup {
             marked: 3,
-            ..quiet(3)
+            ..fault_free(3)
         },
         1,
     );
     let [first, wiped, late] = [1, 2, 3].map(ServerId);
     world.crash_and_stay_down(late);
-    assert!(world.settle(REST, |world| world.leader().is_some()));
+    assert!(world.run_until(CONVERGE_TIMEOUT, |world| world.leader().is_some()));
     wait(&mut world, 50);
     let leader = world.leader().unwrap();
     world.propose(leader, 9);
@@ -94,22 +100,22 @@ pub(super) fn a_late_server_and_a_wiped_one_found_no_second_ensemble() {
     world.wipe(wiped);
     world.start(wiped);
     world.start(late);
-    assert!(!world.settle(Duration::from_secs(20), |world| world.leader().is_some()));
+    assert!(!world.run_until(Duration::from_secs(20), |world| world.leader().is_some()));
     let before = world.oracle.ledger.len();
     world.start(first);
-    world.settle(Duration::from_secs(5), |_| false);
+    world.run_until(Duration::from_secs(5), |_| false);
     assert_eq!(
         world.oracle.ledger.len(),
         before,
-        "a wiped majority is for its operator"
+        "a wiped majority must not commit"
     );
     assert_eq!(world.standing(late), Standing::Amnesiac);
 }
 
 #[test]
-fn a_founding_that_crashes_anywhere_can_be_finished() {
+fn a_bootstrap_survives_a_crash_at_any_step() {
     for seed in 0..40 {
-        let mut world = World::new(quiet(3), seed);
+        let mut world = World::new(fault_free(3), seed);
         for _ in 0..20 + seed * 4 {
             world.step();
         }
@@ -117,6 +123,6 @@ fn a_founding_that_crashes_anywhere_can_be_finished() {
             world.crash_and_stay_down(id);
         }
         world.heal();
-        rest(&mut world, &format!("seed {seed}"));
+        converge(&mut world, &format!("seed {seed}"));
     }
 }

@@ -1,5 +1,4 @@
-//! How roles begin and end: links that a server dials and leaves, the support that it counts on,
-//! and the end of links with their role.
+//! Role transitions: dialling and leaving a leader, losing support, and closing a role's links.
 
 use super::at_leader::{choosing, connect, inform, leading, link, synchronise};
 use super::*;
@@ -21,9 +20,9 @@ fn votes(state: PeerState, round: u64, leader: u64) -> Notification {
 }
 
 impl Machine {
-    fn hear(&mut self, from: u64, notification: Notification) {
+    fn receive_vote(&mut self, from: u64, notification: Notification) {
         let from = ServerId(from);
-        self.give(Input::Notification { from, notification });
+        self.step(Input::Notification { from, notification });
     }
 
     fn role(&self) -> Role {
@@ -41,9 +40,9 @@ impl Machine {
         dialled.collect()
     }
 
-    fn due(&self) -> Duration {
-        let due = self.zab.next_deadline().expect("something is waited for");
-        due.since(self.now)
+    fn until_deadline(&self) -> Duration {
+        let until_deadline = self.zab.next_deadline().expect("a timer is set");
+        until_deadline.since(self.now)
     }
 }
 
@@ -57,18 +56,16 @@ fn looking() -> Machine {
 /// Follows server 1 over the first dialled link.
 fn following() -> (Machine, LinkId) {
     let mut machine = looking();
-    machine.suggest(1);
-    let (link, peer) = (LinkId(1), ServerId(1));
-    machine.give(Input::Connected { link, peer });
+    let link = machine.connect_to_leader();
     machine.take();
     (machine, link)
 }
 
 #[test]
-fn who_waits_for_a_leader_leaves_it_when_it_says_that_it_does_not_lead() {
+fn a_follower_in_discovery_leaves_a_server_that_reports_not_leading() {
     let (machine, link) = following();
     let round = machine.zab.summary().round;
-    for (from, said, leaves) in [
+    for (from, vote, leaves) in [
         (1, votes(PeerState::Looking, round + 1, 1), true),
         (1, votes(PeerState::Following, round, 3), true),
         (1, votes(PeerState::Looking, round, 1), false),
@@ -77,23 +74,23 @@ fn who_waits_for_a_leader_leaves_it_when_it_says_that_it_does_not_lead() {
         (3, votes(PeerState::Following, round + 1, 1), false),
     ] {
         let mut machine = machine.clone();
-        machine.hear(from, said);
-        assert_eq!(machine.role() == Role::Looking, leaves, "{from}: {said:?}");
+        machine.receive_vote(from, vote);
+        assert_eq!(machine.role() == Role::Looking, leaves, "{from}: {vote:?}");
         let closed = std::vec![(link, CloseReason::RoleEnded)];
         assert_eq!(machine.closed() == closed, leaves);
     }
     let mut planned = machine;
-    planned.say(link, Message::LeaderInfo { epoch: Epoch(2) });
-    planned.hear(1, votes(PeerState::Looking, round + 1, 1));
-    assert_ne!(planned.role(), Role::Looking, "its link tells");
+    planned.recv(link, Message::LeaderInfo { epoch: Epoch(2) });
+    planned.receive_vote(1, votes(PeerState::Looking, round + 1, 1));
+    assert_ne!(planned.role(), Role::Looking, "now only the link matters");
 }
 
 #[test]
-fn only_the_link_that_was_dialled_leads_to_the_leader() {
+fn a_follower_accepts_leader_messages_only_on_its_dialled_link() {
     let (mut machine, link) = following();
-    machine.say(LinkId(77), Message::Diff);
+    machine.recv(LinkId(77), Message::Diff);
     let peer = ServerId(3);
-    machine.give(Input::Connected {
+    machine.step(Input::Connected {
         link: LinkId(77),
         peer,
     });
@@ -102,24 +99,24 @@ fn only_the_link_that_was_dialled_leads_to_the_leader() {
     let mut dialling = looking();
     dialling.suggest(1);
     dialling.take();
-    dialling.say(link, Message::Diff);
+    dialling.recv(link, Message::Diff);
     assert_eq!(dialling.closed(), []);
 }
 
 #[test]
-fn a_leader_that_falls_silent_is_left_with_its_link() {
+fn a_follower_disconnects_from_a_silent_leader() {
     let (mut machine, link) = following();
     machine.wait(TICK * 10 - Duration::from_millis(1));
-    machine.give(Input::Timeout);
+    machine.step(Input::Timeout);
     assert_ne!(machine.role(), Role::Looking);
     machine.wait(Duration::from_millis(1));
-    machine.give(Input::Timeout);
+    machine.step(Input::Timeout);
     assert_eq!(machine.role(), Role::Looking);
     assert_eq!(machine.closed()[0], (link, CloseReason::Silence));
 }
 
 #[test]
-fn a_leader_that_refuses_is_dialled_in_growing_pauses_and_given_up() {
+fn a_refused_dial_is_retried_with_backoff_until_the_timeout() {
     let mut machine = looking();
     let start = machine.now;
     machine.suggest(1);
@@ -128,17 +125,17 @@ fn a_leader_that_refuses_is_dialled_in_growing_pauses_and_given_up() {
         for _ in machine.dials() {
             dialled.push(machine.now.since(start).as_millis());
             let link = LinkId(dialled.len() as u64);
-            machine.give(Input::Disconnected { link });
+            machine.step(Input::Disconnected { link });
         }
-        machine.now += machine.due();
-        machine.give(Input::Timeout);
+        machine.now += machine.until_deadline();
+        machine.step(Input::Timeout);
     }
     assert_eq!(dialled, [0, 20, 60, 140, 300, 500, 700, 900]);
     assert_eq!(machine.now.since(start), TICK * 10);
 }
 
 #[test]
-fn a_leader_that_failed_often_is_put_off_for_longer_each_time_and_another_is_not() {
+fn repeated_failures_delay_dialling_the_same_leader_only() {
     let mut machine = looking();
     let mut links = 0;
     let mut fail = |machine: &mut Machine, leader: u64| {
@@ -146,14 +143,14 @@ fn a_leader_that_failed_often_is_put_off_for_longer_each_time_and_another_is_not
         machine.suggest(leader);
         let mut pause = Duration::ZERO;
         if machine.dials().is_empty() {
-            pause = machine.due();
+            pause = machine.until_deadline();
             machine.wait(pause);
-            machine.give(Input::Timeout);
+            machine.step(Input::Timeout);
         }
         links += 1;
         let (link, peer) = (LinkId(links), ServerId(leader));
-        machine.give(Input::Connected { link, peer });
-        machine.give(Input::Disconnected { link });
+        machine.step(Input::Connected { link, peer });
+        machine.step(Input::Disconnected { link });
         assert_eq!(machine.role(), Role::Looking);
         pause.as_micros()
     };
@@ -163,14 +160,14 @@ fn a_leader_that_failed_often_is_put_off_for_longer_each_time_and_another_is_not
     for (pause, least) in pauses[3..].iter().zip(least) {
         assert!((least..=least * 5 / 4).contains(pause), "{pauses:?}");
     }
-    assert_ne!(pauses[3..], least, "servers do not keep in step");
+    assert_ne!(pauses[3..], least, "pauses have jitter");
     assert_eq!(fail(&mut machine, 3), 0);
     assert_eq!(fail(&mut machine, 1), 0, "others failed since");
 }
 
 #[test]
-fn support_that_is_gone_ends_a_term_that_has_not_begun() {
-    for (said, ends) in [
+fn losing_support_ends_a_term_before_it_is_established() {
+    for (vote, ends) in [
         ((PeerState::Following, 0, 4), true),
         ((PeerState::Leading, 0, 4), true),
         ((PeerState::Looking, 1, 4), true),
@@ -179,18 +176,18 @@ fn support_that_is_gone_ends_a_term_that_has_not_begun() {
     ] {
         let mut machine = choosing(5);
         let round = machine.zab.summary().round;
-        let said = votes(said.0, round + said.1, said.2);
+        let vote = votes(vote.0, round + vote.1, vote.2);
         for from in [3, 4] {
-            machine.hear(from, said);
+            machine.receive_vote(from, vote);
             assert_ne!(machine.role(), Role::Looking, "there is a quorum left");
         }
         let mut linked = machine.clone();
         connect(&mut linked, 5);
-        linked.hear(5, said);
-        assert_ne!(linked.role(), Role::Looking, "it is here");
+        linked.receive_vote(5, vote);
+        assert_ne!(linked.role(), Role::Looking, "server 5 is connected");
         machine.take();
-        machine.hear(5, said);
-        assert_eq!(machine.role() == Role::Looking, ends, "{said:?}");
+        machine.receive_vote(5, vote);
+        assert_eq!(machine.role() == Role::Looking, ends, "{vote:?}");
         let note = Output::Note(Note::QuorumLost);
         let notes = std::format!("{:?}", machine.take());
         assert!(!notes.contains(&std::format!("{note:?}")));
@@ -198,21 +195,21 @@ fn support_that_is_gone_ends_a_term_that_has_not_begun() {
 }
 
 #[test]
-fn a_leader_that_served_says_that_it_lost_its_quorum() {
+fn an_established_leader_reports_a_lost_quorum() {
     let mut machine = leading();
-    machine.give(Input::Disconnected { link: link(2) });
+    machine.step(Input::Disconnected { link: link(2) });
     assert_eq!(machine.role(), Role::Looking);
     let is_note = |output: &Output| matches!(output, Output::Note(Note::QuorumLost));
     assert!(machine.take().iter().any(is_note));
 }
 
 #[test]
-fn who_came_before_the_election_was_over_is_closed_or_led() {
+fn learners_that_connect_during_an_election_are_kept_only_by_the_winner() {
     let mut machine = looking();
     for peer in [1, 3] {
         connect(&mut machine, peer);
     }
-    machine.give(Input::Disconnected { link: link(3) });
+    machine.step(Input::Disconnected { link: link(3) });
     let mut leads = machine.clone();
     leads.suggest(2);
     let learners = leads.zab.summary().learners;
@@ -223,14 +220,14 @@ fn who_came_before_the_election_was_over_is_closed_or_led() {
 }
 
 #[test]
-fn who_asked_for_a_leader_is_told_when_there_is_one_unless_it_came_meanwhile() {
+fn looking_voters_are_notified_of_the_new_leader_unless_connected() {
     for comes in [false, true] {
         let mut machine = choosing(3);
         let round = machine.zab.summary().round;
         machine.take();
-        machine.hear(3, votes(PeerState::Looking, round, 3));
-        let told = |machine: &mut Machine| {
-            let told = |output: &Output| {
+        machine.receive_vote(3, votes(PeerState::Looking, round, 3));
+        let notified = |machine: &mut Machine| {
+            let notified = |output: &Output| {
                 matches!(
                     output,
                     Output::Notify {
@@ -239,17 +236,17 @@ fn who_asked_for_a_leader_is_told_when_there_is_one_unless_it_came_meanwhile() {
                     }
                 )
             };
-            machine.take().into_iter().filter(told).count()
+            machine.take().into_iter().filter(notified).count()
         };
-        assert_eq!(told(&mut machine), 1);
+        assert_eq!(notified(&mut machine), 1);
         if comes {
             inform(&mut machine, 3, promise(1, Standing::Member));
         }
         inform(&mut machine, 2, promise(1, Standing::Member));
         synchronise(&mut machine, 2);
-        machine.say(link(2), Message::Ack { zxid: z(2, 0) });
+        machine.recv(link(2), Message::Ack { zxid: z(2, 0) });
         assert!(matches!(machine.role(), Role::Leading { .. }));
-        assert_eq!(told(&mut machine), usize::from(!comes));
+        assert_eq!(notified(&mut machine), usize::from(!comes));
     }
 }
 

@@ -1,14 +1,14 @@
-//! One machine, with peers played by the test: the order of messages, and the patience with silent peers.
+//! Tests of a single server, in which the test plays its peers and its disk.
 
 mod at_follower;
 mod at_leader;
 mod heartbeats;
 mod masters;
 mod observers;
-mod patience;
 mod roles;
-mod standings;
-mod starts;
+mod startup;
+mod timeouts;
+mod voter_states;
 
 use crate::interface::{CloseReason, LinkId, Recovered, Ticket};
 use crate::io::{Input, Output};
@@ -75,7 +75,7 @@ fn record(chain: Chain, zxid: Zxid) -> Record {
     Record::new(chain, zxid, Zxid::ZERO, body)
 }
 
-fn outline(zxids: &[Zxid]) -> EpochSegments {
+fn segments_of(zxids: &[Zxid]) -> EpochSegments {
     let mut segments = EpochSegments::new();
     zxids.iter().for_each(|zxid| segments.push(*zxid));
     segments
@@ -97,7 +97,7 @@ fn recovered(zxids: &[Zxid], promise: Promise) -> Recovered {
     }
 }
 
-/// What the disk does with writes.
+/// Whether writes complete at once, or wait for the test.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Disk {
     Works,
@@ -109,10 +109,10 @@ struct Machine {
     zab: Zab,
     now: Instant,
     disk: Disk,
-    /// Writes that were asked for.
+    /// The number of writes removed by `pop_write`.
     writes: usize,
-    /// The outputs since the last call.
-    said: Vec<Output>,
+    /// The outputs that the test has not consumed.
+    outputs: Vec<Output>,
 }
 
 impl Machine {
@@ -124,24 +124,32 @@ impl Machine {
             now,
             disk: Disk::Works,
             writes: 0,
-            said: Vec::new(),
+            outputs: Vec::new(),
         };
         machine.drain();
         machine
     }
 
-    fn give(&mut self, input: Input) {
+    fn step(&mut self, input: Input) {
         self.zab.step(self.now, input);
         self.drain();
     }
 
-    fn say(&mut self, link: LinkId, message: Message) {
-        self.give(Input::Message { link, message });
+    fn recv(&mut self, link: LinkId, message: Message) {
+        self.step(Input::Message { link, message });
     }
 
     fn suggest(&mut self, leader: u64) {
         let leader = ServerId(leader);
-        self.give(Input::Suggest { leader });
+        self.step(Input::Suggest { leader });
+    }
+
+    /// Elects server 1, and completes the first dial to it.
+    fn connect_to_leader(&mut self) -> LinkId {
+        self.suggest(1);
+        let (link, peer) = (LinkId(1), ServerId(1));
+        self.step(Input::Connected { link, peer });
+        link
     }
 
     fn wait(&mut self, time: Duration) {
@@ -151,19 +159,19 @@ impl Machine {
     fn drain(&mut self) {
         while let Some(output) = self.zab.poll() {
             if !matches!(output, Output::Members { .. }) {
-                self.said.push(output);
+                self.outputs.push(output);
             }
         }
         if self.disk == Disk::Works
-            && let Some(ticket) = self.last_write()
+            && let Some(ticket) = self.pop_write()
         {
             self.zab.step(self.now, Input::Persisted { ticket });
             self.drain();
         }
     }
 
-    /// Writes without a reported end are forgotten here.
-    fn last_write(&mut self) -> Option<Ticket> {
+    /// Removes the oldest pending write from the outputs, and returns its ticket.
+    fn pop_write(&mut self) -> Option<Ticket> {
         let write = |output: &Output| {
             if let Output::WritePromise { ticket, .. }
             | Output::Append { ticket, .. }
@@ -175,18 +183,18 @@ impl Machine {
             }
         };
         let at = self
-            .said
+            .outputs
             .iter()
             .position(|output| write(output).is_some())?;
         self.writes += 1;
-        write(&self.said.remove(at))
+        write(&self.outputs.remove(at))
     }
 
     fn take(&mut self) -> Vec<Output> {
-        core::mem::take(&mut self.said)
+        core::mem::take(&mut self.outputs)
     }
 
-    /// The messages of what was said, without the rest.
+    /// Consumes all outputs, and returns the messages among them.
     fn messages(&mut self) -> Vec<Message> {
         let sent = self.take().into_iter().filter_map(|output| {
             if let Output::Send { message, .. } = output {
@@ -209,11 +217,11 @@ impl Machine {
         closed.collect()
     }
 
-    /// What closes the link when this is said, if something does; the machine stays as it is.
-    fn refusal(&self, link: LinkId, message: Message) -> Option<CloseReason> {
+    /// Delivers `message` to a copy of the server, and returns the reason if that closes the link.
+    fn close_reason(&self, link: LinkId, message: Message) -> Option<CloseReason> {
         let mut copy = self.clone();
         copy.take();
-        copy.say(link, message);
+        copy.recv(link, message);
         let closed = copy.closed();
         closed.iter().find(|(l, _)| *l == link).map(|(_, why)| *why)
     }

@@ -1,6 +1,7 @@
-//! Servers without a vote: the search for a leader, and the messages of the leader.
+//! Observers: how they find a leader, and what it sends them.
 
 use super::at_leader::{E, connect, inform, leading, link};
+use super::masters::sent;
 use super::*;
 use crate::interface::{DiskMark, Role};
 use std::format;
@@ -25,7 +26,7 @@ fn seeking() -> (Machine, Vec<LinkId>) {
     let (links, peers): (Vec<LinkId>, Vec<ServerId>) = dialled.unzip();
     assert_eq!(peers, [1, 2, 3].map(ServerId));
     for (link, peer) in links.iter().copied().zip(peers) {
-        machine.give(Input::Connected { link, peer });
+        machine.step(Input::Connected { link, peer });
     }
     (machine, links)
 }
@@ -38,37 +39,37 @@ fn an_observer_asks_all_voters_and_follows_the_one_that_leads() {
         standing: Standing::Fresh,
     };
     assert_eq!(machine.messages(), std::vec![info; 3]);
-    machine.give(Input::Disconnected { link: links[0] });
-    machine.say(links[1], Message::LeaderInfo { epoch: E });
-    let said = machine.take();
+    machine.step(Input::Disconnected { link: links[0] });
+    machine.recv(links[1], Message::LeaderInfo { epoch: E });
+    let outputs = machine.take();
     let closed =
         |output: &Output| matches!(output, Output::Close { link, .. } if *link == links[2]);
-    assert!(said.iter().any(closed), "{said:?}");
+    assert!(outputs.iter().any(closed), "{outputs:?}");
     let role = Role::FollowingPrepare {
         leader: ServerId(2),
     };
     assert_eq!(machine.zab.summary().role, role);
     let answered = |output: &Output| matches!(output, Output::Send { link, message: Message::AckEpoch { .. } } if *link == links[1]);
-    assert!(said.iter().any(answered), "{said:?}");
+    assert!(outputs.iter().any(answered), "{outputs:?}");
 }
 
 #[test]
-fn an_observer_without_a_leader_asks_again_and_votes_for_nobody() {
+fn an_observer_without_a_leader_redials_and_never_votes() {
     let (mut machine, links) = seeking();
     machine.take();
     for link in links {
-        machine.give(Input::Disconnected { link });
+        machine.step(Input::Disconnected { link });
     }
     machine.wait(TICK);
-    machine.give(Input::Timeout);
+    machine.step(Input::Timeout);
     let dials = |output: &Output| matches!(output, Output::Dial { .. });
-    let said = machine.take();
-    assert_eq!(said.iter().filter(|output| dials(output)).count(), 3);
-    assert_eq!(said.len(), 3, "{said:?}");
+    let outputs = machine.take();
+    assert_eq!(outputs.iter().filter(|output| dials(output)).count(), 3);
+    assert_eq!(outputs.len(), 3, "{outputs:?}");
 }
 
 #[test]
-fn an_ensemble_has_as_many_observers_with_large_numbers_as_it_likes() {
+fn any_number_of_observers_may_have_large_ids() {
     let line = |id: u64| match id {
         1..=3 => format!("server.{id}=h{id}:1:2\n"),
         _ => format!("server.{id}=h{id}:1:2:observer\n"),
@@ -106,28 +107,12 @@ fn an_ensemble_has_as_many_observers_with_large_numbers_as_it_likes() {
 
 fn ack_epoch() -> Message {
     Message::AckEpoch {
-        segments: outline(&[]),
+        segments: segments_of(&[]),
         base: Zxid::ZERO,
         committed: Zxid::ZERO,
         counted: true,
         staged: None,
     }
-}
-
-fn sent_to(machine: &mut Machine, peer: u64) -> Vec<Message> {
-    let sent = machine.take().into_iter().filter_map(|output| {
-        if let Output::Send {
-            link: over,
-            message,
-        } = output
-            && over == link(peer)
-        {
-            Some(message)
-        } else {
-            None
-        }
-    });
-    sent.collect()
 }
 
 fn zxids(messages: &[Message]) -> Vec<Zxid> {
@@ -145,32 +130,35 @@ fn zxids(messages: &[Message]) -> Vec<Zxid> {
 fn an_observer_is_sent_what_is_committed_and_commits_nothing() {
     let mut machine = leading();
     inform(&mut machine, 4, FRESH);
-    assert_eq!(sent_to(&mut machine, 4), [Message::LeaderInfo { epoch: E }]);
-    machine.say(link(4), ack_epoch());
+    assert_eq!(
+        sent(&mut machine, link(4)),
+        [Message::LeaderInfo { epoch: E }]
+    );
+    machine.recv(link(4), ack_epoch());
     let plan = [z(1, 0), z(1, 1), z(2, 0)];
-    assert_eq!(zxids(&sent_to(&mut machine, 4)), plan);
-    machine.say(link(4), Message::Ack { zxid: z(2, 0) });
+    assert_eq!(zxids(&sent(&mut machine, link(4))), plan);
+    machine.recv(link(4), Message::Ack { zxid: z(2, 0) });
     machine.take();
     let payload = Bytes::from([1]);
-    machine.give(Input::Propose { payload });
-    assert_eq!(sent_to(&mut machine, 4), [], "it is not committed");
+    machine.step(Input::Propose { payload });
+    assert_eq!(sent(&mut machine, link(4)), [], "it is not committed");
     assert_eq!(machine.zab.summary().committed, z(2, 0));
-    machine.say(link(2), Message::Ack { zxid: z(2, 1) });
-    let told = sent_to(&mut machine, 4);
-    assert_eq!(zxids(&told), [z(2, 1)]);
+    machine.recv(link(2), Message::Ack { zxid: z(2, 1) });
+    let messages = sent(&mut machine, link(4));
+    assert_eq!(zxids(&messages), [z(2, 1)]);
     let commit = Message::Commit { zxid: z(2, 1) };
-    assert_eq!(told.last(), Some(&commit));
+    assert_eq!(messages.last(), Some(&commit));
 }
 
 #[test]
-fn an_observer_that_forgot_everything_waits_for_no_other_server() {
+fn an_amnesiac_observer_is_readmitted_without_waiting_for_voters() {
     let mut machine = leading();
     inform(&mut machine, 4, promise(0, Standing::Amnesiac));
-    machine.say(link(4), ack_epoch());
-    machine.say(link(4), Message::Ack { zxid: z(2, 0) });
+    machine.recv(link(4), ack_epoch());
+    machine.recv(link(4), Message::Ack { zxid: z(2, 0) });
     machine.wait(TICK);
-    machine.give(Input::Timeout);
-    assert!(sent_to(&mut machine, 4).contains(&Message::Readmitted));
+    machine.step(Input::Timeout);
+    assert!(sent(&mut machine, link(4)).contains(&Message::Readmitted));
 }
 
 #[test]
@@ -181,12 +169,12 @@ fn observers_make_no_quorum() {
     for peer in [4, 5, 6] {
         connect(&mut machine, peer);
         let (accepted, standing) = (Epoch(1), Standing::Member);
-        machine.say(link(peer), Message::FollowerInfo { accepted, standing });
+        machine.recv(link(peer), Message::FollowerInfo { accepted, standing });
     }
     assert_eq!(machine.messages(), [], "no epoch is chosen");
     inform(&mut machine, 2, member);
-    let told = machine.take();
-    let told = told.iter().filter_map(|output| {
+    let messages = machine.take();
+    let messages = messages.iter().filter_map(|output| {
         if let Output::Send { link, .. } = output {
             Some(*link)
         } else {
@@ -194,7 +182,7 @@ fn observers_make_no_quorum() {
         }
     });
     assert!(
-        told.eq([link(2)]),
-        "observers hear of it when it is established"
+        messages.eq([link(2)]),
+        "observers get the epoch only once it is established"
     );
 }

@@ -1,13 +1,13 @@
-//! The world around the machines: links, mesh, disks, clock and faults.
+//! The simulated environment: quorum links, election mesh, disks and clock.
 
 mod events;
 mod faults;
 mod script;
 mod walk;
 
-use super::chance::Chance;
 use super::disk::{Disk, Image, LogOp};
-use super::oracle::{Life, Oracle};
+use super::oracle::{Incarnation, Oracle};
+use super::random::Random;
 use crate::interface::{LinkId, Role, SyncTag};
 use crate::io::{Input, Note, Output};
 use crate::message::{Message, Notification};
@@ -21,35 +21,35 @@ use zk_types::{Chain, EpochSegments, Instant, Membership, ServerId, Zxid};
 
 /// The settings of a run, drawn from its seed.
 #[derive(Clone, Debug)]
-pub(in crate::cluster) struct Setup {
-    pub(in crate::cluster) size: u64,
+pub(crate) struct Setup {
+    pub(crate) size: u64,
     /// The number of observers; the last servers are the observers.
-    pub(in crate::cluster) observers: u64,
+    pub(crate) observers: u64,
     /// Whether followers may feed observers.
-    pub(in crate::cluster) has_masters: bool,
+    pub(crate) has_masters: bool,
     /// Entries `group.N` and `weight.N`; empty for a majority.
-    pub(in crate::cluster) groups: &'static str,
+    pub(crate) groups: &'static str,
     /// Whether the members change.
-    pub(in crate::cluster) reconfigures: bool,
-    /// How many of the servers, the first ones, are marked as new.
-    pub(in crate::cluster) marked: u64,
-    /// How many of the servers, the last ones, come later.
-    pub(in crate::cluster) late: u64,
-    pub(in crate::cluster) counter_max: u32,
-    pub(in crate::cluster) window_bytes_max: usize,
-    pub(in crate::cluster) backlog_bytes_max: usize,
-    pub(in crate::cluster) snapshot_bytes: usize,
-    /// Whether leaders come from votes or from nowhere.
-    pub(in crate::cluster) elections: Elections,
+    pub(crate) reconfigures: bool,
+    /// The first this many servers are marked as new.
+    pub(crate) marked: u64,
+    /// The last this many servers start late.
+    pub(crate) late: u64,
+    pub(crate) counter_max: u32,
+    pub(crate) window_bytes_max: usize,
+    pub(crate) backlog_bytes_max: usize,
+    pub(crate) snapshot_bytes: usize,
+    /// Whether leaders are elected by votes or suggested at random.
+    pub(crate) elections: Elections,
     /// The share of steps that are faults, as 1 in N; 0 for no faults.
-    pub(in crate::cluster) fault_every: usize,
+    pub(crate) fault_every: usize,
     /// The share of faults that wipe or damage a disk, as 1 in N; 0 for no such faults.
-    pub(in crate::cluster) loss_every: usize,
-    pub(in crate::cluster) step_micros: usize,
+    pub(crate) loss_every: usize,
+    pub(crate) step_micros: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::cluster) enum Elections {
+pub(crate) enum Elections {
     Honest,
     Adversarial,
 }
@@ -70,7 +70,7 @@ struct Node {
     app: App,
     starts: u32,
     wipes: u32,
-    /// Its disk lost something and is not a member's yet.
+    /// Its disk has lost data, and it has not become a member again.
     lost: bool,
     role: Role,
     /// Whether the leader has agreed that this server feeds observers.
@@ -88,19 +88,19 @@ struct Connection {
     ends: [End; 2],
     /// The messages on their way to both ends.
     queues: [VecDeque<Message>; 2],
-    /// Whether each end still takes something.
+    /// Whether each end still receives.
     open: [bool; 2],
     /// Whether the other end has closed. An end notices the close when its queue is empty.
     gone: [bool; 2],
-    /// Whether an end learns it late.
+    /// Whether each end is slow to notice the close.
     late: [bool; 2],
 }
 
 #[derive(Debug)]
-pub(in crate::cluster) struct World {
-    pub(in crate::cluster) setup: Setup,
-    pub(in crate::cluster) chance: Chance,
-    pub(in crate::cluster) now: Instant,
+pub(crate) struct World {
+    pub(crate) setup: Setup,
+    pub(crate) random: Random,
+    pub(crate) now: Instant,
     nodes: BTreeMap<ServerId, Node>,
     connections: Vec<Connection>,
     dials: Vec<(ServerId, LinkId, ServerId)>,
@@ -108,25 +108,25 @@ pub(in crate::cluster) struct World {
     blocked: BTreeSet<(ServerId, ServerId)>,
     /// Pairs of servers: the first cannot dial the second.
     closed: BTreeSet<(ServerId, ServerId)>,
-    /// Ways and, from a server to itself, disks that are slow.
+    /// Slow routes, as (from, to). A route from a server to itself stands for its disk.
     slow: BTreeSet<(ServerId, ServerId)>,
-    pub(in crate::cluster) oracle: Oracle,
+    pub(crate) oracle: Oracle,
     accepted: u64,
     tags: u64,
-    pub(in crate::cluster) steps: usize,
+    pub(crate) steps: usize,
     /// The members in the servers' configuration files.
     listed: Membership,
-    /// Lives by the link a learner dialled, to know whom it promised.
-    dialled: BTreeMap<End, Life>,
+    /// The process at the other end of each dialled link, to attribute promises.
+    dialled: BTreeMap<End, Incarnation>,
     trace: bool,
-    /// Whether faults may still happen.
+    /// Whether fault injection has ended.
     healed: bool,
-    /// Disks that do nothing for now.
+    /// Disks whose log writes are paused.
     held: BTreeSet<ServerId>,
-    /// Application messages between servers: from whom, and to whom.
-    pub(in crate::cluster) heard: Vec<(ServerId, ServerId)>,
-    /// How often what happened.
-    pub(in crate::cluster) counts: BTreeMap<std::string::String, usize>,
+    /// Delivered application messages, as (from, to).
+    pub(crate) app_messages: Vec<(ServerId, ServerId)>,
+    /// Counts of outputs, by name.
+    pub(crate) counts: BTreeMap<std::string::String, usize>,
 }
 
 /// The members of a run.
@@ -144,7 +144,7 @@ fn members(setup: &Setup) -> Membership {
 }
 
 impl World {
-    pub(in crate::cluster) fn new(setup: Setup, seed: u64) -> Self {
+    pub(crate) fn new(setup: Setup, seed: u64) -> Self {
         let marked = (0..setup.size).map(|index| index < setup.marked);
         let image = |is_marked| {
             if is_marked {
@@ -157,9 +157,9 @@ impl World {
         World::of_images(setup, seed, &images)
     }
 
-    pub(in crate::cluster) fn of_images(setup: Setup, seed: u64, images: &[Image]) -> Self {
+    pub(crate) fn of_images(setup: Setup, seed: u64, images: &[Image]) -> Self {
         let mut world = World {
-            chance: Chance::new(seed),
+            random: Random::new(seed),
             now: Instant::from_millis(1),
             nodes: BTreeMap::new(),
             connections: Vec::new(),
@@ -177,7 +177,7 @@ impl World {
             trace: std::env::var("ZAB_TRACE").is_ok(),
             healed: false,
             held: BTreeSet::new(),
-            heard: Vec::new(),
+            app_messages: Vec::new(),
             counts: BTreeMap::new(),
             setup,
         };
@@ -200,7 +200,7 @@ impl World {
             };
             world.nodes.insert(id, node);
             if id.0 + world.setup.late > world.setup.size {
-                let steps = world.chance.below(2_000);
+                let steps = world.random.below(2_000);
                 world.node(id).down_until = Some(steps);
             } else {
                 world.start(id);
@@ -229,13 +229,13 @@ impl World {
         }
     }
 
-    fn nodes_all(&self) -> impl Iterator<Item = ServerId> + use<> {
+    fn server_ids(&self) -> impl Iterator<Item = ServerId> + use<> {
         (1..=self.setup.size).map(ServerId)
     }
 
-    pub(in crate::cluster) fn start(&mut self, id: ServerId) {
+    pub(crate) fn start(&mut self, id: ServerId) {
         let config = self.config(id);
-        let rng = self.chance.fork();
+        let rng = self.random.fork();
         let now = self.now;
         let node = self.nodes.get_mut(&id).unwrap();
         assert!(node.zab.is_none());
@@ -259,12 +259,12 @@ impl World {
     }
 
     /// Ends a process; the disk keeps what is durable and some of the rest.
-    pub(in crate::cluster) fn crash(&mut self, id: ServerId) {
-        self.say(|| format!("crash {id:?}"));
+    pub(crate) fn crash(&mut self, id: ServerId) {
+        self.log(|| format!("crash {id:?}"));
         let node = self.nodes.get_mut(&id).unwrap();
         node.zab = None;
         let disk = core::mem::replace(&mut node.disk, Disk::new(Image::empty()));
-        node.disk = Disk::new(disk.crash(&mut self.chance));
+        node.disk = Disk::new(disk.crash(&mut self.random));
         self.check_disks();
         self.dials.retain(|(from, _, _)| *from != id);
         self.mesh.retain(|(_, to, _)| *to != id);
@@ -284,11 +284,11 @@ impl World {
         connection.queues[side].clear();
         connection.gone[1 - side] = true;
         let left = &mut connection.queues[1 - side];
-        let kept = self.chance.below(left.len() + 1);
+        let kept = self.random.below(left.len() + 1);
         left.truncate(kept);
     }
 
-    pub(in crate::cluster) fn handle(&mut self, id: ServerId, input: Input) {
+    pub(crate) fn handle(&mut self, id: ServerId, input: Input) {
         let now = self.now;
         if self.trace {
             eprintln!("{} {now:?} {id:?} <- {input:?}", self.steps);
@@ -300,7 +300,7 @@ impl World {
         self.drain(id);
     }
 
-    fn say(&self, what: impl FnOnce() -> std::string::String) {
+    fn log(&self, what: impl FnOnce() -> std::string::String) {
         if self.trace {
             eprintln!("{} {:?} {}", self.steps, self.now, what());
         }
@@ -308,7 +308,7 @@ impl World {
 
     fn drain(&mut self, id: ServerId) {
         while let Some(output) = self.node(id).zab.as_mut().and_then(Zab::poll) {
-            self.say(|| format!("{id:?} -> {output:?}"));
+            self.log(|| format!("{id:?} -> {output:?}"));
             self.execute(id, output);
         }
     }
@@ -317,7 +317,7 @@ impl World {
         self.nodes.get_mut(&id).unwrap()
     }
 
-    fn life(&self, id: ServerId) -> Life {
+    fn incarnation(&self, id: ServerId) -> Incarnation {
         (id, self.nodes[&id].starts)
     }
 
@@ -328,7 +328,7 @@ impl World {
         match output {
             Output::Notify { to, notification } => {
                 assert_ne!(to, id);
-                self.hush(id, to);
+                self.drop_old_notifications(id, to);
                 self.mesh.push((id, to, notification));
             }
             Output::Members { members, pending } => {
@@ -369,11 +369,12 @@ impl World {
                 self.oracle.on_append(&record);
                 assert!(
                     record.zxid.counter() <= self.setup.counter_max,
-                    "an epoch ends"
+                    "the counter exceeds counter_max"
                 );
                 let leads = matches!(self.nodes[&id].role, Role::LeadingPrepare { .. });
                 if leads && record.zxid.is_marker() {
-                    self.oracle.on_marker(record.zxid.epoch(), self.life(id));
+                    self.oracle
+                        .on_marker(record.zxid.epoch(), self.incarnation(id));
                 }
                 self.node(id)
                     .disk
@@ -431,9 +432,12 @@ impl World {
                     "a sync missed what was finished before it"
                 );
             }
-            Output::App { from, .. } => self.heard.push((from, id)),
+            Output::App { from, .. } => self.app_messages.push((from, id)),
             Output::Note(note) => {
                 let name = match &note {
+                    Note::IllegalMessage { .. } | Note::Contradiction { .. } => {
+                        panic!("{id:?} notes {note:?}")
+                    }
                     Note::Synchronising { plan, .. } => format!("Synchronising {plan}"),
                     Note::Standing(standing) => format!("Standing {standing:?}"),
                     Note::Elected { .. }
@@ -442,21 +446,18 @@ impl World {
                     | Note::CounterExhausted
                     | Note::DiskStalled
                     | Note::LeaderSilent { .. }
-                    | Note::LeaderAbandoned { .. }
-                    | Note::IllegalMessage { .. }
-                    | Note::Contradiction { .. } => {
+                    | Note::LeaderAbandoned { .. } => {
                         format!("{note:?}").split(' ').next().unwrap().into()
                     }
                 };
                 *self.counts.entry(name).or_default() += 1;
-                self.check_note(id, &note);
             }
         }
     }
 
     /// Only the newest notifications between two servers are kept: one without faults, a few with.
-    fn hush(&mut self, from: ServerId, to: ServerId) {
-        let kept = if self.healed { 0 } else { self.chance.below(3) };
+    fn drop_old_notifications(&mut self, from: ServerId, to: ServerId) {
+        let kept = if self.healed { 0 } else { self.random.below(3) };
         let mut same = self
             .mesh
             .iter()
@@ -467,23 +468,6 @@ impl World {
             same -= usize::from(drop);
             !drop
         });
-    }
-
-    fn check_note(&self, id: ServerId, note: &Note) {
-        match note {
-            Note::IllegalMessage { .. } | Note::Contradiction { .. } => {
-                panic!("{id:?} notes {note:?}")
-            }
-            Note::Elected { .. }
-            | Note::Synchronising { .. }
-            | Note::QuorumLost
-            | Note::Standing(_)
-            | Note::LockedOut { .. }
-            | Note::CounterExhausted
-            | Note::DiskStalled
-            | Note::LeaderSilent { .. }
-            | Note::LeaderAbandoned { .. } => {}
-        }
     }
 
     /// S18 to S20: a server's statements about its disk are true.
@@ -500,7 +484,10 @@ impl World {
             Message::AckEpoch { counted, .. } => {
                 let accepted = image.promise.accepted;
                 let zab = self.nodes[&id].zab.as_ref().unwrap().summary();
-                assert!(accepted >= zab.accepted, "{id:?} says what is not durable");
+                assert!(
+                    accepted >= zab.accepted,
+                    "{id:?} sent a promise that is not durable"
+                );
                 if *counted {
                     let leader = self.dialled[&(id, link)];
                     self.oracle.on_counted(id, accepted, leader);
@@ -558,7 +545,7 @@ impl World {
             .collect()
     }
 
-    pub(in crate::cluster) fn check_disks(&self) {
+    pub(crate) fn check_disks(&self) {
         let images = self.images();
         self.oracle.check_durable(&images, &self.listed);
         self.oracle.check_survival(&images, &self.listed);

@@ -1,4 +1,4 @@
-//! When a silent leader is left, and when a leader gives up because of silence or of its disk.
+//! Failure detection: followers leave a silent leader, and a leader steps down if it is isolated or its disk stalls.
 
 use super::at_follower::{following, proposal};
 use super::at_leader::{E, connect, link, synchronise};
@@ -10,11 +10,11 @@ use crate::message::{Notification, PeerState, Vote};
 const TIMEOUT: Duration = Duration::from_millis(200);
 const HEARTBEAT: Message = Message::Heartbeat { timeout_ms: 200 };
 
-fn pass(machine: &mut Machine, time: Duration) {
+fn advance(machine: &mut Machine, time: Duration) {
     let until = machine.now + time;
     while let Some(next) = machine.zab.next_deadline().filter(|next| *next <= until) {
         machine.now = next.max(machine.now);
-        machine.give(Input::Timeout);
+        machine.step(Input::Timeout);
     }
     machine.now = until;
 }
@@ -26,16 +26,21 @@ fn serves(machine: &Machine) -> bool {
 
 fn has_noted(machine: &Machine, wanted: &Note) -> bool {
     let is_it = |output: &Output| matches!(output, Output::Note(note) if note == wanted);
-    machine.said.iter().any(is_it)
+    machine.outputs.iter().any(is_it)
 }
 
 fn has_asked(machine: &Machine) -> bool {
     let asks = |output: &Output| matches!(output, Output::Notify { .. });
-    machine.said.iter().any(asks)
+    machine.outputs.iter().any(asks)
 }
 
-/// Server 3 says what it does, and whom it follows in which epoch.
-fn hear(machine: &mut Machine, state: PeerState, leader: Option<(u64, u32)>, standing: Standing) {
+/// Delivers a notification from server 3. `leader` is the id and epoch in its vote.
+fn receive_vote(
+    machine: &mut Machine,
+    state: PeerState,
+    leader: Option<(u64, u32)>,
+    standing: Standing,
+) {
     let vote = leader.map(|(leader, epoch)| Vote {
         epoch: Epoch(epoch),
         zxid: z(1, 1),
@@ -48,14 +53,14 @@ fn hear(machine: &mut Machine, state: PeerState, leader: Option<(u64, u32)>, sta
         standing,
     };
     let from = ServerId(3);
-    machine.give(Input::Notification { from, notification });
+    machine.step(Input::Notification { from, notification });
 }
 
 /// Server 2 of three has just had a heartbeat from server 1.
 fn follower() -> (Machine, LinkId) {
     let (mut machine, link) = following();
     machine.take();
-    machine.say(link, HEARTBEAT);
+    machine.recv(link, HEARTBEAT);
     assert_eq!(machine.messages(), [Message::HeartbeatAck]);
     (machine, link)
 }
@@ -63,19 +68,19 @@ fn follower() -> (Machine, LinkId) {
 #[test]
 fn a_follower_asks_after_the_timeout_and_leaves_only_with_a_quorum() {
     let (mut machine, _) = follower();
-    hear(&mut machine, PeerState::Looking, None, Standing::Member);
+    receive_vote(&mut machine, PeerState::Looking, None, Standing::Member);
     machine.take();
-    pass(&mut machine, TIMEOUT - Duration::from_millis(1));
+    advance(&mut machine, TIMEOUT - Duration::from_millis(1));
     assert!(!has_asked(&machine));
-    pass(&mut machine, Duration::from_millis(1));
+    advance(&mut machine, Duration::from_millis(1));
     assert!(has_asked(&machine));
-    hear(
+    receive_vote(
         &mut machine,
         PeerState::Following,
         Some((1, 2)),
         Standing::Member,
     );
-    hear(&mut machine, PeerState::Looking, None, Standing::Amnesiac);
+    receive_vote(&mut machine, PeerState::Looking, None, Standing::Amnesiac);
     assert!(serves(&machine));
     for (state, leader) in [
         (PeerState::Looking, None),
@@ -83,25 +88,25 @@ fn a_follower_asks_after_the_timeout_and_leaves_only_with_a_quorum() {
         (PeerState::Leading, Some((3, 3))),
     ] {
         let mut machine = machine.clone();
-        hear(&mut machine, state, leader, Standing::Member);
+        receive_vote(&mut machine, state, leader, Standing::Member);
         assert!(!serves(&machine), "{state:?} {leader:?}");
     }
-    pass(&mut machine, TICK * 5 - TIMEOUT);
+    advance(&mut machine, TICK * 5 - TIMEOUT);
     assert!(!serves(&machine), "the sync limit needs no quorum");
 }
 
 #[test]
-fn a_pause_and_a_long_message_are_no_silence() {
+fn pauses_and_long_messages_do_not_count_as_silence() {
     let (mut machine, link) = follower();
     machine.wait(TIMEOUT * 2);
-    machine.give(Input::Timeout);
-    pass(&mut machine, TIMEOUT / 4);
+    machine.step(Input::Timeout);
+    advance(&mut machine, TIMEOUT / 4);
     assert!(!has_asked(&machine));
 
     let (mut machine, _) = follower();
     for _ in 0..4 {
-        pass(&mut machine, TIMEOUT / 2);
-        machine.give(Input::Receiving { link });
+        advance(&mut machine, TIMEOUT / 2);
+        machine.step(Input::Receiving { link });
         assert!(!has_asked(&machine));
         assert_eq!(machine.messages(), [Message::HeartbeatAck]);
     }
@@ -110,10 +115,10 @@ fn a_pause_and_a_long_message_are_no_silence() {
 #[test]
 fn a_leader_without_heartbeats_is_never_suspected() {
     let (mut withdrawn, link) = follower();
-    withdrawn.say(link, Message::Heartbeat { timeout_ms: 0 });
+    withdrawn.recv(link, Message::Heartbeat { timeout_ms: 0 });
     for mut machine in [following().0, withdrawn] {
         machine.take();
-        pass(&mut machine, TIMEOUT * 2);
+        advance(&mut machine, TIMEOUT * 2);
         assert!(serves(&machine) && !has_asked(&machine));
     }
 }
@@ -121,12 +126,12 @@ fn a_leader_without_heartbeats_is_never_suspected() {
 fn join(machine: &mut Machine, peer: u64, reads_heartbeats: bool) {
     connect(machine, peer);
     if reads_heartbeats {
-        machine.give(Input::ReadsHeartbeats { link: link(peer) });
+        machine.step(Input::ReadsHeartbeats { link: link(peer) });
     }
     let (accepted, standing) = (Epoch(1), Standing::Member);
-    machine.say(link(peer), Message::FollowerInfo { accepted, standing });
+    machine.recv(link(peer), Message::FollowerInfo { accepted, standing });
     synchronise(machine, peer);
-    machine.say(link(peer), Message::Ack { zxid: z(2, 0) });
+    machine.recv(link(peer), Message::Ack { zxid: z(2, 0) });
 }
 
 /// Server 1 leads, and server 2 follows. The sync limit is far away.
@@ -151,19 +156,19 @@ fn leader(voters: u64) -> Machine {
 fn a_leader_steps_down_when_the_silent_voters_could_replace_it() {
     let mut machine = leader(3);
     let mut paused = machine.clone();
-    pass(&mut machine, TIMEOUT * 7 / 4);
+    advance(&mut machine, TIMEOUT * 7 / 4);
     assert!(serves(&machine));
-    pass(&mut machine, TIMEOUT / 4);
+    advance(&mut machine, TIMEOUT / 4);
     assert!(!serves(&machine) && has_noted(&machine, &Note::QuorumLost));
 
     paused.wait(TIMEOUT * 10);
-    pass(&mut paused, TIMEOUT / 4);
-    paused.say(link(2), Message::HeartbeatAck);
-    pass(&mut paused, TIMEOUT);
+    advance(&mut paused, TIMEOUT / 4);
+    paused.recv(link(2), Message::HeartbeatAck);
+    advance(&mut paused, TIMEOUT);
     assert!(serves(&paused));
 
     let mut one_of_two = leader(2);
-    pass(&mut one_of_two, TIMEOUT * 10);
+    advance(&mut one_of_two, TIMEOUT * 10);
     assert!(serves(&one_of_two));
 }
 
@@ -171,7 +176,7 @@ fn a_leader_steps_down_when_the_silent_voters_could_replace_it() {
 fn an_older_learner_gets_no_heartbeat_and_restores_the_sync_limit() {
     let mut machine = leader(3);
     join(&mut machine, 3, false);
-    pass(&mut machine, TIMEOUT * 10);
+    advance(&mut machine, TIMEOUT * 10);
     assert!(serves(&machine));
     let mut heartbeats = Vec::new();
     for output in machine.take() {
@@ -182,19 +187,19 @@ fn an_older_learner_gets_no_heartbeat_and_restores_the_sync_limit() {
         }
     }
     assert_eq!(heartbeats, [(link(2), 0); 40]);
-    let refusal = machine.refusal(link(3), Message::HeartbeatAck);
-    assert_eq!(refusal, Some(CloseReason::Illegal));
+    let close_reason = machine.close_reason(link(3), Message::HeartbeatAck);
+    assert_eq!(close_reason, Some(CloseReason::Illegal));
 
-    machine.give(Input::Disconnected { link: link(3) });
-    pass(&mut machine, TIMEOUT / 4);
+    machine.step(Input::Disconnected { link: link(3) });
+    advance(&mut machine, TIMEOUT / 4);
     assert!(machine.messages().contains(&HEARTBEAT));
 }
 
-/// Lets time pass while both followers answer.
-fn pass_heard(machine: &mut Machine, timeouts: u32) {
+/// Advances time while server 2 acknowledges heartbeats.
+fn advance_with_acks(machine: &mut Machine, timeouts: u32) {
     for _ in 0..timeouts {
-        pass(machine, TIMEOUT);
-        machine.say(link(2), Message::HeartbeatAck);
+        advance(machine, TIMEOUT);
+        machine.recv(link(2), Message::HeartbeatAck);
     }
 }
 
@@ -205,10 +210,10 @@ fn a_leader_delivers_ahead_of_its_disk_up_to_a_bound_and_then_steps_down() {
     machine.disk = Disk::Hangs;
     let write = |machine: &mut Machine, counter, followers: &[u64]| {
         let payload = Bytes::from([1; 600]);
-        machine.give(Input::Propose { payload });
+        machine.step(Input::Propose { payload });
         for peer in followers {
             let zxid = z(2, counter);
-            machine.say(link(*peer), Message::Ack { zxid });
+            machine.recv(link(*peer), Message::Ack { zxid });
         }
         machine.zab.summary().delivered
     };
@@ -217,11 +222,11 @@ fn a_leader_delivers_ahead_of_its_disk_up_to_a_bound_and_then_steps_down() {
     for counter in 1..=3 {
         assert_eq!(write(&mut all_slow, counter, &[]), z(2, 0));
     }
-    pass_heard(&mut all_slow, 20);
+    advance_with_acks(&mut all_slow, 20);
     assert!(serves(&all_slow));
 
     assert_eq!(write(&mut machine, 1, &[2, 3]), z(2, 1));
-    pass_heard(&mut machine, 20);
+    advance_with_acks(&mut machine, 20);
     assert!(serves(&machine));
     assert_eq!(write(&mut machine, 2, &[2, 3]), z(2, 2));
     assert_eq!(write(&mut machine, 3, &[2, 3]), z(2, 2));
@@ -229,30 +234,30 @@ fn a_leader_delivers_ahead_of_its_disk_up_to_a_bound_and_then_steps_down() {
     let mut recovers = machine.clone();
     recovers.disk = Disk::Works;
     recovers.drain();
-    pass_heard(&mut recovers, 20);
+    advance_with_acks(&mut recovers, 20);
     assert_eq!(write(&mut recovers, 4, &[2, 3]), z(2, 4));
 
-    pass(&mut machine, TIMEOUT / 4);
+    advance(&mut machine, TIMEOUT / 4);
     assert!(!serves(&machine) && has_noted(&machine, &Note::DiskStalled));
 }
 
 #[test]
-fn a_follower_that_is_dropped_for_its_disk_says_so() {
+fn a_follower_dropped_for_a_stalled_disk_reports_it() {
     let (mut machine, link) = follower();
     machine.zab.cx.settings.delivers_ahead_of_disk = true;
     machine.zab.cx.store.ahead_bytes_max = 1_000;
     machine.disk = Disk::Hangs;
-    machine.say(link, proposal(1));
-    machine.say(link, Message::Commit { zxid: z(2, 1) });
+    machine.recv(link, proposal(1));
+    machine.recv(link, Message::Commit { zxid: z(2, 1) });
     assert_eq!(machine.zab.summary().delivered, z(2, 1));
     for (heartbeats, is_stalled) in [(1, false), (20, true)] {
         let mut machine = machine.clone();
         for _ in 0..heartbeats {
-            machine.say(link, HEARTBEAT);
-            pass(&mut machine, TIMEOUT / 2);
+            machine.recv(link, HEARTBEAT);
+            advance(&mut machine, TIMEOUT / 2);
         }
         assert!(serves(&machine));
-        machine.give(Input::Disconnected { link });
+        machine.step(Input::Disconnected { link });
         assert_eq!(has_noted(&machine, &Note::DiskStalled), is_stalled);
     }
 }

@@ -1,4 +1,4 @@
-//! What a leader may say to a follower, stage by stage; anything else costs it the link.
+//! The messages that a follower accepts in each stage. Any other message closes the link.
 
 use super::*;
 use crate::message::{Notification, PeerState};
@@ -7,30 +7,30 @@ use zk_types::{Membership, SnapshotId, SnapshotMeta};
 
 const E: Epoch = Epoch(2);
 
-/// Server 2 follows server 1, and has told its promise.
-fn informed() -> (Machine, LinkId) {
+/// A follower and its link to the leader.
+type Connected = (Machine, LinkId);
+
+/// Server 2 follows server 1, and has sent `FOLLOWERINFO`.
+fn informed() -> Connected {
     let member = promise(1, Standing::Member);
     let mut machine = Machine::new(config(2, 3), recovered(&[z(1, 0), z(1, 1)], member));
-    machine.suggest(1);
-    // The first link that is dialled.
-    let (link, peer) = (LinkId(1), ServerId(1));
-    machine.give(Input::Connected { link, peer });
+    let link = machine.connect_to_leader();
     (machine, link)
 }
 
-fn planned() -> (Machine, LinkId) {
+fn planned() -> Connected {
     let (mut machine, link) = informed();
-    machine.say(link, Message::LeaderInfo { epoch: E });
+    machine.recv(link, Message::LeaderInfo { epoch: E });
     (machine, link)
 }
 
-fn synchronising() -> (Machine, LinkId) {
+fn synchronising() -> Connected {
     let (mut machine, link) = planned();
-    machine.say(link, Message::Diff);
+    machine.recv(link, Message::Diff);
     (machine, link)
 }
 
-/// The records that the leader has behind those of the follower.
+/// The proposal of record `counter` in epoch 2, continuing the follower's log.
 pub(super) fn proposal(counter: u32) -> Message {
     let mut zxids = std::vec![z(1, 0), z(1, 1)];
     zxids.extend((0..=counter).map(|counter| z(2, counter)));
@@ -42,19 +42,19 @@ fn new_leader(epoch: Epoch, target: Zxid) -> Message {
     Message::NewLeader { epoch, target }
 }
 
-fn acknowledged() -> (Machine, LinkId) {
+fn acknowledged() -> Connected {
     let (mut machine, link) = synchronising();
-    machine.say(link, proposal(0));
+    machine.recv(link, proposal(0));
     machine.take();
-    machine.say(link, new_leader(E, z(2, 0)));
+    machine.recv(link, new_leader(E, z(2, 0)));
     assert_eq!(machine.messages(), [Message::Ack { zxid: z(2, 0) }]);
     (machine, link)
 }
 
-pub(super) fn following() -> (Machine, LinkId) {
+pub(super) fn following() -> Connected {
     let (mut machine, link) = acknowledged();
     let committed = z(2, 0);
-    machine.say(link, Message::UpToDate { committed });
+    machine.recv(link, Message::UpToDate { committed });
     (machine, link)
 }
 
@@ -78,19 +78,20 @@ fn snapshot(bytes: &[u8]) -> (SnapshotId, SnapshotMeta) {
     (id, meta)
 }
 
-fn refuses_all((machine, link): (Machine, LinkId), messages: Vec<Message>) {
+fn assert_rejected(follower: Connected, messages: Vec<Message>) {
+    let (machine, link) = follower;
     for message in messages {
         let what = std::format!("{message:?}");
-        let refusal = machine.refusal(link, message);
-        assert_eq!(refusal, Some(CloseReason::Illegal), "{what}");
+        let close_reason = machine.close_reason(link, message);
+        assert_eq!(close_reason, Some(CloseReason::Illegal), "{what}");
     }
 }
 
 #[test]
-fn before_the_epoch_is_told_nothing_else_may_be() {
+fn the_first_message_must_be_a_valid_leaderinfo() {
     let above = Epoch(Epoch::MAX.0 + 1);
     let (id, meta) = snapshot(b"0123456789");
-    refuses_all(
+    assert_rejected(
         informed(),
         std::vec![
             Message::LeaderInfo { epoch: Epoch(0) },
@@ -111,11 +112,15 @@ fn before_the_epoch_is_told_nothing_else_may_be() {
     );
     let (machine, link) = informed();
     let last = Message::LeaderInfo { epoch: Epoch::MAX };
-    assert_eq!(machine.refusal(link, last), None, "the last epoch is one");
+    assert_eq!(
+        machine.close_reason(link, last),
+        None,
+        "Epoch::MAX is valid"
+    );
 }
 
 #[test]
-fn an_epoch_is_promised_once_and_counts_from_those_who_may_propose() {
+fn only_a_new_promise_of_an_eligible_voter_counts() {
     for (standing, epoch, is_written, is_counted) in [
         (Standing::Member, 2, false, false),
         (Standing::Member, 3, true, true),
@@ -124,36 +129,37 @@ fn an_epoch_is_promised_once_and_counts_from_those_who_may_propose() {
     ] {
         let before = recovered(&[z(1, 0), z(1, 1)], promise(2, standing));
         let mut machine = Machine::new(config(2, 3), before);
-        machine.suggest(1);
-        let (link, peer) = (LinkId(1), ServerId(1));
-        machine.give(Input::Connected { link, peer });
+        let link = machine.connect_to_leader();
         let stale = Message::LeaderInfo { epoch: Epoch(1) };
-        assert_eq!(machine.refusal(link, stale), Some(CloseReason::StaleEpoch));
+        assert_eq!(
+            machine.close_reason(link, stale),
+            Some(CloseReason::StaleEpoch)
+        );
         machine.take();
-        machine.say(
+        machine.recv(
             link,
             Message::LeaderInfo {
                 epoch: Epoch(epoch),
             },
         );
         assert_eq!(machine.writes, usize::from(is_written));
-        let told = machine.messages();
+        let messages = machine.messages();
         assert!(
-            matches!(&told[..], [Message::AckEpoch { counted, .. }] if *counted == is_counted),
-            "{told:?}"
+            matches!(&messages[..], [Message::AckEpoch { counted, .. }] if *counted == is_counted),
+            "{messages:?}"
         );
     }
 }
 
 #[test]
-fn a_plan_may_not_cut_at_an_unknown_record_and_a_snapshot_has_to_be_sound() {
+fn invalid_trunc_and_snap_messages_are_rejected() {
     let (machine, link) = planned();
     let (id, meta) = snapshot(b"0123456789");
     let snap = |id, meta| Message::Snap { id, meta };
-    assert_eq!(machine.refusal(link, snap(id, meta.clone())), None);
+    assert_eq!(machine.close_reason(link, snap(id, meta.clone())), None);
     let with = |lasts: Vec<Zxid>, zxid: Zxid| {
-        let words = postcard::to_allocvec(&lasts).unwrap();
-        let segments = postcard::from_bytes(&words).unwrap();
+        let encoded = postcard::to_allocvec(&lasts).unwrap();
+        let segments = postcard::from_bytes(&encoded).unwrap();
         let meta = SnapshotMeta {
             zxid,
             chain: Chain(5),
@@ -161,7 +167,7 @@ fn a_plan_may_not_cut_at_an_unknown_record_and_a_snapshot_has_to_be_sound() {
         };
         snap(SnapshotId { zxid, ..id }, meta)
     };
-    refuses_all(
+    assert_rejected(
         planned(),
         std::vec![
             Message::Trunc { to: z(1, 7) },
@@ -182,17 +188,20 @@ fn a_plan_may_not_cut_at_an_unknown_record_and_a_snapshot_has_to_be_sound() {
             with(std::vec![z(3, 5)], z(3, 5)),
         ],
     );
-    assert_eq!(machine.refusal(link, Message::Trunc { to: z(1, 0) }), None);
+    assert_eq!(
+        machine.close_reason(link, Message::Trunc { to: z(1, 0) }),
+        None
+    );
     let (id, meta) = snapshot(b"0123456789");
-    refuses_all(synchronising(), std::vec![snap(id, meta)]);
+    assert_rejected(synchronising(), std::vec![snap(id, meta)]);
 }
 
 #[test]
 fn records_follow_each_other_and_newleader_names_the_last_of_them() {
     let (mut machine, link) = synchronising();
-    machine.say(link, proposal(0));
+    machine.recv(link, proposal(0));
     let later = records(&[z(1, 0), z(1, 1), z(2, 0), z(3, 0)]).0.pop();
-    refuses_all(
+    assert_rejected(
         (machine.clone(), link),
         std::vec![
             proposal(0),
@@ -211,19 +220,19 @@ fn records_follow_each_other_and_newleader_names_the_last_of_them() {
             Message::UpToDate { committed: z(2, 0) },
         ],
     );
-    assert_eq!(machine.refusal(link, proposal(1)), None);
-    assert_eq!(machine.refusal(link, new_leader(E, z(2, 0))), None);
+    assert_eq!(machine.close_reason(link, proposal(1)), None);
+    assert_eq!(machine.close_reason(link, new_leader(E, z(2, 0))), None);
     // Without the epoch's marker the follower has no record of the epoch.
-    refuses_all(synchronising(), std::vec![new_leader(E, z(1, 1))]);
+    assert_rejected(synchronising(), std::vec![new_leader(E, z(1, 1))]);
 }
 
 #[test]
-fn uptodate_commits_something_between_the_marker_and_what_was_acknowledged() {
+fn uptodate_must_lie_between_the_marker_and_the_last_ack() {
     let (mut machine, link) = acknowledged();
     machine.disk = Disk::Hangs;
-    machine.say(link, proposal(1));
+    machine.recv(link, proposal(1));
     let up_to_date = |committed| Message::UpToDate { committed };
-    refuses_all(
+    assert_rejected(
         (machine.clone(), link),
         std::vec![
             up_to_date(z(1, 1)),
@@ -236,13 +245,13 @@ fn uptodate_commits_something_between_the_marker_and_what_was_acknowledged() {
             Message::Readmitted,
         ],
     );
-    assert_eq!(machine.refusal(link, up_to_date(z(2, 0))), None);
+    assert_eq!(machine.close_reason(link, up_to_date(z(2, 0))), None);
 }
 
 #[test]
-fn a_follower_that_serves_takes_no_commit_of_what_it_has_not_and_no_answer_it_did_not_ask_for() {
+fn a_follower_rejects_unknown_commits_and_unsolicited_replies() {
     let (mut machine, link) = following();
-    refuses_all(
+    assert_rejected(
         (machine.clone(), link),
         std::vec![
             Message::Commit { zxid: z(2, 9) },
@@ -252,22 +261,22 @@ fn a_follower_that_serves_takes_no_commit_of_what_it_has_not_and_no_answer_it_di
             Message::Pong { round: 1 },
         ],
     );
-    machine.give(Input::Sync {
+    machine.step(Input::Sync {
         tag: crate::interface::SyncTag(7),
     });
-    machine.give(Input::Sync {
+    machine.step(Input::Sync {
         tag: crate::interface::SyncTag(8),
     });
     let asked = [1, 2].map(|serial| Message::Sync { serial });
     assert_eq!(machine.messages(), asked);
     let second_first = Message::SyncDone { serial: 2 };
     assert_eq!(
-        machine.refusal(link, second_first),
+        machine.close_reason(link, second_first),
         Some(CloseReason::Illegal)
     );
 }
 
-/// The offsets of the chunks that the machine asks for, and a chunk in answer.
+/// The offsets of the chunks that the server has requested.
 fn wants(machine: &mut Machine) -> Vec<u64> {
     let offset = |message| {
         if let Message::SnapWant { offset, .. } = message {
@@ -289,61 +298,61 @@ fn chunk(id: SnapshotId, offset: u64, bytes: &[u8]) -> Message {
 }
 
 #[test]
-fn a_snapshot_comes_no_faster_than_the_disk_takes_it() {
+fn a_slow_disk_throttles_the_snapshot_download() {
     let (mut machine, link) = planned();
     let body = [7; 100];
     let (id, meta) = snapshot(&body);
     machine.take();
-    machine.say(link, Message::Snap { id, meta });
+    machine.recv(link, Message::Snap { id, meta });
     let mut asked = wants(&mut machine);
     for at in 0..34 {
         assert!(asked.contains(&at), "{at} is asked for");
-        machine.say(link, chunk(id, at, &[7]));
+        machine.recv(link, chunk(id, at, &[7]));
         asked.extend(wants(&mut machine));
     }
     assert_eq!(asked.len(), 34, "the disk has written nothing");
-    machine.give(Input::Staged);
+    machine.step(Input::Staged);
     assert_eq!(wants(&mut machine), []);
-    machine.give(Input::Staged);
+    machine.step(Input::Staged);
     assert_eq!(wants(&mut machine), [34, 35]);
 }
 
 #[test]
-fn a_snapshot_is_asked_for_a_chunk_ahead_and_installed_when_it_is_whole() {
+fn snapshot_chunks_are_prefetched_and_installed_when_complete() {
     let (mut machine, link) = planned();
     let body = b"0123456789abcdef0123";
     let (id, meta) = snapshot(body);
     machine.take();
-    machine.say(link, Message::Snap { id, meta });
+    machine.recv(link, Message::Snap { id, meta });
     assert_eq!(wants(&mut machine), [0]);
     let too_long = chunk(id, 0, b"0123456789abcdef01234");
-    refuses_all(
+    assert_rejected(
         (machine.clone(), link),
         std::vec![too_long, chunk(id, 4, &body[4..8])],
     );
-    machine.say(link, chunk(id, 0, &body[..4]));
+    machine.recv(link, chunk(id, 0, &body[..4]));
     assert_eq!(wants(&mut machine), [4, 8]);
     let beyond = chunk(id, 4, &[&body[4..], b"x"].concat());
-    refuses_all((machine.clone(), link), std::vec![beyond]);
-    machine.say(link, chunk(id, 4, &body[4..8]));
+    assert_rejected((machine.clone(), link), std::vec![beyond]);
+    machine.recv(link, chunk(id, 4, &body[4..8]));
     assert_eq!(wants(&mut machine), [12]);
     // A short chunk leaves a gap, which is requested after the later chunks.
-    machine.say(link, chunk(id, 8, &body[8..10]));
+    machine.recv(link, chunk(id, 8, &body[8..10]));
     assert_eq!(wants(&mut machine), []);
-    machine.say(link, chunk(id, 12, &body[12..16]));
+    machine.recv(link, chunk(id, 12, &body[12..16]));
     assert_eq!(wants(&mut machine), [10, 12]);
-    machine.say(link, chunk(id, 10, &body[10..18]));
+    machine.recv(link, chunk(id, 10, &body[10..18]));
     machine.take();
-    machine.say(link, chunk(id, 12, &body[12..20]));
+    machine.recv(link, chunk(id, 12, &body[12..20]));
     let [18] = wants(&mut machine)[..] else {
-        panic!("the rest is asked for");
+        panic!("expected a request for the rest");
     };
-    machine.say(link, chunk(id, 18, &body[18..]));
+    machine.recv(link, chunk(id, 18, &body[18..]));
     let Some(Output::Install { ticket, .. }) = machine.take().pop() else {
-        panic!("it is whole");
+        panic!("expected an install");
     };
     let mut left = machine.clone();
-    left.give(Input::Disconnected { link });
+    left.step(Input::Disconnected { link });
     let votes = |machine: &mut Machine| {
         let voted = machine.take().into_iter().filter_map(|output| {
             if let Output::Notify { notification, .. } = output {
@@ -354,8 +363,8 @@ fn a_snapshot_is_asked_for_a_chunk_ahead_and_installed_when_it_is_whole() {
         });
         voted.collect::<Vec<Zxid>>()
     };
-    assert_eq!(votes(&mut left), [], "it does not know what it has");
-    left.give(Input::Installed {
+    assert_eq!(votes(&mut left), [], "no vote during an install");
+    left.step(Input::Installed {
         ticket,
         members: None,
     });
@@ -371,36 +380,34 @@ fn a_snapshot_is_asked_for_a_chunk_ahead_and_installed_when_it_is_whole() {
         (Input::InstallFailed { ticket }, z(1, 1)),
     ] {
         let mut copy = machine.clone();
-        copy.give(ended);
-        let told = copy.messages();
+        copy.step(ended);
+        let messages = copy.messages();
         assert!(
-            matches!(&told[..], [Message::SnapDone { segments, .. }] if segments.last() == last),
-            "{told:?}"
+            matches!(&messages[..], [Message::SnapDone { segments, .. }] if segments.last() == last),
+            "{messages:?}"
         );
     }
 }
 
-/// The leader stops while the snapshot is installed that says who votes.
+/// The leader stops during the install of a snapshot that changes the voters.
 #[test]
-fn a_snapshot_that_gives_or_takes_a_vote_is_heeded_in_the_next_election() {
+fn the_next_election_uses_the_members_of_an_installed_snapshot() {
     for (me, votes) in [(4, true), (2, false)] {
         let member = promise(1, Standing::Member);
         let mut machine = Machine::new(config(me, 3), recovered(&[z(1, 0), z(1, 1)], member));
-        machine.suggest(1);
-        let (link, peer) = (LinkId(1), ServerId(1));
-        machine.give(Input::Connected { link, peer });
-        machine.say(link, Message::LeaderInfo { epoch: E });
+        let link = machine.connect_to_leader();
+        machine.recv(link, Message::LeaderInfo { epoch: E });
         let body = b"0123456789";
         let (id, meta) = snapshot(body);
-        machine.say(link, Message::Snap { id, meta });
-        machine.say(link, chunk(id, 0, body));
+        machine.recv(link, Message::Snap { id, meta });
+        machine.recv(link, chunk(id, 0, body));
         let Some(Output::Install { ticket, .. }) = machine.take().pop() else {
-            panic!("it is whole");
+            panic!("expected an install");
         };
-        machine.give(Input::Disconnected { link });
+        machine.step(Input::Disconnected { link });
         let members = "server.1=a:1:2\nserver.3=c:1:2\nserver.4=d:1:2\nversion=200000003";
         let members = Some(Membership::parse(members).unwrap());
-        machine.give(Input::Installed { ticket, members });
+        machine.step(Input::Installed { ticket, members });
         let notification = Notification {
             vote: None,
             round: 1,
@@ -408,23 +415,23 @@ fn a_snapshot_that_gives_or_takes_a_vote_is_heeded_in_the_next_election() {
             standing: Standing::Member,
         };
         let from = ServerId(3);
-        machine.give(Input::Notification { from, notification });
+        machine.step(Input::Notification { from, notification });
         assert_eq!(machine.zab.summary().vote.is_some(), votes, "server {me}");
     }
 }
 
 #[test]
-fn while_chunks_of_an_earlier_transfer_are_on_their_way_nothing_is_planned() {
+fn a_new_plan_is_rejected_while_old_chunks_are_outstanding() {
     let (mut machine, link) = planned();
     let body = b"0123456789abcdef";
     let (id, meta) = snapshot(body);
     let snap = Message::Snap { id, meta };
-    machine.say(link, snap.clone());
-    machine.say(link, chunk(id, 0, &body[..4]));
-    machine.say(link, chunk(id, 4, b""));
+    machine.recv(link, snap.clone());
+    machine.recv(link, chunk(id, 0, &body[..4]));
+    machine.recv(link, chunk(id, 4, b""));
     let mut ready = machine.clone();
-    refuses_all((machine, link), std::vec![Message::Diff, snap.clone()]);
-    ready.say(link, chunk(id, 8, b""));
-    assert_eq!(ready.refusal(link, Message::Diff), None);
-    assert_eq!(ready.refusal(link, snap), None);
+    assert_rejected((machine, link), std::vec![Message::Diff, snap.clone()]);
+    ready.recv(link, chunk(id, 8, b""));
+    assert_eq!(ready.close_reason(link, Message::Diff), None);
+    assert_eq!(ready.close_reason(link, snap), None);
 }
