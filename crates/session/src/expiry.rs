@@ -78,7 +78,7 @@ impl Expiry {
     /// When `tick` is shorter than a microsecond.
     pub fn new(tick: Duration, now: Instant) -> Self {
         let tick_micros = u64::try_from(tick.as_micros()).unwrap_or(u64::MAX);
-        assert!(tick_micros > 0, "a tick lasts");
+        assert!(tick_micros > 0, "the tick is at least a microsecond");
         Expiry {
             tick_micros,
             origin: now,
@@ -89,9 +89,8 @@ impl Expiry {
         }
     }
 
-    /// Starts to track a session with its full timeout, in milliseconds; a negative one counts as
-    /// 0. For a known session, as after a reconnect, the new timeout starts now. A closing session
-    ///    stays closing.
+    /// Starts to track a session with its full timeout, in milliseconds; a negative one counts as 0. For a known session, as
+    /// after a reconnect, the new timeout starts now. A closing session stays closing.
     pub fn track(&mut self, id: SessionId, timeout_ms: i32, now: Instant) {
         let timeout_micros = u64::try_from(timeout_ms).unwrap_or(0) * 1_000;
         match self.index.get(&id) {
@@ -208,7 +207,11 @@ impl Expiry {
                 slot.place = Place::Closing;
                 due.push(slot.id);
             }
-            assert_eq!(due.len() - from, list.length, "a bucket knows its length");
+            assert_eq!(
+                due.len() - from,
+                list.length,
+                "the bucket length matches its list"
+            );
             due[from..].sort_unstable();
         }
         due

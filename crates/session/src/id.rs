@@ -61,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn the_shape_is_that_of_apache() {
+    fn the_id_layout_matches_apache() {
         assert_eq!(first(5, 0x13_7042, 0), SessionId(0x0500_0013_7042_0000));
         assert_eq!(
             first(128, 0x13_7042, 0).0.cast_unsigned(),
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_of_any_number_has_its_lowest_byte_in_its_ids() {
+    fn ids_carry_the_low_byte_of_the_server_id() {
         assert_eq!(
             first(0, 0, 0),
             SessionId(1),
@@ -86,12 +86,12 @@ mod tests {
     }
 
     #[test]
-    fn the_mark_of_a_container_is_never_given_out() {
+    fn the_container_sentinel_is_never_generated() {
         assert_eq!(first(128, 0, 0).0.cast_unsigned(), 0x8000_0000_0000_0001);
     }
 
     #[test]
-    fn a_full_counter_leaves_the_byte_of_the_server_alone() {
+    fn counter_overflow_keeps_the_server_byte() {
         let mut ids = IdGenerator::starting_at(ServerId(7), 0, COUNTER_MASK);
         assert_eq!(ids.next(&Sessions::new()), SessionId(0x07ff_ffff_ffff_ffff));
         assert_eq!(ids.next(&Sessions::new()), SessionId(0x0700_0000_0000_0000));

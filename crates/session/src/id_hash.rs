@@ -1,12 +1,12 @@
-//! The hash of session ids. Servers create the ids, so clients cannot force collisions, and the
-//! hash needs no secret key. Without a key, equal runs stay equal.
+//! The hash of session ids. Servers create the ids, so clients cannot force collisions, and the hash needs no secret key. An
+//! unkeyed hash also keeps simulations deterministic.
 
 use core::hash::{BuildHasher, Hasher};
 
 pub(crate) type IdMap<V> = hashbrown::HashMap<zk_types::SessionId, V, IdHash>;
 pub(crate) type IdSet = hashbrown::HashSet<zk_types::SessionId, IdHash>;
 
-/// Spreads the bits of a number by multiplying and folding (the finish of SplitMix64).
+/// The SplitMix64 finaliser.
 pub(crate) fn mix(number: u64) -> u64 {
     let number = (number ^ (number >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let number = (number ^ (number >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

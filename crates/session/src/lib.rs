@@ -24,3 +24,4 @@ pub use password::{PASSWORD_BYTES, password};
 pub use sessions::Sessions;
 pub use timeout::negotiate;
 pub use touches::Touches;
+pub use zk_types::{ErrorCode, Instant, ServerId, SessionId, WallTime};

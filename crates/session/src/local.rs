@@ -1,4 +1,4 @@
-//! Local sessions, which only the server of their client knows.
+//! Local sessions, which exist only on the server that the client is connected to.
 
 use crate::expiry::{Bucket, Expiry};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -84,9 +84,10 @@ impl LocalTable {
     /// Starts the upgrade to a global session, and returns the timeout in milliseconds. The leader
     /// keeps the deadline from now on.
     ///
-    /// # Panics When the table does not contain the session.
+    /// # Panics
+    /// When the table does not contain the session.
     pub fn announce(&mut self, id: SessionId) -> i32 {
-        assert!(self.contains(id), "what is announced is known here alone");
+        assert!(self.contains(id), "only a local session can be upgraded");
         self.expiry.forget(id);
         self.announced.insert(id);
         self.timeouts_ms[&id]
@@ -185,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn an_announced_session_has_its_timeout_and_no_deadline_here() {
+    fn an_upgrading_session_has_no_local_deadline() {
         let mut table = table();
         table.open(ONE, 900, at(10));
         assert_eq!(table.announce(ONE), 900);
@@ -199,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn an_announcement_that_is_lost_with_its_leader_leaves_the_session_as_it_was() {
+    fn a_session_stays_local_if_its_upgrade_is_lost_with_the_leader() {
         let mut table = table();
         table.announce(ONE);
         table.restart_all(at(1_000));
@@ -208,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_whole_state_ends_what_it_holds_and_what_was_announced() {
+    fn a_snapshot_removes_global_and_upgrading_sessions() {
         let three = SessionId(3);
         let mut table = table();
         table.open(three, 400, at(0));
@@ -220,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_expires_before_what_was_said_meanwhile_is_heard() {
+    fn no_session_expires_while_expiry_is_postponed() {
         let mut table = table();
         table.postpone_expiry(at(5_000));
         assert_eq!(table.next_deadline(), Some(at(5_000)));

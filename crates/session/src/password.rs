@@ -5,7 +5,7 @@ use zk_types::SessionId;
 /// Length of a session's password.
 pub const PASSWORD_BYTES: usize = 16;
 
-/// The password of a session, computed from the id: equal on all servers, and no secret.
+/// The password of a session, computed from the id: equal on all servers, and not a secret.
 ///
 /// The same function as in Apache: `java.util.Random(id XOR 0xB3415C00).nextBytes(16)`. Source:
 /// `client-protocol.md` §2.3.

@@ -13,7 +13,7 @@ pub struct Sessions {
 }
 
 impl Sessions {
-    /// The table without a session.
+    /// An empty table.
     pub fn new() -> Self {
         Sessions::default()
     }
@@ -32,7 +32,7 @@ impl Sessions {
         self.timeouts_ms.insert(id, timeout_ms).is_none()
     }
 
-    /// Closes a session and says whether it was open.
+    /// Closes a session and returns whether it was open.
     pub fn close(&mut self, id: SessionId) -> bool {
         self.timeouts_ms.remove(&id).is_some()
     }

@@ -40,7 +40,7 @@ mod tests {
     }
 
     #[test]
-    fn a_limit_beyond_the_wire_is_the_largest_the_wire_holds() {
+    fn limits_saturate_at_i32_max() {
         assert_eq!(negotiate(i32::MAX, Duration::ZERO, Duration::MAX), i32::MAX);
     }
 }

@@ -1,4 +1,4 @@
-//! What the tables say of themselves.
+//! The size and lookup methods of the session tables.
 
 use core::time::Duration;
 use session::{Expiry, LocalTable, Owners, Sessions, Touches};
@@ -17,7 +17,7 @@ fn the_table_counts_its_sessions() {
 }
 
 #[test]
-fn a_learner_forgets_all_at_once_whom_it_heard() {
+fn clear_removes_all_touches() {
     let mut touches = Touches::new();
     for id in IDS {
         touches.touch(id);
@@ -27,7 +27,7 @@ fn a_learner_forgets_all_at_once_whom_it_heard() {
 }
 
 #[test]
-fn a_server_counts_the_sessions_that_it_alone_knows_and_remembers_whom_it_announced() {
+fn the_local_table_tracks_its_size_and_upgrades() {
     let mut locals = LocalTable::new(Duration::from_secs(1), Instant::ZERO);
     assert_eq!((locals.len(), locals.is_empty()), (0, true));
     for id in IDS {
@@ -40,7 +40,7 @@ fn a_server_counts_the_sessions_that_it_alone_knows_and_remembers_whom_it_announ
 }
 
 #[test]
-fn the_leader_knows_who_serves_a_session() {
+fn the_first_request_assigns_the_owner() {
     let mut expiry = Expiry::new(Duration::from_secs(1), Instant::ZERO);
     expiry.track(IDS[0], 1_000, Instant::ZERO);
     let mut owners = Owners::new();

@@ -1,4 +1,4 @@
-//! When sessions expire, and whose requests are taken.
+//! Session expiry and ownership checks.
 
 use crate::{model, steps};
 use core::time::Duration;
@@ -43,7 +43,7 @@ fn sessions_that_are_due_together_come_by_deadline_and_then_by_id() {
 }
 
 #[test]
-fn a_session_that_is_due_is_closing_and_cannot_be_touched_back() {
+fn an_expired_session_cannot_be_revived() {
     let mut expiry = Expiry::new(SECOND, Instant::ZERO);
     expiry.track(SessionId(1), 1_000, Instant::ZERO);
     assert_eq!(expiry.liveness(SessionId(1)), Liveness::Live);

@@ -30,7 +30,7 @@ struct Session {
     owner: Option<ServerId>,
 }
 
-struct World {
+struct Harness {
     now: Instant,
     expiry: Expiry,
     owners: Owners,
@@ -40,29 +40,29 @@ struct World {
 /// Runs the steps and names the first difference.
 pub(crate) fn run(steps: &[Step]) -> Result<(), String> {
     let now = Instant::from_millis(1_234_567);
-    let mut world = World {
+    let mut harness = Harness {
         now,
         expiry: Expiry::new(TICK, now),
         owners: Owners::new(),
         model: BTreeMap::new(),
     };
     for step in steps {
-        world
-            .take(step)
+        harness
+            .apply(step)
             .map_err(|what| format!("{step:?}: {what}"))?;
-        world
+        harness
             .check()
             .map_err(|what| format!("after {step:?}: {what}"))?;
     }
     Ok(())
 }
 
-impl World {
-    fn take(&mut self, step: &Step) -> Result<(), String> {
+impl Harness {
+    fn apply(&mut self, step: &Step) -> Result<(), String> {
         if let Step::Advance(ms) = step {
             self.now += Duration::from_millis(*ms);
         }
-        let World {
+        let Harness {
             now,
             expiry,
             owners,
@@ -94,14 +94,14 @@ impl World {
                     }
                     _ => false,
                 };
-                same("touch", expiry.touch(id, now), live)
+                check_eq("touch", expiry.touch(id, now), live)
             }
             Step::Close(id) => {
                 let id = SessionId(id);
                 let live = model
                     .get_mut(&id)
                     .is_some_and(|session| !std::mem::replace(&mut session.closing, true));
-                same("mark_closing", expiry.mark_closing(id), live)
+                check_eq("mark_closing", expiry.mark_closing(id), live)
             }
             Step::Forget(id) => {
                 let id = SessionId(id);
@@ -125,7 +125,7 @@ impl World {
                         }
                     }
                 };
-                same("check", owners.check(expiry, id, server), expected)
+                check_eq("check", owners.check(expiry, id, server), expected)
             }
             Step::Reopen(id, server) => {
                 let id = SessionId(id);
@@ -154,7 +154,7 @@ impl World {
             .filter(|bucket| bucket.at <= self.now)
             .flat_map(|bucket| bucket.sessions)
             .collect();
-        same("expire", self.expiry.expire(self.now), due.clone())?;
+        check_eq("expire", self.expiry.expire(self.now), due.clone())?;
         for id in due {
             let session = self
                 .model
@@ -187,7 +187,7 @@ impl World {
                 }
             }
         }
-        same(
+        check_eq(
             "next_deadline",
             self.expiry.next_deadline(),
             waiting.values().min().copied(),
@@ -198,8 +198,8 @@ impl World {
                 Some(session) if session.closing => (Liveness::Closing, None),
                 Some(session) => (Liveness::Live, Some(session)),
             };
-            same("liveness", self.expiry.liveness(id), expected)?;
-            same("waits", waiting.contains_key(&id), session.is_some())?;
+            check_eq("liveness", self.expiry.liveness(id), expected)?;
+            check_eq("waits", waiting.contains_key(&id), session.is_some())?;
             if let Some(session) = session {
                 let earliest = session.touched + session.timeout;
                 if waiting[&id] <= earliest || waiting[&id] > earliest + TICK {
@@ -218,7 +218,11 @@ impl World {
     clippy::needless_pass_by_value,
     reason = "callers compare values they just made"
 )]
-fn same<T: PartialEq + core::fmt::Debug>(what: &str, found: T, expected: T) -> Result<(), String> {
+fn check_eq<T: PartialEq + core::fmt::Debug>(
+    what: &str,
+    found: T,
+    expected: T,
+) -> Result<(), String> {
     if found == expected {
         Ok(())
     } else {

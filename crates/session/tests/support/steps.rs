@@ -3,7 +3,7 @@
 use crate::model::Step;
 use proptest::prelude::*;
 
-/// Scripts of a length that reaches the odd corners and shrinks quickly.
+/// Scripts long enough to reach edge cases, and short enough to shrink quickly.
 pub(crate) fn steps() -> impl Strategy<Value = Vec<Step>> {
     let id = 1..7i64;
     let server = 1..4u64;
