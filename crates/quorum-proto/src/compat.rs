@@ -2,7 +2,7 @@
 
 #![allow(deprecated, reason = "the adapters are deprecated too")]
 
-use crate::decoder::{DecodeError, Decoder};
+use crate::decoder::{DecodeError, Decoder, LastHandshake};
 use crate::frame::PeerFrame;
 use crate::handshake::{Handshake, Hello, MembersSum};
 use alloc::vec::Vec;
@@ -19,10 +19,6 @@ pub enum Frame {
     /// A notification of the election port.
     Notification(Notification),
 }
-
-/// The fields of a handshake that [`Frame::Hello`] cannot hold.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct LastHandshake(Option<MembersSum>, DiskMark);
 
 impl Decoder {
     /// The next frame, or `None` until more bytes come. Skips member lists, which are only hints.

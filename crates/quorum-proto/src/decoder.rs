@@ -1,9 +1,9 @@
-//! Reads frames from a byte stream that may be cut anywhere.
+//! Reads frames from a byte stream that arrives in arbitrary pieces.
 
-use crate::compat::LastHandshake;
 use crate::frame::{CHECKSUM_BYTES, LENGTH_BYTES, PeerFrame};
-use crate::handshake::PortKind;
+use crate::handshake::{MembersSum, PortKind};
 use alloc::vec::Vec;
+use zab_core::DiskMark;
 
 /// Recognises other protocols by their first bytes. Tools for the client port start with text, such as `srvr` or
 /// `GET `, and Apache's servers start with a negative number on the election port.
@@ -25,26 +25,26 @@ fn hint(claimed: u32) -> &'static str {
 /// Why bytes are not a frame. The link is unusable afterwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// The length is nothing a peer may send.
+    /// The length is zero or above the limit.
     #[error("a frame claims {claimed} bytes, between 1 and {max} are allowed{}", hint(*claimed))]
     Length {
-        /// What it claims.
+        /// The length in the frame.
         claimed: u32,
         /// The bound.
         max: usize,
     },
-    /// The checksum is not that of the frame.
+    /// The checksum does not match.
     #[error("a frame's checksum is {stated:#010x}, its bytes have {computed:#010x}")]
     Checksum {
-        /// What the frame says.
+        /// The checksum in the frame.
         stated: u32,
-        /// What its bytes have.
+        /// The checksum of the received bytes.
         computed: u32,
     },
     /// A kind of frame for another port.
     #[error("a frame of kind {0} on a port that does not carry it")]
     Kind(u8),
-    /// The handshake does not start as one.
+    /// The handshake lacks the magic number.
     #[error("a handshake lacks the magic number")]
     Magic,
     /// The handshake ends too early.
@@ -61,18 +61,18 @@ pub enum DecodeError {
     /// The payload is malformed.
     #[error("a frame is not a valid {0}")]
     Payload(&'static str),
-    /// The payload goes on after the message.
+    /// The payload has bytes after the message.
     #[error("{bytes} bytes after a {kind}")]
     Trailing {
-        /// What was read before.
+        /// The kind of frame.
         kind: &'static str,
         /// How many are left.
         bytes: usize,
     },
 }
 
-/// Cuts one link's bytes into frames. Holds at most one frame and what was pushed since the last
-/// call of [`Decoder::next_frame`].
+/// Splits one link's bytes into frames. Holds at most one frame and what was pushed since the last call of
+/// [`Decoder::next_frame`].
 #[derive(Clone, Debug)]
 pub struct Decoder {
     port: PortKind,
@@ -84,6 +84,9 @@ pub struct Decoder {
     /// Only the deprecated API uses this.
     pub(crate) last_handshake: LastHandshake,
 }
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct LastHandshake(pub(crate) Option<MembersSum>, pub(crate) DiskMark);
 
 impl Decoder {
     /// A decoder for a link of `port` whose payloads have at most `frame_bytes_max` bytes.
@@ -103,7 +106,7 @@ impl Decoder {
         self.frame_bytes_max = frame_bytes_max;
     }
 
-    /// Takes bytes as they came. The caller then calls [`Decoder::next_frame`] until it has no more.
+    /// Buffers received bytes. Afterwards, call [`Decoder::next_frame`] until it returns `None`.
     pub fn push(&mut self, bytes: &[u8]) {
         if self.failed.is_some() {
             return;
@@ -124,16 +127,16 @@ impl Decoder {
         if let Some(error) = self.failed {
             return Err(error);
         }
-        let taken = self.take();
-        if let Err(error) = taken {
+        let result = self.read_frame();
+        if let Err(error) = result {
             self.failed = Some(error);
             self.buffer = Vec::new();
             self.start = 0;
         }
-        taken
+        result
     }
 
-    fn take(&mut self) -> Result<Option<PeerFrame>, DecodeError> {
+    fn read_frame(&mut self) -> Result<Option<PeerFrame>, DecodeError> {
         let Some((length, rest)) = self.buffer[self.start..].split_first_chunk::<LENGTH_BYTES>()
         else {
             return Ok(None);

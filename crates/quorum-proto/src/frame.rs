@@ -21,7 +21,7 @@ pub(crate) const LENGTH_BYTES: usize = 4;
 /// Bytes of the checksum after a payload.
 pub(crate) const CHECKSUM_BYTES: usize = 4;
 
-/// Enough for all of such a frame but its [`PeerFrame::payload_bytes`].
+/// Capacity reserved for a frame's fields, in addition to [`PeerFrame::payload_bytes`].
 const FIELDS_BYTES: usize = 64;
 
 /// The receiver of a member list dials every server in it.
@@ -60,7 +60,7 @@ impl PeerFrame {
     /// When the payload reaches 4 GiB. Senders bound their messages far below that.
     pub fn encode(&self, out: &mut Vec<u8>) {
         let start = out.len();
-        // Otherwise the fields after a large payload would make the vector move.
+        // Otherwise the fields after a large payload would cause a reallocation.
         out.reserve(self.payload_bytes() + FIELDS_BYTES);
         out.extend_from_slice(&[0; LENGTH_BYTES]);
         out.push(self.kind());
@@ -110,16 +110,18 @@ impl PeerFrame {
             .expect("an empty payload was rejected");
         match (port, kind) {
             (_, KIND_HANDSHAKE) => Handshake::read(port, body).map(PeerFrame::Handshake),
-            (PortKind::Quorum, KIND_MESSAGE) => whole("message", body).map(PeerFrame::Message),
+            (PortKind::Quorum, KIND_MESSAGE) => {
+                decode_exact("message", body).map(PeerFrame::Message)
+            }
             (PortKind::Election, KIND_NOTIFICATION) => {
-                whole("notification", body).map(PeerFrame::Notification)
+                decode_exact("notification", body).map(PeerFrame::Notification)
             }
             (_, KIND_MEMBERS) => {
                 let members = read_members(body).ok_or(DecodeError::Payload("member list"))?;
                 Ok(PeerFrame::Members(members))
             }
             (PortKind::Election, KIND_MEMBERS_WANTED) => {
-                whole("request for members", body).map(|()| PeerFrame::MembersWanted)
+                decode_exact("request for members", body).map(|()| PeerFrame::MembersWanted)
             }
             (PortKind::Quorum | PortKind::Election, _) => Err(DecodeError::Kind(kind)),
         }
@@ -138,10 +140,13 @@ fn read_members(body: &[u8]) -> Option<Membership> {
 
 fn serialize(value: &impl Serialize, out: &mut Vec<u8>) {
     let taken = core::mem::take(out);
-    *out = postcard::to_extend(value, taken).expect("a vector takes whatever a message writes");
+    *out = postcard::to_extend(value, taken).expect("writing to a vector cannot fail");
 }
 
-fn whole<'a, T: Deserialize<'a>>(kind: &'static str, body: &'a [u8]) -> Result<T, DecodeError> {
+fn decode_exact<'a, T: Deserialize<'a>>(
+    kind: &'static str,
+    body: &'a [u8],
+) -> Result<T, DecodeError> {
     let (value, rest) = postcard::take_from_bytes(body).map_err(|_| DecodeError::Payload(kind))?;
     if rest.is_empty() {
         Ok(value)

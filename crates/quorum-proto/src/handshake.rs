@@ -25,9 +25,8 @@ const MARKED: u8 = 1;
 pub struct MembersSum(pub u32);
 
 impl MembersSum {
-    /// The sum of `lines`, in ascending order, for a handshake between `two` servers. The lines of these
-    /// two count by their numbers only, because servers often have `0.0.0.0` in their own line. Client
-    /// addresses are left out.
+    /// The checksum of `lines`, in ascending order, for a handshake between `two` servers. The lines of these two count by their
+    /// ids only, because servers often have `0.0.0.0` in their own line. Client addresses are left out.
     pub fn new<'l>(
         lines: impl IntoIterator<Item = (ServerId, &'l str)>,
         two: [ServerId; 2],
@@ -88,7 +87,7 @@ pub struct Hello {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Handshake {
-    /// Who dials whom.
+    /// The sender, recipient and port.
     pub hello: Hello,
     /// The checksum of the sender's `server.N` lines. Since version 2.
     pub members_sum: Option<MembersSum>,
