@@ -31,20 +31,20 @@ use zab_core::io::{Input as ZabInput, Message};
 use zab_core::{DiskMark, LinkId, Settings};
 use zk_types::{Instant, Membership, PeerRole, ServerId};
 
-/// Bytes of one frame between servers. The largest is the close of a session with very many
-/// ephemeral nodes; a peer's decoder holds what has come of it and no more.
+/// The largest frame between servers, sized for closing a session with very many ephemeral nodes. The decoder allocates only for
+/// bytes that have arrived.
 const PEER_FRAME_BYTES_MAX: usize = 1 << 30;
 
-/// The same from a learner that is not told to serve yet: whoever can dial this server may call itself one. The largest
-/// frame is the outline of a history with as many epochs as are remembered.
+/// The largest frame from a learner before `UPTODATE`, since any host that can connect may claim to be a learner. It fits the
+/// longest list of epoch segments.
 const LEARNER_FRAME_BYTES_MAX: usize = 1 << 20;
 
-/// Bytes and time for the handshake of a dialling peer. Notifications are shorter.
+/// Size and time limits for a dialling peer's handshake. Notifications are smaller.
 const HANDSHAKE_BYTES_MAX: usize = 1_024;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// So many bytes for a link go to the shell before the batch ends, so that a growing buffer does not copy them.
-const GATHERED_BYTES_MAX: usize = 256 << 10;
+/// A link's output is flushed early at this size, to avoid reallocating a large buffer.
+const BUFFERED_BYTES_MAX: usize = 256 << 10;
 
 /// The most links that may wait for their handshake.
 const UNADMITTED_MAX: usize = 64;
@@ -64,18 +64,18 @@ pub struct Links {
     is_changing: bool,
     /// Whether servers outside the members may learn: new servers join before they become members.
     admits_non_members: bool,
-    /// Members with other lines in their handshakes, and the sums of these lines.
+    /// Members whose `server.N` lines differ from this server's, with their checksums.
     differing: BTreeMap<ServerId, MembersSum>,
-    /// A link older than this is not trusted to have stayed alive in silence.
-    trusted_for: Duration,
+    /// An older election link may have died silently, and is replaced before use.
+    link_age_max: Duration,
     dialled_count: u64,
     links: BTreeMap<LinkId, Link>,
     mesh: BTreeMap<ServerId, MeshPeer>,
-    /// The protocol's names for links it dialled, to the shell's.
+    /// Maps the protocol's ids of quorum links to the shell's.
     by_protocol: BTreeMap<LinkId, LinkId>,
-    /// Links on which this server asks for a leader while its protocol rests, by the same names.
-    asking: Vec<LinkId>,
-    waiting: BTreeSet<LinkId>,
+    /// Protocol ids of the links that probe for a leader while the protocol is paused.
+    probes: Vec<LinkId>,
+    unflushed: BTreeSet<LinkId>,
     /// Accepted links whose sender is not admitted yet, by their deadline.
     unadmitted: BTreeSet<(Instant, LinkId)>,
     auth: Authentication,
@@ -146,13 +146,13 @@ impl Links {
             is_changing: false,
             admits_non_members: settings.reconfigurable,
             differing: BTreeMap::new(),
-            trusted_for: settings.tick * 2,
+            link_age_max: settings.tick * 2,
             dialled_count: 0,
             links: BTreeMap::new(),
             mesh: BTreeMap::new(),
             by_protocol: BTreeMap::new(),
-            asking: Vec::new(),
-            waiting: BTreeSet::new(),
+            probes: Vec::new(),
+            unflushed: BTreeSet::new(),
             unadmitted: BTreeSet::new(),
             auth: Authentication::new(auth, nonces),
             wait: Wait::new(settings, now),
@@ -162,7 +162,7 @@ impl Links {
         links
     }
 
-    /// Votes go to the voters of both lists from now on.
+    /// Updates the members. Notifications go to both the current and the pending voters.
     pub fn set_members(&mut self, members: &Membership, pending: Option<&Membership>) {
         self.is_changing = pending.is_some();
         let proposed = pending.into_iter().flat_map(Membership::voters);
@@ -200,7 +200,7 @@ impl Links {
         own.is_none_or(|own| own.role == PeerRole::Observer)
     }
 
-    /// What the last call asks for, in order.
+    /// Returns the next action for the caller.
     pub fn poll_effect(&mut self) -> Option<Effect> {
         self.effects.pop_front()
     }
@@ -222,7 +222,7 @@ impl Links {
         {
             self.close(id);
         }
-        while let Some((id, why)) = self.auth.late(now) {
+        while let Some((id, why)) = self.auth.timed_out(now) {
             self.reject(id, why.into());
         }
         self.drop_expired_hint(now);
@@ -242,15 +242,15 @@ impl Links {
         };
         let link = self.links.get_mut(&id).expect("a named link exists");
         if let Message::UpToDate { .. } = message {
-            // The learner passes requests of clients on from now on.
+            // From now on the learner forwards client requests, which can be large.
             link.decoder.set_frame_bytes_max(PEER_FRAME_BYTES_MAX);
         }
-        if link.out.len() >= GATHERED_BYTES_MAX && link.state != LinkState::Dialling {
+        if link.out.len() >= BUFFERED_BYTES_MAX && link.state != LinkState::Dialling {
             let bytes = core::mem::take(&mut link.out);
             self.effects.push_back(Effect::Send { link: id, bytes });
         }
         PeerFrame::Message(message).encode(&mut link.out);
-        self.waiting.insert(id);
+        self.unflushed.insert(id);
     }
 
     /// Closes a quorum link that the protocol has ended.
@@ -263,7 +263,7 @@ impl Links {
     /// A peer dialled this server.
     pub fn on_accepted(&mut self, now: Instant, id: LinkId, port: PeerPort) {
         if self.unadmitted.len() >= UNADMITTED_MAX {
-            let (_, oldest) = *self.unadmitted.first().expect("there are many");
+            let (_, oldest) = *self.unadmitted.first().expect("the set is full");
             self.close(oldest);
         }
         self.unadmitted.insert((now + HANDSHAKE_TIMEOUT, id));
@@ -272,7 +272,7 @@ impl Links {
             PeerPort::Election => Purpose::ElectionIn { from: None },
             PeerPort::Quorum => Purpose::QuorumIn {
                 from: None,
-                protocol: protocol_name(id),
+                protocol: protocol_id(id),
             },
         };
         let state = LinkState::Up { since: now };
@@ -413,17 +413,17 @@ impl Links {
         }
     }
 
-    /// Sends bytes of an exchange, ahead of all frames.
+    /// Sends authentication bytes, ahead of all frames.
     fn send_at_once(&mut self, link: LinkId, bytes: Vec<u8>) {
         if !bytes.is_empty() {
             self.effects.push_back(Effect::Send { link, bytes });
         }
     }
 
-    /// Hands everything gathered for the links to the shell.
+    /// Hands all buffered output to the shell.
     pub fn flush(&mut self) {
-        while let Some(id) = self.waiting.pop_first() {
-            let link = self.links.get_mut(&id).expect("a waiting link exists");
+        while let Some(id) = self.unflushed.pop_first() {
+            let link = self.links.get_mut(&id).expect("an unflushed link exists");
             if link.state == LinkState::Dialling {
                 continue;
             }
@@ -446,7 +446,7 @@ impl Links {
                 }
                 self.compare_versions(id, &handshake);
                 self.replace_election_link(hello.sender);
-                let link = self.links.get_mut(&id).expect("it is still there");
+                let link = self.links.get_mut(&id).expect("the link is open");
                 link.purpose = Purpose::ElectionIn {
                     from: Some(hello.sender),
                 };
@@ -463,7 +463,7 @@ impl Links {
                 self.admit(&handshake)?;
                 self.compare_versions(id, &handshake);
                 self.compare_members(&handshake);
-                let link = self.links.get_mut(&id).expect("it is still there");
+                let link = self.links.get_mut(&id).expect("the link is open");
                 link.purpose = Purpose::QuorumIn {
                     from: Some(hello.sender),
                     protocol,
@@ -550,7 +550,7 @@ impl Links {
         id
     }
 
-    /// Closes a link without telling the protocol, which asked for it or does not know the link.
+    /// Closes a link without notifying the protocol, which asked for it or does not know the link.
     fn close(&mut self, id: LinkId) {
         if let Some(link) = self.forget(id) {
             if link.state != LinkState::Dialling && !link.out.is_empty() {
@@ -569,7 +569,7 @@ impl Links {
     fn forget(&mut self, id: LinkId) -> Option<Link> {
         let link = self.links.remove(&id)?;
         self.auth.forget(id);
-        self.waiting.remove(&id);
+        self.unflushed.remove(&id);
         self.unadmitted.retain(|(_, link)| *link != id);
         match link.purpose {
             Purpose::QuorumOut { protocol, .. } | Purpose::QuorumIn { protocol, .. } => {
@@ -581,8 +581,8 @@ impl Links {
     }
 }
 
-/// The protocol numbers dialled links; accepted links get higher numbers.
-fn protocol_name(accepted: LinkId) -> LinkId {
+/// The protocol's id for an accepted link. The top bit keeps it apart from the ids of dialled links.
+fn protocol_id(accepted: LinkId) -> LinkId {
     LinkId(1 << 63 | accepted.0)
 }
 

@@ -1,5 +1,5 @@
-//! The log and the snapshots around a state: the protocol's writes, snapshots taken while records are applied, and
-//! snapshots that a leader sends.
+//! Storage for a replicated state: the protocol's writes, snapshots taken while records are applied, and snapshots that a leader
+//! sends.
 //!
 //! The caller owns the state, and lends it as a [`SnapshotSource`] and a [`Loader`].
 
@@ -29,7 +29,7 @@ use zab_core::io::{Input as ZabInput, Output as ZabOutput};
 use zab_core::{Role, Ticket};
 use zk_types::{Bytes, Chain, EpochSegments, Instant, Record, SnapshotId, SnapshotMeta, Zxid};
 
-/// Why the log accepts every call from here.
+/// The `expect` message for log calls that fail only on misuse.
 const CONTRACT: &str = "the protocol and the store keep the log's contract";
 
 /// The log and the snapshots of one server.
@@ -74,16 +74,16 @@ pub enum Effect {
         /// How long it took; unknown if it completed after it was abandoned.
         took: Option<Duration>,
     },
-    /// What [`Store::begin_base`] began is durable.
+    /// The base snapshot from [`Store::begin_base`] is durable.
     BaseWritten {
         /// The snapshot file.
         id: SnapshotId,
-        /// The history that it stands for.
+        /// The history that it covers.
         meta: SnapshotMeta,
     },
     /// The log and the snapshots were set aside: replace the state with the initial one.
     SetAside {
-        /// What the names of their files begin with now.
+        /// The prefix added to their file names.
         prefix: String,
     },
     /// The scrub found a corrupt file. A snapshot follows, after which a start does not need the file.
@@ -103,7 +103,7 @@ impl Store {
         new_storage_id: u64,
         loader: &mut dyn Loader,
     ) -> Result<(Store, Recovered), RecoveryError<D::Error>> {
-        let (wal, recovered) = copies::recover((config, copies), disk, new_storage_id, loader)?;
+        let (wal, recovered) = copies::recover(config, copies, disk, new_storage_id, loader)?;
         let applied = match &recovered.base {
             Some((_, meta)) => meta.clone(),
             None => empty_history(),
@@ -142,7 +142,7 @@ impl Store {
         self.applied.zxid
     }
 
-    /// The state applies this record.
+    /// Records that the state has applied `record`.
     ///
     /// # Panics
     /// When it does not follow the previous one.
@@ -212,7 +212,7 @@ impl Store {
                 self.stage(id, offset, &bytes, loader);
             }
             ZabOutput::Install { ticket, id, meta } => {
-                self.install(ticket, (id, meta), source, loader);
+                self.install(ticket, id, meta, source, loader);
             }
             ZabOutput::SetAside { ticket } => {
                 self.abandon_snapshot(source);
@@ -225,7 +225,7 @@ impl Store {
     /// A disk task completed. If it was a sync, returns how long it took.
     ///
     /// # Panics
-    /// When the task is not the next of its lane.
+    /// When the task is not the next in its disk queue.
     pub fn on_disk_done(&mut self, now: Instant, id: TaskId, bytes: Vec<u8>) -> Option<Duration> {
         self.wal
             .try_on_done(id, bytes)

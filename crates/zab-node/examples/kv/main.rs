@@ -13,17 +13,19 @@ use wal_fs::{DataDirectories, DiskReport, DiskThreads, FileDisk, WhenMissing};
 use zab_node::{Input, Instant, LinkId, MemberAddress, Node, Output, PeerPort};
 use zab_node::{RequestId, ServerId, Settings, accepted_link};
 
-/// What other threads tell the node's thread.
+/// An event from another thread for the node's thread.
 enum Event {
-    /// A link is up, and sends what it is given. An accepted link has a port.
+    /// A link is up, with the channel for its outgoing bytes. Only an accepted link has a port.
     Up(LinkId, Option<PeerPort>, Sender<Vec<u8>>),
     Bytes(LinkId, Vec<u8>),
     Closed(LinkId),
-    /// A command or a read, its key, and where the answer goes.
-    Request(Option<Command>, (String, Sender<String>)),
+    /// A command, or `None` for a read.
+    Request(Option<Command>, Client),
     Disk(DiskReport),
 }
 
+/// A request's key, and the channel for its answer.
+type Client = (String, Sender<String>);
 type Events = Sender<Event>;
 
 fn main() -> Result<(), String> {
@@ -104,7 +106,7 @@ fn run(me: u16, home: &Path) -> Result<(), Box<dyn Error>> {
     }
 }
 
-fn answer<T: ToString>(to: Option<(String, Sender<String>)>, get: impl FnOnce(&str) -> Option<T>) {
+fn answer<T: ToString>(to: Option<Client>, get: impl FnOnce(&str) -> Option<T>) {
     let (key, client) = to.expect("a request is answered once");
     let _ = client.send(get(&key).map_or("none".into(), |value| value.to_string()));
 }

@@ -26,7 +26,7 @@ pub struct PeerKerberosToken {
     /// The service for which this server needs a ticket. Only the first token of a link that this server dialled names
     /// one.
     pub service: Option<String>,
-    /// What the other server sent; empty where this server begins.
+    /// The peer's token. Empty if this server starts the exchange.
     pub token: Vec<u8>,
 }
 
@@ -42,7 +42,7 @@ pub(super) struct Authentication {
     hosts: BTreeMap<ServerId, Vec<String>>,
     /// Tokens that the shell has not taken.
     tokens: VecDeque<PeerKerberosToken>,
-    /// What the shell said since the last batch ended.
+    /// Answers from the Kerberos library that are not processed yet.
     answers: VecDeque<(LinkId, PeerKerberosAnswer)>,
 }
 
@@ -63,7 +63,7 @@ pub(super) enum Received<'a> {
     Rejected {
         /// The last bytes for the other server.
         send: Vec<u8>,
-        /// Why, as a sentence.
+        /// The reason, for the log.
         why: String,
     },
 }
@@ -114,27 +114,27 @@ impl Authentication {
         let known = self.hosts.get(&to).and_then(|hosts| hosts.first());
         let host = known.or(hinted);
         let service = self.rules.service_at(host.map_or("", String::as_str));
-        let (proof, bytes) = if service.is_some() {
+        let (exchange, bytes) = if service.is_some() {
             self.ask(link, service, Vec::new());
             (PeerProof::with_ticket(), Vec::new())
         } else {
             self.rules.login.as_ref()?;
             PeerProof::dialled(self.nonce())
         };
-        self.open.insert(link, proof);
+        self.open.insert(link, exchange);
         self.deadlines.insert((now + TIMEOUT, link));
         Some(bytes)
     }
 
     pub(super) fn on_bytes<'a>(&mut self, link: LinkId, bytes: &'a [u8]) -> Received<'a> {
-        let Some(proof) = self.open.get_mut(&link) else {
+        let Some(exchange) = self.open.get_mut(&link) else {
             return Received::Frames(Cow::Borrowed(bytes));
         };
-        let step = proof.step(&self.rules, bytes);
-        self.follow(link, step)
+        let step = exchange.step(&self.rules, bytes);
+        self.on_step(link, step)
     }
 
-    fn follow(&mut self, link: LinkId, step: PeerStep) -> Received<'static> {
+    fn on_step(&mut self, link: LinkId, step: PeerStep) -> Received<'static> {
         match step {
             PeerStep::GoOn(send) => Received::Exchange(send),
             PeerStep::Ask(token) => {
@@ -165,27 +165,27 @@ impl Authentication {
         self.answers.push_back((link, answer));
     }
 
-    /// What follows from the next answer of the shell, and on which link.
+    /// Processes the next answer from the Kerberos library.
     pub(super) fn next_answered(&mut self) -> Option<(LinkId, Received<'static>)> {
         while let Some((link, answer)) = self.answers.pop_front() {
             // The link may have gone in the meantime.
-            if let Some(proof) = self.open.get_mut(&link) {
+            if let Some(exchange) = self.open.get_mut(&link) {
                 let mut hosts = self.hosts.values().flatten();
                 let is_host = |host: &str| hosts.any(|known| known.eq_ignore_ascii_case(host));
-                let step = proof.answered(&self.rules, answer, is_host);
-                return Some((link, self.follow(link, step)));
+                let step = exchange.answered(&self.rules, answer, is_host);
+                return Some((link, self.on_step(link, step)));
             }
         }
         None
     }
 
-    /// When [`Authentication::late`] has something to say.
+    /// When the next exchange times out.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.deadlines.first().map(|(until, _)| *until)
     }
 
     /// A dialled link whose exchange has missed its deadline, and why.
-    pub(super) fn late(&self, now: Instant) -> Option<(LinkId, &'static str)> {
+    pub(super) fn timed_out(&self, now: Instant) -> Option<(LinkId, &'static str)> {
         let (until, link) = self.deadlines.first()?;
         let why = if self.open[link].awaits_library() {
             "this server waits for a Kerberos ticket: look whether the key distribution centre of krb5.conf answers"

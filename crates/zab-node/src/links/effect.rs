@@ -1,4 +1,4 @@
-//! What the links ask of their owner, and the values that name links and ports.
+//! The outputs of [`super::Links`], and link and port identifiers.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -69,7 +69,7 @@ pub enum Rejection {
         /// Whether the members come from the log, and no longer from this server's settings.
         is_logged: bool,
     },
-    /// The peer failed to authenticate or violated the protocol, as the sentence says.
+    /// The peer failed to authenticate or violated the protocol.
     #[error("{0}")]
     Other(String),
 }

@@ -1,4 +1,4 @@
-//! The handshake: what a server says about itself on a new link, and whether the receiver accepts it.
+//! Sends the handshake on dialled links, and validates it on accepted ones.
 
 use super::{Effect, LinkState, Links, Purpose, Rejection};
 use alloc::collections::BTreeMap;
@@ -10,11 +10,11 @@ use zab_core::LinkId;
 use zab_core::io::Input as ZabInput;
 use zk_types::{Instant, Member, Membership, ServerId, mutant};
 
-/// Where servers are, with the operator's edits. Addresses are in the canonical form of a `server.N` line.
+/// The servers' addresses, including the operator's edits. Addresses are in the canonical form of a `server.N` line.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct AddressBook {
-    /// Where this server believes each server to be.
+    /// The address that this server has for each server.
     pub current: BTreeMap<ServerId, String>,
     /// For each peer that may still know this server at an address that it has left, that address.
     pub former: BTreeMap<ServerId, String>,
@@ -22,7 +22,7 @@ pub struct AddressBook {
     pub newest: Option<Membership>,
 }
 
-/// On what terms a server that dialled may keep its link.
+/// The terms on which a dialling peer may keep its link.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Admission {
     /// It may use this port.
@@ -40,7 +40,7 @@ impl Links {
         let (port, recipient) = match link.purpose {
             Purpose::ElectionOut { to } => (PortKind::Election, to),
             Purpose::QuorumOut { to, .. } => (PortKind::Quorum, to),
-            // Up from its first moment.
+            // Only the dialling side sends a handshake.
             Purpose::ElectionIn { .. } | Purpose::QuorumIn { .. } => return,
         };
         link.state = LinkState::Up { since: now };
@@ -56,7 +56,7 @@ impl Links {
         handshake.reads_heartbeats = true;
         handshake.former_address = self.addresses.former.get(&recipient).cloned();
         PeerFrame::Handshake(handshake).encode(&mut link.out);
-        self.waiting.insert(id);
+        self.unflushed.insert(id);
         match link.purpose {
             Purpose::ElectionOut { to } => self.on_mesh_link_up(to, id),
             Purpose::QuorumOut { to, protocol } => {
@@ -73,7 +73,7 @@ impl Links {
     /// Reports a member that was started with other `server.N` lines, once for the same lines.
     pub(super) fn compare_members(&mut self, handshake: &Handshake) {
         let sender = handshake.hello.sender;
-        // Members that the log names are the same everywhere, or will be.
+        // Only config files can disagree: logged members converge.
         let is_file = self.members.version() == 0 && !self.is_changing;
         let Some(theirs) = handshake.members_sum.filter(|_| is_file) else {
             return;
@@ -132,14 +132,14 @@ impl Links {
         }
     }
 
-    /// Whether another observer may have got a vote that this one does not know of. Such a server may lead by now, and an
-    /// observer that was away or has a new disk has to hear of it.
+    /// Whether `sender` may have been promoted without this observer's knowledge. It may lead by now, so an observer that was
+    /// offline or wiped must accept its notifications.
     fn may_have_a_vote(&self, sender: ServerId) -> bool {
         self.observes() && self.members.get(sender).is_some()
     }
 }
 
-/// The sum of the members' lines, with their groups and weights.
+/// The checksum of the members' lines, with their groups and weights.
 fn members_sum(members: &Membership, two: [ServerId; 2]) -> MembersSum {
     let line = |(id, member): (ServerId, &Member)| match member.group {
         Some(group) => (id, format!("{group} {} {member}", member.weight)),

@@ -1,8 +1,8 @@
 //! How a server with outdated members finds the leader: servers compare the versions of their members in the handshake,
 //! and the one with the newer version sends its voters.
 //!
-//! Such a list is only a hint. It says whom to ask for the leader, and where. It changes no quorum and no file: the
-//! leader's log does that. See ADR 0015.
+//! Such a list is only a hint. It supplies servers to probe for the leader, and their addresses. It changes no quorum and no
+//! file: the leader's log does that. See ADR 0015.
 
 use super::{Effect, Links, Purpose, Rejection};
 use alloc::format;
@@ -20,12 +20,13 @@ const HINT_LIFETIME: Duration = Duration::from_secs(10);
 #[derive(Clone)]
 pub(super) struct Hint {
     voters: Membership,
-    /// Whether this server chose the sender's address. Anybody can connect to an election port.
+    /// Whether the hint came over a link that this server dialled. Those are more trustworthy: any host can connect to an
+    /// election port.
     is_dialled: bool,
     until: Instant,
 }
 
-/// How far the exchange of members on a link is. A link carries at most one list.
+/// The state of a link's member list exchange. A link carries at most one list.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Exchange {
     /// This server dialled: it may be sent a list, or be asked for one.
@@ -66,7 +67,7 @@ impl Links {
             link.decoder
                 .set_frame_bytes_max(PeerFrame::MEMBERS_BYTES_MAX);
             PeerFrame::MembersWanted.encode(&mut link.out);
-            self.waiting.insert(id);
+            self.unflushed.insert(id);
         }
     }
 
@@ -144,7 +145,7 @@ impl Links {
             .push_back(Effect::Zab(ZabInput::VotersHinted { voters }));
     }
 
-    /// Returns the state before.
+    /// Closes the exchange, and returns its previous state.
     fn end_exchange(&mut self, id: LinkId) -> Exchange {
         let link = self.links.get_mut(&id).expect("it sent a frame");
         core::mem::replace(&mut link.exchange, Exchange::Closed)
@@ -156,7 +157,7 @@ impl Links {
         let edited = edited.filter(|edited| edited.version() == self.newest.version());
         if let Some(frame) = PeerFrame::members(edited.unwrap_or(&self.newest)) {
             frame.encode(&mut self.links.get_mut(&id).expect("it sent a frame").out);
-            self.waiting.insert(id);
+            self.unflushed.insert(id);
         }
     }
 }

@@ -10,8 +10,8 @@ use zk_types::{Instant, ServerId, Standing};
 /// First and longest pause before an election link is dialled again.
 const REDIAL: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(1_000));
 
-/// Names of links that the protocol did not dial: it counts its own from 1 on, and accepted links have the highest bit.
-const ASKING: u64 = 1 << 62;
+/// The id range of probing links. The protocol numbers its own links from 1, and accepted links have the top bit.
+const PROBE_IDS: u64 = 1 << 62;
 
 /// The sending half of the mesh towards one server.
 #[derive(Clone)]
@@ -21,8 +21,8 @@ pub(super) struct MeshPeer {
     unsent: Option<Notification>,
     pub(super) redial_at: Option<Instant>,
     pause: Duration,
-    /// Whether the last dial or link to it ended well; a link that is replaced says nothing. Observers
-    /// have no election links, and go by the quorum links that they dial.
+    /// Whether the last dial succeeded and the link has not failed since. Replacing a link does not change this. Observers have
+    /// no election links, and use their quorum links instead.
     pub(super) is_reached: bool,
 }
 
@@ -39,7 +39,7 @@ impl MeshPeer {
 }
 
 impl Links {
-    /// A quorum link to a voter is up, or could not be dialled.
+    /// Records, at an observer, whether a voter's quorum port could be dialled.
     pub(super) fn note_reached(&mut self, voter: ServerId, is_reached: bool) {
         if self.observes()
             && let Some(peer) = self.mesh.get_mut(&voter)
@@ -94,25 +94,24 @@ impl Links {
         }
     }
 
-    /// Observers have no election links: they dial the quorum ports of all voters, where a leader answers. Earlier
-    /// questions are over.
+    /// Observers have no election links: they dial the quorum ports of all voters, where a leader answers. Closes earlier probes.
     fn ask_as_observer(&mut self, voters: &[ServerId]) {
         self.end_asking();
         for voter in voters {
-            let link = LinkId(ASKING | self.dialled_count);
-            self.asking.push(link);
+            let link = LinkId(PROBE_IDS | self.dialled_count);
+            self.probes.push(link);
             self.dial_quorum(link, *voter);
         }
     }
 
     /// Whether this server asks for a leader on a link.
     pub fn asks_on(&self, link: LinkId) -> bool {
-        self.asking.contains(&link)
+        self.probes.contains(&link)
     }
 
     /// Closes the links on which this server asks for a leader.
     pub fn end_asking(&mut self) {
-        for link in core::mem::take(&mut self.asking) {
+        for link in core::mem::take(&mut self.probes) {
             self.close_quorum(link);
         }
     }
@@ -131,7 +130,7 @@ impl Links {
         };
         match self.links[&link].state {
             LinkState::Dialling => {}
-            LinkState::Up { since } if now.since(since) > self.trusted_for => {
+            LinkState::Up { since } if now.since(since) > self.link_age_max => {
                 self.close(link);
                 self.dial_election(to);
             }
@@ -139,7 +138,7 @@ impl Links {
         }
     }
 
-    /// A server dials again when it no longer trusts its old link: that one is done with.
+    /// Closes the previous election link from a server that has dialled again.
     pub(super) fn replace_election_link(&mut self, sender: ServerId) {
         if let Some(old) = self.election_link_from(sender) {
             self.close(old);
@@ -181,7 +180,7 @@ impl Links {
         if let Some(notification) = peer.unsent.take() {
             let link = self.links.get_mut(&id).expect("the mesh holds live links");
             PeerFrame::Notification(notification).encode(&mut link.out);
-            self.waiting.insert(id);
+            self.unflushed.insert(id);
         }
     }
 }

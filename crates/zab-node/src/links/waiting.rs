@@ -1,4 +1,4 @@
-//! Why a server does not serve, and when to tell the operator.
+//! Diagnoses why a server is not serving, and schedules reports for the operator.
 
 use super::{Links, MeshPeer};
 use alloc::collections::BTreeMap;
@@ -7,7 +7,7 @@ use core::time::Duration;
 use zab_core::{Notification, Quorum, QuorumRule, ServerSet, Settings, Zab};
 use zk_types::{Instant, ServerId, Standing};
 
-/// Elections are over sooner, unless a server is missing.
+/// The first and the longest interval between reports. An election takes less than the first, unless a server is missing.
 const FIRST_TICKS: u32 = 5;
 const LONGEST_TICKS: u32 = 300;
 
@@ -19,23 +19,23 @@ pub struct Waiting {
     pub waited: Duration,
     /// The unreachable members.
     pub unreachable: Vec<ServerId>,
-    /// What would let it serve.
+    /// The condition for it to serve.
     pub need: Need,
 }
 
-/// What lets a waiting server serve.
+/// The condition for a waiting server to serve.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Need {
     /// A new ensemble begins to serve when all of its servers run.
     AllMembers,
-    /// A majority of the members: so many more must be reached.
+    /// More members must be reachable to form a majority.
     Majority {
         /// How many more.
         missing: usize,
     },
-    /// Too few members have kept their data for a majority, whoever else comes: one of those that have
-    /// kept it must begin a new ensemble ([`wal::Wal::refound`]).
+    /// Too few members have their data to form a majority, even if all unreachable ones return. One that has it must bootstrap a
+    /// new ensemble ([`wal::Wal::refound`]).
     Refounding {
         /// The members with intact data.
         intact: Vec<ServerId>,
@@ -44,7 +44,7 @@ pub enum Need {
     Election,
     /// A leader that this observer can reach: observers do not vote.
     Leader,
-    /// The disk of this server: enough others are reachable.
+    /// This server's disk must recover; enough peers are reachable.
     Disk {
         /// For how long it has not finished a sync.
         hangs: Duration,
@@ -57,14 +57,14 @@ pub(super) struct Wait {
     tick: Duration,
     /// A member counts as unreachable after this long without a notification. Servers that prepare an epoch send none.
     silence_max: Duration,
-    /// No leader keeps a follower that owes it a write for longer.
+    /// A leader drops a follower whose write takes longer than this.
     sync_max: Duration,
     since: Instant,
     /// When the next report is due, and the pause after it.
     due: Instant,
     pause: Duration,
     /// The last notification of each member: when it came, and the member's voter state.
-    heard: BTreeMap<ServerId, (Instant, Standing)>,
+    last_seen: BTreeMap<ServerId, (Instant, Standing)>,
 }
 
 impl Wait {
@@ -78,23 +78,28 @@ impl Wait {
             since: now,
             due: now + pause,
             pause,
-            heard: BTreeMap::new(),
+            last_seen: BTreeMap::new(),
         }
     }
 
     /// A member sent a notification.
-    pub(super) fn on_notification(&mut self, now: Instant, from: ServerId, said: &Notification) {
-        self.heard.insert(from, (now, said.standing));
+    pub(super) fn on_notification(
+        &mut self,
+        now: Instant,
+        from: ServerId,
+        notification: &Notification,
+    ) {
+        self.last_seen.insert(from, (now, notification.standing));
     }
 }
 
 impl Links {
-    /// This server does not serve any more.
+    /// Restarts the report schedule when this server stops serving.
     pub fn on_service_ended(&mut self, now: Instant) {
         let wait = &mut self.wait;
         wait.pause = wait.tick * FIRST_TICKS;
         (wait.since, wait.due) = (now, now + wait.pause);
-        wait.heard.clear();
+        wait.last_seen.clear();
     }
 
     /// Explains why this server does not serve, if a report is due. Call it only while the server does not serve.
@@ -131,7 +136,7 @@ impl Links {
             return (unreachable.map(|(id, _)| *id).collect(), Need::Leader);
         }
         let standing_of = |id: ServerId| {
-            let (at, standing) = *self.wait.heard.get(&id)?;
+            let (at, standing) = *self.wait.last_seen.get(&id)?;
             let is_there = self.mesh[&id].is_reached && now.since(at) <= self.wait.silence_max;
             is_there.then_some(standing)
         };

@@ -1,16 +1,16 @@
-//! Member lists, as the caller and as the log state them.
+//! Converts between the caller's address maps and the log's `Membership`.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::ToString;
 use alloc::vec;
 use zk_types::{Member, MemberAddress, Membership, ServerId};
 
-/// The protocol's sets of servers have few places for larger ids.
+/// A `ServerSet` holds only a few larger ids.
 pub(super) const ID_MAX: ServerId = ServerId(255);
 
 pub(super) type Addresses = BTreeMap<ServerId, MemberAddress>;
 
-/// These voters, or the rule that they break.
+/// Validates the addresses, and builds a membership of voters.
 pub(super) fn from_addresses(addresses: &Addresses) -> Result<Membership, &'static str> {
     if addresses.is_empty() {
         return Err("members must not be empty");

@@ -15,7 +15,7 @@ use zab_core::io::Input as ZabInput;
 use zab_core::{Role, SyncTag, Zab};
 use zk_types::{Bytes, MemberAddress, ServerId, Zxid};
 
-/// What a node asks its leader to put into the log. Nodes send this to each other, so new variants go at the end.
+/// A request that a node forwards to its leader. Nodes send this to each other, so new variants go at the end.
 #[derive(Serialize, Deserialize)]
 pub(super) enum Proposal {
     Command(#[serde(with = "zk_types::blob")] Bytes),
@@ -24,7 +24,7 @@ pub(super) enum Proposal {
     RemoveMember(ServerId),
 }
 
-/// The place of a proposal in the log, or why it has none.
+/// The zxid assigned to a proposal, or why it was rejected.
 type Answer = Result<Zxid, RequestError>;
 
 /// The requests under way at this node. Tags are not reused while the process runs.
@@ -129,7 +129,7 @@ impl<M: StateMachine> Node<M> {
     fn check(&self, proposal: Proposal) -> Result<ZabInput, RequestError> {
         let me = self.settings.me;
         match proposal {
-            // In the log, a command that nobody can decode would stop every node for good.
+            // In the log, an undecodable command would stop every node for good.
             Proposal::Command(payload) => match decode::<M::Command>(&payload) {
                 Ok(_) => Ok(ZabInput::Propose { payload }),
                 Err(_) => Err(RequestError::InvalidCommand),

@@ -1,4 +1,4 @@
-//! What a node is told before it starts, and why it may refuse to start.
+//! A node's settings and startup errors.
 
 use super::members;
 use alloc::collections::BTreeMap;

@@ -25,7 +25,7 @@ pub(super) struct State<M> {
     writer: Option<Writer>,
 }
 
-/// Cuts the pieces of a snapshot, each after its length, into chunks.
+/// Splits a snapshot's length-prefixed pieces into chunks.
 struct Writer {
     pieces: Box<dyn Iterator<Item = Vec<u8>> + Send>,
     piece: Vec<u8>,
@@ -95,7 +95,7 @@ impl<M: StateMachine> SnapshotSource for State<M> {
     }
 }
 
-/// Rebuilds a state from the body of a snapshot, cut anywhere.
+/// Rebuilds a state from the body of a snapshot, which arrives in arbitrary chunks.
 #[derive(Default)]
 pub(super) struct StateLoader<M> {
     /// The beginning of the next piece.

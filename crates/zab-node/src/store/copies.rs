@@ -1,5 +1,5 @@
-//! Whether another server may have what this one's disk has lost. If so, a corrupt log is truncated at the corruption,
-//! and a leader supplies the rest. Otherwise it is left as it is, for a person to repair.
+//! Decides during recovery whether another server may have a copy of the log. If so, a corrupt log is truncated at the
+//! corruption, and a leader supplies the rest. Otherwise it is left as it is, for a person to repair.
 
 use super::Loader;
 use wal::{
@@ -13,7 +13,7 @@ use zk_types::{Membership, Record, RecordBody, ServerId, SnapshotMeta};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Copies {
-    /// Nowhere: the server stands alone.
+    /// Nowhere: the server is standalone.
     Nowhere,
     /// On the voters that the log names: the configuration file names no other voter.
     WhereTheLogSays,
@@ -34,9 +34,10 @@ impl Copies {
     }
 }
 
-/// Recovers the log, and gives up corrupt records only if another server may have them. Ignores `config.repair`.
+/// Recovers the log, and discards corrupt records only if another server may have them. Ignores `config.repair`.
 pub(super) fn recover<D: Disk>(
-    (config, copies): (&WalConfig, Copies),
+    config: &WalConfig,
+    copies: Copies,
     disk: &mut D,
     new_storage_id: u64,
     loader: &mut dyn Loader,
@@ -95,19 +96,19 @@ impl SnapshotSink for Sink<'_> {
         self.asks_log_for.is_some_and(|me| {
             let mut newest = self.loader.members().cloned().unwrap_or_default();
             for record in log {
-                learn(&mut newest, record);
+                keep_newer_members(&mut newest, record);
             }
             has_another_voter(&newest, me)
         })
     }
 }
 
-/// Whether what is left of a damaged log names another voter than `me`: without the name, this server would never find
-/// the other one. `stated` are the members that the snapshot names. Files that cannot be read name nobody.
+/// Whether the intact prefix of a damaged log names a voter other than `me`. If not, this server could not find a peer after
+/// truncation. `stated` holds the snapshot's members. Unreadable files are skipped.
 fn names_another_voter<D: Disk>(disk: &mut D, stated: Option<Membership>, me: ServerId) -> bool {
     let mut newest = stated.unwrap_or_default();
     let mut last = None;
-    // The segments come by their age, which is in their names.
+    // Segment names sort from oldest to newest.
     for (file, length) in disk.list().unwrap_or_default() {
         if file.directory != Directory::Log || !file.name.starts_with("log.") {
             continue;
@@ -120,18 +121,18 @@ fn names_another_voter<D: Disk>(disk: &mut D, stated: Option<Membership>, me: Se
         let bytes = disk.run(&read).unwrap_or_default();
         for record in SegmentReader::new(&bytes).into_iter().flatten() {
             if last.is_some_and(|last| !record.continues(last)) {
-                // The damage lies between.
+                // The hash chain breaks here, so later records would be truncated.
                 return has_another_voter(&newest, me);
             }
             last = Some(record.chain);
-            learn(&mut newest, &record);
+            keep_newer_members(&mut newest, &record);
         }
     }
     has_another_voter(&newest, me)
 }
 
 /// Keeps the members that a record names, if they are newer.
-fn learn(newest: &mut Membership, record: &Record) {
+fn keep_newer_members(newest: &mut Membership, record: &Record) {
     if let RecordBody::Config(body) = &record.body
         && let Some(ConfigRecord { members, .. }) = ConfigRecord::decode(body)
         && members.version() > newest.version()

@@ -60,12 +60,13 @@ impl Store {
     pub(super) fn install(
         &mut self,
         ticket: Ticket,
-        (id, meta): (SnapshotId, SnapshotMeta),
+        id: SnapshotId,
+        meta: SnapshotMeta,
         source: &mut dyn SnapshotSource,
         loader: &mut dyn Loader,
     ) {
-        let staged = self.staged.take().expect("what is installed was staged");
-        assert_eq!(staged.id, id, "what is installed is what was staged");
+        let staged = self.staged.take().expect("a snapshot is staged");
+        assert_eq!(staged.id, id, "the staged snapshot is installed");
         let is_complete = staged
             .reader
             .is_some_and(|reader| reader.finished() == Some(id) && reader.meta() == Some(&meta));

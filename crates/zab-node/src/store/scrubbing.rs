@@ -1,4 +1,4 @@
-//! When the snapshots and the log are reread, and the snapshot that follows corruption.
+//! Schedules the scrub, which rereads the snapshots and the log, and requests a snapshot if it finds corruption.
 
 use super::{Effect, Store};
 use core::time::Duration;
@@ -53,7 +53,7 @@ impl Store {
         };
         let scrubbing = &mut self.scrubbing;
         let Some(next_pass) = scrubbing.next_pass else {
-            // Recovery has just read what a start needs.
+            // Recovery has just verified the files, so the first pass can wait.
             return scrubbing.plan_pass(now + interval, interval);
         };
         match self.wal.poll_scrubbed() {

@@ -1,4 +1,4 @@
-//! When a server that has diverged sets its files aside.
+//! Schedules moving a diverged server's files aside.
 //!
 //! The files are never deleted, so a server that diverges again after every synchronisation would fill its disk. It
 //! waits longer each time, and does not serve meanwhile.

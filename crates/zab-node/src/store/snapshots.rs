@@ -13,7 +13,7 @@ const CHUNKS_AHEAD: u64 = 4;
 const LOG_FACTOR: u64 = 4;
 const LOG_BYTES_MIN: u64 = 64 << 20;
 
-/// What a snapshot file holds besides its body: for each chunk, and once.
+/// A snapshot file's overhead per chunk, and per file.
 const CHUNK_HEAD_BYTES: u64 = 8;
 const HEAD_BYTES: u64 = 1024;
 
@@ -125,9 +125,8 @@ impl Store {
             }
             Taking::Writing { .. } | Taking::Finishing { .. } => false,
         };
-        // The log of a state that a leader's snapshot is about to replace may be gone already.
-        // A state that is ahead of the log waits for the next batch, so that no snapshot holds what a crash takes from the
-        // log.
+        // During an install, the current state's log may already be gone. A state that is ahead of the log waits for the next
+        // batch, so that a snapshot never covers records that a crash could remove from the log.
         if begins
             && self.installing.is_none()
             && !self.set_aside.is_pending()
@@ -159,8 +158,8 @@ impl Store {
         }
     }
 
-    /// Makes a state from elsewhere the base of an empty log, and stores `promise` first. [`Effect::BaseWritten`]
-    /// follows when both are durable.
+    /// Makes an imported state the base of an empty log, and stores `promise` first. [`Effect::BaseWritten`] follows when both
+    /// are durable.
     ///
     /// # Panics
     /// When the log is not empty, or a snapshot is being written.
