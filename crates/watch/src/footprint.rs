@@ -1,4 +1,4 @@
-//! How much memory watches count as. The sizes are constants, so that all platforms count alike.
+//! Memory accounting for watches. The sizes are constants, so that all platforms count alike.
 
 use crate::table::WatchTable;
 
@@ -14,7 +14,7 @@ impl<W: Copy + Ord> WatchTable<W> {
         self.paths.bytes() + self.paths.len() * PATH_BYTES + self.watches * WATCH_BYTES
     }
 
-    /// What a watch on `path` adds to [`WatchTable::memory_bytes`] if nobody watches the path yet.
+    /// How much a watch on a previously unwatched `path` adds to [`WatchTable::memory_bytes`].
     pub fn first_watch_bytes(path: &str) -> usize {
         path.len() + PATH_BYTES + WATCH_BYTES
     }

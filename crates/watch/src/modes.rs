@@ -37,7 +37,7 @@ impl Modes {
         }
     }
 
-    pub(crate) fn meant_by(kind: RemoveKind) -> Modes {
+    pub(crate) fn matching(kind: RemoveKind) -> Modes {
         match kind {
             RemoveKind::Children => Modes::STANDARD_CHILD,
             RemoveKind::Data => Modes::STANDARD_DATA,

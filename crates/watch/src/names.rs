@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 /// lengths.
 const SHORT_BYTES_MAX: usize = 255;
 
-/// The position of a path.
+/// A handle to a stored path.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Name {
     slot: u32,
@@ -17,7 +17,7 @@ pub(crate) struct Name {
 }
 
 impl Name {
-    /// The position of no path.
+    /// The handle of the empty path.
     pub(crate) const EMPTY: Name = Name { slot: 0, bytes: 0 };
 }
 
@@ -79,7 +79,7 @@ impl Names {
     }
 
     pub(crate) fn path(&self, name: Name) -> &str {
-        core::str::from_utf8(self.bytes(name)).expect("what was added is a string")
+        core::str::from_utf8(self.bytes(name)).expect("stored paths are UTF-8")
     }
 
     /// Removes a path. The last path of a length frees the array.
@@ -139,7 +139,7 @@ mod tests {
     use alloc::string::String;
 
     #[test]
-    fn names_find_their_paths_while_others_come_and_go() {
+    fn handles_stay_valid_across_insertions_and_removals() {
         let mut names = Names::new();
         let mut kept: Vec<(Name, String)> = Vec::new();
         for step in 0..2_000_usize {

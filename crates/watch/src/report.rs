@@ -49,7 +49,7 @@ impl<W: Copy + Ord> WatchTable<W> {
             watchers += usize::from(own > 0);
             pairs += own;
         }
-        let is_watched = |id: &PathId| self.paths.watchers(*id).have(Modes::DATA_TABLE);
+        let is_watched = |id: &PathId| self.paths.watchers(*id).has_any(Modes::DATA_TABLE);
         DataWatches {
             watchers,
             paths: self.paths.ids().filter(is_watched).count(),

@@ -22,7 +22,7 @@ pub struct WatchTable<W> {
     pub(crate) watches: usize,
     /// Number of recursive watches; without any, triggers skip the ancestors.
     pub(crate) recursive: usize,
-    /// Buffer for triggers.
+    /// The watchers notified of the current event. Reused to avoid allocation.
     pub(crate) told: Vec<W>,
 }
 
@@ -59,7 +59,7 @@ impl<W: Copy + Ord> WatchTable<W> {
         let Some(id) = self.paths.find(path) else {
             return false;
         };
-        self.take(id, watcher, Modes::meant_by(kind))
+        self.take(id, watcher, Modes::matching(kind))
     }
 
     /// Whether `watcher` has a watch of this kind on `path`.
@@ -68,7 +68,7 @@ impl<W: Copy + Ord> WatchTable<W> {
             self.paths
                 .watchers(id)
                 .modes_of(watcher)
-                .intersects(Modes::meant_by(kind))
+                .intersects(Modes::matching(kind))
         })
     }
 
@@ -111,7 +111,7 @@ impl<W: Copy + Ord> WatchTable<W> {
             .get(&watcher)
             .and_then(BTreeSet::first)
             .copied();
-        id.is_some_and(|id| self.take(id, watcher, Modes::meant_by(RemoveKind::Any)))
+        id.is_some_and(|id| self.take(id, watcher, Modes::matching(RemoveKind::Any)))
     }
 
     fn add(&mut self, path: &str, watcher: W, modes: Modes) {

@@ -35,17 +35,21 @@ impl<W: Copy + Ord> WatchTable<W> {
         let Some(id) = self.paths.find(path) else {
             return;
         };
-        let mut late = Vec::new();
+        let mut child_watchers = Vec::new();
         self.paths
             .watchers(id)
-            .collect(Modes::CHILD_TABLE, &mut late);
-        self.select(&mut late);
-        late.retain(|watcher| self.told.binary_search(watcher).is_err());
+            .collect(Modes::CHILD_TABLE, &mut child_watchers);
+        self.select(&mut child_watchers);
+        child_watchers.retain(|watcher| self.told.binary_search(watcher).is_err());
         self.consume(
             id,
             mutant!("child-watch-left-on-delete", Modes::STANDARD, Modes::NONE),
         );
-        for &watcher in mutant!("child-watch-not-triggered-on-delete", &late[..], &[]) {
+        for &watcher in mutant!(
+            "child-watch-not-triggered-on-delete",
+            &child_watchers[..],
+            &[]
+        ) {
             out(watcher, EventKind::Deleted, path);
         }
     }

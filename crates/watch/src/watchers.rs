@@ -116,7 +116,7 @@ impl<W: Copy + Ord> Watchers<W> {
     }
 
     /// Whether any watcher has one of `modes`.
-    pub(crate) fn have(&self, modes: Modes) -> bool {
+    pub(crate) fn has_any(&self, modes: Modes) -> bool {
         match self {
             Watchers::None => false,
             Watchers::One(_, own) => own.intersects(modes),

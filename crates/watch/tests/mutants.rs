@@ -1,4 +1,4 @@
-//! Every mutant of this crate is told from the original by the model. Needs `--cfg mutants`.
+//! Checks that the model detects this crate's mutants. Needs `--cfg mutants`.
 #![cfg(mutants)]
 
 #[path = "support/model.rs"]

@@ -1,4 +1,4 @@
-//! Who is told of what.
+//! Which watchers receive which events.
 
 #[path = "support/model.rs"]
 mod model;
@@ -68,7 +68,7 @@ fn a_standard_watch_fires_once() {
 }
 
 #[test]
-fn a_persistent_watch_hears_of_the_node_and_of_its_children() {
+fn a_persistent_watch_fires_for_the_node_and_its_child_list() {
     let mut watches = empty();
     watches.add_persistent("/p", 1);
     assert_eq!(
@@ -83,7 +83,7 @@ fn a_persistent_watch_hears_of_the_node_and_of_its_children() {
 }
 
 #[test]
-fn a_recursive_watch_hears_of_every_descendant_but_never_of_children() {
+fn a_recursive_watch_fires_for_descendants_but_not_child_lists() {
     let mut watches = empty();
     watches.add_recursive("/p", 1);
     assert_eq!(
@@ -103,7 +103,7 @@ fn a_recursive_watch_hears_of_every_descendant_but_never_of_children() {
 }
 
 #[test]
-fn a_recursive_watch_on_the_root_hears_of_everything() {
+fn a_recursive_watch_on_the_root_fires_for_every_node() {
     let mut watches = empty();
     watches.add_recursive("/", 1);
     for path in ["/", "/a", "/a/b", "/é/ü"] {
@@ -112,7 +112,7 @@ fn a_recursive_watch_on_the_root_hears_of_everything() {
 }
 
 #[test]
-fn a_watcher_with_several_matching_watches_is_told_once() {
+fn a_watcher_with_several_matching_watches_gets_one_event() {
     let mut watches = empty();
     watches.add_recursive("/", 1);
     watches.add_recursive("/p", 1);
@@ -126,7 +126,7 @@ fn a_watcher_with_several_matching_watches_is_told_once() {
 }
 
 #[test]
-fn persistent_and_recursive_together_hear_of_the_child_and_then_of_the_children() {
+fn the_child_event_precedes_the_child_list_event() {
     let mut watches = empty();
     watches.add_persistent("/p", 1);
     watches.add_recursive("/p", 1);
@@ -137,7 +137,7 @@ fn persistent_and_recursive_together_hear_of_the_child_and_then_of_the_children(
 }
 
 #[test]
-fn a_deletion_tells_child_watchers_unless_they_were_told_and_consumes_both_tables() {
+fn a_deletion_notifies_each_watcher_once_and_clears_both_tables() {
     let mut watches = empty();
     watches.add_standard(Table::Data, "/a", 1);
     watches.add_standard(Table::Child, "/a", 1);
@@ -155,7 +155,7 @@ fn a_deletion_tells_child_watchers_unless_they_were_told_and_consumes_both_table
 }
 
 #[test]
-fn a_recursive_watcher_above_is_not_told_twice_of_a_deletion() {
+fn a_recursive_and_a_child_watch_yield_one_deletion_event() {
     let mut watches = empty();
     watches.add_recursive("/", 1);
     watches.add_standard(Table::Child, "/a", 1);
@@ -164,7 +164,7 @@ fn a_recursive_watcher_above_is_not_told_twice_of_a_deletion() {
 }
 
 #[test]
-fn a_removal_means_exactly_its_kind_and_path() {
+fn a_removal_matches_only_its_kind_and_path() {
     let mut watches = empty();
     watches.add_standard(Table::Data, "/a", 1);
     watches.add_recursive("/a", 1);
@@ -179,7 +179,7 @@ fn a_removal_means_exactly_its_kind_and_path() {
 }
 
 #[test]
-fn a_closed_connection_leaves_nothing_behind_and_others_alone() {
+fn dropping_a_watcher_removes_only_its_watches() {
     let mut watches = empty();
     for path in ["/a", "/b", "/c"] {
         watches.add_standard(Table::Data, path, 1);
@@ -195,7 +195,7 @@ fn a_closed_connection_leaves_nothing_behind_and_others_alone() {
 }
 
 #[test]
-fn a_closed_watcher_hears_nothing_while_its_watches_are_removed_in_steps() {
+fn a_closed_watcher_gets_no_events_during_incremental_removal() {
     let mut watches = empty();
     let paths: Vec<String> = (0..10_000).map(|number| format!("/{number:05}")).collect();
     for path in &paths {
@@ -231,14 +231,14 @@ fn a_closed_watcher_hears_nothing_while_its_watches_are_removed_in_steps() {
 }
 
 #[test]
-fn a_crowd_on_one_path_is_told_in_order_and_forgotten() {
+fn many_watchers_of_one_path_are_notified_in_order_and_removed() {
     let mut watches = WatchTable::new([0, 1]);
     for watcher in (0..10_000u32).rev() {
         watches.add_standard(Table::Child, "/group", watcher);
     }
-    let mut told = Vec::new();
-    watches.children_changed("/group", &mut |watcher, _, _| told.push(watcher));
-    assert_eq!(told, (0..10_000).collect::<Vec<_>>());
+    let mut notified = Vec::new();
+    watches.children_changed("/group", &mut |watcher, _, _| notified.push(watcher));
+    assert_eq!(notified, (0..10_000).collect::<Vec<_>>());
     assert_eq!(
         (watches.watches(), watches.paths(), watches.watchers()),
         (0, 0, 0)
@@ -246,7 +246,7 @@ fn a_crowd_on_one_path_is_told_in_order_and_forgotten() {
 }
 
 #[test]
-fn the_numbers_are_those_of_the_wire() {
+fn codes_match_the_wire_protocol() {
     let kinds = [Created, Deleted, DataChanged, ChildrenChanged];
     assert_eq!(kinds.map(EventKind::code), [1, 2, 3, 4]);
     let removals: Vec<_> = (0..=6).map(RemoveKind::from_code).collect();

@@ -1,4 +1,4 @@
-//! The table against two plain maps, written from §7 of the protocol reference alone.
+//! Compares the table with a model of two plain maps, written from §7 of the protocol reference alone.
 
 use std::collections::{BTreeMap, BTreeSet};
 use watch::{DataWatches, EventKind, RemoveKind, Table, WatchTable};
@@ -31,7 +31,7 @@ pub(crate) enum Registration {
     Recursive,
 }
 
-/// What is done next.
+/// One operation on the table.
 #[derive(Clone, Debug)]
 pub(crate) enum Step {
     Add(Registration, usize, u32),
@@ -63,7 +63,7 @@ pub(crate) fn run(steps: &[Step]) -> Result<(), String> {
     let mut table = WatchTable::new([3, 5]);
     let mut model = Model::default();
     for (at, step) in steps.iter().enumerate() {
-        take(&mut table, &mut model, step).map_err(|what| format!("{step:?}: {what}"))?;
+        apply(&mut table, &mut model, step).map_err(|what| format!("{step:?}: {what}"))?;
         if at % 16 == 15 || at + 1 == steps.len() {
             check(&table, &model).map_err(|what| format!("after {step:?}: {what}"))?;
         }
@@ -71,11 +71,11 @@ pub(crate) fn run(steps: &[Step]) -> Result<(), String> {
     for watcher in 0..WATCHERS {
         table.drop_watcher(watcher);
     }
-    same("watches left", &table.watches(), &0)?;
-    same("paths left", &table.paths(), &0)
+    check_eq("watches left", &table.watches(), &0)?;
+    check_eq("paths left", &table.paths(), &0)
 }
 
-fn take(table: &mut WatchTable<u32>, model: &mut Model, step: &Step) -> Result<(), String> {
+fn apply(table: &mut WatchTable<u32>, model: &mut Model, step: &Step) -> Result<(), String> {
     match *step {
         Step::Add(registration, path, watcher) => {
             add(table, model, registration, PATHS[path], watcher);
@@ -89,7 +89,7 @@ fn take(table: &mut WatchTable<u32>, model: &mut Model, step: &Step) -> Result<(
         }
         Step::Remove(watcher, path, kind) => {
             let path = PATHS[path];
-            same(
+            check_eq(
                 "removed",
                 &table.remove(watcher, path, kind),
                 &model.remove(watcher, path, kind),
@@ -113,7 +113,7 @@ fn take(table: &mut WatchTable<u32>, model: &mut Model, step: &Step) -> Result<(
                 EventKind::DataChanged => table.data_changed(path, &mut out),
                 EventKind::ChildrenChanged => table.children_changed(path, &mut out),
             }
-            same("events", &events, &model.trigger(path, kind))
+            check_eq("events", &events, &model.trigger(path, kind))
         }
     }
 }
@@ -187,22 +187,22 @@ impl Model {
                 modes(data, path, watcher).remove(&Mode::Recursive);
             }
         }
-        self.tidy();
+        self.remove_empty();
         had
     }
 
     fn trigger(&mut self, path: &str, kind: EventKind) -> Vec<Event> {
-        let nobody = BTreeSet::new();
+        let none = BTreeSet::new();
         let (data, child) = match kind {
-            EventKind::Created | EventKind::DataChanged => (self.data_table(path), nobody),
+            EventKind::Created | EventKind::DataChanged => (self.data_table(path), none),
             EventKind::Deleted => {
                 let data = self.data_table(path);
                 let child = self.child_table(path).difference(&data).copied().collect();
                 (data, child)
             }
-            EventKind::ChildrenChanged => (nobody, self.child_table(path)),
+            EventKind::ChildrenChanged => (none, self.child_table(path)),
         };
-        self.tidy();
+        self.remove_empty();
         data.into_iter()
             .chain(child)
             .map(|watcher| (watcher, kind, path.to_owned()))
@@ -210,34 +210,34 @@ impl Model {
     }
 
     fn data_table(&mut self, path: &str) -> BTreeSet<u32> {
-        let mut told = BTreeSet::new();
+        let mut notified = BTreeSet::new();
         for (&watched, watchers) in &mut self.data {
             let is_ancestor =
                 path != watched && (watched == "/" || path.starts_with(&format!("{watched}/")));
             for (&watcher, modes) in watchers {
                 if watched == path || (is_ancestor && modes.contains(&Mode::Recursive)) {
-                    told.insert(watcher);
+                    notified.insert(watcher);
                 }
                 if watched == path {
                     modes.remove(&Mode::Standard);
                 }
             }
         }
-        told
+        notified
     }
 
     fn child_table(&mut self, path: &str) -> BTreeSet<u32> {
         let Some(watchers) = self.child.get_mut(path) else {
             return BTreeSet::new();
         };
-        let told = watchers.keys().copied().collect();
+        let notified = watchers.keys().copied().collect();
         for modes in watchers.values_mut() {
             modes.remove(&Mode::Standard);
         }
-        told
+        notified
     }
 
-    fn tidy(&mut self) {
+    fn remove_empty(&mut self) {
         for entries in [&mut self.data, &mut self.child] {
             for watchers in entries.values_mut() {
                 watchers.retain(|_, modes| !modes.is_empty());
@@ -258,9 +258,9 @@ fn check(table: &WatchTable<u32>, model: &Model) -> Result<(), String> {
             watches += 1;
         }
     }
-    same("watches", &table.watches(), &watches)?;
-    same("paths", &table.paths(), &paths.len())?;
-    same("watchers", &table.watchers(), &every_watcher.len())?;
+    check_eq("watches", &table.watches(), &watches)?;
+    check_eq("paths", &table.paths(), &paths.len())?;
+    check_eq("watchers", &table.watchers(), &every_watcher.len())?;
     let mut by_path: BTreeMap<&str, BTreeSet<u32>> = BTreeMap::new();
     let mut by_watcher: BTreeMap<u32, BTreeSet<&str>> = BTreeMap::new();
     for (&path, watchers) in &model.data {
@@ -274,29 +274,29 @@ fn check(table: &WatchTable<u32>, model: &Model) -> Result<(), String> {
         paths: by_path.len(),
         pairs: by_path.values().map(BTreeSet::len).sum(),
     };
-    same("data_watches", &table.data_watches(), &data_watches)?;
+    check_eq("data_watches", &table.data_watches(), &data_watches)?;
     let listed = |set: BTreeSet<u32>| set.into_iter().collect::<Vec<_>>();
     let by_path: Vec<_> = by_path
         .into_iter()
         .map(|(path, set)| (path, listed(set)))
         .collect();
-    same("by_path", &table.by_path().collect(), &by_path)?;
+    check_eq("by_path", &table.by_path().collect(), &by_path)?;
     let listed = |set: BTreeSet<&'static str>| set.into_iter().collect::<Vec<_>>();
     let by_watcher: Vec<_> = by_watcher
         .into_iter()
         .map(|(w, set)| (w, listed(set)))
         .collect();
-    same("by_watcher", &table.by_watcher().collect(), &by_watcher)?;
+    check_eq("by_watcher", &table.by_watcher().collect(), &by_watcher)?;
     for path in PATHS {
         for (watcher, kind) in (0..WATCHERS).flat_map(|w| REMOVALS.map(|kind| (w, kind))) {
             let found = table.contains(watcher, path, kind);
-            same("contains", &found, &model.has(watcher, path, kind))?;
+            check_eq("contains", &found, &model.has(watcher, path, kind))?;
         }
     }
     Ok(())
 }
 
-fn same<T: PartialEq + core::fmt::Debug>(
+fn check_eq<T: PartialEq + core::fmt::Debug>(
     what: &str,
     found: &T,
     expected: &T,

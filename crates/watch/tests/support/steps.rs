@@ -4,7 +4,7 @@ use crate::model::{PATHS, REMOVALS, Registration, Step, WATCHERS};
 use proptest::prelude::*;
 use watch::{EventKind, Table};
 
-/// Scripts of a length that reaches the odd corners and shrinks quickly.
+/// Scripts long enough to reach edge cases, and short enough to shrink quickly.
 pub(crate) fn steps() -> impl Strategy<Value = Vec<Step>> {
     let registration = || {
         prop_oneof![
