@@ -53,11 +53,11 @@ impl Authenticator {
     }
 
     /// Checks an auth packet of a connection from `ip`.
-    pub fn of_packet(&self, scheme: Option<&str>, proof: Option<&[u8]>, ip: IpAddr) -> Proof {
+    pub fn of_packet(&self, scheme: Option<&str>, credentials: Option<&[u8]>, ip: IpAddr) -> Proof {
         match scheme {
-            Some("digest") => self.of_digest(proof),
+            Some("digest") => self.of_digest(credentials),
             Some("ip") => Proof::Proven(Vec::from([Authenticator::of_address(ip)])),
-            Some("ensemble") => self.of_ensemble(proof.unwrap_or_default()),
+            Some("ensemble") => self.of_ensemble(credentials.unwrap_or_default()),
             Some(_) | None => Proof::Nothing,
         }
     }
@@ -74,14 +74,14 @@ impl Authenticator {
             )
     }
 
-    fn of_digest(&self, proof: Option<&[u8]>) -> Proof {
-        let (Some(algorithm), Some(proof)) = (self.rules.digest, proof) else {
+    fn of_digest(&self, credentials: Option<&[u8]>) -> Proof {
+        let (Some(algorithm), Some(credentials)) = (self.rules.digest, credentials) else {
             return Proof::Nothing;
         };
-        self.of_digest_id(algorithm.id_of(&String::from_utf8_lossy(proof)))
+        self.of_digest_id(algorithm.id_of(&String::from_utf8_lossy(credentials)))
     }
 
-    /// What a client proves whose user and password have the digest `id`.
+    /// The identities of a client whose credentials have the digest `id`.
     pub fn of_digest_id(&self, id: String) -> Proof {
         let is_super = self
             .rules
@@ -126,9 +126,9 @@ mod tests {
     use crate::DigestAlgorithm;
     use alloc::collections::BTreeSet;
 
-    fn of(rules: AuthRules, scheme: Option<&str>, proof: Option<&[u8]>) -> Proof {
+    fn authenticate(rules: AuthRules, scheme: Option<&str>, credentials: Option<&[u8]>) -> Proof {
         let ip = "127.0.0.1".parse().expect("an address");
-        Authenticator::new(rules).of_packet(scheme, proof, ip)
+        Authenticator::new(rules).of_packet(scheme, credentials, ip)
     }
 
     #[test]
@@ -137,20 +137,22 @@ mod tests {
             super_digest: Some("super:lK75jTNcA+U9vtVEw5vB51mj/w4=".into()),
             ..AuthRules::default()
         };
-        let Proof::Proven(identities) = of(rules.clone(), Some("digest"), Some(b"super:secret"))
+        let Proof::Proven(identities) =
+            authenticate(rules.clone(), Some("digest"), Some(b"super:secret"))
         else {
-            panic!("a digest always proves something");
+            panic!("digest authentication always succeeds");
         };
         assert_eq!(identities[0], identity("super", String::new()));
         assert_eq!(identities[1].scheme, "digest");
-        let Proof::Proven(identities) = of(rules, Some("digest"), Some(b"super:wrong")) else {
-            panic!("a digest always proves something");
+        let Proof::Proven(identities) = authenticate(rules, Some("digest"), Some(b"super:wrong"))
+        else {
+            panic!("digest authentication always succeeds");
         };
         assert_eq!(identities.len(), 1);
     }
 
     #[test]
-    fn the_super_digest_is_of_the_configured_hash() {
+    fn the_super_digest_uses_the_configured_hash() {
         let digest = Some(DigestAlgorithm::Sha256);
         let super_digest = digest.map(|algorithm| algorithm.id_of("root:pw"));
         let rules = AuthRules {
@@ -158,37 +160,44 @@ mod tests {
             super_digest,
             ..AuthRules::default()
         };
-        let Proof::Proven(identities) = of(rules, Some("digest"), Some(b"root:pw")) else {
-            panic!("a digest always proves something");
+        let Proof::Proven(identities) = authenticate(rules, Some("digest"), Some(b"root:pw"))
+        else {
+            panic!("digest authentication always succeeds");
         };
         assert_eq!(identities[0].scheme, "super");
         assert!(identities[1].id.starts_with("root:"));
     }
 
     #[test]
-    fn a_scheme_that_is_off_or_unknown_proves_nothing() {
+    fn a_disabled_or_unknown_scheme_fails() {
         let none = AuthRules::default;
         for scheme in [
             "world", "auth", "super", "sasl", "x509", "ensemble", "nonsense",
         ] {
-            assert_eq!(of(none(), Some(scheme), Some(b"x")), Proof::Nothing);
+            assert_eq!(
+                authenticate(none(), Some(scheme), Some(b"x")),
+                Proof::Nothing
+            );
         }
-        assert_eq!(of(none(), Some("digest"), None), Proof::Nothing);
-        assert_eq!(of(none(), None, Some(b"x")), Proof::Nothing);
+        assert_eq!(authenticate(none(), Some("digest"), None), Proof::Nothing);
+        assert_eq!(authenticate(none(), None, Some(b"x")), Proof::Nothing);
         let off = AuthRules {
             digest: None,
             ..none()
         };
-        assert_eq!(of(off, Some("digest"), Some(b"a:b")), Proof::Nothing);
+        assert_eq!(
+            authenticate(off, Some("digest"), Some(b"a:b")),
+            Proof::Nothing
+        );
     }
 
     #[test]
-    fn an_ensemble_is_asked_for_by_its_name_or_by_none() {
+    fn the_ensemble_scheme_accepts_a_listed_or_empty_name() {
         let only = AuthRules {
             ensemble: EnsembleNames::Only(BTreeSet::from(["east".into(), "west".into()])),
             ..AuthRules::default()
         };
-        let verdict = |rules: &AuthRules, name| of(rules.clone(), Some("ensemble"), name);
+        let verdict = |rules: &AuthRules, name| authenticate(rules.clone(), Some("ensemble"), name);
         let is = Proof::Ensemble;
         assert_eq!(verdict(&only, Some(b"west")), is(EnsembleVerdict::Right));
         assert_eq!(verdict(&only, Some(b"north")), is(EnsembleVerdict::Wrong));
@@ -202,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn who_must_prove_something_is_admitted_with_any_scheme_of_the_list() {
+    fn any_one_of_the_enforced_schemes_admits_a_client() {
         let rules = AuthRules {
             enforced_schemes: Vec::from(["digest".into(), "sasl".into()]),
             ..AuthRules::default()

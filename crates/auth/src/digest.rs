@@ -47,7 +47,7 @@ impl DigestAlgorithm {
     pub const NAMES: &str = "MD5, SHA1, SHA-224, SHA-256, SHA-384, SHA-512, SHA-512/224, \
                              SHA-512/256, SHA3-224, SHA3-256, SHA3-384, SHA3-512";
 
-    /// The algorithm of a name, in any case.
+    /// Parses an algorithm name, ignoring case.
     pub fn parse(name: &str) -> Option<DigestAlgorithm> {
         Some(match name.to_ascii_uppercase().as_str() {
             "MD5" => DigestAlgorithm::Md5,
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn each_name_of_java_has_its_own_hash() {
+    fn each_java_algorithm_name_selects_a_different_hash() {
         let mut ids = std::collections::BTreeSet::new();
         for name in DigestAlgorithm::NAMES.split(", ") {
             let algorithm = DigestAlgorithm::parse(&name.to_ascii_lowercase());

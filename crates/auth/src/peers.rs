@@ -1,5 +1,5 @@
-//! Authentication between servers: the dialling server proves the password of a user by DIGEST-MD5, or its principal
-//! by Kerberos, before the first frame of a connection.
+//! Authentication between servers: before the first frame, the dialling server authenticates with a password (DIGEST-MD5) or a
+//! Kerberos ticket.
 //!
 //! ```text
 //! dialling server                           accepting server
@@ -21,7 +21,7 @@ mod packet;
 mod tests;
 
 use crate::principal::Principal;
-use crate::rules::{Password, hide};
+use crate::rules::{Password, hash_passwords};
 use crate::sasl::digest_md5::{self, FOR_PEERS};
 use crate::{ChallengeAnswer, NONCE_BYTES};
 use alloc::borrow::ToOwned;
@@ -32,43 +32,42 @@ use alloc::vec::Vec;
 use packet::{HEAD_BYTES, MAGIC, Status, done_without_token, packet, read};
 use serde::{Deserialize, Serialize};
 
-/// Proofs between the servers of an ensemble; none are asked by default.
+/// Settings for authentication between servers, which is off by default.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PeerAuthRules {
-    /// The user and the password that this server proves when it dials another
-    /// (`quorum.auth.learnerRequireSasl`).
+    /// The user and password that this server presents when it dials another (`quorum.auth.learnerRequireSasl`).
     pub login: Option<(String, Password)>,
-    /// The users that dialling servers may prove; empty if none is asked.
+    /// The users accepted from dialling servers. Empty if passwords are not accepted.
     pub users: BTreeMap<String, Password>,
-    /// Whether a dialling server that proves nothing is refused (`quorum.auth.serverRequireSasl`).
+    /// Whether an unauthenticated peer is rejected (`quorum.auth.serverRequireSasl`).
     pub required: bool,
-    /// The service for which this server shows a Kerberos ticket when it dials another, in the place of a password
+    /// The service for which this server presents a Kerberos ticket when it dials another, instead of a password
     /// (`quorum.auth.kerberos.servicePrincipal`). The host `_HOST` stands for the host of the dialled server.
     #[serde(default)]
     pub service: Option<String>,
-    /// The Kerberos realm whose principals dialling servers may prove; `None` if no ticket is accepted.
+    /// The Kerberos realm whose principals are accepted. `None` if tickets are not accepted.
     #[serde(default)]
     pub realm: Option<String>,
 }
 
 impl PeerAuthRules {
-    /// The same rules with hashes in the place of passwords.
+    /// Replaces the passwords with equivalent hashes.
     #[must_use]
     pub fn without_passwords(mut self) -> PeerAuthRules {
         if let Some((user, Password(password))) = &mut self.login {
             *password = digest_md5::hashed(FOR_PEERS, user, password);
         }
-        hide(FOR_PEERS, &mut self.users);
+        hash_passwords(FOR_PEERS, &mut self.users);
         self
     }
 
-    /// Whether a dialling server may prove something.
+    /// Whether this server handles authentication on accepted connections.
     pub fn accept_proofs(&self) -> bool {
         self.required || !self.users.is_empty() || self.realm.is_some()
     }
 
-    /// The service at a dialled server; `None` if this server shows no ticket.
+    /// The service principal of the server at `host`. `None` if this server does not use Kerberos to dial.
     pub fn service_at(&self, host: &str) -> Option<String> {
         let service = self.service.as_deref()?;
         let Some(Principal {
@@ -82,8 +81,8 @@ impl PeerAuthRules {
         Some(format!("{name}/{}@{realm}", host.to_lowercase()))
     }
 
-    /// Why a principal is none of a server.
-    fn objection(&self, name: &str, is_host: impl FnOnce(&str) -> bool) -> Option<String> {
+    /// The reason to reject a principal, unless it has the right realm and a member's host.
+    fn rejection_reason(&self, name: &str, is_host: impl FnOnce(&str) -> bool) -> Option<String> {
         let realm = self.realm.as_deref().unwrap_or_default();
         let principal = Principal::parse(name);
         if principal.and_then(|principal| principal.realm) != Some(realm) {
@@ -102,13 +101,13 @@ impl PeerAuthRules {
     }
 }
 
-/// The exchange on one connection.
+/// The authentication exchange on one connection.
 #[derive(Clone, Debug)]
 pub struct PeerProof {
     side: Side,
-    /// Bytes that are no whole packet yet.
+    /// The start of an incomplete packet.
     unread: Vec<u8>,
-    /// Drawn afresh for each connection.
+    /// Random for each connection.
     nonce: [u8; NONCE_BYTES],
 }
 
@@ -118,13 +117,13 @@ enum Side {
     Asks,
     /// The dialling server has answered the challenge.
     Answered(ChallengeAnswer),
-    /// The accepting server has heard nothing.
+    /// The accepting server waits for the first packet.
     Listens,
     /// The accepting server waits for the answer to its challenge.
     Challenged,
-    /// The library of Kerberos works at the next token.
+    /// Waits for the Kerberos library to produce the next token.
     Works(End),
-    /// The other server has the last token of the library, and sends the next.
+    /// Waits for the peer's next Kerberos token.
     Waits(End),
     /// The dialling server has sent its last token, and waits for the success.
     Shown,
@@ -137,18 +136,18 @@ enum End {
     Accepting,
 }
 
-/// What follows from new bytes.
+/// The result of one step of the exchange.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PeerStep {
     /// The exchange goes on, with these bytes for the other server; empty until a packet is complete.
     GoOn(Vec<u8>),
-    /// The library of Kerberos has to answer this token of the other server; see [`PeerProof::answered`].
+    /// Pass this token to the Kerberos library, and its answer to [`PeerProof::answered`].
     Ask(Vec<u8>),
-    /// The exchange is over, and the servers may talk.
+    /// The exchange succeeded, and frames may follow.
     Over {
         /// The last bytes for the other server.
         send: Vec<u8>,
-        /// What came behind the exchange.
+        /// Bytes received after the exchange.
         rest: Vec<u8>,
     },
     /// The connection is to be closed.
@@ -160,7 +159,7 @@ pub enum PeerStep {
     },
 }
 
-/// What the library of Kerberos says to a token of another server.
+/// The Kerberos library's answer to a peer's token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum PeerKerberosAnswer {
@@ -170,25 +169,25 @@ pub enum PeerKerberosAnswer {
     Last(Vec<u8>),
     /// The dialling server is this principal.
     Proven(String),
-    /// There is no ticket, or it proves nothing: why, as a sentence.
+    /// The ticket is missing or invalid, for this reason.
     Refused(String),
 }
 
 impl PeerProof {
-    /// The exchange of a server that has dialled, and its first bytes.
+    /// Starts a DIGEST-MD5 exchange on a dialled connection, and returns the first bytes to send.
     pub fn dialled(nonce: [u8; NONCE_BYTES]) -> (PeerProof, Vec<u8>) {
         (
             PeerProof::new(Side::Asks, nonce),
-            packet(Status::GoesOn, b""),
+            packet(Status::InProgress, b""),
         )
     }
 
-    /// The exchange of a server that has dialled and shows a ticket. The library of Kerberos has the first word.
+    /// Starts a Kerberos exchange on a dialled connection. The Kerberos library produces the first token.
     pub fn with_ticket() -> PeerProof {
         PeerProof::new(Side::Works(End::Dialling), [0; NONCE_BYTES])
     }
 
-    /// The exchange of a server that was dialled.
+    /// Starts an exchange on an accepted connection.
     pub fn accepted(nonce: [u8; NONCE_BYTES]) -> PeerProof {
         PeerProof::new(Side::Listens, nonce)
     }
@@ -202,12 +201,12 @@ impl PeerProof {
         }
     }
 
-    /// Whether the other server waits for the library of Kerberos here.
+    /// Whether the exchange is waiting for the local Kerberos library.
     pub fn awaits_library(&self) -> bool {
         matches!(self.side, Side::Works(_))
     }
 
-    /// Takes bytes of the other server, cut anywhere.
+    /// Processes bytes from the peer. They need not end at a packet boundary.
     pub fn step(&mut self, rules: &PeerAuthRules, bytes: &[u8]) -> PeerStep {
         self.unread.extend_from_slice(bytes);
         let known = self.unread.len().min(MAGIC.len());
@@ -220,7 +219,7 @@ impl PeerProof {
                         true
                     ) =>
                 {
-                    self.over(Vec::new())
+                    self.finish(Vec::new())
                 }
                 Side::Listens => refused(
                     "it proves nothing, and quorum.auth.serverRequireSasl=true demands a proof",
@@ -262,17 +261,17 @@ impl PeerProof {
             Side::Asks => {
                 let login = rules.login.as_ref();
                 let answer = login.and_then(|(user, Password(password))| {
-                    ChallengeAnswer::to(FOR_PEERS, (user, password), self.nonce, &token)
+                    ChallengeAnswer::for_service(FOR_PEERS, user, password, self.nonce, &token)
                 });
                 let Some(answer) = answer else {
                     return refused("its challenge is not DIGEST-MD5");
                 };
-                let send = packet(Status::GoesOn, &answer.token);
+                let send = packet(Status::InProgress, &answer.token);
                 self.side = Side::Answered(answer);
                 PeerStep::GoOn(send)
             }
             Side::Answered(answer) if status == Status::Done && answer.is_mutual(&token) => {
-                self.over(Vec::new())
+                self.finish(Vec::new())
             }
             Side::Answered(_) => refused("it does not know the password itself"),
             Side::Listens if token.first() == Some(&APPLICATION_TAG) => {
@@ -290,27 +289,27 @@ impl PeerProof {
                 self.side = Side::Challenged;
                 let nonce = digest_md5::printable(self.nonce);
                 let challenge = digest_md5::challenge(FOR_PEERS, &nonce);
-                PeerStep::GoOn(packet(Status::GoesOn, &challenge))
+                PeerStep::GoOn(packet(Status::InProgress, &challenge))
             }
             Side::Challenged => {
                 let nonce = digest_md5::printable(self.nonce);
                 match digest_md5::verify(FOR_PEERS, &rules.users, &nonce, &token) {
-                    Some((_, proof)) => self.over(packet(Status::Done, &proof)),
+                    Some((_, proof)) => self.finish(packet(Status::Done, &proof)),
                     None => refused("its user or its password is not one of quorum.auth.server"),
                 }
             }
-            Side::Waits(end) if status == Status::GoesOn => {
+            Side::Waits(end) if status == Status::InProgress => {
                 let end = *end;
                 self.ask(end, token)
             }
-            Side::Shown if status == Status::Done => self.over(Vec::new()),
+            Side::Shown if status == Status::Done => self.finish(Vec::new()),
             Side::Waits(_) | Side::Shown | Side::Works(_) => {
                 refused("it ends the exchange of Kerberos at the wrong time")
             }
         }
     }
 
-    /// Takes what the library of Kerberos says. `is_host` knows the hosts of the ensemble's servers.
+    /// Processes the Kerberos library's answer. `is_host` checks whether a host belongs to a member.
     pub fn answered(
         &mut self,
         rules: &PeerAuthRules,
@@ -323,16 +322,16 @@ impl PeerProof {
         match (end, answer) {
             (_, PeerKerberosAnswer::Token(token)) => {
                 self.side = Side::Waits(end);
-                PeerStep::GoOn(packet(Status::GoesOn, &token))
+                PeerStep::GoOn(packet(Status::InProgress, &token))
             }
             (End::Dialling, PeerKerberosAnswer::Last(token)) => {
                 self.side = Side::Shown;
-                PeerStep::GoOn(packet(Status::GoesOn, &token))
+                PeerStep::GoOn(packet(Status::InProgress, &token))
             }
             (End::Accepting, PeerKerberosAnswer::Proven(name)) => {
-                match rules.objection(&name, is_host) {
+                match rules.rejection_reason(&name, is_host) {
                     Some(why) => refused(why),
-                    None => self.over(done_without_token()),
+                    None => self.finish(done_without_token()),
                 }
             }
             (_, PeerKerberosAnswer::Refused(why)) => refused(why),
@@ -342,7 +341,7 @@ impl PeerProof {
         }
     }
 
-    /// Hands a token to the library of Kerberos. Nothing may follow the token before the answer to it.
+    /// Hands a token to the Kerberos library. Nothing may follow the token before the answer to it.
     fn ask(&mut self, end: End, token: Vec<u8>) -> PeerStep {
         if !self.unread.is_empty() {
             return refused("it does not wait for the answer to its last token");
@@ -351,7 +350,7 @@ impl PeerProof {
         PeerStep::Ask(token)
     }
 
-    fn over(&mut self, send: Vec<u8>) -> PeerStep {
+    fn finish(&mut self, send: Vec<u8>) -> PeerStep {
         let rest = core::mem::take(&mut self.unread);
         PeerStep::Over { send, rest }
     }
@@ -364,5 +363,5 @@ fn refused(why: impl Into<String>) -> PeerStep {
     }
 }
 
-/// `[APPLICATION 0]`, with which the first token of Kerberos begins; that of DIGEST-MD5 is empty. Source: RFC 2743 §3.1.
+/// `[APPLICATION 0]`, the first byte of an initial Kerberos token. The initial DIGEST-MD5 token is empty. Source: RFC 2743 §3.1.
 const APPLICATION_TAG: u8 = 0x60;

@@ -1,4 +1,4 @@
-//! Authentication settings of an operator.
+//! Client authentication settings.
 
 use crate::digest::DigestAlgorithm;
 use crate::principal::PrincipalShape;
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 pub struct AuthRules {
     /// The hash of the scheme `digest`; `None` disables the scheme.
     pub digest: Option<DigestAlgorithm>,
-    /// The digest identity that is super (`DigestAuthenticationProvider.superDigest`).
+    /// The superuser's digest identity (`DigestAuthenticationProvider.superDigest`).
     pub super_digest: Option<String>,
     /// The scheme `sasl`; `None` disables the scheme.
     pub sasl: Option<SaslRules>,
@@ -26,18 +26,18 @@ pub struct AuthRules {
 }
 
 impl AuthRules {
-    /// The same rules with hashes in the place of passwords.
+    /// Replaces the passwords with equivalent hashes.
     #[must_use]
     pub fn without_passwords(mut self) -> AuthRules {
         if let Some(sasl) = &mut self.sasl {
-            hide(FOR_CLIENTS, &mut sasl.users);
+            hash_passwords(FOR_CLIENTS, &mut sasl.users);
         }
         self
     }
 }
 
-/// Puts hashes, which prove the same to `service`, in the place of passwords.
-pub(crate) fn hide(service: Service, users: &mut BTreeMap<String, Password>) {
+/// Replaces the passwords with hashes that are equivalent for `service`.
+pub(crate) fn hash_passwords(service: Service, users: &mut BTreeMap<String, Password>) {
     for (user, Password(password)) in users {
         *password = digest_md5::hashed(service, user, password);
     }
@@ -60,13 +60,13 @@ impl Default for AuthRules {
 pub struct SaslRules {
     /// Passwords by user; each user is a [`crate::Principal`].
     pub users: BTreeMap<String, Password>,
-    /// The ids that are super (`superUser`, `superUser.N`).
+    /// The superusers' ids (`superUser`, `superUser.N`).
     pub supers: BTreeSet<String>,
     /// The parts of a user's name that remain in the identity.
     pub shape: PrincipalShape,
     /// Rights of a client after a failed authentication.
     pub after_failure: AfterFailure,
-    /// Access list entries for this id apply to every `sasl` user (`letAnySaslUserDoX`).
+    /// ACL entries for this id apply to every `sasl` user (`letAnySaslUserDoX`).
     pub anybody: Option<String>,
 }
 
@@ -88,7 +88,7 @@ pub enum EnsembleNames {
     NotOffered,
     /// Every name.
     Any,
-    /// These.
+    /// Only these names.
     Only(BTreeSet<String>),
 }
 

@@ -32,7 +32,7 @@ const TOKEN_BYTES_MAX: usize = 4_096;
 #[derive(Clone, Debug, Default)]
 pub struct Conversation {
     step: Step,
-    /// Tokens answered without a token.
+    /// How many of the client's tokens got no token in reply.
     unanswered: u32,
 }
 
@@ -65,7 +65,7 @@ pub enum SaslAnswer {
 }
 
 impl Authenticator {
-    /// Takes one token of a client. `nonce` is drawn afresh for each call.
+    /// Processes a client's token. Pass a new random `nonce` to each call.
     ///
     /// A server without SASL users answers the first token without a token, as Apache does, and
     /// refuses the second. Some clients mistake the empty reply for a challenge and would continue
@@ -88,7 +88,7 @@ impl Authenticator {
                 return SaslAnswer::Token(challenge);
             }
             Step::Challenged { nonce } => {
-                if let Some(answer) = prove(rules, &nonce, token) {
+                if let Some(answer) = authenticate(rules, &nonce, token) {
                     return answer;
                 }
             }
@@ -97,11 +97,11 @@ impl Authenticator {
         self.unproven(conversation)
     }
 
-    /// The answer to a client that has proved nothing, by DIGEST-MD5 or by Kerberos.
+    /// The reply after a failed DIGEST-MD5 or Kerberos authentication.
     pub fn unproven(&self, conversation: &mut Conversation) -> SaslAnswer {
         let after_failure = self.rules.sasl.as_ref().map(|rules| rules.after_failure);
-        let is_demanded = self.rules.enforced_schemes.iter().any(|all| all == "sasl");
-        match (is_demanded, after_failure.unwrap_or_default()) {
+        let is_enforced = self.rules.enforced_schemes.iter().any(|all| all == "sasl");
+        match (is_enforced, after_failure.unwrap_or_default()) {
             (true, _) => SaslAnswer::Refused(ErrorCode::SessionClosedRequireSaslAuth),
             (false, AfterFailure::GoOn) => conversation.without_token(ErrorCode::AuthFailed),
             (false, AfterFailure::Close) => SaslAnswer::Refused(ErrorCode::AuthFailed),
@@ -110,14 +110,13 @@ impl Authenticator {
 }
 
 impl Authenticator {
-    /// The identities of a client that Kerberos knows by this name; `None` for a name that is none, and
-    /// without the scheme `sasl`.
+    /// The identities of an authenticated Kerberos principal. `None` if the name is malformed or SASL is disabled.
     pub fn of_principal(&self, name: &str) -> Option<Vec<Identity>> {
         identities_of(self.rules.sasl.as_ref()?, name)
     }
 
-    /// As [`Authenticator::of_principal`], for a server in `realm`. A principal of another realm, which the KDC trusts,
-    /// keeps its full name: shortened, it could equal a local user. An anonymous ticket authenticates nobody.
+    /// As [`Authenticator::of_principal`], for a server in `realm`. A principal of another realm, which the KDC trusts, keeps its
+    /// full name: shortened, it could equal a local user. An anonymous ticket is rejected.
     pub fn of_principal_in(&self, name: &str, realm: Option<&str>) -> Option<Vec<Identity>> {
         let (rules, principal) = (self.rules.sasl.as_ref()?, Principal::parse(name)?);
         if (principal.service, principal.host) == ("WELLKNOWN", Some("ANONYMOUS")) {
@@ -142,13 +141,13 @@ impl Conversation {
 }
 
 /// Ignores `authzid`. Apache lets a user whose name has a realm choose any name.
-fn prove(rules: &SaslRules, nonce: &str, token: &[u8]) -> Option<SaslAnswer> {
+fn authenticate(rules: &SaslRules, nonce: &str, token: &[u8]) -> Option<SaslAnswer> {
     let (user, token) = digest_md5::verify(FOR_CLIENTS, &rules.users, nonce, token)?;
     let identities = identities_of(rules, &user)?;
     Some(SaslAnswer::Proven { token, identities })
 }
 
-/// What a user that proved its name is known by.
+/// The identities of an authenticated user.
 fn identities_of(rules: &SaslRules, user: &str) -> Option<Vec<Identity>> {
     Some(identities(
         rules,

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Status {
-    GoesOn,
+    InProgress,
     Done,
     Failed,
 }
@@ -12,14 +12,14 @@ pub(super) enum Status {
 impl Status {
     fn number(self) -> i32 {
         match self {
-            Status::GoesOn => 0,
+            Status::InProgress => 0,
             Status::Done => 1,
             Status::Failed => -1,
         }
     }
 }
 
-/// Magic number, status, and the token behind its length.
+/// Encodes the magic number, the status and the length-prefixed token.
 pub(super) fn packet(status: Status, token: &[u8]) -> Vec<u8> {
     let length = i32::try_from(token.len()).expect("tokens are short");
     with_length(status, length, token)
@@ -48,7 +48,7 @@ pub(super) fn read(bytes: &[u8]) -> Result<Option<Packet<'_>>, ()> {
     let number =
         |at: usize| i32::from_be_bytes([head[at], head[at + 1], head[at + 2], head[at + 3]]);
     let status = match number(8) {
-        0 => Status::GoesOn,
+        0 => Status::InProgress,
         1 => Status::Done,
         -1 => Status::Failed,
         _ => return Err(()),
@@ -63,5 +63,5 @@ pub(super) fn read(bytes: &[u8]) -> Result<Option<Packet<'_>>, ()> {
 
 pub(super) const MAGIC: [u8; 8] = 0x5F24_3501_3501_EDCC_u64.to_be_bytes();
 pub(super) const HEAD_BYTES: usize = 16;
-/// A ticket of Active Directory lists the groups of its principal, in up to 48 000 bytes.
+/// An Active Directory ticket lists its principal's groups, in up to 48,000 bytes.
 const TOKEN_BYTES_MAX: usize = 64 << 10;

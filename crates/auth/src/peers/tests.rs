@@ -13,7 +13,7 @@ fn rules(user: &str, password: &str, required: bool) -> PeerAuthRules {
     }
 }
 
-/// The rules of a server that shows a ticket, and accepts tickets alone.
+/// The rules of a server that uses only Kerberos.
 fn by_kerberos() -> PeerAuthRules {
     PeerAuthRules {
         required: true,
@@ -23,7 +23,7 @@ fn by_kerberos() -> PeerAuthRules {
     }
 }
 
-/// A made-up library of Kerberos: the ticket is the principal behind the tag of an application.
+/// A fake Kerberos library, whose ticket is the application tag followed by the principal.
 fn library(principal: &str, token: &[u8]) -> PeerKerberosAnswer {
     match token {
         b"" => PeerKerberosAnswer::Token([b"\x60", principal.as_bytes()].concat()),
@@ -34,12 +34,12 @@ fn library(principal: &str, token: &[u8]) -> PeerKerberosAnswer {
     }
 }
 
-/// The ends of an exchange, of the dialling server and of the other. Bytes arrive one by one.
-fn meet(dialling: &PeerAuthRules, accepting: &PeerAuthRules) -> (PeerStep, PeerStep) {
-    meet_as("zk/zk1@R", dialling, accepting)
+/// Runs an exchange one byte at a time. Returns the last steps of the dialling and the accepting server.
+fn exchange(dialling: &PeerAuthRules, accepting: &PeerAuthRules) -> (PeerStep, PeerStep) {
+    exchange_as("zk/zk1@R", dialling, accepting)
 }
 
-fn meet_as(
+fn exchange_as(
     principal: &str,
     dialling: &PeerAuthRules,
     accepting: &PeerAuthRules,
@@ -93,40 +93,40 @@ fn why(step: &PeerStep) -> &str {
 }
 
 #[test]
-fn servers_with_one_password_prove_it_to_each_other() {
+fn servers_with_the_same_password_authenticate_each_other() {
     let same = rules("zk", "secret", true);
-    let (one, other) = meet(&same, &same);
+    let (one, other) = exchange(&same, &same);
     assert!(matches!(one, PeerStep::Over { .. }), "{one:?}");
     assert!(matches!(other, PeerStep::Over { .. }), "{other:?}");
 }
 
 #[test]
-fn another_user_or_password_is_refused_and_told_so() {
+fn a_wrong_user_or_password_fails_at_both_ends() {
     for (user, password) in [("zk", "wrong"), ("eve", "secret"), ("eve", "")] {
-        let (one, other) = meet(&rules(user, password, true), &rules("zk", "secret", true));
+        let (one, other) = exchange(&rules(user, password, true), &rules("zk", "secret", true));
         assert!(matches!(one, PeerStep::Refused { .. }), "{one:?}");
         assert!(matches!(other, PeerStep::Refused { .. }), "{other:?}");
     }
 }
 
 #[test]
-fn whoever_proves_nothing_is_refused_only_where_a_proof_is_required() {
-    let greeting = b"\0\0\0\x25greeting";
+fn an_unauthenticated_peer_is_rejected_only_if_authentication_is_required() {
+    let handshake = b"\0\0\0\x25greeting";
     for required in [false, true] {
         let mut proof = PeerProof::accepted([2; NONCE_BYTES]);
-        let step = proof.step(&rules("zk", "secret", required), greeting);
+        let step = proof.step(&rules("zk", "secret", required), handshake);
         if required {
             assert!(matches!(step, PeerStep::Refused { .. }), "{step:?}");
         } else {
-            let (send, rest) = (Vec::new(), greeting.to_vec());
+            let (send, rest) = (Vec::new(), handshake.to_vec());
             assert_eq!(step, PeerStep::Over { send, rest });
         }
     }
 }
 
 #[test]
-fn a_ticket_with_the_host_of_a_server_is_a_proof() {
-    let (one, other) = meet(&by_kerberos(), &by_kerberos());
+fn a_ticket_for_a_members_host_is_accepted() {
+    let (one, other) = exchange(&by_kerberos(), &by_kerberos());
     assert!(matches!(one, PeerStep::Over { .. }), "{one:?}");
     let success = b"\x5F\x24\x35\x01\x35\x01\xED\xCC\0\0\0\x01\xff\xff\xff\xff";
     let (send, rest) = (success.to_vec(), Vec::new());
@@ -134,14 +134,14 @@ fn a_ticket_with_the_host_of_a_server_is_a_proof() {
 }
 
 #[test]
-fn principals_that_are_no_servers_are_refused_with_the_reason() {
+fn other_principals_are_rejected_with_the_reason() {
     for (principal, reason) in [
         ("zk/elsewhere@R", "no `server.N` line has the host"),
         ("zk1@R", "no `server.N` line has the host"),
         ("zk/zk1@ELSEWHERE", "only principals of the realm R"),
         ("zk/zk1", "only principals of the realm R"),
     ] {
-        let (one, other) = meet_as(principal, &by_kerberos(), &by_kerberos());
+        let (one, other) = exchange_as(principal, &by_kerberos(), &by_kerberos());
         assert!(why(&one).contains("its log says why"), "{one:?}");
         assert!(why(&other).contains(principal), "{other:?}");
         assert!(why(&other).contains(reason), "{other:?}");
@@ -149,21 +149,21 @@ fn principals_that_are_no_servers_are_refused_with_the_reason() {
 }
 
 #[test]
-fn one_end_with_a_password_and_the_other_with_a_ticket_know_what_differs() {
+fn a_mechanism_mismatch_is_explained() {
     let password = rules("zk", "secret", true);
-    let (_, other) = meet(&password, &by_kerberos());
+    let (_, other) = exchange(&password, &by_kerberos());
     assert!(
         why(&other).contains("takes Kerberos tickets alone"),
         "{other:?}"
     );
-    let (_, other) = meet(&by_kerberos(), &password);
+    let (_, other) = exchange(&by_kerberos(), &password);
     assert!(why(&other).contains("no Krb5LoginModule"), "{other:?}");
     let both = PeerAuthRules {
         realm: Some("R".to_owned()),
         ..password.clone()
     };
     for dialling in [password, by_kerberos()] {
-        let (one, other) = meet(&dialling, &both);
+        let (one, other) = exchange(&dialling, &both);
         assert!(matches!(one, PeerStep::Over { .. }), "{one:?}");
         assert!(matches!(other, PeerStep::Over { .. }), "{other:?}");
     }
@@ -182,7 +182,7 @@ fn success_before_the_last_token_is_refused() {
 
 #[test]
 fn nothing_may_follow_a_token_before_its_answer() {
-    let ticket = packet(Status::GoesOn, b"\x60zk/zk1@R");
+    let ticket = packet(Status::InProgress, b"\x60zk/zk1@R");
     for cut in [0, 1] {
         let mut proof = PeerProof::accepted([2; NONCE_BYTES]);
         let bytes = [&ticket[..], &ticket[..cut]].concat();
@@ -196,7 +196,7 @@ fn nothing_may_follow_a_token_before_its_answer() {
 }
 
 #[test]
-fn the_service_has_the_host_of_the_dialled_server_where_it_asks_for_it() {
+fn the_host_placeholder_becomes_the_dialled_host() {
     let service = |service: &str| {
         let service = Some(service.to_owned());
         let rules = PeerAuthRules {
@@ -214,7 +214,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn any_bytes_prove_nothing(
+    fn random_bytes_never_authenticate(
         tokens in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..40), 0..5),
         is_framed: bool,
         is_ticket: bool,
@@ -226,7 +226,7 @@ proptest! {
         let mut proof = PeerProof::accepted([2; NONCE_BYTES]);
         for token in tokens {
             let token = if is_ticket { [vec![APPLICATION_TAG], token].concat() } else { token };
-            let bytes = if is_framed { packet(Status::GoesOn, &token) } else { token };
+            let bytes = if is_framed { packet(Status::InProgress, &token) } else { token };
             let mut step = proof.step(&rules, &bytes);
             if let PeerStep::Ask(token) = step {
                 step = proof.answered(&rules, PeerKerberosAnswer::Token(token), |_| true);

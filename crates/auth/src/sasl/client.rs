@@ -16,21 +16,22 @@ pub struct ChallengeAnswer {
 }
 
 impl ChallengeAnswer {
-    /// Proves that the client knows the user's password. `client_nonce` is drawn afresh for each challenge.
-    /// `None` for a challenge that is not DIGEST-MD5.
+    /// Computes the response to a challenge. Pass a new random `client_nonce` each time. `None` for a challenge that is not
+    /// DIGEST-MD5.
     pub fn new(
         user: &str,
         password: &str,
         client_nonce: [u8; digest_md5::NONCE_BYTES],
         challenge: &[u8],
     ) -> Option<ChallengeAnswer> {
-        ChallengeAnswer::to(FOR_CLIENTS, (user, password), client_nonce, challenge)
+        ChallengeAnswer::for_service(FOR_CLIENTS, user, password, client_nonce, challenge)
     }
 
-    /// As [`ChallengeAnswer::new`], to a service of any name.
-    pub(crate) fn to(
+    /// As [`ChallengeAnswer::new`], for any service.
+    pub(crate) fn for_service(
         service: Service,
-        (user, password): (&str, &str),
+        user: &str,
+        password: &str,
         client_nonce: [u8; digest_md5::NONCE_BYTES],
         challenge: &[u8],
     ) -> Option<ChallengeAnswer> {

@@ -15,7 +15,7 @@ use md5::{Digest, Md5};
 /// Random bytes in a nonce, which has forty characters.
 pub const NONCE_BYTES: usize = 30;
 
-/// What both sides of an exchange call the server.
+/// The names that identify the server in an exchange.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Service {
     /// Its host name and realm.
@@ -23,13 +23,13 @@ pub(crate) struct Service {
     pub(super) uri: &'static str,
 }
 
-/// Any ZooKeeper server, for its clients.
+/// The service on the client port.
 pub(crate) const FOR_CLIENTS: Service = Service {
     realm: "zk-sasl-md5",
     uri: "zookeeper/zk-sasl-md5",
 };
 
-/// Any ZooKeeper server, for the others of its ensemble.
+/// The service on the quorum and election ports.
 pub(crate) const FOR_PEERS: Service = Service {
     realm: "zk-quorum-sasl-md5",
     uri: "zookeeper-quorum/zk-quorum-sasl-md5",
@@ -46,7 +46,7 @@ pub(crate) fn challenge(service: Service, nonce: &str) -> Vec<u8> {
     format!("realm=\"{realm}\",nonce=\"{nonce}\",charset=utf-8,algorithm=md5-sess").into_bytes()
 }
 
-/// Checks the response to a challenge; returns the user and the server's own proof.
+/// Checks the response to a challenge; returns the user and the server's `rspauth` token.
 pub(crate) fn verify(
     service: Service,
     users: &BTreeMap<String, Password>,
@@ -54,7 +54,7 @@ pub(crate) fn verify(
     token: &[u8],
 ) -> Option<(String, Vec<u8>)> {
     let directives = Directives::parse(token)?;
-    let (exchange, response) = answered(service, &directives, nonce)?;
+    let (exchange, response) = parse_response(service, &directives, nonce)?;
     let user = text(directives.get("username")?);
     // An unknown user costs as much time as a wrong password.
     let (is_known, password) = match users.get(&user) {
@@ -86,7 +86,7 @@ pub(super) fn secret(encoding: Encoding, user: &str, realm: &[u8], password: &st
     ]))
 }
 
-/// A text in the place of a password that proves the same to this service and tells nobody the password.
+/// A replacement for a password that is equivalent for this service, but does not reveal the password.
 pub(crate) fn hashed(service: Service, user: &str, password: &str) -> String {
     let [latin_1, utf_8] = [Encoding::Latin1OrUtf8, Encoding::Utf8]
         .map(|encoding| secret(encoding, user, service.realm.as_bytes(), password))
@@ -103,7 +103,7 @@ fn hashed_secret(encoding: Encoding, password: &str) -> Option<Vec<u8>> {
     STANDARD.decode(secret).ok()
 }
 
-/// What hashes in the place of a password begin with. Nobody types a zero byte.
+/// The prefix of a hashed password. No typed password contains a zero byte.
 const HASHED: &str = "\0md5 ";
 
 /// The values of an exchange that both sides hash with the secret.
@@ -115,9 +115,9 @@ pub(super) struct Exchange<'a> {
     pub(super) authorise_as: Option<&'a [u8]>,
 }
 
-/// The exchange that a client took part in, with the client's response; `None` when the client chose
-/// anything that this server did not offer.
-fn answered<'a>(
+/// Extracts the exchange's parameters and the client's response; `None` when the client chose anything that this server did not
+/// offer.
+fn parse_response<'a>(
     service: Service,
     directives: &'a Directives,
     nonce: &'a str,
@@ -145,7 +145,7 @@ fn answered<'a>(
 }
 
 impl Exchange<'_> {
-    /// The proof of either side: the client's has the verb `AUTHENTICATE`, the server's has none.
+    /// The response digest of either side: the client's has the verb `AUTHENTICATE`, the server's has none.
     pub(super) fn proof(&self, secret: &[u8], verb: &str) -> String {
         let mut a1 = join(&[secret, self.nonce, self.client_nonce]);
         if let Some(id) = self.authorise_as {

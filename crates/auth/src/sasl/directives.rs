@@ -21,21 +21,21 @@ impl Directives {
         let mut rest = Cursor { bytes: token };
         let mut found = Directives::default();
         loop {
-            rest.skip(|byte| byte == b',' || is_white(byte));
+            rest.skip(|byte| byte == b',' || is_whitespace(byte));
             if rest.bytes.is_empty() {
                 return Some(found);
             }
-            let key = rest.take_until(|byte| byte == b'=' || is_white(byte));
-            rest.skip(is_white);
+            let key = rest.take_until(|byte| byte == b'=' || is_whitespace(byte));
+            rest.skip(is_whitespace);
             rest.expect(b'=')?;
-            rest.skip(is_white);
+            rest.skip(is_whitespace);
             let value = if rest.bytes.first() == Some(&b'"') {
                 rest.quoted()?
             } else {
-                let is_end = |byte| byte == b',' || is_white(byte);
+                let is_end = |byte| byte == b',' || is_whitespace(byte);
                 rest.take_until(is_end).to_vec()
             };
-            rest.skip(is_white);
+            rest.skip(is_whitespace);
             if !rest.bytes.is_empty() {
                 rest.expect(b',')?;
             }
@@ -97,7 +97,7 @@ impl<'a> Cursor<'a> {
     }
 }
 
-fn is_white(byte: u8) -> bool {
+fn is_whitespace(byte: u8) -> bool {
     matches!(byte, b' ' | b'\t' | b'\r' | b'\n')
 }
 
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn values_stand_bare_or_in_quotes() {
+    fn values_may_be_bare_or_quoted() {
         let token = br#"charset=utf-8, username="a,b=\"c\\" , nc=00000001,,REALM="""#;
         assert_eq!(value(token, "charset"), Some(b"utf-8".to_vec()));
         assert_eq!(value(token, "username"), Some(br#"a,b="c\"#.to_vec()));
@@ -121,13 +121,13 @@ mod tests {
     }
 
     #[test]
-    fn what_is_said_twice_must_be_the_same() {
+    fn a_repeated_key_must_have_the_same_value() {
         assert_eq!(value(b"nc=1,nc=1", "nc"), Some(b"1".to_vec()));
         assert!(Directives::parse(b"nc=1,nc=2").is_none());
     }
 
     #[test]
-    fn a_list_that_is_none_is_refused() {
+    fn a_malformed_list_is_rejected() {
         for token in [
             &b"a"[..],
             b"a=\"b",
@@ -157,7 +157,7 @@ mod tests {
         }
 
         #[test]
-        fn what_is_quoted_is_read_as_it_was(text in proptest::collection::vec(any::<u8>(), 0..50)) {
+        fn quoted_values_round_trip(text in proptest::collection::vec(any::<u8>(), 0..50)) {
             let mut token = b"key=\"".to_vec();
             for &byte in &text {
                 if matches!(byte, b'"' | b'\\') {

@@ -59,7 +59,7 @@ fn the_challenge_is_that_of_apache() {
 }
 
 #[test]
-fn whoever_knows_the_password_is_told_that_the_server_does_too() {
+fn a_correct_response_is_answered_with_rspauth() {
     let authenticator = server(users(&[("bob", "bobpw")]));
     let token = RESPONSE.replace("RESPONSE", "644a6eb03f4fb60d3ad54fa5855fe2ae");
     let expected = SaslAnswer::Proven {
@@ -112,29 +112,29 @@ fn a_right_answer_to_another_challenge_is_refused() {
         matches!(accepted, SaslAnswer::Proven { .. }),
         "{accepted:?}"
     );
-    for claim in [
-        Claim {
+    for response in [
+        Response {
             nonce: &other_nonce,
             ..BOB
         },
-        Claim {
+        Response {
             nonce_count: "00000002",
             ..BOB
         },
-        Claim {
+        Response {
             realm: "other",
             ..BOB
         },
-        Claim {
+        Response {
             quality: "auth-int",
             ..BOB
         },
-        Claim {
+        Response {
             uri: "zookeeper/other",
             ..BOB
         },
     ] {
-        let token = claim.token();
+        let token = response.token();
         assert_eq!(answered(&authenticator, &token), refused(), "{token}");
     }
 }
@@ -165,7 +165,7 @@ fn a_token_that_is_not_quite_right_is_refused() {
 #[test]
 fn an_empty_password_lets_no_unknown_user_in() {
     let authenticator = server(users(&[("bob", "bobpw")]));
-    let token = Claim {
+    let token = Response {
         user: "eve",
         password: "",
         ..BOB
@@ -175,7 +175,7 @@ fn an_empty_password_lets_no_unknown_user_in() {
 }
 
 #[test]
-fn a_name_beyond_ascii_may_be_hashed_either_way() {
+fn a_non_ascii_name_may_be_hashed_as_latin_1_or_utf_8() {
     let authenticator = server(users(&[("ürs", "pässword")]));
     for response in [
         "18b4a77e12fb490224c414e5f2a1359a",
@@ -191,10 +191,10 @@ fn a_name_beyond_ascii_may_be_hashed_either_way() {
 }
 
 #[test]
-fn nobody_becomes_whom_he_asks_to_act_for() {
+fn authzid_cannot_change_the_identity() {
     let mut sasl = users(&[("al@R", "x")]);
     sasl.supers.insert("super".into());
-    let token = Claim {
+    let token = Response {
         user: "al@R",
         password: "x",
         authorise_as: Some("super"),
@@ -208,14 +208,14 @@ fn nobody_becomes_whom_he_asks_to_act_for() {
 }
 
 #[test]
-fn a_super_user_is_known_by_what_is_left_of_its_name() {
+fn a_superuser_is_matched_by_its_shortened_name() {
     let mut sasl = users(&[("al/h@R", "x")]);
     sasl.supers.insert("al".into());
     sasl.shape = PrincipalShape {
         without_host: true,
         without_realm: true,
     };
-    let token = Claim {
+    let token = Response {
         user: "al/h@R",
         password: "x",
         ..BOB
@@ -232,7 +232,7 @@ fn a_super_user_is_known_by_what_is_left_of_its_name() {
 }
 
 #[test]
-fn an_exchange_that_is_over_takes_no_more() {
+fn a_finished_exchange_rejects_further_tokens() {
     let authenticator = server(users(&[("bob", "bobpw")]));
     let mut conversation = challenged(&authenticator);
     let token = BOB.token();
@@ -257,7 +257,7 @@ fn without_sasl_the_first_token_is_answered_with_none_and_the_second_refused() {
 }
 
 #[test]
-fn who_failed_may_go_on_where_that_is_allowed_and_nothing_is_demanded() {
+fn a_failed_client_may_continue_if_allowed_unless_sasl_is_enforced() {
     let mut rules = AuthRules {
         sasl: Some(SaslRules {
             after_failure: AfterFailure::GoOn,
@@ -265,7 +265,7 @@ fn who_failed_may_go_on_where_that_is_allowed_and_nothing_is_demanded() {
         }),
         ..AuthRules::default()
     };
-    let wrong = Claim {
+    let wrong = Response {
         password: "wrong",
         ..BOB
     }
@@ -282,7 +282,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn any_bytes_prove_nothing(token in proptest::collection::vec(any::<u8>(), 0..300)) {
+    fn random_bytes_never_authenticate(token in proptest::collection::vec(any::<u8>(), 0..300)) {
         let authenticator = server(users(&[("bob", "bobpw"), ("", "")]));
         let mut conversation = challenged(&authenticator);
         let answer = authenticator.step(&mut conversation, [0; NONCE_BYTES], &token);
@@ -291,7 +291,7 @@ proptest! {
 }
 
 /// The parameters of a client's response; by default those of the challenge.
-struct Claim<'a> {
+struct Response<'a> {
     user: &'a str,
     password: &'a str,
     realm: &'a str,
@@ -302,7 +302,7 @@ struct Claim<'a> {
     authorise_as: Option<&'a str>,
 }
 
-const BOB: Claim<'_> = Claim {
+const BOB: Response<'_> = Response {
     user: "bob",
     password: "bobpw",
     realm: "zk-sasl-md5",
@@ -313,7 +313,7 @@ const BOB: Claim<'_> = Claim {
     authorise_as: None,
 };
 
-impl Claim<'_> {
+impl Response<'_> {
     /// The token, computed by RFC 2831 §2.1.2.1 without the tested code.
     fn token(&self) -> String {
         use md5::{Digest, Md5};
@@ -321,7 +321,7 @@ impl Claim<'_> {
             let digest = Md5::digest(bytes);
             digest.iter().map(|byte| format!("{byte:02x}")).collect()
         };
-        let Claim {
+        let Response {
             user,
             password,
             realm,
