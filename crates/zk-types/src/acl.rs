@@ -1,4 +1,4 @@
-//! Who may do what: permissions, identities and access lists.
+//! Permissions, identities and ACLs.
 
 use alloc::string::String;
 use core::ops::BitOr;
@@ -59,14 +59,14 @@ impl BitOr for Perms {
     }
 }
 
-/// One entry of an access list.
+/// One ACL entry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Acl {
-    /// What the entry grants.
+    /// The granted permissions.
     pub perms: Perms,
     /// How `id` is to be read: `world`, `digest`, `ip`, …
     pub scheme: String,
-    /// Whom it grants it to.
+    /// The identity that gets them.
     pub id: String,
 }
 
@@ -80,7 +80,7 @@ impl Acl {
         }
     }
 
-    /// The access list that allows everybody everything.
+    /// The ACL that grants all permissions to anyone.
     pub fn open() -> [Acl; 1] {
         [Acl::world(Perms::ALL)]
     }
@@ -89,7 +89,7 @@ impl Acl {
 /// An identity of a connection.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Identity {
-    /// The scheme of the proof; `super` bypasses every check.
+    /// The authentication scheme; `super` bypasses every check.
     pub scheme: String,
     /// The identity within its scheme.
     pub id: String,

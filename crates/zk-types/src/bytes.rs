@@ -5,14 +5,13 @@ use core::fmt;
 use core::ops::Deref;
 use triomphe::Arc;
 
-/// Immutable shared bytes: a clone costs a count, and one count of eight bytes lies before them.
-/// The second count of the standard library's `Arc`, for weak references, would put values of a
-/// hundred bytes into the next larger block of most allocators.
+/// Immutable, reference-counted bytes with an 8-byte header. The standard `Arc` also has a weak count, which would push a
+/// 100-byte value into the next size class of most allocators.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Bytes(Arc<[u8]>);
 
 impl Bytes {
-    /// How many share them, from 1 on.
+    /// The reference count.
     pub fn holders(&self) -> usize {
         Arc::count(&self.0)
     }

@@ -16,7 +16,7 @@ pub enum ErrorCode {
     /// An operation this server does not offer.
     #[error("the operation is not implemented")]
     Unimplemented = -6,
-    /// Arguments that can never be right.
+    /// Invalid arguments.
     #[error("the arguments are not valid")]
     BadArguments = -8,
     /// A session the server does not know.
@@ -49,7 +49,7 @@ pub enum ErrorCode {
     /// The session is closed or closing.
     #[error("the session has expired")]
     SessionExpired = -112,
-    /// An access list that is empty or malformed.
+    /// An ACL that is empty or malformed.
     #[error("the ACL is not valid")]
     InvalidAcl = -114,
     /// Authentication failed.

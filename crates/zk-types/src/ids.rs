@@ -1,4 +1,4 @@
-//! Numbers that identify: transactions, epochs, servers, sessions.
+//! Identifiers of transactions, epochs, servers and sessions.
 
 use core::fmt;
 use serde::{Deserialize, Serialize};
@@ -33,7 +33,7 @@ impl fmt::Display for Epoch {
     }
 }
 
-/// A transaction's place in the order of all: epoch in the high half, counter in the low.
+/// A transaction's position in the total order: epoch in the high half, counter in the low.
 ///
 /// Counter 0 is the marker that opens an epoch. Source: `zab.md` §2.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]

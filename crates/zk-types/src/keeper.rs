@@ -4,7 +4,7 @@ use crate::{CreateTxn, RawPath, Stat};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-/// A write of ClickHouse Keeper, or a check that may stand in a multi.
+/// A ClickHouse Keeper write, or a check inside a multi.
 ///
 /// Source: `docs/extensions.md`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,7 +13,7 @@ pub enum KeeperOp<'a> {
     CheckNotExists {
         /// Node.
         path: RawPath<'a>,
-        /// The version it may not have, −1 for any.
+        /// The version it must not have, −1 for any.
         version: i32,
     },
     /// Check a node's version and Stat; only inside a multi.
@@ -22,7 +22,7 @@ pub enum KeeperOp<'a> {
         path: RawPath<'a>,
         /// Expected version, −1 for any.
         version: i32,
-        /// What the Stat must be; a field of −1 may be anything.
+        /// The expected Stat; a field of −1 matches anything.
         stat: Stat,
     },
     /// Delete a node with this version and without children, if it exists.
@@ -41,14 +41,14 @@ pub enum KeeperOp<'a> {
     },
 }
 
-/// The result of a write of Keeper.
+/// The transaction of a Keeper write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KeeperTxn {
     /// A node was found not to exist, inside a multi.
     CheckNotExists {
         /// Its path.
         path: Box<str>,
-        /// The version it might not have.
+        /// The version that it must not have had.
         version: i32,
     },
     /// A node's Stat was checked, inside a multi.
@@ -58,7 +58,7 @@ pub enum KeeperTxn {
         /// The version that was checked.
         version: i32,
     },
-    /// A node that did not exist appears. A client never sees its Stat.
+    /// Creates a node that did not exist. The reply has no Stat.
     Create(CreateTxn),
     /// A node that was to be created existed.
     Exists {
@@ -69,10 +69,10 @@ pub enum KeeperTxn {
     TryDelete {
         /// Its path.
         path: Box<str>,
-        /// Whether it disappears.
+        /// Whether the node is deleted.
         deletes: bool,
     },
-    /// Nodes disappear, perhaps none.
+    /// Deletes zero or more nodes.
     DeleteRecursive {
         /// Their paths, children before parents.
         paths: Vec<Box<str>>,

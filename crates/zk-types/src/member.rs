@@ -9,8 +9,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::net::IpAddr;
 
-/// Whether a host is `0.0.0.0` or `::`, in any spelling. A server can listen on such an address, but nobody can connect
-/// to it.
+/// Whether a host is `0.0.0.0` or `::`, in any spelling. A server can listen on such an address, but peers cannot dial it.
 pub fn is_wildcard_host(host: &str) -> bool {
     let ip = host.trim_matches(['[', ']']).parse::<IpAddr>();
     ip.is_ok_and(|ip| ip.is_unspecified())
@@ -22,11 +21,11 @@ pub fn is_wildcard_host(host: &str) -> bool {
 pub struct Member {
     /// Whether it votes.
     pub role: PeerRole,
-    /// The addresses for the other servers: one address, or several for the same server.
+    /// Its peer addresses; a multi-homed server has several.
     pub addresses: Vec<MemberAddress>,
-    /// The address for clients, if the text has one.
+    /// The client address, if the line has one.
     pub client: Option<ClientAddress>,
-    /// Where it takes clients over TLS, when the text says so.
+    /// The TLS client address, if the line has one.
     pub secure_client: Option<ClientAddress>,
     /// The number of its group; `None` in an ensemble without groups.
     pub group: Option<u64>,
@@ -39,22 +38,22 @@ pub struct Member {
 pub struct MemberAddress {
     /// Name or address, without brackets.
     pub host: String,
-    /// Where it takes learners.
+    /// The port that learners connect to.
     pub quorum_port: u16,
-    /// Where it takes notifications.
+    /// The port for election notifications.
     pub election_port: u16,
 }
 
 /// Whether a server votes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PeerRole {
-    /// It does.
+    /// A voter.
     Participant,
-    /// It only learns.
+    /// A non-voting member.
     Observer,
 }
 
-/// The part behind the `;`.
+/// The client address, after the `;`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientAddress {
     /// `0.0.0.0` when the line names none.
@@ -63,10 +62,10 @@ pub struct ClientAddress {
     pub port: u16,
 }
 
-/// What is wrong with a `server.N=` line.
+/// Why a `server.N=` line is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ServerLineError {
-    /// The N is no number, or one with more than 63 bits.
+    /// N is not a number of at most 63 bits.
     #[error("the number of a server must be a whole number from 0")]
     Id,
     /// The text does not have the form of a server.
@@ -104,7 +103,7 @@ impl Member {
     /// `host:quorumPort:electionPort[|…][:participant|observer][;[host:]port[;[host:]port]]`.
     ///
     /// # Errors
-    /// When it is not of this grammar.
+    /// When the text is malformed.
     pub fn parse(text: &str) -> Result<Member, ServerLineError> {
         let mut parts = text.split(';').map(str::trim);
         let peer = parts.next().expect("a split gives something");
@@ -224,7 +223,7 @@ impl fmt::Display for PeerRole {
     }
 }
 
-/// The host, without brackets, and what follows the colon behind it.
+/// Splits at the colon after the host, and strips the host's brackets.
 fn split_host(text: &str) -> Option<(String, &str)> {
     let (host, rest) = match text.strip_prefix('[') {
         Some(bracketed) => {

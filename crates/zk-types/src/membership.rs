@@ -1,4 +1,4 @@
-//! The members of an ensemble as a value, and the text in which Apache shows and reads them.
+//! An ensemble's membership, and Apache's text format for it.
 //!
 //! Source: `operations.md` §4.1 and §4.2; Apache `QuorumHierarchical.java`.
 
@@ -10,7 +10,7 @@ use alloc::string::{String, ToString};
 use core::fmt;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-/// The members of an ensemble; none for a server that stands alone.
+/// The members of an ensemble; empty for a standalone server.
 ///
 /// In an ensemble with groups, voters have a group, and at least one has a weight above 0.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -19,19 +19,19 @@ pub struct Membership {
     members: BTreeMap<ServerId, Member>,
 }
 
-/// What is wrong with a list of members.
+/// Why a member list is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum MembershipError {
     /// A line does not describe a server.
     #[error("server.{number}: {error}")]
     Server {
-        /// What stands for the number of the server.
+        /// The text after `server.`.
         number: String,
-        /// What is wrong.
+        /// The reason.
         error: ServerLineError,
     },
-    /// A line that no list of members has.
+    /// An unknown key.
     #[error("unknown key `{0}`; expected server.N, group.N, weight.N or version")]
     UnknownKey(String),
     /// A value that does not fit its key.
@@ -41,7 +41,7 @@ pub enum MembershipError {
         key: String,
         /// The value.
         value: String,
-        /// What stands there otherwise.
+        /// A description of the valid values.
         expected: &'static str,
     },
     /// A group or a weight of a server without a line of its own.
@@ -64,8 +64,7 @@ pub enum MembershipError {
 }
 
 impl Membership {
-    /// Voters without groups, each with the text after `server.N=`. A text that describes no server
-    /// leaves its voter without an address.
+    /// Voters without groups, each with the text after `server.N=`. A malformed text leaves its voter without an address.
     pub fn of_voters<'v>(voters: impl IntoIterator<Item = (ServerId, &'v str)>) -> Membership {
         let voter = |(id, text)| {
             let described = Member::parse(text).unwrap_or_default();
@@ -87,8 +86,7 @@ impl Membership {
         Membership::of_entries(lines.map(|line| line.split_once('=').unwrap_or((line, ""))))
     }
 
-    /// Reads entries `server.N`, `group.N`, `weight.N` and `version` in any order; of two with one
-    /// key the later one holds.
+    /// Reads entries `server.N`, `group.N`, `weight.N` and `version` in any order. For a repeated key, the last value wins.
     ///
     /// # Errors
     /// As [`Membership::parse`].
@@ -146,33 +144,32 @@ impl Membership {
         Ok(membership)
     }
 
-    /// The number of this list: the zxid of the transaction that made it, and 0 for the list in a
-    /// configuration file.
+    /// The version: the zxid of the transaction that made it, and 0 for the list in a configuration file.
     pub fn version(&self) -> u64 {
         self.version
     }
 
-    /// Whether there are none: the server stands alone.
+    /// Whether there are no members, as for a standalone server.
     pub fn is_empty(&self) -> bool {
         self.members.is_empty()
     }
 
-    /// How many there are, observers included.
+    /// The number of members, including observers.
     pub fn len(&self) -> usize {
         self.members.len()
     }
 
-    /// The member with this number.
+    /// The member with this id.
     pub fn get(&self, server: ServerId) -> Option<&Member> {
         self.members.get(&server)
     }
 
-    /// All members by their numbers.
+    /// All members, in id order.
     pub fn iter(&self) -> impl Iterator<Item = (ServerId, &Member)> {
         self.members.iter().map(|(id, member)| (*id, member))
     }
 
-    /// The voting members by number.
+    /// The voters, in id order.
     pub fn voters(&self) -> impl Iterator<Item = (ServerId, &Member)> {
         self.iter()
             .filter(|(_, member)| member.role == PeerRole::Participant)
@@ -200,12 +197,12 @@ impl Membership {
         self
     }
 
-    /// What the configuration file of server `me` lists from now on, in place of `before`. A server that is no
-    /// member lists itself beside the members, as a new one does: by an old list it might found an ensemble of its
-    /// own when it has lost its disk.
+    /// The members that server `me` should write to its config file, which currently lists `before`. A non-member lists itself in
+    /// addition to the members, like a joining server. With a stale list it could bootstrap a separate ensemble after losing its
+    /// disk.
     ///
-    /// A wildcard address is of use to its own server only. So the file keeps the address that it has for a member
-    /// with a wildcard, and the wildcard in its own line: the host that others dial may be no address of the machine.
+    /// Peers cannot dial a wildcard address, so the file keeps its existing address for a member that has one. It also keeps a
+    /// wildcard in its own line, because the host that peers dial may not be a local address.
     #[must_use]
     pub fn for_file_of(&self, me: ServerId, before: &Membership) -> Membership {
         let mut listed = self.clone();
@@ -237,7 +234,7 @@ impl Membership {
         listed
     }
 
-    /// Whether the votes of groups decide, and not a majority of all voters.
+    /// Whether quorums are hierarchical, instead of a simple majority.
     pub fn has_groups(&self) -> bool {
         self.members.values().any(|member| member.group.is_some())
     }
@@ -349,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_are_read_as_people_write_them() {
+    fn parsing_tolerates_whitespace_and_any_order() {
         let text = " group.1 = 1: 2\n\nserver.2=b:1:2\r\nserver.1=z:1:2|a:1:2;3\nversion=A";
         let members = Membership::parse(text).unwrap();
         let canonical = "server.1=a:1:2|z:1:2:participant;0.0.0.0:3\nserver.2=b:1:2:participant\n\
@@ -359,7 +356,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_is_no_member_lists_itself_beside_the_members() {
+    fn a_non_member_adds_itself_to_its_config_file() {
         let me = ServerId(1);
         let listed = |members: &str, before: &str| {
             let before = Membership::parse(before).unwrap();
@@ -376,7 +373,7 @@ mod tests {
         assert_eq!(listed(moved, alone), moved);
         let others = "server.2=b:1:2:participant\nversion=5";
         assert_eq!(listed(others, "server.2=b:1:2"), others);
-        // Where groups decide, a voter without a group would make the file unreadable, and the reverse.
+        // The server's own line must have a group exactly if the members do, or the file would be invalid.
         assert!(listed("server.2=b:1:2\ngroup.7=2", alone).contains("group.7=1:2"));
         assert!(!listed(others, "server.1=a:1:2\ngroup.7=1").contains("group"));
     }
@@ -413,7 +410,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_with_a_list_is_named() {
+    fn errors_name_the_invalid_entry() {
         let two = "server.1=a:1:2\nserver.2=b:1:2\n";
         for (entries, expected) in [
             (

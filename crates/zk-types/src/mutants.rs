@@ -1,4 +1,4 @@
-//! Wrong variants of our own code, to test the tests with. Compiled in with `--cfg mutants` only.
+//! Mutants: deliberate bugs that the tests must detect. Compiled in only with `--cfg mutants`.
 
 #[cfg(mutants)]
 use core::sync::atomic::{AtomicU64, Ordering};

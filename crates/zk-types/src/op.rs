@@ -4,10 +4,10 @@ use crate::{KeeperOp, Perms};
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
 
-/// A path as a client sent it: perhaps null, perhaps no path at all.
+/// A path as a client sent it: possibly null or invalid.
 pub type RawPath<'a> = Option<Cow<'a, str>>;
 
-/// An access list entry as a client sent it.
+/// An ACL entry as a client sent it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RawAcl<'a> {
     /// Permission bits, verbatim.
@@ -29,7 +29,7 @@ pub enum CreateCall {
     Container,
     /// Opcode 21.
     Ttl,
-    /// Opcode 502, of ClickHouse Keeper: a node that exists is no failure.
+    /// ClickHouse Keeper's opcode 502, which succeeds if the node exists.
     IfNotExists,
 }
 
@@ -42,7 +42,7 @@ pub struct CreateOp<'a> {
     pub path: RawPath<'a>,
     /// Data; null and empty are distinct.
     pub data: Option<Cow<'a, [u8]>>,
-    /// Access list; null is invalid.
+    /// ACL; null is invalid.
     pub acl: Option<Vec<RawAcl<'a>>>,
     /// Create flags 0 to 6: persistent, ephemeral, sequential, container, TTL.
     pub flags: i32,
@@ -76,7 +76,7 @@ pub enum Op<'a> {
         /// Expected version, −1 for any.
         version: i32,
     },
-    /// Set a node's access list if its ACL version matches.
+    /// Set a node's ACL if its ACL version matches.
     SetAcl {
         /// Node.
         path: RawPath<'a>,
@@ -101,6 +101,6 @@ pub enum Op<'a> {
     },
     /// Close the requesting session and delete its ephemeral nodes.
     CloseSession,
-    /// A write of ClickHouse Keeper.
+    /// A ClickHouse Keeper write.
     Keeper(KeeperOp<'a>),
 }

@@ -1,4 +1,4 @@
-//! Paths of znodes. A path that exists as a type is valid; `parse` is the only way to make one.
+//! Znode paths, which are valid by construction.
 
 use alloc::boxed::Box;
 use core::fmt;
@@ -163,7 +163,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_is_what_makes_a_valid_path_below_the_root() {
+    fn is_name_accepts_only_valid_path_components() {
         for name in ["a", "a b", "...", ".a", "~", "é"] {
             assert!(ZnodePath::is_name(name), "{name:?}");
         }

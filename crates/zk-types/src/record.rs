@@ -1,4 +1,4 @@
-//! What the replicated log is made of, and the shape of a history.
+//! Log records, summaries of a history, and the state persisted beside the log.
 
 use crate::{Bytes, Epoch, Zxid};
 use alloc::vec::Vec;
@@ -19,11 +19,11 @@ pub enum RecordBody {
 /// One record of the replicated log, the same bytes on every server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
-    /// Its place.
+    /// Its position in the log.
     pub zxid: Zxid,
     /// The leader's commit point when it made the record: a lower bound for readers.
     pub committed_upto: Zxid,
-    /// What it holds.
+    /// Its content.
     pub body: RecordBody,
     /// Hash over this record and, through the previous chain, over everything before it.
     pub chain: Chain,
@@ -84,29 +84,27 @@ fn chain_of(previous: Chain, zxid: Zxid, committed_upto: Zxid, body: &RecordBody
     Chain(hasher.digest())
 }
 
-/// Length of what precedes the opaque part where a record is hashed.
+/// The length of the fields that are hashed before the body.
 const HEAD_BYTES: usize = 32;
 const SHORT_BYTES: usize = 512;
 
-/// A history in outline: the last zxid of its epochs, ascending.
+/// A summary of a history: the last zxid of each epoch, ascending.
 ///
-/// Two histories part after the last zxid both outlines reach; comparing zxids alone would not do.
-/// Source: `zab.md` §8.1.
+/// This is enough to find where two histories diverge, which their last zxids alone are not. Source: `zab.md` §8.1.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct EpochSegments(Vec<Zxid>);
 
 impl EpochSegments {
-    /// How many epochs are remembered; older ones are forgotten, and a learner that needs them is
-    /// sent a snapshot. A leader without an established epoch takes no snapshot either, so there is
-    /// room for days of such epochs.
+    /// The most epochs kept; a learner that needs older ones is sent a snapshot. Only an established leader takes snapshots, so
+    /// the limit allows for days of failed epochs.
     pub const LENGTH_MAX: usize = 1 << 16;
 
-    /// The outline of an empty history.
+    /// An empty history.
     pub fn new() -> Self {
         EpochSegments::default()
     }
 
-    /// The outline with the given last zxids, or `None` when their epochs do not ascend.
+    /// The history with the given last zxids, or `None` when their epochs do not ascend.
     pub fn from_lasts(lasts: Vec<Zxid>) -> Option<Self> {
         lasts
             .windows(2)
@@ -143,7 +141,7 @@ impl EpochSegments {
         }
     }
 
-    /// Cuts everything above `to`, which the history must hold.
+    /// Removes everything after `to`, which the history must hold.
     pub fn truncate(&mut self, to: Zxid) {
         self.0.truncate(self.count_upto(to.epoch()));
         if let Some(last) = self.0.last_mut()
@@ -159,7 +157,7 @@ impl EpochSegments {
         zxid == Zxid::ZERO || last.is_some_and(|last| zxid <= last)
     }
 
-    /// How many epochs are not later.
+    /// The number of epochs up to and including `epoch`.
     fn count_upto(&self, epoch: Epoch) -> usize {
         self.0.partition_point(|last| last.epoch() <= epoch)
     }
@@ -182,14 +180,14 @@ impl EpochSegments {
     }
 }
 
-/// The history that a snapshot stands for.
+/// The history that a snapshot covers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotMeta {
     /// The last transaction in it.
     pub zxid: Zxid,
     /// The chain of the history up to it.
     pub chain: Chain,
-    /// The outline of the history up to it.
+    /// The epochs of the history up to it.
     pub segments: EpochSegments,
 }
 
@@ -204,24 +202,24 @@ pub struct SnapshotId {
     pub checksum: u64,
 }
 
-/// Where a server's disk stands towards the ensemble.
+/// A server's voter state: whether its disk can be trusted in elections and quorums.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Standing {
-    /// Never part of an ensemble; votes among its like only.
+    /// Has never joined an ensemble. Its vote counts only among fresh servers, for bootstrap.
     Fresh,
     /// Remembers its promises and the records that it acknowledged.
     Member,
-    /// The log is incomplete, the promise intact: counts again from its next acknowledged sync.
+    /// Has lost records but not its promise. Counts again once it has synchronised with a leader.
     Damaged,
     /// The promise is lost: counts again only when a leader re-admits it.
     Amnesiac,
 }
 
-/// What a server may never forget, kept apart from the log.
+/// The state that a server must never lose, stored apart from the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Promise {
-    /// Refuses lower epochs (`acceptedEpoch`).
+    /// The server rejects lower epochs (`acceptedEpoch`).
     pub accepted: Epoch,
-    /// Whether it may be counted.
+    /// Its voter state.
     pub standing: Standing,
 }

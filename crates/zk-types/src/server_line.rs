@@ -8,17 +8,17 @@ use alloc::vec;
 /// One server of an ensemble with one address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServerLine {
-    /// Its number.
+    /// Its id.
     pub id: ServerId,
     /// Name or address, without brackets.
     pub host: String,
-    /// Where it takes learners.
+    /// The port that learners connect to.
     pub quorum_port: u16,
-    /// Where it takes notifications.
+    /// The port for election notifications.
     pub election_port: u16,
     /// Whether it votes.
     pub role: PeerRole,
-    /// The address for clients, if the line has one.
+    /// The client address, if the line has one.
     pub client: Option<ClientAddress>,
 }
 
@@ -26,7 +26,7 @@ impl ServerLine {
     /// Reads `server.<number>=<text>`.
     ///
     /// # Errors
-    /// When the line is not one of this grammar, or asks for what is not supported.
+    /// When the line is malformed, or has several addresses or a TLS port.
     pub fn parse(number: &str, text: &str) -> Result<ServerLine, ServerLineError> {
         let id = number
             .parse::<u64>()
@@ -35,10 +35,10 @@ impl ServerLine {
         ServerLine::of(ServerId(id.ok_or(ServerLineError::Id)?), text)
     }
 
-    /// Reads the text after `server.N=`, whatever the number.
+    /// Reads the text after `server.N=` for server `id`.
     ///
     /// # Errors
-    /// When it is not of this grammar, or asks for what is not supported.
+    /// When the text is malformed, or has several addresses or a TLS port.
     pub fn of(id: ServerId, text: &str) -> Result<ServerLine, ServerLineError> {
         if text.contains('|') {
             return Err(ServerLineError::ManyAddresses);
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_of_the_grammar_is_refused() {
+    fn malformed_lines_are_rejected() {
         for (text, expected) in [
             ("", ServerLineError::Form),
             ("h", ServerLineError::Form),

@@ -1,4 +1,4 @@
-//! What a client is told about a znode.
+//! Znode metadata as clients see it.
 
 use crate::{SessionId, WallTime, Zxid};
 

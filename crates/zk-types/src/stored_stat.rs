@@ -1,9 +1,8 @@
-//! The figures of a znode as a store keeps them.
+//! Znode metadata in its stored form.
 
 use crate::{WallTime, Zxid};
 
-/// A znode's metadata as it is kept, which is Apache's `StatPersisted`. Clients are told a
-/// [`crate::Stat`].
+/// A znode's metadata as stored, which is Apache's `StatPersisted`. Clients receive a [`crate::Stat`].
 ///
 /// Source: `operations.md` §5.3.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]

@@ -1,4 +1,4 @@
-//! Transactions: requests as statements of their result, so that replay is harmless.
+//! Transactions. Each records a request's result, so that replay is idempotent.
 
 use crate::{Acl, Bytes, ErrorCode, KeeperTxn, SessionId, WallTime, Zxid};
 use alloc::boxed::Box;
@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 /// The longest time to live of a TTL node, in milliseconds: 40 bits.
 pub const TTL_MS_MAX: i64 = (1 << 40) - 1;
 
-/// Who asked for a transaction, and when.
+/// A transaction's origin, zxid and time.
 ///
 /// Source: `operations.md` §5.2, `TxnHeader`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +42,7 @@ pub struct CreateTxn {
     pub path: Box<str>,
     /// Data; null and empty are distinct.
     pub data: Option<Bytes>,
-    /// Access list, normalised.
+    /// ACL, normalised.
     pub acl: Vec<Acl>,
     /// How long the node lives.
     pub kind: NodeKind,
@@ -67,14 +67,14 @@ pub enum Txn {
         /// Paths to delete, in the order they are deleted.
         paths: Vec<Box<str>>,
     },
-    /// A node appears.
+    /// Creates a node.
     Create(CreateTxn),
-    /// A node disappears.
+    /// Deletes a node.
     Delete {
         /// Its path.
         path: Box<str>,
     },
-    /// An empty container or expired TTL node disappears.
+    /// Deletes an empty container or an expired TTL node.
     DeleteContainer {
         /// Its path.
         path: Box<str>,
@@ -88,7 +88,7 @@ pub enum Txn {
         /// The version after this change.
         version: i32,
     },
-    /// A node has a new access list.
+    /// A node has a new ACL.
     SetAcl {
         /// Its path.
         path: Box<str>,
@@ -106,8 +106,8 @@ pub enum Txn {
     },
     /// Several operations with one zxid. Never nested.
     Multi(Vec<Txn>),
-    /// A request that failed, where its failure has to have a place in the order.
+    /// A failed request that must be ordered with the other transactions.
     Error(ErrorCode),
-    /// What became of a write of ClickHouse Keeper.
+    /// The result of a ClickHouse Keeper write.
     Keeper(KeeperTxn),
 }
