@@ -31,12 +31,12 @@ pub enum DecodeError {
         /// The field that was being read.
         field: &'static str,
     },
-    /// A number without a meaning in this place.
+    /// A value that is invalid for this field.
     #[error("the field `{field}` has an invalid value of {value}")]
     Value {
         /// The field that was being read.
         field: &'static str,
-        /// What it held.
+        /// Its value.
         value: i64,
     },
 }
@@ -103,11 +103,11 @@ impl<'a> Reader<'a> {
         self.take(field, wanted).map(Some)
     }
 
-    /// Reads a string; malformed UTF-8 becomes U+FFFD, as Java's decoder has it.
+    /// Reads a string; malformed UTF-8 becomes U+FFFD, as in Java.
     pub fn ustring(&mut self, field: &'static str) -> Result<Option<Cow<'a, str>>, DecodeError> {
         let bytes = self.buffer(field)?;
         Ok(bytes.map(|bytes| match core::str::from_utf8(bytes) {
-            // Nearly all are: one check of the whole is a third of looking for what to replace.
+            // Fast path: validation costs a third of a lossy conversion.
             Ok(text) => Cow::Borrowed(text),
             Err(_) => String::from_utf8_lossy(bytes),
         }))

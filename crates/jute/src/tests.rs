@@ -1,4 +1,4 @@
-//! Statements of `client-protocol.md` §1.2.
+//! Checks the encoding rules of `client-protocol.md` §1.2.
 
 use crate::{DecodeError, Reader, Writer};
 use proptest::prelude::*;
@@ -81,7 +81,7 @@ fn malformed_utf8_is_replaced_and_not_refused() {
 
 proptest! {
     #[test]
-    fn what_was_written_is_read_back(
+    fn values_round_trip(
         int: i32, long: i64, flag: bool, text: Option<String>, data: Option<Vec<u8>>
     ) {
         let mut out = Vec::new();

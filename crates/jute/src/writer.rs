@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-/// A large buffer leaves room for the fields that follow it, so that they do not make the vector move.
+/// A large buffer leaves room for the fields that follow it, so that they do not cause a reallocation.
 const LARGE_BYTES: usize = 16 << 10;
 const FOLLOWING_BYTES: usize = 512;
 
@@ -67,7 +67,7 @@ impl<'a> Writer<'a> {
     /// # Panics
     /// When the count is above 2³¹−1.
     pub fn count(&mut self, count: usize) {
-        self.int(i32::try_from(count).expect("a count that was held in memory within its bound"));
+        self.int(i32::try_from(count).expect("the count fits an i32"));
     }
 
     /// Appends bytes as they are.
