@@ -22,7 +22,7 @@ impl Wal {
         or_panic(self.try_append(ticket, record));
     }
 
-    /// Like [`Wal::try_truncate`], but accepts a cut below an unfinished snapshot, which must then be abandoned.
+    /// Like [`Wal::try_truncate`], but may truncate below an unfinished snapshot, which must then be abandoned.
     ///
     /// # Panics
     /// When `to` is not in the log.

@@ -1,4 +1,4 @@
-//! What is asked of a disk, as data. Operations are data: a shell or the simulator runs them.
+//! Disk operations as plain data, which a shell or the simulator runs.
 
 use alloc::collections::VecDeque;
 use alloc::string::String;
@@ -19,7 +19,7 @@ pub enum Directory {
 pub struct File {
     /// Where it lives.
     pub directory: Directory,
-    /// Its name, without any separator; in what is said to people it may be the whole path.
+    /// Its name, without a path separator. Messages for operators may replace it with the full path.
     pub name: String,
 }
 
@@ -46,8 +46,8 @@ impl fmt::Debug for File {
 /// One operation on a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DiskOp {
-    /// Create or replace the file with `bytes` zeros, and sync it and its directory. A disk may answer
-    /// with what is free then, see [`crate::FreeSpace`].
+    /// Create or replace the file with `bytes` zeros, and sync it and its directory. The disk may return the remaining
+    /// [`crate::FreeSpace`].
     Allocate {
         /// The file.
         file: File,
@@ -68,15 +68,14 @@ pub enum DiskOp {
         /// The file.
         file: File,
     },
-    /// End the file at `bytes`, if it is longer, and make everything written to it, and its length,
-    /// durable.
+    /// Shorten the file to `bytes` if it is longer, then sync its contents and length.
     Truncate {
         /// The file.
         file: File,
         /// Its length.
         bytes: u64,
     },
-    /// Give the file another name in the same directory, replacing what has it.
+    /// Rename the file within its directory, replacing any file with the new name.
     Rename {
         /// The file.
         from: File,
@@ -96,8 +95,8 @@ pub enum DiskOp {
         /// The file.
         file: File,
     },
-    /// Make creations, renames and removals in the directory durable. A disk may answer with what is
-    /// free then, see [`crate::FreeSpace`].
+    /// Make creations, renames and removals in the directory durable. The disk may return the remaining
+    /// [`crate::FreeSpace`].
     SyncDirectory {
         /// The directory.
         directory: Directory,
@@ -108,7 +107,7 @@ pub enum DiskOp {
         file: File,
         /// Where to start.
         offset: u64,
-        /// How much at most.
+        /// The maximum length.
         bytes_max: u32,
     },
 }
@@ -130,18 +129,17 @@ impl DiskOp {
     }
 }
 
-/// A lane runs its operations in order; different lanes run in parallel.
+/// A disk queue. Each lane runs its operations in order; different lanes run in parallel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Lane {
-    /// What an acknowledgement waits for: the log and the promise.
+    /// Writes that acknowledgements wait for: the log and the promise.
     Log,
-    /// What is large or can wait in a directory: segments ahead of need and removals in that of the
-    /// log, snapshots in the other. Each directory has a lane, because only one of the two disks may be
-    /// full.
+    /// Large or deferrable work: segment preallocation, snapshots and removals. Each directory has its own lane,
+    /// because one disk may be full while the other is not.
     Background(Directory),
 }
 
-/// Names a task whose completion is wanted.
+/// Identifies a task whose completion must be reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TaskId(pub u64);
 
@@ -156,7 +154,7 @@ pub struct DiskTask {
     pub lane: Lane,
     /// What to do.
     pub op: DiskOp,
-    /// Whether, and as what, completion is reported.
+    /// If set, report completion to [`crate::Wal::try_on_done`] with this ID.
     pub id: Option<TaskId>,
 }
 
@@ -171,7 +169,7 @@ impl DiskTask {
     /// Removals and renames of other files may: they need no space and can free some. The order of
     /// [`Lane::Log`] is never changed.
     pub fn may_pass(&self, before: &DiskOp) -> bool {
-        let is_free = |file: &File| match before {
+        let is_untouched = |file: &File| match before {
             DiskOp::Rename { from, to } | DiskOp::Recycle { from, to } => {
                 from != file && to != file
             }
@@ -187,8 +185,8 @@ impl DiskTask {
             return false;
         }
         match &self.op {
-            DiskOp::Remove { file } => is_free(file),
-            DiskOp::Rename { from, to } => is_free(from) && is_free(to),
+            DiskOp::Remove { file } => is_untouched(file),
+            DiskOp::Rename { from, to } => is_untouched(from) && is_untouched(to),
             // A sync also covers the names that were changed earlier in the lane.
             DiskOp::SyncDirectory { .. } => !matches!(
                 before,
@@ -210,8 +208,8 @@ impl DiskTask {
     ) -> Option<DiskTask> {
         let at = (0..waiting.len()).find(|at| {
             let task = &waiting[*at];
-            // Names that were changed before an earlier sync of the directory are left to that sync. Else the
-            // rename of a snapshot that waits for space would hold up the removals that make space.
+            // An earlier sync of the directory already covers the renames before it, so ignore those. Otherwise the
+            // rename of a snapshot that waits for space would block the removals that free space.
             let is_same_sync = |before: &DiskTask| {
                 matches!(task.op, DiskOp::SyncDirectory { .. }) && before.op == task.op
             };
@@ -225,7 +223,7 @@ impl DiskTask {
     }
 }
 
-/// A disk that runs operations at once: recovery uses it, and so do the lanes of a shell.
+/// A disk with blocking operations, used by recovery and by a shell's lanes.
 pub trait Disk {
     /// Why an operation failed.
     type Error: Send;
@@ -236,8 +234,7 @@ pub trait Disk {
     /// When a directory cannot be read.
     fn list(&mut self) -> Result<Vec<(File, u64)>, Self::Error>;
 
-    /// Runs one operation; the bytes are those of a [`DiskOp::Read`], or say what is free, see
-    /// [`crate::FreeSpace`], and are empty otherwise.
+    /// Runs one operation. Returns the data of a [`DiskOp::Read`], an encoded [`crate::FreeSpace`], or no bytes.
     ///
     /// # Errors
     /// When the operation fails; what it changed by then is unknown.

@@ -3,17 +3,17 @@
 use crate::{Directory, TaskId};
 use alloc::vec::Vec;
 
-/// What is free on the volume of a directory.
+/// The free space on a directory's volume.
 ///
-/// A disk may answer each [`crate::DiskOp::Allocate`] and [`crate::DiskOp::SyncDirectory`] with the
-/// bytes of one. A lane in which an operation waits for space completes [`FreeSpace::TASK`] with it,
-/// each time the operation was tried. A log that is told nothing takes its volumes for unlimited.
+/// A disk may return it, encoded, from [`crate::DiskOp::Allocate`] and [`crate::DiskOp::SyncDirectory`]. A lane that
+/// waits for space reports it as the result of [`FreeSpace::TASK`] after each attempt. Without reports, the log assumes
+/// unlimited space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct FreeSpace {
     /// The directory.
     pub directory: Directory,
-    /// Names its volume: directories on one volume share its free space.
+    /// Identifies the volume. Directories on one volume share its free space.
     pub volume: u64,
     /// Bytes that are free.
     pub bytes: u64,
@@ -22,10 +22,10 @@ pub struct FreeSpace {
 }
 
 impl FreeSpace {
-    /// A task that nobody issued: it is done whenever there is free space to tell of.
+    /// The reserved task ID for unsolicited reports of free space.
     pub const TASK: TaskId = TaskId(0);
 
-    /// So many free bytes on the volume of a directory.
+    /// A report that `bytes` are free on the directory's volume.
     pub fn new(directory: Directory, volume: u64, bytes: u64) -> Self {
         FreeSpace {
             directory,
@@ -35,7 +35,7 @@ impl FreeSpace {
         }
     }
 
-    /// The same, told because an operation of [`crate::Lane::Log`] waits for space.
+    /// Marks that an operation of [`crate::Lane::Log`] waits for space.
     #[must_use]
     pub fn while_log_waits(self) -> Self {
         FreeSpace {
@@ -44,7 +44,7 @@ impl FreeSpace {
         }
     }
 
-    /// What a disk answers.
+    /// Encodes the report as the result of a disk operation.
     pub fn to_bytes(self) -> Vec<u8> {
         let directory = match self.directory {
             Directory::Log => 0,
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_reads_back_and_no_answer_says_nothing() {
+    fn a_report_round_trips_and_other_bytes_are_rejected() {
         for directory in [Directory::Log, Directory::Data] {
             let free = FreeSpace::new(directory, 7, u64::MAX - 1);
             for free in [free, free.while_log_waits()] {

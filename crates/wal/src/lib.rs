@@ -29,3 +29,7 @@ pub use snapshot::{
     snapshot_file, write_snapshot,
 };
 pub use wal::{Scrubbed, Wal};
+pub use zk_types::{
+    Bytes, Chain, Epoch, EpochSegments, Promise, Record, RecordBody, ServerId, SnapshotId,
+    SnapshotMeta, Standing, Zxid,
+};

@@ -4,8 +4,8 @@ use crate::format::frame::{Frame, Seed};
 use crate::format::segment::{self, HEADER_BYTES, HeaderRead};
 use zk_types::Record;
 
-/// The records of a segment up to the first bytes that are no record. Without the manifest nobody can say
-/// whether a truncation removed the last ones.
+/// Iterates over a segment's records up to the first invalid frame. The last ones may have been truncated, which only
+/// the manifest records.
 #[derive(Clone, Debug)]
 pub struct SegmentReader<'a> {
     bytes: &'a [u8],
@@ -13,7 +13,7 @@ pub struct SegmentReader<'a> {
     seed: Seed,
 }
 
-/// Why bytes are no segment.
+/// Why a file is not a readable segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum NoSegment {
@@ -26,7 +26,7 @@ pub enum NoSegment {
 }
 
 impl<'a> SegmentReader<'a> {
-    /// Begins with the bytes of a whole file.
+    /// A reader over the contents of a whole file.
     ///
     /// # Errors
     /// When the header is not that of a segment.

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use zk_types::{ServerId, SnapshotId, SnapshotMeta};
 
-/// Names one request of the caller; given out by the caller, handed back once in a [`Settled`].
+/// Identifies a request. The caller chooses it, and gets it back in a [`Settled`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
@@ -18,7 +18,7 @@ pub struct WalConfig {
     /// Snapshots that are kept, 1 to [`WalConfig::SNAPSHOTS_KEPT_MAX`] (clamped); the log is kept
     /// from the oldest of them.
     pub snapshots_kept: u32,
-    /// Bytes of records in a single write, at most; a longer record is written alone.
+    /// The maximum size of one write. A longer record is written alone.
     pub batch_bytes_max: usize,
     /// Bytes that recovery reads at once, at least [`WalConfig::READ_BYTES_MIN`] (clamped).
     pub read_bytes: u32,
@@ -32,7 +32,7 @@ pub enum Repair {
     /// A leader: recovery succeeds without the damaged part, acknowledged records included, and reports it in
     /// [`crate::Recovered::findings`]. The server does not vote until it has caught up.
     Peers,
-    /// Nobody: recovery refuses and changes nothing, so that a person may still restore a file.
+    /// There is no other copy: recovery fails and changes nothing, so that an operator can still restore a file.
     Nobody,
 }
 
@@ -40,7 +40,7 @@ impl WalConfig {
     /// The shortest segment.
     pub const SEGMENT_BYTES_MIN: u64 = 4096;
 
-    /// The least that is read at once.
+    /// The smallest read size.
     pub const READ_BYTES_MIN: u32 = 512;
 
     /// The most snapshots that are kept.
@@ -66,7 +66,7 @@ impl WalConfig {
     }
 }
 
-/// What became of a request.
+/// The completion of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Settled {
     /// An append, a truncation or a promise is durable, and with it all earlier requests of its kind.
@@ -75,7 +75,7 @@ pub enum Settled {
     SnapshotTaken {
         /// The file.
         id: SnapshotId,
-        /// What it stands for.
+        /// The history that it covers.
         meta: SnapshotMeta,
     },
     /// Part of a snapshot file was read.
@@ -85,11 +85,10 @@ pub enum Settled {
         /// The bytes; empty when the file is gone or the offset is at its end.
         bytes: Vec<u8>,
     },
-    /// What one call of [`crate::Wal::stage`] handed over is written, or given up; an install says
-    /// whether all is well.
+    /// The bytes of one [`crate::Wal::stage`] call were written or dropped. The install reports any error.
     Staged,
     /// A staged snapshot is verified, durable, and the base of the log.
     Installed(Ticket),
-    /// A staged snapshot did not match what it was announced as; nothing changed.
+    /// A staged snapshot did not match its ID or metadata. Nothing changed.
     InstallFailed(Ticket),
 }

@@ -1,33 +1,32 @@
-//! Any bytes as any file: a result or an error, never a panic, never a wrong record.
+//! Recovery from arbitrarily corrupted files never panics and never returns a wrong record.
 
 use crate::support::disk::MemDisk;
+use crate::support::harness::{Harness, config};
 use crate::support::model::{Sink, txn};
-use crate::support::world::{World, config};
 use proptest::prelude::*;
 use wal::{Directory, File, Wal};
 use zk_types::Epoch;
 
-fn some_log() -> World {
-    let mut world = World::new(1);
-    world.crash_every = usize::MAX / 8;
+fn some_log() -> Harness {
+    let mut harness = Harness::without_crash_checks(1);
     for epoch in 1..3 {
-        world.begin_epoch();
+        harness.begin_epoch();
         for at in 0..10 {
-            world.append(Epoch(epoch), txn(at * 31 % 300, 3));
-            world.run_all();
+            harness.append(Epoch(epoch), txn(at * 31 % 300, 3));
+            harness.run_all();
         }
-        let tail = world.model.last().tail().0;
-        world.take_snapshot(tail);
-        world.run_all();
+        let tail = harness.model.last().tail().0;
+        harness.take_snapshot(tail);
+        harness.run_all();
     }
-    world.append(Epoch(2), txn(10, 3));
-    world.run_all();
-    world
+    harness.append(Epoch(2), txn(10, 3));
+    harness.run_all();
+    harness
 }
 
-/// What is done to a file.
+/// A way to corrupt a file.
 #[derive(Clone, Debug)]
-enum Harm {
+enum Fault {
     Replaced(Vec<u8>),
     Overwritten(usize, Vec<u8>),
     Swapped(usize),
@@ -35,33 +34,33 @@ enum Harm {
     Lost,
 }
 
-fn harm() -> impl Strategy<Value = Harm> {
+fn fault() -> impl Strategy<Value = Fault> {
     let bytes = || proptest::collection::vec(any::<u8>(), 0..300);
     prop_oneof![
-        bytes().prop_map(Harm::Replaced),
-        (0usize..9000, bytes()).prop_map(|(at, bytes)| Harm::Overwritten(at, bytes)),
-        (0usize..16).prop_map(Harm::Swapped),
-        (0usize..9000).prop_map(Harm::CutTo),
-        Just(Harm::Lost),
+        bytes().prop_map(Fault::Replaced),
+        (0usize..9000, bytes()).prop_map(|(at, bytes)| Fault::Overwritten(at, bytes)),
+        (0usize..16).prop_map(Fault::Swapped),
+        (0usize..9000).prop_map(Fault::CutTo),
+        Just(Fault::Lost),
     ]
 }
 
-fn inflict(disk: &mut MemDisk, at: usize, harm: &Harm) {
+fn inject(disk: &mut MemDisk, at: usize, fault: &Fault) {
     let files = disk.files();
     let file = &files[at % files.len()];
     let mut bytes = disk.contents(file).unwrap().to_vec();
-    match harm {
-        Harm::Replaced(other) => bytes = other.clone(),
-        Harm::Overwritten(at, other) => {
+    match fault {
+        Fault::Replaced(other) => bytes = other.clone(),
+        Fault::Overwritten(at, other) => {
             let at = at % bytes.len().max(1);
             let end = (at + other.len()).min(bytes.len());
             bytes[at..end].copy_from_slice(&other[..end - at]);
         }
-        Harm::Swapped(other) => {
+        Fault::Swapped(other) => {
             bytes = disk.contents(&files[other % files.len()]).unwrap().to_vec();
         }
-        Harm::CutTo(length) => bytes.truncate(*length),
-        Harm::Lost => {
+        Fault::CutTo(length) => bytes.truncate(*length),
+        Fault::Lost => {
             disk.lose(file);
             return;
         }
@@ -72,13 +71,13 @@ fn inflict(disk: &mut MemDisk, at: usize, harm: &Harm) {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
     #[test]
-    fn whatever_is_in_the_files_no_wrong_record_comes_out(
-        harms in proptest::collection::vec((0usize..16, harm()), 1..4),
+    fn corrupt_files_never_yield_a_wrong_record(
+        faults in proptest::collection::vec((0usize..16, fault()), 1..4),
     ) {
-        let world = some_log();
-        let mut disk = world.disk.clone();
-        for (at, harm) in &harms {
-            inflict(&mut disk, *at, harm);
+        let harness = some_log();
+        let mut disk = harness.disk.clone();
+        for (at, fault) in &faults {
+            inject(&mut disk, *at, fault);
         }
         for _ in 0..2 {
             let mut sink = Sink::default();
@@ -86,10 +85,10 @@ proptest! {
             if let Ok((_, recovered)) = result {
                 let base = recovered.base.as_ref().map_or(zk_types::Zxid::ZERO, |(id, _)| id.zxid);
                 let last = recovered.records.last().map_or(base, |record| record.zxid);
-                let mut truth = world.model.last().clone();
-                truth.truncate(last);
-                prop_assert!(recovered.fresh || truth.is(&recovered));
-                if last < world.model.last().records.iter().rev().nth(1).unwrap().zxid {
+                let mut expected = harness.model.last().clone();
+                expected.truncate(last);
+                prop_assert!(recovered.fresh || expected.matches(&recovered));
+                if last < harness.model.last().records.iter().rev().nth(1).unwrap().zxid {
                     let standing = recovered.promise.standing;
                     prop_assert!(standing != zk_types::Standing::Member, "{:?}", recovered.findings);
                 }
@@ -98,7 +97,7 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_as_a_segment_are_survived(bytes in proptest::collection::vec(any::<u8>(), 0..600)) {
+    fn a_segment_of_arbitrary_bytes_yields_no_records(bytes in proptest::collection::vec(any::<u8>(), 0..600)) {
         let mut disk = MemDisk::default();
         Wal::recover(config(), &mut disk, 1, &mut Sink::default()).expect("an empty disk is fine");
         let name = "log.0000000000000001".to_string();

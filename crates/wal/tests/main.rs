@@ -1,4 +1,4 @@
-//! What a log does, on disks that crash, rot and lie.
+//! Tests of the log on disks that crash, corrupt data and lose writes.
 #![allow(
     clippy::unwrap_used,
     clippy::cast_possible_truncation,
@@ -7,17 +7,17 @@
 )]
 
 mod behaviour;
+mod bootstrap;
+mod corruption;
 mod crash;
-mod cut;
-mod founding;
+mod file_reuse;
 mod hostile;
-mod keeping;
 mod misuse;
-mod pieces;
+mod read_size;
 mod recovered;
-mod rot;
 mod scrub;
 mod set_aside;
 mod standalone;
 mod support;
+mod truncation;
 mod volume;

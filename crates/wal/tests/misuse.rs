@@ -1,91 +1,91 @@
-//! Calls that break the contract are rejected, and the log goes on as if they had not been made.
+//! Calls that break the contract are rejected and have no effect.
 
-use crate::cut::{installing, queued, z};
 use crate::scrub::run;
 use crate::support::disk::{Crash, MemDisk};
+use crate::support::harness::{Harness, ME, recover};
 use crate::support::model::txn;
-use crate::support::world::{ME, World, recover};
+use crate::truncation::{installing, queued, z};
 use wal::{
     Directory, File, Misuse, RecoveryError, Repair, Settled, TaskId, Ticket, Unread, Wal, WalConfig,
 };
 use zk_types::{Chain, Epoch, Record, SnapshotMeta, Zxid};
 
-fn meta(world: &World, zxid: Zxid) -> SnapshotMeta {
-    let mut states = world.model.states.iter();
+fn meta(harness: &Harness, zxid: Zxid) -> SnapshotMeta {
+    let mut states = harness.model.states.iter();
     states.find_map(|state| state.meta_at(zxid)).unwrap()
 }
 
 #[test]
 fn no_snapshot_begins_at_any_step_of_an_install() {
-    let mut world = installing();
-    let old = meta(&world, z(1, 1));
-    world.wal.flush();
-    while world.wal.newest_snapshot().is_none() {
-        let refused = world.wal.try_begin_snapshot(old.clone());
+    let mut harness = installing();
+    let old = meta(&harness, z(1, 1));
+    harness.wal.flush();
+    while harness.wal.newest_snapshot().is_none() {
+        let refused = harness.wal.try_begin_snapshot(old.clone());
         assert_eq!(refused, Err(Misuse::Installing));
-        assert!(world.run_one());
+        assert!(harness.run_one());
     }
-    let refused = world.wal.try_begin_snapshot(old);
+    let refused = harness.wal.try_begin_snapshot(old);
     assert_eq!(refused, Err(Misuse::NotInLog(z(1, 1))));
-    world.append(Epoch(2), txn(20, 1));
-    world.run_all();
-    world.take_snapshot(z(2, 3));
-    world.run_all();
-    assert_eq!(world.wal.newest_snapshot().unwrap().0.zxid, z(2, 3));
+    harness.append(Epoch(2), txn(20, 1));
+    harness.run_all();
+    harness.take_snapshot(z(2, 3));
+    harness.run_all();
+    assert_eq!(harness.wal.newest_snapshot().unwrap().0.zxid, z(2, 3));
 }
 
 #[test]
-fn a_snapshot_is_of_written_records_and_protects_them() {
-    let mut world = queued();
-    let (third, fourth) = (meta(&world, z(1, 3)), meta(&world, z(1, 4)));
-    let wal = &mut world.wal;
+fn a_snapshot_needs_written_records_and_blocks_their_truncation() {
+    let mut harness = queued();
+    let (third, fourth) = (meta(&harness, z(1, 3)), meta(&harness, z(1, 4)));
+    let wal = &mut harness.wal;
     assert_eq!(wal.try_snapshot_chunk(b"x"), Err(Misuse::NoSnapshotOpen));
     assert_eq!(wal.try_finish_snapshot(), Err(Misuse::NoSnapshotOpen));
     assert_eq!(wal.try_finish_base(Ticket(0)), Err(Misuse::NoSnapshotOpen));
     assert_eq!(wal.try_begin_base(third.clone()), Err(Misuse::LogNotEmpty));
-    world.run_all();
-    world.truncate(z(1, 3));
+    harness.run_all();
+    harness.truncate(z(1, 3));
     let chain = Chain(7);
     let foreign = SnapshotMeta {
         chain,
         ..third.clone()
     };
-    let mut begin = |meta| world.wal.try_begin_snapshot(meta);
+    let mut begin = |meta| harness.wal.try_begin_snapshot(meta);
     assert_eq!(begin(fourth), Err(Misuse::NotInLog(z(1, 4))));
     assert_eq!(begin(foreign), Err(Misuse::OtherHistory(z(1, 3))));
     assert_eq!(begin(third.clone()), Ok(()));
     assert_eq!(begin(third), Err(Misuse::SnapshotOpen));
     let covered = Err(Misuse::CoveredBySnapshot(z(1, 3)));
-    assert_eq!(world.wal.try_truncate(Ticket(0), z(1, 2)), covered);
-    world.wal.try_finish_snapshot().unwrap();
-    assert_eq!(world.wal.try_truncate(Ticket(0), z(1, 2)), covered);
+    assert_eq!(harness.wal.try_truncate(Ticket(0), z(1, 2)), covered);
+    harness.wal.try_finish_snapshot().unwrap();
+    assert_eq!(harness.wal.try_truncate(Ticket(0), z(1, 2)), covered);
 }
 
 #[test]
-fn a_record_or_a_task_out_of_place_changes_nothing() {
-    let mut world = queued();
-    world.run_all();
+fn an_out_of_order_record_or_task_changes_nothing() {
+    let mut harness = queued();
+    harness.run_all();
     let mut append = |zxid| {
         let record = Record::new(Chain(7), zxid, Zxid::ZERO, txn(1, 1));
-        world.wal.try_append(Ticket(0), record)
+        harness.wal.try_append(Ticket(0), record)
     };
     let (zxid, last) = (z(1, 6), z(1, 4));
     assert_eq!(append(zxid), Err(Misuse::Gap { zxid, last }));
     assert_eq!(append(z(1, 5)), Err(Misuse::OtherHistory(z(1, 5))));
-    let again = world.wal.try_on_done(TaskId(1), Vec::new());
+    let again = harness.wal.try_on_done(TaskId(1), Vec::new());
     assert_eq!(again, Err(Misuse::UnknownTask(TaskId(1))));
 
-    world.begin_snapshot(meta(&world, last));
-    world.go_on_with_snapshot();
-    let mut other = world.wal.clone();
+    harness.begin_snapshot(meta(&harness, last));
+    harness.continue_snapshot();
+    let mut other = harness.wal.clone();
     let tasks = std::iter::from_fn(|| other.poll_task());
     let second = tasks.filter_map(|task| task.id).nth(1).unwrap();
-    let early = world.wal.try_on_done(second, Vec::new());
+    let early = harness.wal.try_on_done(second, Vec::new());
     assert_eq!(early, Err(Misuse::TaskOutOfOrder(second)));
 
-    world.append(Epoch(1), txn(20, 9));
-    world.run_all();
-    assert_eq!(world.restart(Crash::PowerLost).records.len(), 6);
+    harness.append(Epoch(1), txn(20, 9));
+    harness.run_all();
+    assert_eq!(harness.restart(Crash::PowerLost).records.len(), 6);
 }
 
 #[test]
@@ -116,15 +116,18 @@ fn errors_name_no_settings_of_a_zookeeper_server() {
 #[test]
 #[expect(deprecated, reason = "it tests the adapter")]
 fn the_deprecated_truncate_accepts_a_cut_below_an_unfinished_snapshot() {
-    let mut world = queued();
-    world.run_all();
-    let meta = meta(&world, z(1, 3));
-    world.wal.begin_snapshot(meta);
-    world.wal.truncate(Ticket(9), z(1, 2));
-    world.wal.abandon_snapshot();
-    run(&mut world.wal, &mut world.disk);
-    assert_eq!(world.wal.poll_settled(), Some(Settled::Written(Ticket(9))));
-    let (_, recovered, _) = recover(&world.config, &mut world.disk);
+    let mut harness = queued();
+    harness.run_all();
+    let meta = meta(&harness, z(1, 3));
+    harness.wal.begin_snapshot(meta);
+    harness.wal.truncate(Ticket(9), z(1, 2));
+    harness.wal.abandon_snapshot();
+    run(&mut harness.wal, &mut harness.disk);
+    assert_eq!(
+        harness.wal.poll_settled(),
+        Some(Settled::Written(Ticket(9)))
+    );
+    let (_, recovered, _) = recover(&harness.config, &mut harness.disk);
     assert_eq!(recovered.records.last().unwrap().zxid, z(1, 2));
 }
 

@@ -1,9 +1,9 @@
 //! The scrub finds corruption in every byte that recovery needs, and a snapshot makes up for it.
 
-use crate::cut::{queued, z};
 use crate::support::disk::MemDisk;
+use crate::support::harness::{Harness, config, recover};
 use crate::support::model::txn;
-use crate::support::world::{World, config, recover};
+use crate::truncation::{queued, z};
 use wal::{Disk, File, Repair, Scrubbed, Settled, Ticket, Wal, WalConfig, snapshot_file};
 use zk_types::{Epoch, Zxid};
 
@@ -11,17 +11,17 @@ use zk_types::{Epoch, Zxid};
 pub(crate) const LAST: Zxid = Zxid(1 << 32 | 16);
 
 /// Two snapshots, and a log of two segments.
-pub(crate) fn filled() -> World {
-    let mut world = queued();
+pub(crate) fn filled() -> Harness {
+    let mut harness = queued();
     for fill in 0..12 {
-        world.append(Epoch(1), txn(if fill == 5 { 1_000 } else { 320 }, fill));
+        harness.append(Epoch(1), txn(if fill == 5 { 1_000 } else { 320 }, fill));
     }
-    world.run_all();
+    harness.run_all();
     for zxid in [z(1, 2), z(1, 6)] {
-        world.take_snapshot(zxid);
-        world.run_all();
+        harness.take_snapshot(zxid);
+        harness.run_all();
     }
-    world
+    harness
 }
 
 /// Runs all tasks.
@@ -70,8 +70,8 @@ pub(crate) fn used_files(disk: &MemDisk) -> Vec<(File, usize)> {
         .collect()
 }
 
-fn snapshot(wal: &mut Wal, disk: &mut MemDisk, world: &World, zxid: Zxid) {
-    let meta = world.model.last().meta_at(zxid).unwrap();
+fn snapshot(wal: &mut Wal, disk: &mut MemDisk, harness: &Harness, zxid: Zxid) {
+    let meta = harness.model.last().meta_at(zxid).unwrap();
     wal.try_begin_snapshot(meta).unwrap();
     wal.try_finish_snapshot().unwrap();
     run(wal, disk);
@@ -79,11 +79,11 @@ fn snapshot(wal: &mut Wal, disk: &mut MemDisk, world: &World, zxid: Zxid) {
 
 #[test]
 fn a_flipped_bit_is_reported_once_and_a_server_without_peers_starts_after_a_snapshot() {
-    let world = filled();
-    let files = used_files(&world.disk);
+    let harness = filled();
+    let files = used_files(&harness.disk);
     assert_eq!(files.len(), 4);
     assert_eq!(
-        pass(&mut world.wal.clone(), &mut world.disk.clone(), LAST),
+        pass(&mut harness.wal.clone(), &mut harness.disk.clone(), LAST),
         []
     );
     let alone = WalConfig {
@@ -92,7 +92,7 @@ fn a_flipped_bit_is_reported_once_and_a_server_without_peers_starts_after_a_snap
     };
     for (file, length) in files {
         for offset in (0..length).step_by(23).chain([length - 1]) {
-            let (wal, disk) = (&mut world.wal.clone(), &mut world.disk.clone());
+            let (wal, disk) = (&mut harness.wal.clone(), &mut harness.disk.clone());
             flip(disk, &file, offset);
             assert_eq!(
                 pass(wal, disk, LAST),
@@ -100,8 +100,8 @@ fn a_flipped_bit_is_reported_once_and_a_server_without_peers_starts_after_a_snap
                 "{offset}"
             );
             assert_eq!(pass(wal, disk, LAST), []);
-            snapshot(wal, disk, &world, LAST);
-            let next = world.model.last().next(Epoch(1), txn(20, 1));
+            snapshot(wal, disk, &harness, LAST);
+            let next = harness.model.last().next(Epoch(1), txn(20, 1));
             wal.try_append(Ticket(0), next.clone()).unwrap();
             run(wal, disk);
             assert_eq!(pass(wal, disk, next.zxid), []);
@@ -116,15 +116,15 @@ fn a_flipped_bit_is_reported_once_and_a_server_without_peers_starts_after_a_snap
 
 #[test]
 fn a_missing_file_is_reported_and_a_record_that_is_not_applied_waits() {
-    let world = filled();
-    for (file, _) in used_files(&world.disk) {
-        let (wal, disk) = (&mut world.wal.clone(), &mut world.disk.clone());
+    let harness = filled();
+    for (file, _) in used_files(&harness.disk) {
+        let (wal, disk) = (&mut harness.wal.clone(), &mut harness.disk.clone());
         disk.lose(&file);
         assert_eq!(pass(wal, disk, LAST), [file]);
     }
-    let World {
+    let Harness {
         mut wal, mut disk, ..
-    } = world;
+    } = harness;
     let (current, length) = used_files(&disk).swap_remove(1);
     flip(&mut disk, &current, length - 1);
     assert_eq!(pass(&mut wal, &mut disk, z(1, 15)), []);
@@ -133,9 +133,9 @@ fn a_missing_file_is_reported_and_a_record_that_is_not_applied_waits() {
 
 #[test]
 pub(crate) fn a_corrupt_snapshot_is_not_read_until_it_is_written_again() {
-    let world = filled();
-    let (wal, disk) = (&mut world.wal.clone(), &mut world.disk.clone());
-    snapshot(wal, disk, &world, LAST);
+    let harness = filled();
+    let (wal, disk) = (&mut harness.wal.clone(), &mut harness.disk.clone());
+    snapshot(wal, disk, &harness, LAST);
     let (id, _) = wal.newest_snapshot().unwrap();
     let read = |wal: &mut Wal, disk: &mut MemDisk| {
         wal.read_snapshot(Ticket(0), id, 0, 9);
@@ -148,7 +148,7 @@ pub(crate) fn a_corrupt_snapshot_is_not_read_until_it_is_written_again() {
     flip(disk, &snapshot_file(id), 20);
     assert_eq!(pass(wal, disk, LAST), [snapshot_file(id)]);
     assert_eq!(read(wal, disk), 0);
-    snapshot(wal, disk, &world, LAST);
+    snapshot(wal, disk, &harness, LAST);
     assert_eq!(read(wal, disk), 9);
     assert_eq!(pass(wal, disk, LAST), []);
 }

@@ -1,9 +1,9 @@
 //! Files that are set aside survive a crash at any step.
 
-use crate::cut::queued;
 use crate::scrub::{LAST, filled, run, used_files};
 use crate::support::disk::{Crash, MemDisk};
-use crate::support::world::{World, config, recover};
+use crate::support::harness::{Harness, config, recover};
+use crate::truncation::queued;
 use wal::{Disk, File, Settled, Ticket};
 
 /// The files with a prefix, as a directory of their own.
@@ -23,7 +23,7 @@ fn without_prefix(disk: &MemDisk, prefix: &str) -> MemDisk {
 
 #[test]
 fn after_any_crash_the_whole_history_is_in_the_log_or_set_aside() {
-    let World {
+    let Harness {
         mut wal,
         mut disk,
         mut rng,
@@ -66,7 +66,7 @@ fn after_any_crash_the_whole_history_is_in_the_log_or_set_aside() {
 
 #[test]
 fn the_log_starts_over_with_its_promise_and_never_touches_the_files_again() {
-    let World {
+    let Harness {
         mut wal,
         mut disk,
         model,

@@ -1,9 +1,9 @@
 //! Directories that no other server relies on.
 
 use crate::support::disk::{Crash, MemDisk};
+use crate::support::harness::{Harness, ME, config, recover};
 use crate::support::model::Sink;
 use crate::support::rng::Rng;
-use crate::support::world::{ME, World, config, recover};
 use wal::{RecoveryError, Wal, WalConfig};
 use zk_types::{Epoch, RecordBody, ServerId};
 
@@ -19,17 +19,17 @@ fn other() -> WalConfig {
 
 /// A disk with an epoch marker and this many transactions.
 fn written(is_standalone: bool, transactions: usize) -> MemDisk {
-    let mut world = World::new(1);
+    let mut harness = Harness::new(1);
     if is_standalone {
-        world.wal.run_standalone();
+        harness.wal.run_standalone();
     }
-    world.promise(1);
-    world.append(Epoch(1), RecordBody::Marker);
+    harness.promise(1);
+    harness.append(Epoch(1), RecordBody::Marker);
     for _ in 0..transactions {
-        world.append(Epoch(1), RecordBody::Txn([7].into()));
+        harness.append(Epoch(1), RecordBody::Txn([7].into()));
     }
-    world.run_all();
-    world.disk
+    harness.run_all();
+    harness.disk
 }
 
 /// The disks that a crash leaves after each operation of `run`, which returns whether it finished.
@@ -49,7 +49,7 @@ fn interrupted(disk: &MemDisk, run: impl Fn(&mut MemDisk) -> bool) -> Vec<MemDis
 }
 
 #[test]
-fn standalone_data_takes_another_id_wherever_a_crash_interrupts_that() {
+fn claiming_standalone_data_survives_a_crash_at_any_step() {
     for mut disk in interrupted(&written(true, 2), |disk| Wal::claim(disk, OTHER).is_ok()) {
         assert_eq!(Wal::claim(&mut disk, OTHER), Ok(true));
         let (_, recovered, _) = recover(&other(), &mut disk);
@@ -61,7 +61,7 @@ fn standalone_data_takes_another_id_wherever_a_crash_interrupts_that() {
 }
 
 #[test]
-fn directories_that_were_never_used_take_another_id() {
+fn unused_directories_can_be_claimed_by_another_id() {
     let mut disk = MemDisk::default();
     recover(&config(), &mut disk);
     assert_eq!(Wal::claim(&mut disk, OTHER), Ok(false));

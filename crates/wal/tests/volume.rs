@@ -1,4 +1,4 @@
-//! A log on a volume that is small beside what is written: obsolete files make room in time.
+//! Writes far more than a volume holds, to check that obsolete files are removed in time.
 
 use crate::support::disk::{Crash, MemDisk};
 use crate::support::rng::Rng;
@@ -21,12 +21,12 @@ const CHUNK_BYTES: u64 = 4 * KIB;
 #[derive(Clone)]
 struct Volumes {
     disk: MemDisk,
-    /// Capacity for the log and for the snapshots; `None` if the log's volume has both.
+    /// The capacities of the log's and the snapshots' volumes. `None` means that they share the first.
     bytes: (u64, Option<u64>),
-    /// Bytes of other people's files on each volume.
+    /// Bytes that other programs use on each volume.
     foreign: u64,
-    /// Whether records need space though their segment is filled with zeros, as on btrfs.
-    copies: bool,
+    /// Whether overwriting a preallocated segment needs new space, as on btrfs.
+    is_copy_on_write: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,7 +69,7 @@ impl Disk for Volumes {
                 offset,
                 bytes,
             } => {
-                let copied = self.copies && file.name.starts_with("log.");
+                let copied = self.is_copy_on_write && file.name.starts_with("log.");
                 let old = if copied { *offset } else { length(file) };
                 (offset + bytes.len() as u64).saturating_sub(old)
             }
@@ -88,7 +88,7 @@ impl Disk for Volumes {
     }
 }
 
-/// A lone server whose state has a fixed length.
+/// A standalone server whose state has a fixed size.
 struct Server {
     wal: Wal,
     disk: Volumes,
@@ -111,12 +111,12 @@ fn config() -> WalConfig {
 }
 
 impl Server {
-    fn new(bytes: (u64, Option<u64>), state_bytes: u64) -> Self {
+    fn new(log_capacity: u64, data_capacity: Option<u64>, state_bytes: u64) -> Self {
         let mut disk = Volumes {
             disk: MemDisk::default(),
-            bytes,
+            bytes: (log_capacity, data_capacity),
             foreign: 0,
-            copies: false,
+            is_copy_on_write: false,
         };
         let (wal, _) = Wal::recover(config(), &mut disk, 7, &mut Unread).unwrap();
         let marker = Zxid::marker(Epoch(1));
@@ -136,17 +136,17 @@ impl Server {
             .wal
             .try_append(Ticket(0), server.applied.clone())
             .unwrap();
-        assert!(server.settles());
+        assert!(server.run_until_settled());
         server
     }
 
     /// Appends a record and waits for the disk; false if the log has no room.
-    fn writes(&mut self) -> bool {
+    fn append(&mut self) -> bool {
         let zxid = self.applied.zxid.successor().unwrap();
         let body = RecordBody::Txn(Bytes::from(vec![7; RECORD_BYTES as usize]));
         let record = Record::new(self.applied.chain, zxid, Zxid::ZERO, body);
         self.wal.try_append(Ticket(zxid.0), record.clone()).unwrap();
-        let is_written = self.settles();
+        let is_written = self.run_until_settled();
         if is_written {
             self.segments.push(zxid);
             self.applied = record;
@@ -154,10 +154,10 @@ impl Server {
         is_written
     }
 
-    fn settles(&mut self) -> bool {
+    fn run_until_settled(&mut self) -> bool {
         self.wal.flush();
         for _ in 0..1_000 {
-            let went_on = self.turn();
+            let progressed = self.step();
             while let Some(settled) = self.wal.poll_settled() {
                 match settled {
                     Settled::Written(_) => return true,
@@ -165,15 +165,15 @@ impl Server {
                     other => panic!("{other:?}"),
                 }
             }
-            if !went_on {
+            if !progressed {
                 return false;
             }
         }
         panic!("the log is busy for ever");
     }
 
-    /// Takes a step as a replica does, and lets every lane run an operation; false if nothing goes on.
-    fn turn(&mut self) -> bool {
+    /// Does one replica step, and runs one operation per lane. Returns whether there was progress.
+    fn step(&mut self) -> bool {
         let is_due = self
             .wal
             .make_room(self.applied.zxid, self.state_bytes + KIB);
@@ -218,10 +218,10 @@ impl Server {
         match self.disk.run(&task.op) {
             Ok(answer) => self.done(&task, answer),
             Err(Full) => {
-                let passes = DiskTask::take_one_that_may_pass(&task.op, waiting);
+                let overtaking = DiskTask::take_one_that_may_pass(&task.op, waiting);
                 waiting.push_front(task);
                 let directory = self.lanes[&lane][0].op.directory();
-                let Some(passes) = passes else {
+                let Some(overtaking) = overtaking else {
                     let free = match (self.disk.free(directory), lane) {
                         (free, Lane::Log) => free.while_log_waits(),
                         (free, Lane::Background(_)) => free,
@@ -233,8 +233,8 @@ impl Server {
                         .make_room(self.applied.zxid, self.state_bytes + KIB);
                     return format!("{before:?}") != format!("{:?}", self.wal);
                 };
-                let answer = self.disk.run(&passes.op).unwrap();
-                self.done(&passes, answer);
+                let answer = self.disk.run(&overtaking.op).unwrap();
+                self.done(&overtaking, answer);
             }
         }
         true
@@ -246,28 +246,29 @@ impl Server {
         }
     }
 
-    fn writes_until(&mut self, is_reached: impl Fn(&mut Self) -> bool) {
+    fn append_until(&mut self, is_reached: impl Fn(&mut Self) -> bool) {
         let reached = (0..1_000).any(|_| {
             let reached = is_reached(self);
-            assert!(reached || self.writes(), "{:?}", self.disk.disk.files());
+            assert!(reached || self.append(), "{:?}", self.disk.disk.files());
             reached
         });
         assert!(reached, "{:?}", self.disk.disk.files());
     }
 
     /// Writes until a new segment begins, and five records more: by then the log has prepared the next segment.
-    fn begins_a_segment(&mut self) {
+    fn roll_segment(&mut self) {
         let mut logs = self.files().1;
         let began = (0..1_000).any(|_| {
-            assert!(self.writes());
+            assert!(self.append());
             self.files().1 > replace(&mut logs, self.files().1)
         });
         assert!(began, "{:?}", self.disk.disk.files());
         for _ in 0..5 {
-            assert!(self.writes());
+            assert!(self.append());
         }
     }
 
+    /// The numbers of snapshots and of segments.
     fn files(&self) -> (usize, usize) {
         let files = self.disk.disk.files();
         let logs = files.iter().filter(|file| file.name.starts_with("log."));
@@ -276,12 +277,12 @@ impl Server {
 }
 
 /// Writes many times the capacity of a volume.
-pub(crate) fn goes_on(bytes: (u64, Option<u64>), state_bytes: u64) {
-    let mut server = Server::new(bytes, state_bytes);
+pub(crate) fn write_beyond_capacity(log_bytes: u64, data_bytes: Option<u64>, state_bytes: u64) {
+    let mut server = Server::new(log_bytes, data_bytes, state_bytes);
     for n in 0..4_000 {
         assert!(
-            server.writes(),
-            "record {n} has no room beside {state_bytes} bytes on {bytes:?}: {:?}",
+            server.append(),
+            "record {n} has no room beside {state_bytes} bytes on {log_bytes} and {data_bytes:?}: {:?}",
             server.disk.disk.files()
         );
     }
@@ -295,58 +296,61 @@ pub(crate) fn goes_on(bytes: (u64, Option<u64>), state_bytes: u64) {
 }
 
 #[test]
-pub(crate) fn a_volume_takes_many_times_its_capacity() {
+pub(crate) fn total_writes_may_far_exceed_the_capacity() {
     for state in [KIB, 100 * KIB, 300 * KIB, 420 * KIB] {
-        goes_on((1_000 * KIB, None), state);
+        write_beyond_capacity(1_000 * KIB, None, state);
     }
 }
 
 #[test]
 pub(crate) fn volumes_for_log_and_snapshots_may_both_be_small() {
-    goes_on((200 * KIB, Some(900 * KIB)), 400 * KIB);
-    goes_on((900 * KIB, Some(110 * KIB)), 50 * KIB);
+    write_beyond_capacity(200 * KIB, Some(900 * KIB), 400 * KIB);
+    write_beyond_capacity(900 * KIB, Some(110 * KIB), 50 * KIB);
 }
 
 #[test]
 fn older_snapshots_stay_while_there_is_room() {
-    let mut server = Server::new((1_000 * KIB, None), 10 * KIB);
+    let mut server = Server::new(1_000 * KIB, None, 10 * KIB);
     let mut most = 0;
     for _ in 0..3_000 {
-        assert!(server.writes());
+        assert!(server.append());
         most = most.max(server.files().0);
     }
     assert!(most > 1, "{most}");
 }
 
 #[test]
-fn a_volume_that_others_fill_is_used_down_to_the_newest_snapshot_and_again_when_they_are_gone() {
-    let mut server = Server::new((1_000 * KIB, None), 50 * KIB);
+fn a_full_volume_keeps_only_the_newest_snapshot_and_resumes_when_freed() {
+    let mut server = Server::new(1_000 * KIB, None, 50 * KIB);
     for _ in 0..1_500 {
-        assert!(server.writes());
+        assert!(server.append());
     }
     server.disk.foreign = 1_000 * KIB;
-    let written = (0..1_000).take_while(|_| server.writes()).count();
+    let written = (0..1_000).take_while(|_| server.append()).count();
     assert!(written < 1_000, "the volume is full");
     assert!(server.files().0 <= 1, "{:?}", server.disk.disk.files());
     server.disk.foreign = 0;
-    assert!(server.settles(), "the record that waited is written");
-    // It was appended and never counted by `writes`.
+    assert!(
+        server.run_until_settled(),
+        "the record that waited is written"
+    );
+    // The failed `append` call did not update `applied`.
     let zxid = server.applied.zxid.successor().unwrap();
     let body = RecordBody::Txn(Bytes::from(vec![7; RECORD_BYTES as usize]));
     server.applied = Record::new(server.applied.chain, zxid, Zxid::ZERO, body);
     server.segments.push(zxid);
     for _ in 0..1_500 {
-        assert!(server.writes());
+        assert!(server.append());
     }
 }
 
 #[test]
 fn an_older_snapshot_makes_room_for_a_record_that_waits_for_space() {
-    let mut server = Server::new((1_000 * KIB, None), 10 * KIB);
-    server.writes_until(|server| server.files().0 == 2);
-    server.begins_a_segment();
-    server.disk.copies = true;
-    server.writes_until(|server| {
+    let mut server = Server::new(1_000 * KIB, None, 10 * KIB);
+    server.append_until(|server| server.files().0 == 2);
+    server.roll_segment();
+    server.disk.is_copy_on_write = true;
+    server.append_until(|server| {
         server.disk.foreign += server.disk.free(Directory::Log).bytes;
         server.files().0 == 1
     });
@@ -354,16 +358,16 @@ fn an_older_snapshot_makes_room_for_a_record_that_waits_for_space() {
 
 #[test]
 pub(crate) fn a_crash_on_a_full_volume_leaves_the_snapshot_that_the_manifest_names() {
-    let mut server = Server::new((1_000 * KIB, Some(10_000 * KIB)), 10 * KIB);
-    server.writes_until(|server| server.snapshots > 0);
-    server.begins_a_segment();
-    server.disk.copies = true;
+    let mut server = Server::new(1_000 * KIB, Some(10_000 * KIB), 10 * KIB);
+    server.append_until(|server| server.snapshots > 0);
+    server.roll_segment();
+    server.disk.is_copy_on_write = true;
     let is_full = (0..100).any(|_| {
         server.disk.foreign += server.disk.free(Directory::Log).bytes;
-        !server.writes()
+        !server.append()
     });
     assert!(is_full, "the log takes records without any space");
-    // The second snapshot is whole, and the manifest that names it waits behind the record.
+    // The second snapshot is complete, but its manifest is queued after the blocked record.
     assert_eq!(server.files().0, 2, "{:?}", server.disk.disk.files());
     let mut disk = server.disk.clone();
     disk.foreign = 0;

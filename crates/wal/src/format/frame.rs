@@ -1,8 +1,7 @@
-//! One record as bytes in a segment.
+//! A frame is the encoding of one record in a segment.
 //!
-//! The checksum is seeded with the storage id, which no client knows, and with the generation of
-//! the segment. Bytes left from another use of the file, of another server, or chosen by a client
-//! to look like a record, do not pass.
+//! The checksum is seeded with the storage id, which no client knows, and with the segment's generation. It therefore
+//! rejects frames from an earlier use of the file, frames from another server, and client data that imitates a frame.
 
 use super::{as_u64, take, take_u32, take_u64};
 use alloc::vec::Vec;
@@ -38,7 +37,7 @@ pub(crate) fn frame_bytes(body: usize) -> usize {
     (FRAME_HEADER_BYTES + body).next_multiple_of(FRAME_ALIGNMENT)
 }
 
-/// Adds a frame to `out`; [`seal`] fills in what is known only when it is written.
+/// Appends a frame to `out`. [`seal`] fills in the remaining fields.
 pub(crate) fn push(out: &mut Vec<u8>, record: &Record) {
     let (kind, body): (u8, &[u8]) = match &record.body {
         RecordBody::Marker => (1, &[]),
@@ -58,7 +57,7 @@ pub(crate) fn push(out: &mut Vec<u8>, record: &Record) {
     out.resize(start + frame_bytes(body.len()), 0);
 }
 
-/// Completes a frame for the place it is written to.
+/// Fills in the fields that are known only at write time, and the checksum.
 pub(crate) fn seal(frame: &mut [u8], seed: &Seed, incarnation: u32, durable_upto: Zxid) {
     frame[8..12].copy_from_slice(&incarnation.to_be_bytes());
     frame[32..40].copy_from_slice(&durable_upto.0.to_be_bytes());
@@ -66,7 +65,7 @@ pub(crate) fn seal(frame: &mut [u8], seed: &Seed, incarnation: u32, durable_upto
     frame[..4].copy_from_slice(&checksum.to_be_bytes());
 }
 
-/// A frame whose checksum is right.
+/// A frame with a valid checksum.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Frame<'a> {
     pub(crate) incarnation: u32,
@@ -84,39 +83,38 @@ impl<'a> Frame<'a> {
         Frame::read_within(bytes, seed, &mut { u64::MAX })
     }
 
-    /// Length of the frame that `bytes` begin like; none where no frame begins so, or where they are
-    /// too few to tell.
+    /// The frame length according to the header at the start of `bytes`; `None` if the header is invalid or incomplete.
     pub(crate) fn stated_bytes(bytes: &[u8]) -> Option<u64> {
         let mut rest = bytes.get(4..)?;
         let length = u64::from(take_u32(&mut rest)?);
-        let life = take(&mut rest)?;
-        // Most bytes that are no frame are found out here, before anything is summed.
-        if !Frame::may_have(life) || (life[4] == 1 && length != 0) {
+        let word = take(&mut rest)?;
+        // This rejects most garbage without computing a checksum.
+        if !Frame::has_valid_kind(word) || (word[4] == 1 && length != 0) {
             return None;
         }
         Some((as_u64(FRAME_HEADER_BYTES) + length).next_multiple_of(as_u64(FRAME_ALIGNMENT)))
     }
 
-    /// Whether a frame may have these as its bytes 8 to 16: an incarnation, and a kind that there is.
-    pub(crate) fn may_have(life: [u8; 8]) -> bool {
-        let [_, _, _, _, kind, reserved @ ..] = life;
+    /// Whether these bytes, at offsets 8 to 16 of a header, hold a known kind and zero padding.
+    pub(crate) fn has_valid_kind(word: [u8; 8]) -> bool {
+        let [_, _, _, _, kind, reserved @ ..] = word;
         (1..=3).contains(&kind) && reserved == [0; 3]
     }
 
-    /// The incarnation and the zxid that `bytes` state, if they begin a frame.
-    pub(crate) fn stated_place(bytes: &[u8]) -> Option<(u32, Zxid)> {
+    /// The incarnation and the zxid in the header at the start of `bytes`, unverified.
+    pub(crate) fn stated_position(bytes: &[u8]) -> Option<(u32, Zxid)> {
         let mut rest = bytes.get(8..)?;
         let incarnation = take_u32(&mut rest)?;
         let _kind = take_u32(&mut rest)?;
         Some((incarnation, Zxid(take_u64(&mut rest)?)))
     }
 
-    /// As [`Frame::read`], where `effort` is how many bytes may still be summed: bytes that clients
-    /// wrote long ago can be made to look like the beginnings of very many long frames.
-    pub(crate) fn read_within(bytes: &'a [u8], seed: &Seed, effort: &mut u64) -> Option<Self> {
+    /// Like [`Frame::read`], but deducts the checksummed bytes from `budget`, and fails if it is too small. Old client
+    /// data could otherwise stall a scan by imitating the headers of many long frames.
+    pub(crate) fn read_within(bytes: &'a [u8], seed: &Seed, budget: &mut u64) -> Option<Self> {
         let padded = Frame::stated_bytes(bytes)?;
         let frame = bytes.get(..usize::try_from(padded).ok()?)?;
-        *effort = effort.checked_sub(padded)?;
+        *budget = budget.checked_sub(padded)?;
         let mut rest = frame;
         let stated = take_u32(&mut rest)?;
         let length = usize::try_from(take_u32(&mut rest)?).ok()?;
@@ -140,9 +138,9 @@ impl<'a> Frame<'a> {
         })
     }
 
-    /// Whether `bytes` look like the start of a frame after `last` that was not finished.
-    pub(crate) fn was_begun(bytes: &[u8], incarnation: u32, last: Zxid) -> bool {
-        Frame::stated_place(bytes)
+    /// Whether `bytes` start with the header of the frame after `last`, which may be torn.
+    pub(crate) fn starts_successor(bytes: &[u8], incarnation: u32, last: Zxid) -> bool {
+        Frame::stated_position(bytes)
             .is_some_and(|(number, zxid)| number == incarnation && last.is_followed_by(zxid))
     }
 
@@ -206,7 +204,7 @@ mod tests {
         }
 
         #[test]
-        fn any_bytes_are_a_frame_or_none(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+        fn arbitrary_bytes_never_panic(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
             let _ = Frame::read(&bytes, &Seed::new(1, 2));
         }
     }
@@ -223,10 +221,10 @@ mod tests {
     }
 
     #[test]
-    fn a_right_checksum_makes_no_frame_of_an_unknown_kind() {
+    fn an_invalid_kind_is_rejected_despite_a_valid_checksum() {
         let seed = Seed::new(1, 2);
         let good = sealed(&txn(b"x"), &seed);
-        // A marker has no body; the three bytes behind a kind are zeros.
+        // A marker has no body, and the three bytes after the kind must be zero.
         for (at, byte) in [(12, 0), (12, 1), (12, 4), (13, 1), (14, 1), (15, 1)] {
             let mut bytes = good.clone();
             bytes[at] = byte;
@@ -236,9 +234,10 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_was_begun_when_its_first_sector_is_of_this_life_and_follows() {
+    fn a_torn_frame_needs_the_current_incarnation_and_the_next_zxid() {
         let good = sealed(&txn(b"x"), &Seed::new(1, 2));
-        let begun = |bytes: &[u8], incarnation, last| Frame::was_begun(bytes, incarnation, last);
+        let begun =
+            |bytes: &[u8], incarnation, last| Frame::starts_successor(bytes, incarnation, last);
         assert!(begun(&good[..24], 7, Zxid(40)));
         assert!(!begun(&good[..23], 7, Zxid(40)));
         assert!(!begun(&good, 8, Zxid(40)));
@@ -247,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_of_another_segment_or_server_does_not_pass() {
+    fn a_frame_from_another_segment_or_server_is_rejected() {
         let bytes = sealed(&txn(b"x"), &Seed::new(1, 2));
         assert!(Frame::read(&bytes, &Seed::new(1, 3)).is_none());
         assert!(Frame::read(&bytes, &Seed::new(2, 2)).is_none());

@@ -1,11 +1,11 @@
-//! Whose data this is.
+//! The `identity` file, which records the owner of a data directory.
 
 use super::slots::SlotKind;
 use super::take_u64;
 use alloc::vec::Vec;
 use zk_types::ServerId;
 
-/// Whose data this is; written once, when an empty directory is first used.
+/// The owner of a data directory, written when the directory is first used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DataIdentity {
     /// The server.

@@ -1,7 +1,7 @@
-//! What the log and the snapshots consist of, and where the log was last cut.
+//! The manifest lists the valid segments and snapshots, and records where the log was last cut.
 //!
-//! A file that the manifest does not name means nothing, whatever is in it; so what a truncation
-//! or an install removed cannot come back by way of an old name or of old bytes.
+//! Recovery ignores files that the manifest excludes, whatever they contain. Records that a truncation or an install
+//! removed therefore cannot reappear from a stale file or stale bytes.
 
 use super::slots::SlotKind;
 use super::{take_u32, take_u64};
@@ -9,7 +9,7 @@ use crate::WalConfig;
 use alloc::vec::Vec;
 use zk_types::{Chain, SnapshotId, Zxid};
 
-/// A segment, with its length in bytes.
+/// A manifest entry for a segment: the number in its file name, and its length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Named {
     pub(crate) generation: u64,
@@ -21,16 +21,15 @@ pub(crate) struct Named {
 pub(crate) struct Manifest {
     /// Segments of older generations are dead.
     pub(crate) floor_generation: u64,
-    /// No segment had this generation yet.
+    /// The first unused generation.
     pub(crate) next_generation: u64,
-    /// How often the log was cut: by a truncation, an install, or at a start.
+    /// Incremented whenever the log is cut: by a truncation, an install or recovery.
     pub(crate) incarnation: u32,
-    /// The last record when it was cut. Records after the cut are dead unless they have this
-    /// incarnation.
+    /// The last record that the latest cut kept. Later records are valid only if they have the current incarnation.
     pub(crate) cut: (Zxid, Chain),
     /// A record that was durable when the manifest was written.
     pub(crate) durable_upto: Zxid,
-    /// The segment that was appended to.
+    /// The segment that receives appends.
     pub(crate) current: Option<Named>,
     /// The segment prepared to follow the current one.
     pub(crate) next: Option<Named>,
@@ -39,7 +38,7 @@ pub(crate) struct Manifest {
 }
 
 impl Manifest {
-    /// Of an empty log.
+    /// The manifest of an empty log.
     pub(crate) fn first() -> Self {
         Manifest {
             floor_generation: 1,

@@ -1,4 +1,4 @@
-//! The bytes of every file but snapshots: encoders and decoders without any state.
+//! Stateless encoders and decoders for all files except snapshots.
 
 pub(crate) mod frame;
 pub(crate) mod identity;
@@ -25,7 +25,7 @@ pub(crate) fn take_u64(bytes: &mut &[u8]) -> Option<u64> {
     take(bytes).map(u64::from_be_bytes)
 }
 
-/// A length of something in memory, as it is written to a file.
+/// Converts an in-memory length to a file length.
 pub(crate) fn as_u64(length: usize) -> u64 {
-    u64::try_from(length).expect("no platform has longer addresses")
+    u64::try_from(length).expect("usize has at most 64 bits")
 }

@@ -1,4 +1,4 @@
-//! What the files are called.
+//! File names.
 
 use crate::{Directory, File};
 use alloc::format;
@@ -10,13 +10,13 @@ use zk_types::{SnapshotId, Zxid};
 pub(crate) enum Name {
     /// A log segment, by generation.
     Segment(u64),
-    /// A segment out of use, kept to be written again.
+    /// A retired segment, kept for reuse.
     Spare(u64),
     /// A complete snapshot, by zxid and checksum.
     Snapshot(Zxid, u64),
-    /// Something unfinished.
+    /// A temporary file.
     Unfinished,
-    /// One of the small files.
+    /// An identity, the promise or the manifest.
     Small,
 }
 
@@ -28,7 +28,7 @@ pub(crate) fn identity_unfinished() -> File {
     log_file("identity.tmp")
 }
 
-/// Whose log belongs to the snapshots: the log may be on another disk, which may not be there.
+/// Identifies the log that belongs to the snapshots. The log may be on another disk, which may be unmounted.
 pub(crate) fn log_identity() -> File {
     data_file("log-identity")
 }
@@ -49,8 +49,8 @@ pub(crate) fn spare(generation: u64) -> File {
     log_file(&format!("spare.{generation:016x}"))
 }
 
-/// The checksum is in the name so that two snapshots at one zxid, this server's own and one from
-/// a leader, never take each other's place while the manifest names either.
+/// The name includes the checksum, so that a local snapshot and a leader's snapshot with the same zxid never overwrite
+/// each other.
 pub(crate) fn snapshot(id: SnapshotId) -> File {
     snapshot_named(id.zxid, id.checksum)
 }
@@ -63,7 +63,7 @@ pub(crate) fn snapshot_unfinished() -> File {
     data_file("snapshot.tmp")
 }
 
-/// A second name of a snapshot that is being copied.
+/// A hard link to a snapshot that is being copied.
 pub(crate) fn kept() -> File {
     data_file("kept.tmp")
 }
@@ -75,12 +75,12 @@ pub(crate) fn staged() -> File {
 const SET_ASIDE: &str = "diverged-";
 const SET_ASIDE_UNFINISHED: &str = "manifest.tmp";
 
-/// What the names of files begin with that are set aside together. No two of them have the same incarnation.
+/// The common prefix of files that are set aside together. The incarnation makes it unique.
 pub(crate) fn set_aside_prefix(last: Zxid, incarnation: u32) -> String {
     format!("{SET_ASIDE}{:x}-{incarnation}.", last.0)
 }
 
-/// The name of a file that is set aside. It is foreign from then on.
+/// The new name of a file that is set aside. [`parse`] treats it as foreign.
 pub(crate) fn set_aside(prefix: &str, file: &File) -> File {
     File {
         directory: file.directory,

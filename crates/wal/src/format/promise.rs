@@ -1,17 +1,17 @@
-//! The promise as bytes.
+//! The encoding of the promise: the accepted epoch and the voter state.
 
 use super::slots::SlotKind;
 use super::{take, take_u32};
 use alloc::vec::Vec;
 use zk_types::{Epoch, Promise, Standing};
 
-/// What a directory starts with: nothing promised, part of nothing.
+/// The promise of a new directory.
 pub(crate) const FIRST: Promise = Promise {
     accepted: Epoch(0),
     standing: Standing::Fresh,
 };
 
-/// Added to the standing by a standalone server.
+/// The flag that a standalone server sets in the voter state byte.
 const STANDALONE: u8 = 0x10;
 
 pub(crate) fn kind(storage_id: u64) -> SlotKind {

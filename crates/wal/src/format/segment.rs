@@ -1,4 +1,4 @@
-//! The first bytes of a log segment.
+//! The header of a log segment.
 
 use super::{take, take_u32, take_u64};
 use alloc::vec::Vec;
@@ -13,7 +13,7 @@ const VERSION: u32 = 1;
 /// The header of a segment: its generation, and the record before its first one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SegmentHeader {
-    /// How often the log had been cut when the segment was begun.
+    /// The log's incarnation when the header was written.
     pub(crate) incarnation: u32,
     /// The number of the segment, as in its name.
     pub(crate) generation: u64,
@@ -21,18 +21,17 @@ pub(crate) struct SegmentHeader {
     pub(crate) previous: (Zxid, Chain),
     /// Length of the file.
     pub(crate) bytes: u64,
-    /// Whose log it is.
     pub(crate) storage_id: u64,
 }
 
-/// What stands where a header belongs.
+/// The result of reading a header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum HeaderRead {
     /// A header of this file.
     Good(SegmentHeader),
     /// A header of this file, written by a newer program.
     UnknownVersion(u32),
-    /// Anything else: zeros, the header of a segment the file was before, a torn or corrupt one.
+    /// Zeros, a header from an earlier use of the file, or a torn or corrupt header.
     None,
 }
 
@@ -72,7 +71,7 @@ impl SegmentHeader {
     }
 }
 
-/// The header of a segment by itself, without what the caller knows of the file.
+/// Reads a header without checking its generation or storage id.
 pub(crate) fn read_any(bytes: &[u8]) -> HeaderRead {
     match try_read(bytes) {
         Some((VERSION, header)) => HeaderRead::Good(header),
@@ -93,8 +92,8 @@ fn try_read(bytes: &[u8]) -> Option<(u32, SegmentHeader)> {
     let storage_id = take_u64(&mut rest)?;
     take::<4>(&mut rest)?;
     let stated = take_u32(&mut rest)?;
-    let right = magic == MAGIC && stated == crc32fast::hash(&block[..HEADER_BYTES - 4]);
-    right.then_some((
+    let is_valid = magic == MAGIC && stated == crc32fast::hash(&block[..HEADER_BYTES - 4]);
+    is_valid.then_some((
         version,
         SegmentHeader {
             incarnation,
@@ -121,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_header_is_read_by_whom_it_was_written_for_alone() {
+    fn a_header_needs_the_matching_generation_and_storage_id() {
         let bytes = header().encode();
         let HeaderRead::Good(read) = SegmentHeader::read(&bytes, 9, 77) else {
             panic!("it was just written");
@@ -134,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_right_checksum_makes_no_header_without_the_magic() {
+    fn a_wrong_magic_is_rejected_despite_a_valid_checksum() {
         for at in 0..8 {
             let mut bytes = header().encode();
             bytes[at] ^= 1;
@@ -146,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_later_version_is_told_from_damage() {
+    fn a_newer_version_is_not_reported_as_corruption() {
         let mut bytes = header().encode();
         bytes[8..12].copy_from_slice(&(VERSION + 1).to_be_bytes());
         let sum = crc32fast::hash(&bytes[..HEADER_BYTES - 4]);

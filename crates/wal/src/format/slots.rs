@@ -1,5 +1,5 @@
-//! A small file that survives torn writes and single rot: two checksummed copies in blocks of
-//! their own.
+//! The format of the small files (identity, promise, manifest): two checksummed copies in separate blocks. It survives
+//! a torn write, or corruption of one copy.
 //!
 //! A value is written to the first copy, synced, written to the second, synced, and acknowledged
 //! only then. After an acknowledgement both copies hold it, so one bad copy does no harm, and two
@@ -10,7 +10,7 @@ use crate::{DiskOp, File};
 use alloc::vec::Vec;
 use zk_types::mutant;
 
-/// Length of one copy, and the block it has for itself.
+/// The length of one copy, padded to a block.
 pub(crate) const SLOT_BYTES: usize = 4096;
 
 /// Length of the file.
@@ -24,11 +24,11 @@ const VERSION: u32 = 1;
 pub(crate) struct SlotKind {
     /// The first eight bytes of each copy.
     pub(crate) magic: [u8; 8],
-    /// Mixed into the checksum, so that a file of another server does not pass.
+    /// Seeds the checksum, so that another server's file is rejected.
     pub(crate) storage_id: u64,
 }
 
-/// What a small file holds.
+/// The result of reading a small file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Slots {
     /// A value with its sequence number, and the stale copy, if any.
@@ -47,15 +47,15 @@ pub(crate) enum Slots {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Stale {
     pub(crate) slot: usize,
-    pub(crate) why: Why,
+    pub(crate) why: StaleReason,
 }
 
 /// Why a copy does not hold the value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Why {
-    /// It holds the value before, or one written at the same time: a write was interrupted.
+pub(crate) enum StaleReason {
+    /// It is valid but outdated, because a write was interrupted.
     Behind,
-    /// Neither copy can be read.
+    /// It is corrupt.
     Bad,
 }
 
@@ -92,7 +92,7 @@ impl SlotKind {
         ops
     }
 
-    /// Both copies in one piece, for a file that nothing depends on yet.
+    /// Writes both copies at once. Safe only for a file that nothing depends on yet.
     pub(crate) fn create(self, file: &File, payload: &[u8]) -> Vec<DiskOp> {
         let mut bytes = self.encode(1, payload);
         bytes.extend_from_within(..);
@@ -104,7 +104,7 @@ impl SlotKind {
         alloc::vec![write, DiskOp::Sync { file: file.clone() }]
     }
 
-    /// What the bytes of a file hold.
+    /// Decodes a file, preferring the newer valid copy.
     pub(crate) fn read(self, bytes: &[u8]) -> Slots {
         let second = bytes.get(SLOT_BYTES..).unwrap_or(&[]);
         match (self.read_copy(bytes), self.read_copy(second)) {
@@ -152,8 +152,8 @@ impl SlotKind {
         let payload = rest.get(..length)?;
         let mut tail = rest.get(length..)?;
         let stated = take_u32(&mut tail)?;
-        let right = stated == self.checksum(&block[..HEAD_BYTES + length]);
-        if magic != self.magic || !right {
+        let is_valid = stated == self.checksum(&block[..HEAD_BYTES + length]);
+        if magic != self.magic || !is_valid {
             return None;
         }
         let known = version == VERSION;
@@ -175,14 +175,14 @@ impl SlotKind {
 fn behind(slot: usize) -> Stale {
     Stale {
         slot,
-        why: Why::Behind,
+        why: StaleReason::Behind,
     }
 }
 
 fn bad(slot: usize) -> Stale {
     Stale {
         slot,
-        why: Why::Bad,
+        why: StaleReason::Bad,
     }
 }
 
@@ -251,12 +251,12 @@ mod tests {
         assert_eq!(
             value(&file((5, b"b"), (5, b"c"))),
             Some((5, b"b".to_vec(), Some(behind(1)))),
-            "a copy that says something else with the same number is not kept"
+            "the first copy wins if the sequence numbers are equal"
         );
     }
 
     #[test]
-    fn one_bad_byte_costs_one_copy_and_never_the_value() {
+    fn the_value_survives_any_single_corrupt_byte() {
         let good = file((5, b"value"), (5, b"value"));
         for at in 0..good.len() {
             let mut bytes = good.clone();

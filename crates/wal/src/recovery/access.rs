@@ -1,16 +1,17 @@
-//! The disk as recovery uses it: with the list of files, and errors that name what was done.
+//! Recovery's view of the disk. It caches the file list, collects findings and adds context to errors.
 
 use super::{Finding, RecoveryError};
 use crate::format::as_u64;
-use crate::format::slots::{self, SlotKind, Slots, Stale, Why};
+use crate::format::slots::{self, SlotKind, Slots, Stale, StaleReason};
 use crate::wal::Room;
 use crate::{Directory, Disk, DiskOp, File, FreeSpace, WalConfig};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::ops::Range;
 
 pub(super) struct Access<'a, D: Disk> {
     disk: &'a mut D,
-    /// Bytes asked for at once.
+    /// The size of one read.
     read_bytes: u32,
     /// Every file found at the start, with its length.
     pub(super) files: BTreeMap<File, u64>,
@@ -28,7 +29,11 @@ impl<'a, D: Disk> Access<'a, D> {
             error,
         })?;
         let read_bytes = read_bytes.max(WalConfig::READ_BYTES_MIN);
-        Ok(Access::of(disk, read_bytes, files.into_iter().collect()))
+        Ok(Access::with_files(
+            disk,
+            read_bytes,
+            files.into_iter().collect(),
+        ))
     }
 
     /// As [`Disk::both`]; the findings of the two closures come back separately.
@@ -36,21 +41,21 @@ impl<'a, D: Disk> Access<'a, D> {
         &mut self,
         one: impl FnOnce(&mut Access<'_, D>) -> A,
         other: impl FnOnce(&mut Access<'_, D>) -> B + Send,
-    ) -> (Found<A>, Found<B>) {
+    ) -> (WithFindings<A>, WithFindings<B>) {
         let (read_bytes, files) = (self.read_bytes, &self.files);
         self.disk.both(
             |disk| {
-                let mut access = Access::of(disk, read_bytes, files.clone());
+                let mut access = Access::with_files(disk, read_bytes, files.clone());
                 (one(&mut access), access.findings)
             },
             |disk| {
-                let mut access = Access::of(disk, read_bytes, files.clone());
+                let mut access = Access::with_files(disk, read_bytes, files.clone());
                 (other(&mut access), access.findings)
             },
         )
     }
 
-    fn of(disk: &'a mut D, read_bytes: u32, files: BTreeMap<File, u64>) -> Self {
+    fn with_files(disk: &'a mut D, read_bytes: u32, files: BTreeMap<File, u64>) -> Self {
         Access {
             disk,
             read_bytes,
@@ -91,7 +96,7 @@ impl<'a, D: Disk> Access<'a, D> {
         Ok(answer)
     }
 
-    /// Gives the memory of a piece to the next.
+    /// Returns a buffer for the next read to reuse.
     pub(super) fn take_back(&mut self, bytes: Vec<u8>) {
         self.disk.take_back(bytes);
     }
@@ -111,26 +116,26 @@ impl<'a, D: Disk> Access<'a, D> {
         Ok(())
     }
 
-    /// The bytes of a file from `start` on, as many as are asked for at once: to `end` at most.
+    /// Reads at most `read_bytes` from the start of `range`.
     pub(super) fn read_piece(
         &mut self,
         file: &File,
-        (start, end): (u64, u64),
+        range: Range<u64>,
     ) -> Result<Vec<u8>, RecoveryError<D::Error>> {
-        let end = end.min(start.saturating_add(self.read_bytes.into()));
-        self.read_whole(file, (start, end))
+        let end = range.start.saturating_add(self.read_bytes.into());
+        self.read_whole(file, range.start..end.min(range.end))
     }
 
     /// Reads a short range of a file at once.
     pub(super) fn read_whole(
         &mut self,
         file: &File,
-        (start, end): (u64, u64),
+        range: Range<u64>,
     ) -> Result<Vec<u8>, RecoveryError<D::Error>> {
         self.run(&DiskOp::Read {
             file: file.clone(),
-            offset: start,
-            bytes_max: u32::try_from(end.saturating_sub(start)).unwrap_or(u32::MAX),
+            offset: range.start,
+            bytes_max: u32::try_from(range.end.saturating_sub(range.start)).unwrap_or(u32::MAX),
         })
     }
 
@@ -142,18 +147,18 @@ impl<'a, D: Disk> Access<'a, D> {
         self.read_at(file, 0, bytes_max)
     }
 
-    /// The bytes of a file from `start` to `end`, or to where it ends.
+    /// Reads from `start` to `end`, or to the end of the file if that comes first.
     pub(super) fn read_at(
         &mut self,
         file: &File,
         mut start: u64,
         end: u64,
     ) -> Result<Vec<u8>, RecoveryError<D::Error>> {
-        let there = self.length(file).unwrap_or(0).min(end);
-        let room = usize::try_from(there.saturating_sub(start)).unwrap_or(0);
-        let mut all = Vec::with_capacity(room);
+        let available = self.length(file).unwrap_or(0).min(end);
+        let capacity = usize::try_from(available.saturating_sub(start)).unwrap_or(0);
+        let mut all = Vec::with_capacity(capacity);
         while start < end {
-            let piece = self.read_piece(file, (start, end))?;
+            let piece = self.read_piece(file, start..end)?;
             if piece.is_empty() {
                 break;
             }
@@ -164,9 +169,8 @@ impl<'a, D: Disk> Access<'a, D> {
         Ok(all)
     }
 
-    /// Reads a small file and writes both copies again, because the value may exist in the page cache
-    /// alone, and be marked as written after a failed sync. The second copy is written once the first
-    /// is durable, so that a crash cannot tear both.
+    /// Reads a small file and rewrites both copies: after a failed sync, the value may exist only in page cache pages
+    /// that are marked clean. The copies are synced one by one, so that a crash cannot tear both.
     pub(super) fn read_slots(
         &mut self,
         kind: SlotKind,
@@ -192,7 +196,7 @@ impl<'a, D: Disk> Access<'a, D> {
                 }
                 if let Some(Stale {
                     slot,
-                    why: Why::Bad,
+                    why: StaleReason::Bad,
                 }) = stale
                 {
                     let offset = slots::offset(slot);
@@ -212,8 +216,7 @@ impl<'a, D: Disk> Access<'a, D> {
     }
 }
 
-/// What came of something, and what was found on the way.
-type Found<T> = (T, Vec<Finding>);
+type WithFindings<T> = (T, Vec<Finding>);
 
 /// The payload of a small file, with its sequence number.
 pub(super) type Value = (u64, Vec<u8>);

@@ -1,7 +1,7 @@
 //! Reads all the history that a stopped server has kept, from its oldest snapshot on. Writes nothing.
 
 use super::access::Access;
-use super::segments::{self, Life, SegmentFile};
+use super::segments::{self, SegmentFile, Status};
 use super::standalone::peek;
 use super::walk::{Log, Walk};
 use super::{Finding, RecoveryError, base, open};
@@ -46,16 +46,16 @@ impl<'d, D: Disk> Archive<'d, D> {
         let storage_id = identity.storage_id;
         let config = WalConfig::with_repair(identity.server, crate::Repair::Nobody);
         let mut access = Access::new(disk, config.read_bytes)?;
-        open::is_joined(&mut access, identity)?;
+        open::has_log_identity(&mut access, identity)?;
         let promised = peek(&mut access, promise::kind(storage_id), &names::promise())?;
         let manifest = peek(&mut access, manifest::kind(storage_id), &names::manifest())?
             .and_then(|(_, payload)| Manifest::decode(&payload))
             .unwrap_or_else(|| open::without_manifest(&mut access).manifest);
         let files = segments::list(&mut access, storage_id)?;
         let mut bases: Vec<_> = manifest.snapshots.iter().rev().copied().map(Some).collect();
-        let is_first = |file: &SegmentFile| match file.life(&manifest) {
-            Life::Alive(header) => header.previous == base::NOTHING,
-            Life::Dead | Life::Unwritten => false,
+        let is_first = |file: &SegmentFile| match file.status(&manifest) {
+            Status::Alive(header) => header.previous == base::EMPTY_HISTORY,
+            Status::Dead | Status::Unwritten => false,
         };
         if files.iter().any(is_first) {
             bases.push(None);
@@ -79,7 +79,7 @@ impl<'d, D: Disk> Archive<'d, D> {
         state: &mut dyn SnapshotSink,
     ) -> Result<Option<Span>, RecoveryError<D::Error>> {
         while let Some(snapshot) = self.bases.pop() {
-            let mut start = base::NOTHING;
+            let mut start = base::EMPTY_HISTORY;
             if let Some(id) = snapshot {
                 match base::read(&mut self.access, id, state)? {
                     Ok(meta) => start = (meta.zxid, meta.chain),

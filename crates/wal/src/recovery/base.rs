@@ -1,7 +1,7 @@
-//! The newest snapshot that can be used.
+//! Loads the base: the newest usable snapshot.
 
 use super::access::Access;
-use super::open::NamedFiles;
+use super::open::LoadedManifest;
 use super::{Finding, RecoveryError};
 use crate::format::{as_u64, names};
 use crate::snapshot::{HEADER_BYTES_MAX, read_header};
@@ -9,7 +9,7 @@ use crate::{Disk, SnapshotError, SnapshotReader, SnapshotSink};
 use alloc::vec::Vec;
 use zk_types::{Chain, SnapshotId, SnapshotMeta, Zxid};
 
-/// What the log is replayed on.
+/// The state on which the log is replayed.
 pub(super) struct Base {
     /// The snapshot that was handed to the state machine.
     pub(super) newest: Option<(SnapshotId, SnapshotMeta)>,
@@ -20,34 +20,34 @@ pub(super) struct Base {
 /// The last record of a history, and its chain.
 pub(super) type End = (Zxid, Chain);
 
-pub(super) const NOTHING: End = (Zxid::ZERO, Chain(0));
+pub(super) const EMPTY_HISTORY: End = (Zxid::ZERO, Chain(0));
 
-/// Where the log goes on if the newest snapshot is the base; `None` when its header cannot be read.
+/// The last record that the newest snapshot covers; `None` if its header cannot be read.
 pub(super) fn expected_end<D: Disk>(
     access: &mut Access<'_, D>,
-    named: &NamedFiles,
+    loaded: &LoadedManifest,
 ) -> Result<Option<End>, RecoveryError<D::Error>> {
-    let Some(newest) = named.manifest.snapshots.last() else {
-        return Ok(Some(NOTHING));
+    let Some(newest) = loaded.manifest.snapshots.last() else {
+        return Ok(Some(EMPTY_HISTORY));
     };
     let head = access.read(&names::snapshot(*newest), as_u64(HEADER_BYTES_MAX))?;
     Ok(read_header(&head).map(|meta| (meta.zxid, meta.chain)))
 }
 
 impl Base {
-    /// Where the log goes on.
+    /// The last record that the base covers.
     pub(super) fn end(&self) -> End {
         self.newest
             .as_ref()
-            .map_or(NOTHING, |(_, meta)| (meta.zxid, meta.chain))
+            .map_or(EMPTY_HISTORY, |(_, meta)| (meta.zxid, meta.chain))
     }
 
     pub(super) fn load<D: Disk>(
         access: &mut Access<'_, D>,
-        named: &NamedFiles,
+        loaded: &LoadedManifest,
         state: &mut dyn SnapshotSink,
     ) -> Result<Self, RecoveryError<D::Error>> {
-        let mut candidates = named.manifest.snapshots.clone();
+        let mut candidates = loaded.manifest.snapshots.clone();
         while let Some(id) = candidates.pop() {
             let file = names::snapshot(id);
             let why = match read(access, id, state)? {
@@ -78,8 +78,11 @@ impl Base {
 }
 
 /// Whether the manifest names snapshots and the data directory lacks all of them.
-pub(super) fn are_elsewhere<D: Disk>(access: &Access<'_, D>, named: &NamedFiles) -> bool {
-    let snapshots = &named.manifest.snapshots;
+pub(super) fn all_snapshots_missing<D: Disk>(
+    access: &Access<'_, D>,
+    loaded: &LoadedManifest,
+) -> bool {
+    let snapshots = &loaded.manifest.snapshots;
     let is_here = |id: &SnapshotId| access.length(&names::snapshot(*id)).is_some();
     !snapshots.is_empty() && !snapshots.iter().any(is_here)
 }
@@ -91,7 +94,7 @@ fn drop_missing<D: Disk>(access: &mut Access<'_, D>, ids: &mut Vec<SnapshotId>) 
         match access.length(&file) {
             Some(length) if length == id.bytes => return true,
             Some(_) => access.findings.push(Finding::Missing { file }),
-            // On a full volume the server removed it, and had no room for the next manifest.
+            // The server removed it from a full volume before it could update the manifest.
             None => access.findings.push(Finding::StrayRemoved { file }),
         }
         false
@@ -111,7 +114,7 @@ pub(super) fn read<D: Disk>(
     let mut offset = 0;
     while offset < length {
         let wanted = as_u64(reader.wanted_bytes());
-        let piece = access.read_whole(&file, (offset, length.min(offset + wanted)))?;
+        let piece = access.read_whole(&file, offset..length.min(offset + wanted))?;
         if piece.is_empty() {
             break;
         }
@@ -121,7 +124,7 @@ pub(super) fn read<D: Disk>(
         offset += as_u64(piece.len());
         access.take_back(piece);
     }
-    if let Some(error) = reader.shortcoming() {
+    if let Some(error) = reader.error_at_eof() {
         return Ok(Err(error));
     }
     let meta = reader.meta().cloned().ok_or(SnapshotError::Header);

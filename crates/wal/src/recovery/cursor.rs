@@ -1,4 +1,4 @@
-//! A position in a segment. Only the frame there and a few later ones are in memory.
+//! A buffered cursor over the frames of one segment.
 
 use super::RecoveryError;
 use super::access::Access;
@@ -14,124 +14,126 @@ use zk_types::Zxid;
 const SHORT_BYTES: usize = 512;
 
 pub(super) struct Cursor {
-    /// Which of the segments.
-    pub(super) at: usize,
+    /// The segment's index in the list of segment files.
+    pub(super) segment: usize,
     file: File,
     seed: Seed,
-    /// What was read of the file, from `start` on.
+    /// The buffered part of the file, which begins at offset `start`.
     bytes: Vec<u8>,
     start: u64,
     /// Where the file ends.
     end: u64,
-    /// The place, counted from `start`.
-    place: usize,
+    /// The cursor's index into `bytes`.
+    position: usize,
 }
 
 impl Cursor {
-    /// A place in a file that has `end` bytes. Nothing is read yet.
-    pub(super) fn new(at: usize, file: File, seed: Seed, (offset, end): (u64, u64)) -> Self {
+    /// A cursor at `offset` in a file of `end` bytes. Nothing is read yet.
+    pub(super) fn new(segment: usize, file: File, seed: Seed, offset: u64, end: u64) -> Self {
         Cursor {
-            at,
+            segment,
             file,
             seed,
             bytes: Vec::new(),
             start: offset,
             end,
-            place: 0,
+            position: 0,
         }
     }
 
-    /// The place in the file.
+    /// The cursor's offset in the file.
     pub(super) fn offset(&self) -> u64 {
-        self.start + as_u64(self.place)
+        self.start + as_u64(self.position)
     }
 
-    /// How many frames of this length the rest of the file may hold, and one.
-    pub(super) fn room_for(&self, bytes: u64) -> usize {
+    /// An upper bound on the number of frames of this length in the rest of the file.
+    pub(super) fn frames_left_max(&self, bytes: u64) -> usize {
         let left = self.end.saturating_sub(self.offset());
         usize::try_from(left / bytes).map_or(1, |frames| frames + 1)
     }
 
-    /// The bytes at the place that are in memory.
+    /// The buffered bytes from the cursor on.
     pub(super) fn ahead(&self) -> &[u8] {
-        self.bytes.get(self.place..).unwrap_or(&[])
+        self.bytes.get(self.position..).unwrap_or(&[])
     }
 
-    /// Reads on until the frame that the place may have is in memory, or at least its header, as
-    /// far as the file has them.
-    pub(super) fn look<D: Disk>(
+    /// Reads until the buffer holds the whole frame at the cursor. If no frame starts there, a header's length or the
+    /// rest of the file is enough.
+    pub(super) fn fill_buffer<D: Disk>(
         &mut self,
         access: &mut Access<'_, D>,
     ) -> Result<(), RecoveryError<D::Error>> {
         loop {
-            let there = self.end.saturating_sub(self.offset());
-            let header = as_u64(FRAME_HEADER_BYTES).min(there);
-            let stated = Frame::stated_bytes(self.ahead()).filter(|stated| *stated <= there);
+            let remaining = self.end.saturating_sub(self.offset());
+            let header = as_u64(FRAME_HEADER_BYTES).min(remaining);
+            let stated = Frame::stated_bytes(self.ahead()).filter(|stated| *stated <= remaining);
             if as_u64(self.ahead().len()) >= stated.unwrap_or(0).max(header) {
                 return Ok(());
             }
-            let (place, known) = (self.offset(), self.ahead().len());
-            if known < SHORT_BYTES {
+            let (position, buffered) = (self.offset(), self.ahead().len());
+            if buffered < SHORT_BYTES {
                 access.take_back(mem::take(&mut self.bytes));
-                let piece = access.read_piece(&self.file, (place, self.end))?;
-                if piece.len() <= known {
-                    self.end = place + as_u64(piece.len());
+                let piece = access.read_piece(&self.file, position..self.end)?;
+                if piece.len() <= buffered {
+                    self.end = position + as_u64(piece.len());
                 }
-                (self.bytes, self.start, self.place) = (piece, place, 0);
+                (self.bytes, self.start, self.position) = (piece, position, 0);
                 continue;
             }
-            let more_at = place + as_u64(known);
-            let more = access.read_piece(&self.file, (more_at, self.end))?;
+            let more_at = position + as_u64(buffered);
+            let more = access.read_piece(&self.file, more_at..self.end)?;
             if more.is_empty() {
                 self.end = more_at;
             }
-            self.bytes.drain(..self.place);
+            self.bytes.drain(..self.position);
             self.bytes.extend_from_slice(&more);
             access.take_back(more);
-            (self.start, self.place) = (place, 0);
+            (self.start, self.position) = (position, 0);
         }
     }
 
-    /// The frame at the place, where one is.
+    /// The valid frame at the cursor, if any.
     pub(super) fn frame(&self) -> Option<Frame<'_>> {
         Frame::read(self.ahead(), &self.seed)
     }
 
-    /// The same, where `effort` is how many bytes may still be summed.
-    pub(super) fn frame_within(&self, effort: &mut u64) -> Option<Frame<'_>> {
-        Frame::read_within(self.ahead(), &self.seed, effort)
+    /// See [`Frame::read_within`].
+    pub(super) fn frame_within(&self, budget: &mut u64) -> Option<Frame<'_>> {
+        Frame::read_within(self.ahead(), &self.seed, budget)
     }
 
-    /// The length of the frame at the place, where one is that was written after `last`, and whether
-    /// more had been durable by then. `effort` is how many bytes may still be summed.
+    /// If the frame at the cursor was written after `last`, returns its length, and whether a record after `last` was
+    /// already durable by then. For `budget`, see [`Frame::read_within`].
     pub(super) fn later_frame(
         &self,
-        current: u32,
+        current_incarnation: u32,
         last: Zxid,
-        effort: &mut u64,
+        budget: &mut u64,
     ) -> Option<(u64, bool)> {
-        // What is left of an earlier use of the file says so itself, and need not be summed.
-        let (incarnation, zxid) = Frame::stated_place(self.ahead())?;
-        if incarnation < current || zxid <= last {
+        // The header is enough to rule out stale frames, which saves computing their checksums.
+        let (incarnation, zxid) = Frame::stated_position(self.ahead())?;
+        if incarnation < current_incarnation || zxid <= last {
             return None;
         }
-        let frame = self.frame_within(effort)?;
+        let frame = self.frame_within(budget)?;
         Some((frame.bytes(), frame.durable_upto > last))
     }
 
-    /// Goes behind a frame.
+    /// Moves past a frame.
     pub(super) fn advance(&mut self, bytes: u64) {
-        self.place += usize::try_from(bytes).expect("a frame is in memory");
+        self.position += usize::try_from(bytes).expect("a frame is in memory");
     }
 
-    /// Goes on to the next place where a frame may start; false at the end.
+    /// Moves to the next offset where a frame could start. Returns false at the end of the file.
     pub(super) fn skip(&mut self) -> bool {
         let next = (self.offset() + 1).next_multiple_of(as_u64(FRAME_ALIGNMENT));
         self.advance(next - self.offset());
-        // Most places cannot be the start of a frame, and that is seen in eight bytes of each.
-        let (lives, _) = self.ahead().get(8..).unwrap_or(&[]).as_chunks();
-        let passed = lives.iter().take_while(|life| !Frame::may_have(**life));
-        self.place += passed.count() * FRAME_ALIGNMENT;
+        // Eight header bytes are enough to rule out most offsets.
+        let (words, _) = self.ahead().get(8..).unwrap_or(&[]).as_chunks();
+        let skipped = words
+            .iter()
+            .take_while(|word| !Frame::has_valid_kind(**word));
+        self.position += skipped.count() * FRAME_ALIGNMENT;
         self.offset() < self.end
     }
 }

@@ -1,17 +1,17 @@
-//! From the bytes on a disk to a log that can be appended to.
+//! Crash recovery: turns the files on a disk into a log that accepts appends.
 //!
-//! The order matters: what is kept is synced before anything claims it durable; a standing that
-//! gets worse is durable before the evidence goes; a file goes only when nothing names it. So a
-//! crash anywhere in here leaves a disk from which recovery comes to the same result.
+//! The order matters. Data is synced before anything claims that it is durable. A downgraded voter state is durable
+//! before the evidence of damage is removed. A file is removed only when nothing refers to it. Recovery therefore
+//! reaches the same result if it crashes at any point and runs again.
 
 mod access;
 mod archive;
 mod base;
+mod bootstrap;
 mod cursor;
-mod founding;
-mod keep;
 mod open;
 mod outcome;
+mod persist;
 mod refound;
 mod segments;
 mod set_aside;
@@ -24,20 +24,19 @@ use crate::wal::{Opened, Wal};
 use crate::{Disk, Repair, SnapshotSink, WalConfig};
 use access::Access;
 use base::Base;
-use open::NamedFiles;
+use open::LoadedManifest;
 use walk::{Log, Walk, Walked};
 use zk_types::{Record, ServerId, Standing, Zxid};
 
 pub use archive::{Archive, Span};
-pub use founding::FoundError;
+pub use bootstrap::FoundError;
 pub use outcome::{Finding, Recovered, RecoveryError};
 pub use refound::RefoundError;
 
 impl Wal {
-    /// Opens the directories of `config.me`: makes them its own when they are empty, and otherwise
-    /// finds the newest usable snapshot, the records after it and the promise, classifies the end
-    /// of the log, and makes everything it keeps durable. Running it twice, or crashing inside it,
-    /// changes nothing.
+    /// Opens the directories of `config.me`, and initializes them if they are empty. Loads the newest usable snapshot,
+    /// the records after it and the promise, checks whether the log ends in a torn write or in corruption, and syncs
+    /// everything that it keeps. It is idempotent, even if interrupted by a crash.
     ///
     /// `new_storage_id` should be random; it is used when the directories are empty. The contents
     /// of the base snapshot go to `state`. Source: `zab.md` §17.
@@ -55,18 +54,17 @@ impl Wal {
         Ok((Wal::open(config, opened), recovered))
     }
 
-    /// Lets what a server has on its disk begin a new ensemble: if all other servers start empty, they
-    /// take over its history once every server is connected. For a stopped server whose ensemble is
-    /// lost, or that ran alone. The promise is kept, so that the server may still rejoin the old
-    /// ensemble as a member.
+    /// Prepares a stopped server's data to bootstrap a new ensemble, after its ensemble was lost or it ran standalone.
+    /// If all other servers start empty, they adopt its history once every server is connected. The promise is kept, so
+    /// that the server may still rejoin the old ensemble as a member.
     ///
     /// # Errors
-    /// When there is no data, or it is not whole, not this server's, or the disk fails.
+    /// When the data is missing, incomplete or another server's, or the disk fails.
     pub fn refound<D: Disk>(disk: &mut D, me: ServerId) -> Result<(), RefoundError<D::Error>> {
         refound::refound(disk, me)
     }
 
-    /// Whether the server has never had a transaction. Changes nothing that counts as data.
+    /// Whether the server has never had a transaction. Preserves its data.
     ///
     /// # Errors
     /// When the data cannot be read, or is not this server's.
@@ -83,79 +81,78 @@ fn recover<D: Disk>(
     state: &mut dyn SnapshotSink,
 ) -> Result<(Opened, Recovered), RecoveryError<D::Error>> {
     let mut access = Access::new(disk, config.read_bytes)?;
-    let opening = open::identity(&mut access, config.me, new_storage_id)?;
-    let storage_id = opening.identity.storage_id;
+    let ownership = open::identity(&mut access, config.me, new_storage_id)?;
+    let storage_id = ownership.identity.storage_id;
     let promised = open::promise(&mut access, storage_id)?;
-    let named = open::manifest(&mut access, storage_id)?;
-    set_aside::finish(&mut access, &named.manifest)?;
+    let loaded = open::manifest(&mut access, storage_id)?;
+    set_aside::finish(&mut access, &loaded.manifest)?;
     let files = segments::list(&mut access, storage_id)?;
     let log = Log {
         storage_id,
-        manifest: &named.manifest,
+        manifest: &loaded.manifest,
         files: &files,
     };
-    let (base, walked) = load_and_follow(&mut access, &named, state, log)?;
+    let (base, walked) = load_base_and_log(&mut access, &loaded, state, log)?;
 
-    let damaged = walked.damaged || named.lost;
-    if !opening.joined {
-        // The log is repaired, which gives records up, only after the snapshots are known to be
-        // present.
-        if base::are_elsewhere(&access, &named) {
+    let damaged = walked.damaged || loaded.lost;
+    if !ownership.is_linked {
+        // Repairing the log discards records, so first make sure that the snapshots' disk is mounted.
+        if base::all_snapshots_missing(&access, &loaded) {
             return Err(RecoveryError::SnapshotsMissing {
                 found: names::manifest(),
             });
         }
-        open::join(&mut access, opening.identity)?;
+        open::write_log_identity(&mut access, ownership.identity)?;
     }
-    // An earlier start cut the whole log for damage. The records that named other voters are lost.
+    // An earlier recovery discarded the whole log as damaged, including any records that listed other voters.
     let lost_all = walked.records.is_empty()
         && base.newest.is_none()
-        && named.manifest.incarnation > Manifest::first().incarnation;
-    let is_unknown = config.repair == Repair::Nobody && promised.is_none() && lost_all;
-    if is_unknown {
+        && loaded.manifest.incarnation > Manifest::first().incarnation;
+    let voters_unknown = config.repair == Repair::Nobody && promised.is_none() && lost_all;
+    if voters_unknown {
         let file = names::promise();
         access.findings.push(Finding::Missing { file });
     }
-    if config.repair == Repair::Nobody && damaged || is_unknown {
+    if config.repair == Repair::Nobody && damaged || voters_unknown {
         return Err(RecoveryError::Damaged {
             findings: access.findings,
         });
     }
-    keep::sync(&mut access, &base, &walked)?;
+    persist::sync(&mut access, &base, &walked)?;
     let last_epoch = walked.history.tail().zxid.epoch();
     let promised = match promised {
         None if config.repair == Repair::Nobody && !state.has_other_voters(&walked.records) => {
             let file = names::promise();
             access.findings.push(Finding::Missing { file });
-            let (from, standing) = ((0, last_epoch), Standing::Member);
-            Some(refound::promise_again(
+            Some(refound::promise_later_epoch(
                 &mut access,
                 storage_id,
-                from,
-                standing,
+                0,
+                last_epoch,
+                Standing::Member,
             )?)
         }
         known => known,
     };
     let (promise, promise_sequence) =
-        keep::promise(&mut access, storage_id, promised, last_epoch, damaged)?;
-    let kept = keep::manifest(
+        persist::promise(&mut access, storage_id, promised, last_epoch, damaged)?;
+    let kept = persist::manifest(
         &mut access,
         config,
         storage_id,
-        &named,
+        &loaded,
         &base,
         &files,
         &walked,
     )?;
     let recovered = Recovered {
-        identity: opening.identity,
+        identity: ownership.identity,
         promise,
         committed: committed(&base, &walked),
         base: base.newest.clone(),
         records: walked.records,
         findings: access.findings,
-        fresh: opening.fresh,
+        fresh: ownership.fresh,
     };
     let opened = Opened {
         storage_id,
@@ -171,28 +168,28 @@ fn recover<D: Disk>(
     Ok((opened, recovered))
 }
 
-/// Loads the base, and follows the log behind it at the same time: the header of the newest snapshot
-/// says where that begins. Where another one is the base after all, the log is followed again.
-fn load_and_follow<D: Disk>(
+/// Loads the base and reads the log in parallel, starting at the zxid in the newest snapshot's header. If that snapshot
+/// turns out to be unusable, the log is read again from the actual base.
+fn load_base_and_log<D: Disk>(
     access: &mut Access<'_, D>,
-    named: &NamedFiles,
+    loaded: &LoadedManifest,
     state: &mut dyn SnapshotSink,
     log: Log<'_>,
 ) -> Result<(Base, Walked), RecoveryError<D::Error>> {
-    let expected = base::expected_end(access, named)?;
-    let ((base, found), (followed, found_in_log)) = access.both(
-        |access| Base::load(access, named, state),
+    let expected = base::expected_end(access, loaded)?;
+    let ((base, found), (speculative, found_in_log)) = access.both(
+        |access| Base::load(access, loaded, state),
         |access| expected.map(|end| Walk::new(access, log).run(end)),
     );
     let base = base?;
     access.findings.extend(found);
-    let walked = match followed {
+    let walked = match speculative {
         Some(walked) if expected == Some(base.end()) => {
             access.findings.extend(found_in_log);
             walked?
         }
-        useless => {
-            drop(useless);
+        stale => {
+            drop(stale);
             Walk::new(access, log).run(base.end())?
         }
     };

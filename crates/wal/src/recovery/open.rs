@@ -1,4 +1,4 @@
-//! The small files, and the first start.
+//! Reads the identity, the promise and the manifest, or creates them on the first start.
 
 use super::access::Access;
 use super::{Finding, RecoveryError};
@@ -10,16 +10,16 @@ use crate::{DataIdentity, Directory, Disk, DiskOp, File};
 use alloc::vec::Vec;
 use zk_types::{Promise, ServerId};
 
-/// Whose data it is.
-pub(super) struct Opening {
+/// The owner of the directories.
+pub(super) struct Ownership {
     pub(super) identity: DataIdentity,
     pub(super) fresh: bool,
     /// Whether `log-identity` in the data directory names this log.
-    pub(super) joined: bool,
+    pub(super) is_linked: bool,
 }
 
 /// The manifest, or a substitute for a lost one.
-pub(super) struct NamedFiles {
+pub(super) struct LoadedManifest {
     pub(super) manifest: Manifest,
     pub(super) sequence: u64,
     pub(super) lost: bool,
@@ -32,22 +32,22 @@ pub(super) fn identity<D: Disk>(
     access: &mut Access<'_, D>,
     me: ServerId,
     new_storage_id: u64,
-) -> Result<Opening, RecoveryError<D::Error>> {
+) -> Result<Ownership, RecoveryError<D::Error>> {
     let file = names::identity();
     if access.length(&file).is_none() {
         let identity = DataIdentity {
             server: me,
             storage_id: new_storage_id,
         };
-        found(access, identity, promise::FIRST, &Manifest::first())?;
-        join(access, identity)?;
-        return Ok(Opening {
+        initialize(access, identity, promise::FIRST, &Manifest::first())?;
+        write_log_identity(access, identity)?;
+        return Ok(Ownership {
             identity,
             fresh: true,
-            joined: true,
+            is_linked: true,
         });
     }
-    // Nothing is written to data of another server.
+    // Read without repairing: the data may belong to another server.
     let identity = match identity::KIND.read(&access.read(&file, slots::FILE_BYTES)?) {
         Slots::Value { payload, .. } => identity::decode(&payload),
         Slots::UnknownVersion(version) => {
@@ -65,15 +65,15 @@ pub(super) fn identity<D: Disk>(
         });
     }
     access.read_slots(identity::KIND, &file)?;
-    Ok(Opening {
+    Ok(Ownership {
         identity,
         fresh: false,
-        joined: is_joined(access, identity)?,
+        is_linked: has_log_identity(access, identity)?,
     })
 }
 
 /// Whether `log-identity` in the data directory names this log; an error when it names another log.
-pub(super) fn is_joined<D: Disk>(
+pub(super) fn has_log_identity<D: Disk>(
     access: &mut Access<'_, D>,
     identity: DataIdentity,
 ) -> Result<bool, RecoveryError<D::Error>> {
@@ -82,23 +82,23 @@ pub(super) fn is_joined<D: Disk>(
         Some(_) => access.read(&file, slots::FILE_BYTES)?,
         None => Vec::new(),
     };
-    let noted = match identity::KIND.read(&bytes) {
+    let recorded = match identity::KIND.read(&bytes) {
         Slots::Value { payload, .. } => identity::decode(&payload),
         Slots::UnknownVersion(version) => {
             return Err(RecoveryError::UnknownVersion { file, version });
         }
         Slots::Lost => None,
     };
-    match noted {
-        Some(noted) if noted == identity => Ok(true),
+    match recorded {
+        Some(recorded) if recorded == identity => Ok(true),
         Some(_) => Err(RecoveryError::OtherLog { found: file }),
         None => Ok(false),
     }
 }
 
-/// Writes `log-identity` into the data directory. Without this file, a server whose log disk is not
-/// mounted would take itself for new.
-pub(super) fn join<D: Disk>(
+/// Writes `log-identity` into the data directory. Without it, a server whose log disk is not mounted would start as a
+/// new server.
+pub(super) fn write_log_identity<D: Disk>(
     access: &mut Access<'_, D>,
     identity: DataIdentity,
 ) -> Result<(), RecoveryError<D::Error>> {
@@ -111,9 +111,9 @@ pub(super) fn join<D: Disk>(
     Ok(())
 }
 
-/// Makes empty directories this server's own. The identity comes last: a directory with an identity is
-/// complete, and one without an identity was never used.
-pub(super) fn found<D: Disk>(
+/// Initializes empty directories. The identity is written last, so a directory with an identity is complete, and one
+/// without was never used.
+pub(super) fn initialize<D: Disk>(
     access: &mut Access<'_, D>,
     identity: DataIdentity,
     first_promise: Promise,
@@ -150,17 +150,20 @@ pub(super) fn found<D: Disk>(
     Ok(())
 }
 
-/// Why a server may not begin here, where no identity is.
+/// The error to report if directories without an identity are not empty.
 fn not_empty<D: Disk>(access: &Access<'_, D>) -> Option<RecoveryError<D::Error>> {
     let files = &access.files;
-    // One directory may be both: then all is in it twice.
+    // If both directories are the same, every file is listed in both.
     let is_elsewhere = |file: &&File| {
-        let at_home = File {
+        let in_log_directory = File {
             directory: Directory::Log,
             name: file.name.clone(),
         };
-        let is_of_a_log = matches!(names::parse(&at_home), Some(Name::Segment(_) | Name::Small));
-        file.directory == Directory::Data && is_of_a_log && !files.contains_key(&at_home)
+        let is_log_file = matches!(
+            names::parse(&in_log_directory),
+            Some(Name::Segment(_) | Name::Small)
+        );
+        file.directory == Directory::Data && is_log_file && !files.contains_key(&in_log_directory)
     };
     if let Some(found) = files.keys().find(is_elsewhere).cloned() {
         return Some(RecoveryError::LogElsewhere { found });
@@ -169,12 +172,12 @@ fn not_empty<D: Disk>(access: &Access<'_, D>) -> Option<RecoveryError<D::Error>>
         Some(Name::Segment(_) | Name::Spare(_) | Name::Snapshot(..)) => true,
         Some(Name::Unfinished | Name::Small) | None => false,
     };
-    let noted = names::log_identity();
+    let recorded = names::log_identity();
     match files.keys().find(is_data).cloned() {
         Some(found) if found.directory == Directory::Log => {
             Some(RecoveryError::IdentityMissing { found })
         }
-        _ if files.contains_key(&noted) => Some(RecoveryError::LogMissing { found: noted }),
+        _ if files.contains_key(&recorded) => Some(RecoveryError::LogMissing { found: recorded }),
         found => found.map(|found| RecoveryError::IdentityMissing { found }),
     }
 }
@@ -190,11 +193,11 @@ pub(super) fn promise<D: Disk>(
 pub(super) fn manifest<D: Disk>(
     access: &mut Access<'_, D>,
     storage_id: u64,
-) -> Result<NamedFiles, RecoveryError<D::Error>> {
+) -> Result<LoadedManifest, RecoveryError<D::Error>> {
     let read = access.read_slots(manifest::kind(storage_id), &names::manifest())?;
     let decoded = read.and_then(|(sequence, payload)| {
         let manifest = Manifest::decode(&payload)?;
-        Some(NamedFiles {
+        Some(LoadedManifest {
             manifest,
             sequence,
             lost: false,
@@ -203,14 +206,14 @@ pub(super) fn manifest<D: Disk>(
     Ok(decoded.unwrap_or_else(|| without_manifest(access)))
 }
 
-/// Without a manifest, records that were cut cannot be told from valid records, so the log is not used.
-/// A snapshot holds committed state only and can be trusted by itself.
-pub(super) fn without_manifest<D: Disk>(access: &mut Access<'_, D>) -> NamedFiles {
+/// Builds a substitute manifest. It excludes the log, because truncated records can no longer be distinguished from
+/// valid ones. It includes the snapshots, which hold only committed state.
+pub(super) fn without_manifest<D: Disk>(access: &mut Access<'_, D>) -> LoadedManifest {
     access.findings.push(Finding::ManifestLost);
     let mut manifest = Manifest::first();
     for (file, bytes) in &access.files {
         match names::parse(file) {
-            // A start that died may have put segments out of use before it wrote a manifest.
+            // An interrupted recovery may have turned segments into spares before it wrote a manifest.
             Some(Name::Segment(generation) | Name::Spare(generation)) => {
                 let unused = generation.saturating_add(1);
                 manifest.floor_generation = manifest.floor_generation.max(unused);
@@ -228,7 +231,7 @@ pub(super) fn without_manifest<D: Disk>(access: &mut Access<'_, D>) -> NamedFile
     }
     manifest.next_generation = manifest.floor_generation;
     manifest.snapshots.sort_unstable();
-    NamedFiles {
+    LoadedManifest {
         manifest,
         sequence: 0,
         lost: true,

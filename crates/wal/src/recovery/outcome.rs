@@ -10,9 +10,9 @@ use zk_types::{Promise, Record, ServerId, SnapshotId, SnapshotMeta, Zxid};
 /// The result of recovery; durable.
 #[derive(Clone, Debug)]
 pub struct Recovered {
-    /// Whose data this is.
+    /// The owner of the data.
     pub identity: DataIdentity,
-    /// The promise, with the standing that recovery came to.
+    /// The promise. Recovery downgrades its voter state if data was lost.
     pub promise: Promise,
     /// The snapshot that was handed to the sink, if the disk has a usable one.
     pub base: Option<(SnapshotId, SnapshotMeta)>,
@@ -20,33 +20,32 @@ pub struct Recovered {
     pub records: Vec<Record>,
     /// The highest commit point that a record or the base proves.
     pub committed: Zxid,
-    /// What an operator should read.
+    /// Problems and repairs to report to the operator.
     pub findings: Vec<Finding>,
-    /// Whether the directory was empty, and was made this server's now.
+    /// Whether the directories were empty, and have just been initialized.
     pub fresh: bool,
 }
 
 impl Recovered {
-    /// Whether there is no transaction. A server that waits for others on a new disk has none, and may still
-    /// have written a snapshot, for an operator.
+    /// Whether there is no transaction. A new server that waits for its peers may still have a snapshot of the empty
+    /// state, taken at an operator's request.
     pub fn is_empty(&self) -> bool {
         let base = self.base.as_ref().map_or(Zxid::ZERO, |(id, _)| id.zxid);
         base == Zxid::ZERO && self.records.is_empty()
     }
 }
 
-/// Something recovery came upon that an operator should read.
+/// A problem or repair that recovery reports to the operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Finding {
-    /// The last records were written only in part and never acknowledged; they are cut.
+    /// The last records were partly written and never acknowledged. They were truncated.
     TornTail {
         /// The segment.
         file: File,
         /// Where the valid part ends, in bytes.
         offset: u64,
     },
-    /// Records that had been durable are damaged or missing from here on; the standing is no
-    /// longer that of a member.
+    /// Durable records are corrupt or missing from here on. The server loses its vote.
     Damage {
         /// The file.
         file: File,
@@ -65,7 +64,7 @@ pub enum Finding {
         /// The file.
         file: File,
     },
-    /// A snapshot cannot be used; an older one is, or none.
+    /// A snapshot is unusable. Recovery falls back to an older one, if any.
     SnapshotInvalid {
         /// The file.
         file: File,
@@ -79,11 +78,11 @@ pub enum Finding {
         /// Where the bad copy is, in bytes.
         offset: u64,
     },
-    /// Both copies of the promise are lost, or the log is of a later epoch than the promise.
+    /// Both copies of the promise are lost, or the log has a later epoch than the promise.
     PromiseLost,
     /// Both copies of the manifest are lost.
     ManifestLost,
-    /// A leftover that no longer means anything was removed.
+    /// An obsolete file was removed.
     StrayRemoved {
         /// The file.
         file: File,
@@ -169,13 +168,13 @@ pub enum RecoveryError<E> {
     /// Acknowledged records are lost, and a lone server has no peer with a copy. Nothing was changed.
     #[error(
         "part of the data is lost, and no other server is known to have a copy ({}); nothing was changed: if there are other voters, list them as members; otherwise restore the log directory from a backup",
-        sentences(findings)
+        messages(findings)
     )]
     Damaged {
         /// What was found.
         findings: Vec<Finding>,
     },
-    /// The log lies in the directory of the snapshots, and another directory is named for it.
+    /// The log is in the snapshot directory, but another log directory is configured.
     #[error(
         "{found} is part of a log, but another directory is configured for the log; move \
          `identity`, `promise`, `manifest`, `log.*` and `spare.*` there, or configure the old one"
@@ -190,7 +189,7 @@ pub enum RecoveryError<E> {
          or correct that directory's path; or empty both directories to start this server without data"
     )]
     LogMissing {
-        /// What says so.
+        /// The `log-identity` file.
         found: File,
     },
     /// The manifest names snapshots, and the data directory has none of them.
@@ -199,7 +198,7 @@ pub enum RecoveryError<E> {
          that directory's path; or empty both directories to start this server without data"
     )]
     SnapshotsMissing {
-        /// What says so.
+        /// The manifest.
         found: File,
     },
     /// Log and snapshots do not belong together.
@@ -208,7 +207,7 @@ pub enum RecoveryError<E> {
          of the directories may be an old copy, or that of another server"
     )]
     OtherLog {
-        /// What says so.
+        /// The `log-identity` file.
         found: File,
     },
     /// The directories hold data, but the file `identity` is missing.
@@ -232,9 +231,9 @@ pub enum RecoveryError<E> {
          the server ID wrong"
     )]
     OtherServer {
-        /// Whose data it is.
+        /// The owner of the data.
         found: ServerId,
-        /// Who asked.
+        /// This server.
         me: ServerId,
     },
     /// The data was written in a format this program does not know.
@@ -247,12 +246,12 @@ pub enum RecoveryError<E> {
         /// Its version.
         version: u32,
     },
-    /// The snapshot is whole, but the state machine does not understand it.
+    /// The snapshot is intact, but the state machine rejects its contents.
     #[error("{file} has a correct checksum, and its contents are invalid: {reason}")]
     StateRefused {
         /// The file.
         file: File,
-        /// What the state machine said.
+        /// The state machine's error message.
         reason: String,
     },
 }
@@ -285,7 +284,7 @@ impl<E> RecoveryError<E> {
     }
 }
 
-fn sentences(findings: &[Finding]) -> String {
-    let sentences: Vec<String> = findings.iter().map(ToString::to_string).collect();
-    sentences.join("; ")
+fn messages(findings: &[Finding]) -> String {
+    let messages: Vec<String> = findings.iter().map(ToString::to_string).collect();
+    messages.join("; ")
 }

@@ -1,4 +1,4 @@
-//! The data of one server as the beginning of a new ensemble.
+//! Bootstraps a new ensemble from one server's data.
 
 use super::access::Access;
 use super::{Recovered, RecoveryError, open, recover};
@@ -9,13 +9,13 @@ use crate::{Disk, File, Repair, Wal, WalConfig};
 use alloc::string::String;
 use zk_types::{Epoch, Promise, ServerId, Standing};
 
-/// Why the data of a server cannot begin an ensemble.
+/// Why a server's data cannot bootstrap an ensemble.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RefoundError<E> {
-    /// No server has run on these directories, or none that had a transaction.
+    /// The directories hold no transaction.
     #[error("this server has no data: a new ensemble of empty servers begins without this command")]
     Empty,
-    /// Part of what was acknowledged, or the promise, is lost.
+    /// Acknowledged records or the promise are lost.
     #[error(
         "this server has lost acknowledged transactions: run this command on another server, or on a \
          backup of this one"
@@ -40,7 +40,7 @@ impl<E> RefoundError<E> {
 /// See [`crate::Wal::is_new`].
 pub(crate) fn is_new<D: Disk>(disk: &mut D, me: ServerId) -> Result<bool, RecoveryError<D::Error>> {
     let ran_standalone = Wal::claim(disk, me)?;
-    match examine(disk, me) {
+    match recover_intact(disk, me) {
         Ok((_, found)) => {
             let mut records = found.records.iter();
             Ok(ran_standalone
@@ -56,22 +56,29 @@ pub(crate) fn is_new<D: Disk>(disk: &mut D, me: ServerId) -> Result<bool, Recove
 /// See [`crate::Wal::refound`].
 pub(crate) fn refound<D: Disk>(disk: &mut D, me: ServerId) -> Result<(), RefoundError<D::Error>> {
     Wal::claim(disk, me)?;
-    let (opened, found) = examine(disk, me)?;
+    let (opened, found) = recover_intact(disk, me)?;
     let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN)?;
-    let from = (opened.promise_sequence, found.promise.accepted);
-    promise_again(&mut access, opened.storage_id, from, Standing::Fresh)?;
+    let (sequence, epoch) = (opened.promise_sequence, found.promise.accepted);
+    promise_later_epoch(
+        &mut access,
+        opened.storage_id,
+        sequence,
+        epoch,
+        Standing::Fresh,
+    )?;
     Ok(())
 }
 
-/// Writes a promise whose epoch is later than all that other servers may have been promised. A server that stands alone
-/// needs no other where its own is lost: nobody relies on that one.
-pub(super) fn promise_again<D: Disk>(
+/// Writes a promise far beyond `epoch`, later than any epoch that other servers can have accepted. A standalone server
+/// also replaces a lost promise this way, because no peer relies on the old one.
+pub(super) fn promise_later_epoch<D: Disk>(
     access: &mut Access<'_, D>,
     storage_id: u64,
-    (sequence, epoch): (u64, Epoch),
+    sequence: u64,
+    epoch: Epoch,
     standing: Standing,
 ) -> Result<(u64, Promise), RecoveryError<D::Error>> {
-    let accepted = epoch.0.checked_add(EPOCHS_PASSED).map_or(epoch, Epoch);
+    let accepted = epoch.0.checked_add(EPOCHS_SKIPPED).map_or(epoch, Epoch);
     let promise = Promise { accepted, standing };
     let payload = promise::encode(promise);
     let kind = promise::kind(storage_id);
@@ -79,8 +86,8 @@ pub(super) fn promise_again<D: Disk>(
     Ok((sequence + 1, promise))
 }
 
-/// The log and the promise of a server that has transactions and has lost none.
-fn examine<D: Disk>(
+/// Recovers the server's data, and fails if it is empty or incomplete.
+fn recover_intact<D: Disk>(
     disk: &mut D,
     me: ServerId,
 ) -> Result<(Opened, Recovered), RefoundError<D::Error>> {
@@ -92,9 +99,9 @@ fn examine<D: Disk>(
             None => RefoundError::Empty,
         });
     }
-    let opening = open::identity(&mut access, me, 0)?;
-    let promised = open::promise(&mut access, opening.identity.storage_id)?;
-    if promised.is_none_or(|(_, promise)| !is_whole(promise.standing)) {
+    let ownership = open::identity(&mut access, me, 0)?;
+    let promised = open::promise(&mut access, ownership.identity.storage_id)?;
+    if promised.is_none_or(|(_, promise)| !is_intact(promise.standing)) {
         return Err(RefoundError::NotWhole);
     }
     // Nothing is repaired here: damaged files stay unchanged, so that an expert may still restore them.
@@ -103,18 +110,18 @@ fn examine<D: Disk>(
         ..WalConfig::with_repair(me, Repair::Nobody)
     };
     let (opened, recovered) = recover(&config, disk, 0, &mut Unread)?;
-    if !is_whole(recovered.promise.standing) {
+    if !is_intact(recovered.promise.standing) {
         return Err(RefoundError::NotWhole);
     }
-    // A server that was started on a new disk waits for the others without a transaction. The data of
-    // the ensemble is elsewhere, and the operator is about to empty the other directories.
+    // Probably a server on a new disk. The ensemble's data is then on the other servers, whose directories the operator
+    // is about to empty.
     if recovered.is_empty() {
         return Err(RefoundError::Empty);
     }
     Ok((opened, recovered))
 }
 
-fn is_whole(standing: Standing) -> bool {
+fn is_intact(standing: Standing) -> bool {
     match standing {
         Standing::Fresh | Standing::Member => true,
         Standing::Damaged | Standing::Amnesiac => false,
@@ -123,4 +130,4 @@ fn is_whole(standing: Standing) -> bool {
 
 /// Epochs that are skipped: more than the lost servers can have led since. In a reused epoch, clients
 /// would mistake new transactions for old ones with the same zxid.
-const EPOCHS_PASSED: u32 = 10_000;
+const EPOCHS_SKIPPED: u32 = 10_000;

@@ -18,30 +18,30 @@ pub(super) struct SegmentFile {
     pub(super) header: Option<SegmentHeader>,
 }
 
-/// What the manifest makes of a segment.
+/// A segment's status according to the manifest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Life {
-    /// It is part of the log, or was begun to be.
+pub(super) enum Status {
+    /// It is part of the log, though it may hold no record yet.
     Alive(SegmentHeader),
-    /// Nothing in it counts: an install or a cut came after it.
+    /// A later install or cut invalidated all its records.
     Dead,
-    /// Nothing was written to it yet; or its header is lost.
+    /// It was never written, or its header is lost.
     Unwritten,
 }
 
 impl SegmentFile {
-    pub(super) fn life(&self, manifest: &Manifest) -> Life {
+    pub(super) fn status(&self, manifest: &Manifest) -> Status {
         if self.named.generation < manifest.floor_generation {
-            return Life::Dead;
+            return Status::Dead;
         }
         let Some(header) = self.header else {
-            return Life::Unwritten;
+            return Status::Unwritten;
         };
         let older = header.incarnation < manifest.incarnation;
         if older && header.previous.0 >= manifest.cut.0 {
-            Life::Dead
+            Status::Dead
         } else {
-            Life::Alive(header)
+            Status::Alive(header)
         }
     }
 }

@@ -1,12 +1,11 @@
 //! Directories that no other server relies on: those of a standalone server, and those that were never used.
 
-use super::access::Access;
+use super::access::{Access, Value};
 use super::{RecoveryError, open};
 use crate::format::manifest::{self, Manifest};
 use crate::format::slots::{self, SlotKind, Slots};
 use crate::format::{identity, names, promise};
 use crate::{DataIdentity, Directory, Disk, DiskOp, File, Wal, WalConfig};
-use alloc::vec::Vec;
 use zk_types::{ServerId, Zxid, mutant};
 
 impl Wal {
@@ -33,7 +32,7 @@ impl Wal {
         if found.server != me {
             let is_free = is_standalone || is_unused(&mut access, found, &promised)?;
             if mutant!("any-disk-is-claimed", is_free, true) {
-                rename(&mut access, (sequence, found), me)?;
+                change_owner(&mut access, sequence, found, me)?;
             }
         }
         Ok(is_standalone)
@@ -49,15 +48,15 @@ impl Wal {
         identity: DataIdentity,
     ) -> Result<(), RecoveryError<D::Error>> {
         let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN)?;
-        let named = open::manifest(&mut access, identity.storage_id)?;
+        let loaded = open::manifest(&mut access, identity.storage_id)?;
         let empty = Manifest {
-            floor_generation: named.manifest.next_generation,
-            next_generation: named.manifest.next_generation,
-            incarnation: named.manifest.incarnation,
+            floor_generation: loaded.manifest.next_generation,
+            next_generation: loaded.manifest.next_generation,
+            incarnation: loaded.manifest.incarnation,
             ..Manifest::first()
         };
         let kind = manifest::kind(identity.storage_id);
-        access.run_all(&kind.replace(&names::manifest(), named.sequence + 1, &empty.encode()))
+        access.run_all(&kind.replace(&names::manifest(), loaded.sequence + 1, &empty.encode()))
     }
 }
 
@@ -75,13 +74,15 @@ fn is_unused<D: Disk>(
     Ok(manifest.is_some_and(|manifest| manifest.cut.0 == Zxid::ZERO))
 }
 
-/// `log-identity` goes first, so that the two files never disagree; recovery writes it again.
-fn rename<D: Disk>(
+/// Changes the server id. `log-identity` is removed first, so that the two identity files never disagree. Recovery
+/// recreates it.
+fn change_owner<D: Disk>(
     access: &mut Access<'_, D>,
-    (sequence, found): (u64, DataIdentity),
+    sequence: u64,
+    found: DataIdentity,
     server: ServerId,
 ) -> Result<(), RecoveryError<D::Error>> {
-    open::is_joined(access, found)?;
+    open::has_log_identity(access, found)?;
     // Both copies must be good before one of them is overwritten.
     access.read_slots(identity::KIND, &names::identity())?;
     let file = names::log_identity();
@@ -91,9 +92,6 @@ fn rename<D: Disk>(
     let payload = identity::encode(DataIdentity { server, ..found });
     access.run_all(&identity::KIND.replace(&names::identity(), sequence + 1, &payload))
 }
-
-/// The sequence number and the payload of a small file.
-type Value = (u64, Vec<u8>);
 
 /// Reads a small file without repairing it: it may belong to another server.
 pub(super) fn peek<D: Disk>(

@@ -1,9 +1,10 @@
-//! Follows the chain of records from the base to its end, and says what kind of end it is.
+//! Reads the records after the base snapshot, and decides whether the log ends cleanly, in a torn write or in
+//! corruption.
 
 use super::access::Access;
 use super::base::End;
 use super::cursor::Cursor;
-use super::segments::{Life, SegmentFile};
+use super::segments::{SegmentFile, Status};
 use super::{Finding, RecoveryError};
 use crate::format::as_u64;
 use crate::format::frame::{Frame, Seed};
@@ -16,19 +17,19 @@ use crate::{Disk, File};
 use alloc::vec::Vec;
 use zk_types::{Record, Zxid, mutant};
 
-/// The log as far as it can be followed.
+/// The valid prefix of the log.
 pub(super) struct Walked {
     pub(super) records: Vec<Record>,
     pub(super) history: History,
     /// The segments of the log, oldest first.
     pub(super) live: Vec<Segment>,
-    /// The last record that something else says was durable.
+    /// The last record that is known to be durable, from the base, the manifest or a later frame.
     pub(super) proven: Zxid,
-    /// Whether something that was durable is missing.
+    /// Whether durable records are missing.
     pub(super) damaged: bool,
 }
 
-/// Which files the log has.
+/// The log's files.
 #[derive(Clone, Copy)]
 pub(super) struct Log<'w> {
     pub(super) storage_id: u64,
@@ -61,7 +62,7 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
         }
     }
 
-    /// Follows it from where the base ends.
+    /// Reads the records after `end`, the last record that the base covers.
     pub(super) fn run(mut self, end: End) -> Result<Walked, RecoveryError<D::Error>> {
         let Some((mut cursor, oldest)) = self.find_base(end)? else {
             let floor = Place {
@@ -88,7 +89,7 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
         let mut walked = Walked {
             records: Vec::new(),
             history: History::starting_at(floor),
-            live: self.segments_between(oldest, cursor.at, end.0),
+            live: self.segments_between(oldest, cursor.segment, end.0),
             proven: end
                 .0
                 .max(self.log.manifest.durable_upto)
@@ -97,7 +98,7 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
         };
         let mut last = end;
         loop {
-            cursor.look(self.access)?;
+            cursor.fill_buffer(self.access)?;
             if let Some(next) = self.next_record(&cursor, last) {
                 let record = next.record;
                 cursor.advance(next.bytes);
@@ -110,11 +111,11 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
                     end: position,
                 });
                 if walked.records.len() == walked.records.capacity() {
-                    // Room that is never touched costs less than to move a million records.
-                    walked.records.reserve(cursor.room_for(next.bytes));
+                    // Reserving memory that is never touched is cheaper than moving a million records.
+                    walked.records.reserve(cursor.frames_left_max(next.bytes));
                 }
                 walked.records.push(record);
-            } else if let Some(at) = self.following(cursor.at, last) {
+            } else if let Some(at) = self.following(cursor.segment, last) {
                 cursor = self.begin(at);
                 let named = self.log.files[at].named;
                 walked.live.push(Segment {
@@ -135,11 +136,11 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
         Ok(walked)
     }
 
-    /// Where the records after the base start, and the oldest segment that leads there.
+    /// Returns a cursor just after the base, and the index of the oldest segment that is contiguous with it.
     fn find_base(&mut self, base: End) -> Result<Option<(Cursor, usize)>, RecoveryError<D::Error>> {
-        let previous = |file: &SegmentFile| match file.life(self.log.manifest) {
-            Life::Alive(header) => Some(header.previous),
-            Life::Dead | Life::Unwritten => None,
+        let previous = |file: &SegmentFile| match file.status(self.log.manifest) {
+            Status::Alive(header) => Some(header.previous),
+            Status::Dead | Status::Unwritten => None,
         };
         let newest = |starts: &dyn Fn(Zxid) -> bool| {
             let mut files = self.log.files.iter().enumerate().rev();
@@ -148,8 +149,8 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
                 Some((at, previous))
             })
         };
-        // A segment that begins right after the base may be empty, and an empty one is dropped.
-        // The log then ends in the one before, whose end is known only by reading it.
+        // A segment that starts right after the base may be empty, and is then dropped. The log would end in the
+        // previous segment, so start there to learn its end offset.
         let before = newest(&|previous| previous < base.0);
         let start = before.or_else(|| newest(&|previous| previous == base.0));
         let Some((at, mut last)) = start else {
@@ -157,7 +158,7 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
         };
         let mut cursor = self.begin(at);
         while last.0 < base.0 {
-            cursor.look(self.access)?;
+            cursor.fill_buffer(self.access)?;
             let Some(next) = self.next_record(&cursor, last) else {
                 break;
             };
@@ -175,30 +176,30 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
             .findings
             .push(Finding::DamageBelowBase { file, offset });
         self.damage = Some((at, cursor.offset()));
-        // What is before the damage leads nowhere any more.
+        // The segments before the damage are no longer contiguous with the base.
         let found = self.search_base(cursor, base)?;
         Ok(found.map(|cursor| {
-            let at = cursor.at;
+            let at = cursor.segment;
             (cursor, at)
         }))
     }
 
-    /// No header leads to the base. The base was durable, and with it the header of its segment. If the
-    /// base is found in a segment without a header, the header corrupted. The same holds if the record
-    /// after the base is found anywhere but at the start of a segment.
+    /// Searches the segments without a valid header for the base. The base was durable, and so was its segment's
+    /// header, so a match means that the header is corrupt. The record after the base also counts as a match, unless it
+    /// is the first in its segment.
     fn search_lost_headers(
         &mut self,
         base: End,
     ) -> Result<Option<(Cursor, usize)>, RecoveryError<D::Error>> {
-        let mut effort = SEARCH_BYTES_MAX;
+        let mut budget = SEARCH_BYTES_MAX;
         for at in 0..self.log.files.len() {
-            if self.log.files[at].life(self.log.manifest) != Life::Unwritten {
+            if self.log.files[at].status(self.log.manifest) != Status::Unwritten {
                 continue;
             }
             let mut cursor = self.begin(at);
             loop {
-                cursor.look(self.access)?;
-                let found = cursor.frame_within(&mut effort);
+                cursor.fill_buffer(self.access)?;
+                let found = cursor.frame_within(&mut budget);
                 match found.map(|frame| ((frame.zxid, frame.chain), frame.bytes())) {
                     Some((found, bytes)) => {
                         let follows = cursor.offset() > as_u64(HEADER_BYTES)
@@ -226,17 +227,17 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
         Ok(None)
     }
 
-    /// The way to the base is damaged; the base itself, or what follows it, may not be.
+    /// Scans past corruption for the base record or its successor, which may be intact.
     fn search_base(
         &mut self,
         mut cursor: Cursor,
         base: End,
     ) -> Result<Option<Cursor>, RecoveryError<D::Error>> {
-        let mut effort = SEARCH_BYTES_MAX;
+        let mut budget = SEARCH_BYTES_MAX;
         loop {
             while cursor.skip() {
-                cursor.look(self.access)?;
-                let Some(frame) = cursor.frame_within(&mut effort) else {
+                cursor.fill_buffer(self.access)?;
+                let Some(frame) = cursor.frame_within(&mut budget) else {
                     continue;
                 };
                 let bytes = frame.bytes();
@@ -248,12 +249,12 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
                     return Ok(Some(cursor));
                 }
             }
-            let next = cursor.at + 1;
+            let next = cursor.segment + 1;
             if next == self.log.files.len() {
                 return Ok(None);
             }
             cursor = self.begin(next);
-            cursor.look(self.access)?;
+            cursor.fill_buffer(self.access)?;
             if self.next_record(&cursor, base).is_some() {
                 return Ok(Some(cursor));
             }
@@ -285,25 +286,25 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
         })
     }
 
-    /// The segment that was begun after `last`.
+    /// The index of the segment that starts after record `last`.
     fn following(&self, at: usize, last: End) -> Option<usize> {
-        let begins = |file: &SegmentFile| match file.life(self.log.manifest) {
-            Life::Alive(header) => header.previous == last,
-            Life::Dead | Life::Unwritten => false,
+        let begins = |file: &SegmentFile| match file.status(self.log.manifest) {
+            Status::Alive(header) => header.previous == last,
+            Status::Dead | Status::Unwritten => false,
         };
         (at + 1..self.log.files.len()).find(|at| begins(&self.log.files[*at]))
     }
 
-    /// The segments between two, both included, as far as they continue each other.
+    /// The segments in `oldest..=at` that are in zxid order, oldest first.
     fn segments_between(&self, oldest: usize, at: usize, base: Zxid) -> Vec<Segment> {
         let mut live = Vec::new();
         let mut before = None;
         for file in self.log.files[oldest..=at].iter().rev() {
-            let previous = match file.life(self.log.manifest) {
-                Life::Alive(header) => header.previous.0,
-                // This is the segment in which the base was searched.
-                Life::Dead | Life::Unwritten if before.is_none() => base,
-                Life::Dead | Life::Unwritten => continue,
+            let previous = match file.status(self.log.manifest) {
+                Status::Alive(header) => header.previous.0,
+                // The base was found in this segment by scanning.
+                Status::Dead | Status::Unwritten if before.is_none() => base,
+                Status::Dead | Status::Unwritten => continue,
             };
             if before.is_none_or(|later| previous < later) {
                 live.push(Segment {
@@ -319,32 +320,36 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
         live
     }
 
-    /// Whether the end at the cursor is damage; reports it, or a torn tail.
+    /// Records a finding if the log ends in corruption or a torn write. Returns true for corruption.
     fn classify(
         &mut self,
         cursor: Option<&mut Cursor>,
         last: End,
     ) -> Result<bool, RecoveryError<D::Error>> {
         let place = cursor.as_ref().map(|cursor| {
-            let file = names::segment(self.log.files[cursor.at].named.generation);
+            let file = names::segment(self.log.files[cursor.segment].named.generation);
             (file, cursor.offset())
         });
-        let known = last.0 < self.log.manifest.durable_upto.max(self.log.manifest.cut.0);
+        let ends_early = last.0 < self.log.manifest.durable_upto.max(self.log.manifest.cut.0);
         let missing = self.report_missing(cursor.as_deref());
-        let mut rubble = self.rubble(cursor, last)?;
-        // The base that was found may be a copy from a misdirected write; the true successors of the
-        // base are then behind the damage.
+        let mut trailing = self.scan_trailing(cursor, last)?;
+        // The base record that the scan found may be a copy from a misdirected write. Its real successors then follow
+        // the damaged range.
         if let Some((at, offset)) = self.damage {
             let mut cursor = self.cursor(at, offset);
-            rubble = rubble.max(self.rubble(Some(&mut cursor), last)?);
+            trailing = trailing.max(self.scan_trailing(Some(&mut cursor), last)?);
         }
-        let claimed = mutant!("claims-ignored", rubble == Rubble::ClaimedDurable, false);
+        let claimed = mutant!(
+            "claims-ignored",
+            trailing == Trailing::ClaimedDurable,
+            false
+        );
         let (file, offset) = place.unwrap_or_else(|| (self.first_segment(), 0));
-        if known || missing || claimed {
+        if ends_early || missing || claimed {
             self.access.findings.push(Finding::Damage { file, offset });
             return Ok(true);
         }
-        if rubble == Rubble::Torn {
+        if trailing == Trailing::Torn {
             self.access
                 .findings
                 .push(Finding::TornTail { file, offset });
@@ -352,12 +357,12 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
         Ok(false)
     }
 
-    /// Where the log begins, as far as its files and the manifest tell.
+    /// The log's first segment, or the manifest if there is none.
     fn first_segment(&self) -> File {
         let manifest = self.log.manifest;
         let files = self.log.files.iter();
-        let there = files.filter(|file| file.life(manifest) != Life::Dead);
-        let named = there.map(|file| file.named).chain(manifest.current);
+        let usable = files.filter(|file| file.status(manifest) != Status::Dead);
+        let named = usable.map(|file| file.named).chain(manifest.current);
         let first = named.map(|named| named.generation).min();
         first.map_or_else(names::manifest, names::segment)
     }
@@ -369,17 +374,17 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
         let (current, next) = (self.log.manifest.current, self.log.manifest.next);
         let all_named = || current.into_iter().chain(next);
         for named in all_named() {
-            let there = self.log.files.iter().any(|file| {
+            let exists = self.log.files.iter().any(|file| {
                 file.named.generation == named.generation && file.named.bytes >= named.bytes
             });
-            if !there {
+            if !exists {
                 missing.push(named.generation);
             }
         }
-        // A length that the manifest names was seen since the header was written: a torn tail is
-        // reported once, by the start that cuts it.
+        // Prefer the length in the manifest, which is newer than that in the header. A shortened file is then reported
+        // only once, by the recovery that cuts it.
         let unnamed = cursor
-            .map(|cursor| self.log.files[cursor.at])
+            .map(|cursor| self.log.files[cursor.segment])
             .filter(|file| all_named().all(|named| named.generation != file.named.generation));
         if let Some(file) = unnamed
             && file
@@ -395,57 +400,64 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
         !missing.is_empty()
     }
 
-    /// Searches for records behind the end of the log, in its segment and in later ones.
-    fn rubble(
+    /// Searches for frames after the end of the log, in its last segment and in later ones.
+    fn scan_trailing(
         &mut self,
         cursor: Option<&mut Cursor>,
         last: End,
-    ) -> Result<Rubble, RecoveryError<D::Error>> {
-        let mut worst = Rubble::None;
-        let later = cursor.as_ref().map_or(0, |cursor| cursor.at + 1);
+    ) -> Result<Trailing, RecoveryError<D::Error>> {
+        let mut worst = Trailing::None;
+        let later = cursor.as_ref().map_or(0, |cursor| cursor.segment + 1);
         if let Some(cursor) = cursor {
-            worst = self.rubble_from(cursor, last)?;
+            worst = self.scan_trailing_from(cursor, last)?;
         }
         for at in later..self.log.files.len() {
-            match self.log.files[at].life(self.log.manifest) {
-                Life::Dead => continue,
-                Life::Alive(header) if header.previous.0 > last.0 => {
-                    worst = Rubble::ClaimedDurable;
+            match self.log.files[at].status(self.log.manifest) {
+                Status::Dead => continue,
+                Status::Alive(header) if header.previous.0 > last.0 => {
+                    worst = Trailing::ClaimedDurable;
                 }
-                Life::Alive(_) | Life::Unwritten => {}
+                Status::Alive(_) | Status::Unwritten => {}
             }
-            if worst != Rubble::ClaimedDurable {
-                worst = worst.max(self.rubble_from(&mut self.begin(at), last)?);
+            if worst != Trailing::ClaimedDurable {
+                worst = worst.max(self.scan_trailing_from(&mut self.begin(at), last)?);
             }
         }
         Ok(worst)
     }
 
-    fn rubble_from(
+    fn scan_trailing_from(
         &mut self,
         cursor: &mut Cursor,
         last: End,
-    ) -> Result<Rubble, RecoveryError<D::Error>> {
+    ) -> Result<Trailing, RecoveryError<D::Error>> {
         let current = self.log.manifest.incarnation;
-        cursor.look(self.access)?;
-        let begun = Frame::was_begun(cursor.ahead(), current, last.0);
-        let mut worst = if begun { Rubble::Torn } else { Rubble::None };
-        let mut effort = SEARCH_BYTES_MAX;
+        cursor.fill_buffer(self.access)?;
+        let begun = Frame::starts_successor(cursor.ahead(), current, last.0);
+        let mut worst = if begun {
+            Trailing::Torn
+        } else {
+            Trailing::None
+        };
+        let mut budget = SEARCH_BYTES_MAX;
         // A complete record is directly followed by the next one. Its body is searched only if no
         // record follows, because a client may have written a body that looks like frames.
         if begun && let Some(bytes) = Frame::stated_bytes(cursor.ahead()) {
-            let mut behind = self.cursor(cursor.at, cursor.offset() + bytes);
-            behind.look(self.access)?;
-            if behind.later_frame(current, last.0, &mut effort).is_some() {
-                *cursor = behind;
+            let mut successor = self.cursor(cursor.segment, cursor.offset() + bytes);
+            successor.fill_buffer(self.access)?;
+            if successor
+                .later_frame(current, last.0, &mut budget)
+                .is_some()
+            {
+                *cursor = successor;
             }
         }
         loop {
-            cursor.look(self.access)?;
-            match cursor.later_frame(current, last.0, &mut effort) {
-                Some((_, true)) => return Ok(Rubble::ClaimedDurable),
+            cursor.fill_buffer(self.access)?;
+            match cursor.later_frame(current, last.0, &mut budget) {
+                Some((_, true)) => return Ok(Trailing::ClaimedDurable),
                 Some((bytes, false)) => {
-                    worst = Rubble::Torn;
+                    worst = Trailing::Torn;
                     cursor.advance(bytes);
                 }
                 None => {
@@ -457,7 +469,7 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
         }
     }
 
-    /// The first place of a segment where a frame may start.
+    /// A cursor at the first frame of a segment.
     fn begin(&self, at: usize) -> Cursor {
         self.cursor(at, as_u64(HEADER_BYTES))
     }
@@ -467,20 +479,20 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
         let file = names::segment(named.generation);
         let end = self.access.length(&file).unwrap_or(0).min(named.bytes);
         let seed = Seed::new(self.log.storage_id, named.generation);
-        Cursor::new(at, file, seed, (offset, end))
+        Cursor::new(at, file, seed, offset, end)
     }
 }
 
-/// Bytes that are summed at most while frames are looked for among other bytes: some seconds.
+/// The most bytes that one scan for frames may checksum: a few seconds of work.
 const SEARCH_BYTES_MAX: u64 = 2 << 30;
 
-/// What is found behind the end of the log.
+/// The data found after the end of the log, in order of severity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Rubble {
-    /// Nothing of this incarnation.
+enum Trailing {
+    /// No frame of the current incarnation.
     None,
     /// Parts of writes that were never acknowledged.
     Torn,
-    /// Something that was written when more than the end had been durable.
+    /// A frame or header which shows that records after the end were durable.
     ClaimedDurable,
 }

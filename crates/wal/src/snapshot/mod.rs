@@ -1,4 +1,4 @@
-//! Snapshot files: how they are written, and read back without trust.
+//! Writes and verifies snapshot files: a header, checksummed chunks and a footer.
 
 mod reader;
 #[cfg(test)]
@@ -20,8 +20,8 @@ pub fn snapshot_file(id: SnapshotId) -> File {
     names::snapshot(id)
 }
 
-/// A second name for a snapshot that is copied while its server runs: a server does not write over a file
-/// with two names. A start removes this name.
+/// The name for a hard link that protects a snapshot while it is copied: the server never overwrites a file with two
+/// links. The link is removed at startup.
 pub fn kept_snapshot_file() -> File {
     names::kept()
 }
@@ -35,10 +35,10 @@ const HEAD_BYTES: usize = 16;
 /// Length and checksum of a chunk.
 const CHUNK_HEAD_BYTES: usize = 8;
 
-/// The longest chunk: what a reader may have to hold.
+/// The maximum chunk length, which bounds a reader's buffer.
 const CHUNK_BYTES_MAX: usize = 1 << 20;
 
-/// What follows the head of a chunk of length 0: length and hash of the file.
+/// The footer is an empty chunk's head, followed by this many bytes: the file's length and hash.
 const FOOTER_REST_BYTES: usize = 16;
 
 fn chunk_checksum(length: u32, body: &[u8]) -> u32 {

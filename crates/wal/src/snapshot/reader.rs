@@ -11,36 +11,35 @@ use core::{fmt, mem};
 use xxhash_rust::xxh3::Xxh3Default;
 use zk_types::{Chain, EpochSegments, Record, SnapshotId, SnapshotMeta, Zxid, mutant};
 
-/// Takes the contents of a snapshot, in order. Every piece was verified by its own checksum, but
-/// the whole is only after [`SnapshotSink::end`].
+/// Receives a snapshot's contents in order. Each chunk has passed its checksum, but the file as a whole is verified
+/// only when [`SnapshotSink::end`] is called.
 pub trait SnapshotSink {
-    /// A snapshot starts; whatever came before it is void.
+    /// Starts a snapshot. Discard any earlier state.
     fn begin(&mut self, meta: &SnapshotMeta);
 
-    /// The next bytes of what the state machine wrote, cut anywhere.
+    /// Receives the next bytes of the body, which may be split at any offset.
     ///
     /// # Errors
-    /// When they mean nothing to the state machine.
+    /// When the state machine cannot decode them.
     fn body(&mut self, bytes: &[u8]) -> Result<(), Refused>;
 
-    /// The snapshot is whole and its checksum right.
+    /// Ends a snapshot that is complete and has a valid checksum.
     ///
     /// # Errors
     /// When the contents are incomplete or wrong for the state machine.
     fn end(&mut self) -> Result<(), Refused>;
 
-    /// The snapshot turned out to be damaged; whatever came of it is void.
+    /// Discards everything loaded so far, because the snapshot is corrupt.
     fn discard(&mut self);
 
-    /// Whether other servers vote, by the snapshot and by the records of the log behind it. Asked where the promise is
-    /// lost and the configuration says that nobody has copies: the promise may have been given to a server that only the
-    /// log names.
+    /// Whether the snapshot or the log after it lists other voters. Called if the promise is lost under
+    /// [`crate::Repair::Nobody`], because it may have been made to a server that appears only in the log.
     fn has_other_voters(&self, _log: &[Record]) -> bool {
         false
     }
 }
 
-/// Takes a snapshot that is only verified.
+/// A sink that ignores the contents, for verifying a snapshot without loading it.
 #[derive(Clone, Copy, Debug)]
 pub struct Unread;
 
@@ -65,7 +64,7 @@ pub struct Refused {
     pub reason: String,
 }
 
-/// Why bytes are no snapshot file.
+/// Why a snapshot file is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
     /// The file does not start like a snapshot, or its header is damaged.
@@ -98,7 +97,7 @@ pub enum SnapshotError {
     /// Bytes follow the footer.
     #[error("bytes follow the footer")]
     TooLong,
-    /// It is whole, but another snapshot than expected.
+    /// It is intact, but not the expected snapshot.
     #[error("it is another snapshot than the one expected")]
     Another,
     /// It is not there.
@@ -112,20 +111,19 @@ pub enum SnapshotError {
     },
 }
 
-/// Reads a snapshot file pushed in pieces, cut anywhere. Holds at most one chunk, and never
-/// allocates more than it was given.
+/// An incremental snapshot parser. It buffers at most one chunk, and never allocates more than it was given.
 #[derive(Clone)]
 pub struct SnapshotReader {
     stage: Stage,
-    /// The start of an item whose rest has not come yet.
+    /// The incomplete current item.
     pending: Vec<u8>,
     hasher: Xxh3Default,
-    /// Length of the items that were taken.
+    /// The total length of the parsed items.
     length: u64,
     meta: Option<SnapshotMeta>,
 }
 
-/// What comes next in the file.
+/// The next item that the parser expects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Stage {
     Head,
@@ -143,11 +141,11 @@ impl SnapshotReader {
         SnapshotReader::default()
     }
 
-    /// Takes the next bytes and hands what they complete to `sink`.
+    /// Parses the next bytes, and passes complete chunks to `sink`.
     ///
     /// # Errors
-    /// When the bytes are no snapshot, or the sink refuses them; every later call says the same.
-    /// Telling the sink to discard is the caller's part.
+    /// When the bytes are invalid, or the sink rejects them. Later calls return the same error. The caller must call
+    /// [`SnapshotSink::discard`].
     pub fn push(
         &mut self,
         mut bytes: &[u8],
@@ -160,11 +158,11 @@ impl SnapshotReader {
             if part.len() < missing {
                 self.pending.extend_from_slice(part);
             } else if self.pending.is_empty() {
-                self.take_or_fail(part, sink)?;
+                self.parse_or_fail(part, sink)?;
             } else {
                 let mut item = mem::take(&mut self.pending);
                 item.extend_from_slice(part);
-                self.take_or_fail(&item, sink)?;
+                self.parse_or_fail(&item, sink)?;
                 item.clear();
                 self.pending = item;
             }
@@ -190,7 +188,7 @@ impl SnapshotReader {
         self.meta.as_ref()
     }
 
-    /// The file's name for itself, once it was read to its end and found right.
+    /// The snapshot's ID, once the whole file is read and verified.
     pub fn finished(&self) -> Option<SnapshotId> {
         if let Stage::Finished(id) = self.stage {
             Some(id)
@@ -199,8 +197,8 @@ impl SnapshotReader {
         }
     }
 
-    /// What is wrong with a file that has no more bytes than were pushed.
-    pub(crate) fn shortcoming(&self) -> Option<SnapshotError> {
+    /// The error to report if the file ends here.
+    pub(crate) fn error_at_eof(&self) -> Option<SnapshotError> {
         match &self.stage {
             Stage::Finished(_) => None,
             Stage::Failed(error) => Some(error.clone()),
@@ -229,12 +227,12 @@ impl SnapshotReader {
         }
     }
 
-    fn take_or_fail(
+    fn parse_or_fail(
         &mut self,
         item: &[u8],
         sink: &mut dyn SnapshotSink,
     ) -> Result<(), SnapshotError> {
-        match self.take_item(item, sink) {
+        match self.parse_item(item, sink) {
             Ok(next) => {
                 self.stage = next;
                 Ok(())
@@ -246,7 +244,7 @@ impl SnapshotReader {
         }
     }
 
-    fn take_item(
+    fn parse_item(
         &mut self,
         item: &[u8],
         sink: &mut dyn SnapshotSink,
@@ -285,20 +283,20 @@ impl SnapshotReader {
             Stage::FooterRest => {
                 self.hasher.update(&item[..8]);
                 let zxid = self.meta.as_ref().map_or(Zxid::ZERO, |meta| meta.zxid);
-                let right = SnapshotId {
+                let computed = SnapshotId {
                     zxid,
                     bytes: self.length,
                     checksum: self.hasher.digest(),
                 };
                 let stated = read_footer(item, zxid);
-                if mutant!("snapshot-unchecked", stated != Some(right), false) {
+                if mutant!("snapshot-unchecked", stated != Some(computed), false) {
                     let offset = offset - as_u64(CHUNK_HEAD_BYTES);
                     return Err(SnapshotError::Footer { offset });
                 }
                 sink.end().map_err(refused)?;
-                Ok(Stage::Finished(stated.unwrap_or(right)))
+                Ok(Stage::Finished(stated.unwrap_or(computed)))
             }
-            Stage::Finished(_) | Stage::Failed(_) => unreachable!("no item is asked for then"),
+            Stage::Finished(_) | Stage::Failed(_) => unreachable!("a final stage expects no item"),
         }
     }
 }
@@ -324,7 +322,7 @@ impl fmt::Debug for SnapshotReader {
 /// Bytes of the longest header.
 pub(crate) const HEADER_BYTES_MAX: usize = HEAD_BYTES + META_BYTES_MAX + 4;
 
-/// What the header says of a file that begins with these bytes, if it is whole.
+/// Decodes the header at the start of `bytes`, if it is complete and valid.
 pub(crate) fn read_header(bytes: &[u8]) -> Option<SnapshotMeta> {
     let (head, rest) = bytes.split_at_checked(HEAD_BYTES)?;
     let Ok(Stage::Meta { bytes, version }) = read_head(head) else {
@@ -351,13 +349,13 @@ fn read_head(mut item: &[u8]) -> Result<Stage, SnapshotError> {
     })
 }
 
-/// A version that is not known is one only where the header is whole: else a bit has flipped.
+/// Verifies the checksum before the version, so that a flipped bit is not reported as a newer format.
 fn read_meta(item: &[u8], version: u32) -> Result<SnapshotMeta, SnapshotError> {
     let checked = item.split_last_chunk::<4>().filter(|(fields, stated)| {
         let mut hasher = crc32fast::Hasher::new();
         hasher.update(&MAGIC);
         hasher.update(&version.to_be_bytes());
-        let length = u32::try_from(fields.len()).expect("it was stated in so many bytes");
+        let length = u32::try_from(fields.len()).expect("the length was read as a u32");
         hasher.update(&length.to_be_bytes());
         hasher.update(fields);
         hasher.finalize() == u32::from_be_bytes(**stated)

@@ -58,29 +58,29 @@ fn file(parts: &[&[u8]]) -> (SnapshotId, Vec<u8>) {
     (id, bytes)
 }
 
-fn read(bytes: &[u8], cut: usize) -> (Collected, Result<SnapshotId, SnapshotError>) {
+fn read(bytes: &[u8], piece_bytes: usize) -> (Collected, Result<SnapshotId, SnapshotError>) {
     let mut sink = Collected::default();
     let mut reader = SnapshotReader::new();
-    for part in bytes.chunks(cut) {
+    for part in bytes.chunks(piece_bytes) {
         if let Err(error) = reader.push(part, &mut sink) {
             return (sink, Err(error));
         }
     }
     let result = reader
         .finished()
-        .ok_or_else(|| reader.shortcoming().expect("not finished"));
+        .ok_or_else(|| reader.error_at_eof().expect("not finished"));
     (sink, result)
 }
 
 proptest! {
     #[test]
-    fn a_snapshot_reads_back_however_it_is_cut(
+    fn a_snapshot_round_trips_however_it_is_split(
         parts in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..90), 0..6),
-        cut in 1usize..400,
+        piece_bytes in 1usize..400,
     ) {
         let parts: Vec<&[u8]> = parts.iter().map(Vec::as_slice).collect();
         let (id, bytes) = file(&parts);
-        let (sink, result) = read(&bytes, cut);
+        let (sink, result) = read(&bytes, piece_bytes);
         prop_assert_eq!(result, Ok(id));
         prop_assert_eq!(id.bytes, u64::try_from(bytes.len()).expect("short"));
         prop_assert_eq!(sink.meta, Some(meta()));
@@ -89,15 +89,15 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_end_in_a_typed_error(
+    fn arbitrary_bytes_return_an_error(
         bytes in proptest::collection::vec(any::<u8>(), 0..300),
         keep in 0usize..120,
-        cut in 1usize..100,
+        piece_bytes in 1usize..100,
     ) {
         let (_, good) = file(&[b"some state"]);
         let mut mixed = good[..keep.min(good.len())].to_vec();
         mixed.extend(bytes);
-        let (sink, result) = read(&mixed, cut);
+        let (sink, result) = read(&mixed, piece_bytes);
         prop_assert_eq!(result.is_ok(), sink.ended && mixed == good);
     }
 }
@@ -124,7 +124,7 @@ fn one_wrong_bit_or_a_missing_end_is_found() {
 }
 
 #[test]
-fn a_body_that_is_not_understood_is_named_as_such() {
+fn a_rejection_by_the_sink_is_reported() {
     let (_, bytes) = file(&[b"some state"]);
     let mut sink = Collected {
         refuses: true,
@@ -151,7 +151,7 @@ fn a_body_longer_than_a_chunk_is_split() {
 }
 
 #[test]
-fn an_error_names_the_place_of_what_is_wrong() {
+fn an_error_has_the_offset_of_the_corruption() {
     let (_, head) = file(&[]);
     let body = head.len() - 24;
     let (_, good) = file(&[b"some state", b"more"]);
@@ -175,7 +175,7 @@ fn an_error_names_the_place_of_what_is_wrong() {
 }
 
 #[test]
-fn a_head_that_cannot_be_right_is_refused_before_what_it_announces_comes() {
+fn an_invalid_header_is_rejected_before_its_body_arrives() {
     let (_, bytes) = file(&[]);
     let refusal = |bytes: &[u8]| read(bytes, 64).1;
     let mut other = bytes[..16].to_vec();

@@ -35,10 +35,10 @@ pub(crate) struct SnapshotWriter {
 }
 
 impl SnapshotWriter {
-    /// Starts a file; the bytes are its header.
+    /// Starts a file, and returns its header.
     pub(crate) fn begin(meta: &SnapshotMeta) -> (Self, Vec<u8>) {
         let lasts = meta.segments.lasts();
-        let count = u32::try_from(lasts.len()).expect("an outline is bounded");
+        let count = u32::try_from(lasts.len()).expect("the number of epochs is bounded");
         let meta_bytes = 20 + 8 * count;
         let mut bytes = Vec::with_capacity(HEAD_BYTES + 8 * lasts.len() + 24);
         bytes.extend_from_slice(&MAGIC);
@@ -61,7 +61,7 @@ impl SnapshotWriter {
         (writer, bytes)
     }
 
-    /// The bytes of the file that hold `body`.
+    /// Encodes `body` as chunks.
     pub(crate) fn chunk(&mut self, body: &[u8]) -> Vec<u8> {
         let chunks = body.len().div_ceil(CHUNK_BYTES_MAX);
         let mut bytes = Vec::with_capacity(body.len() + chunks * CHUNK_HEAD_BYTES);
@@ -75,7 +75,7 @@ impl SnapshotWriter {
         bytes
     }
 
-    /// Ends the file; the bytes are its footer.
+    /// Ends the file, and returns its ID and footer.
     pub(crate) fn finish(mut self) -> (SnapshotId, Vec<u8>) {
         let mut bytes = [0; CHUNK_HEAD_BYTES].to_vec();
         let length = self.length + 24;

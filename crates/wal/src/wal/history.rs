@@ -1,16 +1,15 @@
-//! Where every record since the newest snapshot is.
+//! An in-memory index of the records since the newest snapshot.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use zk_types::{Chain, Zxid};
 
-/// One record: its zxid, chain and end.
+/// The index entry of one record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Place {
     pub(crate) zxid: Zxid,
     pub(crate) chain: Chain,
-    /// Bytes of frames up to and with this one, counted from a point that stays the same while the
-    /// log is open.
+    /// The total length of the frames up to and including this one, from an origin that is fixed while the log is open.
     pub(crate) end: u64,
 }
 
@@ -40,7 +39,7 @@ impl History {
         last.copied().unwrap_or(self.floor)
     }
 
-    /// The newest snapshot's place.
+    /// The last record that the newest snapshot covers.
     pub(crate) fn floor(&self) -> Place {
         self.floor
     }
@@ -50,7 +49,7 @@ impl History {
         (place.zxid == zxid).then_some(place)
     }
 
-    /// Where the frames up to the last record at or before `zxid` end.
+    /// The end position of the last record at or before `zxid`.
     pub(crate) fn end_of(&self, zxid: Zxid) -> u64 {
         self.last_upto(zxid).end
     }
@@ -81,7 +80,7 @@ impl History {
 
     /// Forgets the places before a newer snapshot.
     pub(crate) fn advance_floor(&mut self, zxid: Zxid) {
-        self.floor = self.find(zxid).expect("a snapshot states durable history");
+        self.floor = self.find(zxid).expect("a snapshot covers durable history");
         let begun = self.chunks_that_begin_upto(zxid);
         self.chunks.drain(..begun.saturating_sub(1));
         if begun > 0 {
@@ -154,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_forgets_what_is_behind_it_and_goes_on_there() {
+    fn truncate_drops_later_records_and_appends_continue() {
         for tail in EDGES {
             for to in EDGES.into_iter().filter(|to| *to <= tail) {
                 let mut history = upto(tail);
@@ -171,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_forgotten_takes_no_memory() {
+    fn advancing_the_floor_frees_chunks() {
         let mut history = upto(10 * 1024);
         history.advance_floor(Zxid(9 * 1024 + 1));
         assert_eq!(history.chunks.len(), 1);

@@ -1,4 +1,4 @@
-//! The lane that acknowledgements wait for: one thing in flight, then the next.
+//! Issues the writes that acknowledgements wait for, one request at a time.
 
 use super::history::{History, Place};
 use super::segments::Next;
@@ -21,9 +21,9 @@ pub(super) enum Issued {
 }
 
 impl Wal {
-    /// Issues what is next, if nothing is in flight.
+    /// Issues the next request, unless one is in flight.
     ///
-    /// The manifest goes first: the front of the queue may wait for what it names.
+    /// A pending manifest goes first, because the next request may wait for a file that it lists.
     pub(super) fn pump(&mut self) {
         if self.in_flight.is_some() {
             return;
@@ -53,7 +53,7 @@ impl Wal {
             assert_eq!(
                 issued == Issued::Yes,
                 self.in_flight.is_some(),
-                "issued is in flight"
+                "an issued request is in flight"
             );
         }
         if self.queue.is_empty() {
@@ -61,8 +61,8 @@ impl Wal {
         }
     }
 
-    pub(super) fn on_log_done(&mut self, what: InFlight) {
-        match what {
+    pub(super) fn on_log_done(&mut self, step: InFlight) {
+        match step {
             InFlight::Append { ticket, .. }
             | InFlight::Promise(ticket)
             | InFlight::SetAside(ticket) => {
@@ -73,25 +73,25 @@ impl Wal {
                 self.settled.push_back(Settled::Written(ticket));
             }
             InFlight::Manifest(after) => {
-                for what in after {
-                    self.after_manifest(what);
+                for step in after {
+                    self.after_manifest(step);
                 }
             }
         }
     }
 
-    fn after_manifest(&mut self, what: AfterManifest) {
-        match what {
+    fn after_manifest(&mut self, step: AfterManifest) {
+        match step {
             AfterManifest::SegmentNamed(named) => {
                 self.segments.next = Next::Ready(named);
                 let outgrown = self.segments.outgrown.take();
                 self.retire(outgrown.as_slice());
             }
             AfterManifest::SnapshotNamed { id, meta, dropped } => {
-                self.snapshot_is_named(id, meta, &dropped);
+                self.on_snapshot_listed(id, meta, &dropped);
             }
             AfterManifest::SnapshotsDropped(dropped) => {
-                self.remove_what_only_these_needed(&dropped);
+                self.remove_obsolete_files(&dropped);
             }
             AfterManifest::Installed {
                 ticket,
@@ -121,7 +121,10 @@ impl Wal {
                 return Issued::Waiting;
             }
             ops.extend(self.segments.seal(tail.end));
-            let named = self.segments.roll(tail.zxid, tail.end).expect("it can");
+            let named = self
+                .segments
+                .roll(tail.zxid, tail.end)
+                .expect("can_roll was checked");
             let header = SegmentHeader {
                 incarnation: self.segments.incarnation,
                 generation: named.generation,
@@ -173,7 +176,7 @@ impl Wal {
                 .map_or(after, |(_, record)| record.zxid)
         );
         let durable_upto = mutant!("durable-underclaimed", durable_upto, zk_types::Zxid::ZERO);
-        let segment = *self.segments.live.back().expect("there is room in it");
+        let segment = *self.segments.live.back().expect("a segment has space");
         let seed = Seed::new(self.storage_id, segment.named.generation);
         let mut bytes = core::mem::take(&mut self.buffer);
         if bytes.capacity() < batch.bytes {
@@ -196,8 +199,8 @@ impl Wal {
                 end: start + as_u64(bytes.len()),
             });
         }
-        assert_eq!(bytes.len(), batch.bytes, "frames are as long as was said");
-        self.records = batch.into_room();
+        assert_eq!(bytes.len(), batch.bytes, "the batch length is exact");
+        self.records = batch.into_buffer();
         let offset = segment.offset(start);
         assert!(
             offset + as_u64(bytes.len()) <= segment.named.bytes,
@@ -223,17 +226,14 @@ impl Wal {
         }
     }
 
-    /// The cut is durable with the manifest; the segments behind it go in the same breath, so that
-    /// there are never dead ones of two cuts.
+    /// The manifest makes the truncation durable. The dead segments are retired in the same request, so that dead
+    /// segments from two cuts never coexist.
     fn issue_truncate(&mut self, ticket: Ticket, to: Zxid, chain: Chain) -> Issued {
-        let place = self
-            .history
-            .find(to)
-            .expect("checked when it was asked for");
-        assert_eq!(place.chain, chain, "the queue foretold the history");
+        let place = self.history.find(to).expect("checked when it was queued");
+        assert_eq!(place.chain, chain, "the chain is as it was when queued");
         self.history.truncate(place);
         let old = (self.segments.incarnation, self.segments.cut);
-        let dead = self.segments.cut((to, chain));
+        let dead = self.segments.cut(to, chain);
         if mutant!("truncate-not-neutralised", false, true) {
             (self.segments.incarnation, self.segments.cut) = old;
         }
@@ -258,7 +258,7 @@ impl Wal {
         Issued::Yes
     }
 
-    /// The old log dies with the manifest that names the new base, and not before.
+    /// The old log stays valid until the manifest that lists the new base is durable.
     fn issue_install(
         &mut self,
         ticket: Ticket,
@@ -275,12 +275,11 @@ impl Wal {
             });
             return Issued::Waiting;
         }
-        let base = (meta.zxid, meta.chain);
-        let dead = self.segments.restart(base);
+        let dead = self.segments.restart(meta.zxid, meta.chain);
         let end = self.history.tail().end;
         self.history = History::starting_at(Place {
-            zxid: base.0,
-            chain: base.1,
+            zxid: meta.zxid,
+            chain: meta.chain,
             end,
         });
         let dropped = self.snapshots.replace_all(id);
@@ -297,13 +296,13 @@ impl Wal {
         Issued::Yes
     }
 
-    pub(super) fn issue_log(&mut self, ops: Vec<DiskOp>, what: InFlight) {
-        assert!(self.in_flight.is_none(), "one thing at a time");
+    pub(super) fn issue_log(&mut self, ops: Vec<DiskOp>, step: InFlight) {
+        assert!(self.in_flight.is_none(), "one request at a time");
         let id = self.issue(Lane::Log, ops);
-        self.in_flight = Some((id, what));
+        self.in_flight = Some((id, step));
     }
 
-    /// Replaces the manifest by what is true now. Nothing is in flight: all of it is durable.
+    /// The operations that write the current manifest. No write is in flight, so everything it lists is durable.
     pub(super) fn manifest_ops(&mut self) -> Vec<DiskOp> {
         self.manifest_sequence += 1;
         if let Some(oldest) = self.snapshots.ids().first() {

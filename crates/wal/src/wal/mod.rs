@@ -1,15 +1,15 @@
 //! The log of one server: requests in, disk operations out.
 //!
 //! ```text
-//!  append ─┐                            ┌─ log lane, one thing in flight:
+//!  append ─┐                            ┌─ log lane, one request in flight:
 //!  truncate├─▶ queue, in order ─ flush ─┤   batch:    write, sync
 //!  promise ┤                            │   promise:  write, sync, write, sync
 //!  install ┘                            │   manifest: the same; names segments and snapshots
-//!                                       └─ background lanes: segments ahead of need, snapshots,
+//!                                       └─ background lanes: preallocation, snapshots,
 //!                                           removals, reads
 //! ```
 //!
-//! Everything that makes a file count, or stop counting, goes through the manifest.
+//! A file becomes valid or obsolete only through a manifest write.
 
 pub(crate) mod history;
 mod log_lane;
@@ -38,8 +38,8 @@ use zk_types::{Chain, Promise, Record, SnapshotId, SnapshotMeta, Zxid, mutant};
 
 /// The log, the promise and the snapshots of one server.
 ///
-/// After every call the caller drains [`Wal::poll_task`] and [`Wal::poll_settled`]. Nothing of the
-/// log lane is issued before [`Wal::flush`].
+/// After every call, drain [`Wal::poll_task`] and [`Wal::poll_settled`]. Queued requests are not issued before
+/// [`Wal::flush`].
 #[derive(Clone, Debug)]
 pub struct Wal {
     config: WalConfig,
@@ -51,7 +51,7 @@ pub struct Wal {
     flush: Flush,
     in_flight: Option<(TaskId, InFlight)>,
     background: VecDeque<(TaskId, Background)>,
-    /// Steps that wait for the next manifest, which is written unless this is empty.
+    /// Steps to run after the next manifest write. A write is due whenever this is not empty.
     manifest_wanted: Vec<AfterManifest>,
     manifest_sequence: u64,
     promise_sequence: u64,
@@ -61,16 +61,16 @@ pub struct Wal {
     snapshots: Snapshots,
     /// The end of the history once everything in the queue is done.
     tail: (Zxid, Chain),
-    /// A buffer that was handed back.
+    /// A write buffer that the caller returned for reuse.
     buffer: Vec<u8>,
     /// Memory for the records of the next batch.
     records: Vec<(Ticket, Record)>,
-    /// What is free on the volumes.
+    /// The free space on the volumes.
     room: Room,
     scrub: Scrub,
 }
 
-/// Bytes kept of a returned buffer: the room for some thousand small records.
+/// The largest returned buffer that is kept: enough for a few thousand small records.
 const BUFFER_BYTES_MAX: usize = 1 << 20;
 
 /// Whether the queue may be issued.
@@ -80,7 +80,7 @@ enum Flush {
     Wanted,
 }
 
-/// What recovery opens a log with.
+/// The recovered state from which a [`Wal`] is built.
 #[derive(Debug)]
 pub(crate) struct Opened {
     pub(crate) storage_id: u64,
@@ -131,8 +131,8 @@ impl Wal {
         wal
     }
 
-    /// Takes one record, to be written with the next [`Wal::flush`]; settles as
-    /// [`Settled::Written`] of this ticket or a later append's once it is durable.
+    /// Queues a record for the next [`Wal::flush`]. Once it is durable, it settles as [`Settled::Written`] with this
+    /// ticket or a later append's.
     ///
     /// # Errors
     /// When the record does not continue the log. Within a batch, a release build checks only the zxid: the
@@ -160,7 +160,7 @@ impl Wal {
                 | Work::SetAside { .. },
             )
             | None => {
-                // Histories meet where a batch begins: after a cut, an install or a start.
+                // A different history can only begin with a new batch: after a truncation, an install or a restart.
                 if !record.continues(chain) {
                     return Err(Misuse::OtherHistory(zxid));
                 }
@@ -176,8 +176,7 @@ impl Wal {
         Ok(())
     }
 
-    /// Cuts everything above `to`, in the order of appends; settles as [`Settled::Written`] once
-    /// the cut is durable and nothing behind it can come back.
+    /// Queues the removal of all records after `to`. Settles as [`Settled::Written`] once they cannot reappear.
     ///
     /// # Errors
     /// When `to` is not in the log, or is before the end of a snapshot, even an unfinished one.
@@ -189,7 +188,7 @@ impl Wal {
         self.queue_truncate(ticket, to)
     }
 
-    /// Cuts everything above `to`, whatever unfinished snapshots cover.
+    /// Queues a truncation without checking it against unfinished snapshots.
     pub(crate) fn queue_truncate(&mut self, ticket: Ticket, to: Zxid) -> Result<(), Misuse> {
         let chain = self.chain_at(to).ok_or(Misuse::NotInLog(to))?;
         self.tail = (to, chain);
@@ -207,8 +206,7 @@ impl Wal {
         self.is_standalone = true;
     }
 
-    /// The end of a batch: what was gathered goes out at once, or as soon as the write in flight
-    /// is durable.
+    /// Ends a batch. Queued requests are issued now, or as soon as the write in flight is durable.
     pub fn flush(&mut self) {
         if !self.queue.is_empty() {
             self.flush = Flush::Wanted;
@@ -221,38 +219,38 @@ impl Wal {
         self.tasks.pop_front()
     }
 
-    /// A task is done; `bytes` are what the disk answered. A shell may hand back the cleared buffer of
-    /// a write here, to be filled again.
+    /// Completes a task with the `bytes` that the disk returned. After a write, a shell may instead pass the cleared
+    /// write buffer for reuse.
     ///
     /// # Errors
-    /// When the task is not the next of its lane to be done.
+    /// When the task is unknown, or completes out of order in its lane.
     pub fn try_on_done(&mut self, id: TaskId, bytes: Vec<u8>) -> Result<(), Misuse> {
         match self.in_flight.take() {
             other if id == FreeSpace::TASK => {
                 self.in_flight = other;
                 self.measure(&bytes);
             }
-            Some((expected, what)) if expected == id => {
+            Some((expected, kind)) if expected == id => {
                 self.room.log_waits = false;
-                let room = self.buffer.capacity() + 1..=BUFFER_BYTES_MAX;
-                if bytes.is_empty() && room.contains(&bytes.capacity()) {
+                let reusable = self.buffer.capacity() + 1..=BUFFER_BYTES_MAX;
+                if bytes.is_empty() && reusable.contains(&bytes.capacity()) {
                     self.buffer = bytes;
                 }
-                self.on_log_done(what);
+                self.on_log_done(kind);
             }
             other => {
                 self.in_flight = other;
                 let tasks = &mut self.background;
                 let at = tasks.iter().position(|(expected, _)| *expected == id);
                 let at = at.ok_or(Misuse::UnknownTask(id))?;
-                let (_, what) = &tasks[at];
+                let (_, kind) = &tasks[at];
                 let mut before = tasks.iter().take(at);
-                let may_pass = matches!(what, Background::Removed(_));
-                if !may_pass && before.any(|(_, other)| other.directory() == what.directory()) {
+                let may_pass = matches!(kind, Background::Removed(_));
+                if !may_pass && before.any(|(_, other)| other.directory() == kind.directory()) {
                     return Err(Misuse::TaskOutOfOrder(id));
                 }
-                let (_, what) = tasks.remove(at).expect("it was just found");
-                self.on_background_done(what, bytes);
+                let (_, kind) = tasks.remove(at).expect("it was just found");
+                self.on_background_done(kind, bytes);
             }
         }
         self.pump();
@@ -270,13 +268,13 @@ impl Wal {
         self.history.find(zxid).is_some()
     }
 
-    /// Bytes of records after the newest snapshot, gathered ones included.
+    /// Bytes of records after the newest snapshot, including queued ones.
     pub fn log_bytes_since_snapshot(&self) -> u64 {
-        let gathered: u64 = self.queue.iter().map(gathered_bytes).sum();
-        self.history.tail().end - self.history.floor().end + gathered
+        let queued: u64 = self.queue.iter().map(queued_bytes).sum();
+        self.history.tail().end - self.history.floor().end + queued
     }
 
-    /// Bytes of all files of the log, and of the snapshots with their small file.
+    /// The bytes used in the log directory and in the snapshot directory.
     pub fn directory_bytes(&self) -> (u64, u64) {
         (
             self.segments.all_bytes() + 3 * slots::FILE_BYTES,
@@ -284,7 +282,7 @@ impl Wal {
         )
     }
 
-    /// The chain at a record of the history as it will be once the queue is done.
+    /// The chain hash at `zxid`, as it will be after all queued requests.
     fn chain_at(&self, zxid: Zxid) -> Option<Chain> {
         for work in self.queue.iter().rev() {
             match work {
@@ -332,13 +330,13 @@ impl Wal {
         }
     }
 
-    fn issue_background(&mut self, ops: Vec<DiskOp>, what: Background) {
-        let id = self.issue(Lane::Background(what.directory()), ops);
-        self.background.push_back((id, what));
+    fn issue_background(&mut self, ops: Vec<DiskOp>, kind: Background) {
+        let id = self.issue(Lane::Background(kind.directory()), ops);
+        self.background.push_back((id, kind));
     }
 
-    /// Sees to it that a segment is ready ahead of need, long enough for `needed` bytes. Where space is
-    /// short it may have to wait for some; then it is asked for again when more is done.
+    /// Starts to preallocate the next segment, of at least `needed` bytes. If space must be freed first, this does
+    /// nothing and a later call tries again.
     fn prepare_segment(&mut self, needed: u64) {
         match self.segments.next {
             Next::Preparing(_) | Next::Naming(_) => return,
@@ -356,8 +354,8 @@ impl Wal {
         self.issue_background(ops, Background::Segment(named));
     }
 
-    fn on_background_done(&mut self, what: Background, bytes: Vec<u8>) {
-        match what {
+    fn on_background_done(&mut self, kind: Background, bytes: Vec<u8>) {
+        match kind {
             Background::Read(_)
             | Background::Scrub(_)
             | Background::SnapshotBytes(_)
@@ -368,7 +366,7 @@ impl Wal {
                 self.measure(&bytes);
             }
         }
-        match what {
+        match kind {
             Background::Removed(_) => self.room.removals -= 1,
             Background::Segment(named) => {
                 self.segments.next = Next::Naming(named);
@@ -380,7 +378,9 @@ impl Wal {
                 self.snapshots.backlog_bytes -= written;
                 self.settled.push_back(Settled::Staged);
             }
-            Background::SnapshotComplete { era, id, meta } => self.name_snapshot(era, id, meta),
+            Background::SnapshotComplete { era, id, meta } => {
+                self.on_snapshot_complete(era, id, meta)
+            }
             Background::StagedComplete(ticket) => self.staged_is_durable(ticket),
             Background::Read(ticket) => self.settled.push_back(Settled::Read { ticket, bytes }),
             Background::Scrub(_) => self.on_scrub_read(&bytes),
@@ -388,7 +388,7 @@ impl Wal {
     }
 }
 
-fn gathered_bytes(work: &Work) -> u64 {
+fn queued_bytes(work: &Work) -> u64 {
     match work {
         Work::Append(batch) => as_u64(batch.bytes),
         Work::Truncate { .. }

@@ -1,14 +1,14 @@
-//! What free space decides: which old files go, when a snapshot is taken to shorten the log, and how
-//! long a new segment may be.
+//! The disk space policy: which old files to remove, when to take a snapshot to shorten the log, and how large a new
+//! segment may be.
 //!
 //! ```text
-//! volume  | newest snapshot | log behind it | free                                      |
+//! volume  | newest snapshot | log after it  | free                                      |
 //!                                           | next snapshot | share of the log          |
 //! ```
 //!
-//! The next snapshot has its place kept free: without it the log could never be shortened again. Space is
-//! short once the log behind the newest snapshot is longer than what is left of the log's share. Spare
-//! segments go first then, older snapshots one by one, and then a new snapshot is due.
+//! Space is reserved for the next snapshot, because the log cannot be shortened without one. The remaining free space
+//! is the log's share. Space is *short* once the log after the newest snapshot is larger than that share. The policy
+//! then removes spare segments, then older snapshots one by one, and finally asks for a new snapshot.
 
 use super::segments::{Next, SPARES_MAX};
 use super::work::{AfterManifest, Background, InFlight, Work};
@@ -17,12 +17,11 @@ use crate::{Directory, DiskOp, FreeSpace, WalConfig};
 use alloc::vec::Vec;
 use zk_types::{Zxid, mutant};
 
-/// A new segment takes at most this part of the log's share, so that most of the log can go with a
-/// new snapshot.
-const SEGMENT_PART: u64 = 8;
+/// A new segment is at most the log's share divided by this, so that a snapshot can free most of the log.
+const SEGMENT_DIVISOR: u64 = 8;
 
-/// Files are written over rather than removed where so much is free: as much as the log takes until
-/// the next snapshot, and some.
+/// With this much free space, obsolete files are recycled instead of removed. It is somewhat more than the log grows
+/// between two snapshots.
 const REUSE_BYTES: u64 = 2 << 30;
 
 /// The free space that disks reported, and the removals under way.
@@ -34,7 +33,7 @@ pub(crate) struct Room {
     pub(super) removals: u32,
     /// Whether the write in flight waits for space.
     pub(super) log_waits: bool,
-    /// What the state takes in a snapshot, at most.
+    /// An upper bound on the state's size in a snapshot.
     pub(super) state_bytes: u64,
 }
 
@@ -45,13 +44,13 @@ struct Measured {
     bytes: u64,
 }
 
-/// What the rule knows, in bytes.
+/// The inputs of the policy, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Space {
-    /// What the log may take, if the next snapshot is to fit as well.
+    /// The free space that the log may use while leaving room for the next snapshot.
     log_share: u64,
-    /// Records behind the newest snapshot, or the segment that is being prepared if that is longer.
-    log_behind: u64,
+    /// The size of the log after the newest snapshot, or of the segment being preallocated if that is larger.
+    log_since_snapshot: u64,
     /// Free bytes for snapshots.
     data: u64,
     /// Length of the next snapshot, or of those under way.
@@ -59,7 +58,7 @@ pub(super) struct Space {
 }
 
 impl Room {
-    /// Takes what a disk says; `unfinished` bytes of snapshots are not named yet.
+    /// Records a disk's report. `unfinished` is the space that incomplete snapshots already use.
     pub(crate) fn measure(&mut self, free: FreeSpace, unfinished: u64) {
         let measured = |unfinished| Measured {
             volume: free.volume,
@@ -79,7 +78,7 @@ impl Room {
         self.log_waits |= free.log_waits;
     }
 
-    /// Whether removed files are better kept, to be written over.
+    /// Whether there is enough space to keep obsolete files for reuse.
     pub(super) fn is_ample(&self, directory: Directory) -> bool {
         let measured = match directory {
             Directory::Log => self.log,
@@ -88,8 +87,8 @@ impl Room {
         measured.is_none_or(|measured| measured.bytes >= REUSE_BYTES)
     }
 
-    /// The numbers of the rule; `None` where volumes have no limit.
-    pub(super) fn space(&self, snapshot: u64, log_behind: u64) -> Option<Space> {
+    /// `None` unless both volumes have reported a limit.
+    pub(super) fn space(&self, snapshot: u64, log_since_snapshot: u64) -> Option<Space> {
         let (log, data) = (self.log?, self.data?);
         let shared = if log.volume == data.volume {
             snapshot
@@ -98,7 +97,7 @@ impl Room {
         };
         Some(Space {
             log_share: log.bytes.saturating_sub(shared),
-            log_behind,
+            log_since_snapshot,
             data: data.bytes,
             snapshot,
         })
@@ -106,9 +105,9 @@ impl Room {
 }
 
 impl Space {
-    /// Whether something has to go.
+    /// Whether files must be removed.
     pub(super) fn is_short(&self) -> bool {
-        let is_short = self.log_share < self.log_behind || self.data < self.snapshot;
+        let is_short = self.log_share < self.log_since_snapshot || self.data < self.snapshot;
         mutant!("old-files-fill-the-volume", is_short, false)
     }
 
@@ -117,21 +116,21 @@ impl Space {
         self.data >= self.snapshot
     }
 
-    /// Whether a segment of so many bytes leaves the next snapshot its place.
+    /// Whether a segment of this size leaves room for the next snapshot.
     pub(super) fn has_room_for_segment(&self, bytes: u64) -> bool {
         bytes <= self.log_share
     }
 
     /// The longest new segment.
     pub(super) fn segment_bytes_max(&self) -> u64 {
-        self.log_share / SEGMENT_PART / 4096 * 4096
+        self.log_share / SEGMENT_DIVISOR / 4096 * 4096
     }
 }
 
 impl Wal {
-    /// Makes room where space is short, and says whether a snapshot of the state should be taken now, so
-    /// that a part of the log can go. The last record in the state is `applied`, and `state_bytes` is what
-    /// it takes in a snapshot, at most. To be called after each input.
+    /// Frees disk space if it is short. Returns whether the caller should take a snapshot now, so that part of the log
+    /// can be removed. `applied` is the last applied record, and `state_bytes` is an upper bound on the snapshot's
+    /// size. Call this after each input.
     pub fn make_room(&mut self, applied: Zxid, state_bytes: u64) -> bool {
         self.room.state_bytes = state_bytes;
         self.remove_ahead_of_manifest();
@@ -155,12 +154,12 @@ impl Wal {
         }
         !self.snapshots.is_under_way()
             && space.has_room_for_snapshot()
-            && self.segments.has_some_before(applied)
+            && self.segments.can_purge(applied)
     }
 
-    /// Removes snapshots that were to go once the manifest does not name them any more, if a write of the log waits for
-    /// space: the manifest waits behind that write, or is that write. A start passes over an older snapshot that is
-    /// missing, but not over the newest that the manifest on the disk names: a newer file does not count yet.
+    /// If the log lane waits for space, no manifest can be written, so this removes dropped snapshots without waiting
+    /// for one. Recovery tolerates a missing older snapshot. The newest one in the on-disk manifest must stay, because
+    /// recovery would ignore a newer file.
     fn remove_ahead_of_manifest(&mut self) {
         if !self.room.log_waits {
             return;
@@ -189,7 +188,7 @@ impl Wal {
         self.remove_snapshots(&removed);
     }
 
-    /// Whether snapshots go once the next manifest is written, or the one after it.
+    /// Whether a pending or in-flight manifest drops snapshots.
     pub(super) fn drops_snapshots(&self) -> bool {
         let in_flight = match &self.in_flight {
             Some((_, InFlight::Manifest(after))) => after.as_slice(),
@@ -208,18 +207,18 @@ impl Wal {
         })
     }
 
-    /// Whether a leader's snapshot of so many bytes has no place beside one that is being written.
+    /// Whether a leader's snapshot of this size would not fit beside the unfinished snapshots.
     pub fn lacks_room_for(&self, snapshot_bytes: u64) -> bool {
         let both = self.snapshots.under_way_bytes() + snapshot_bytes;
         let space = self.room.space(both, 0);
         space.is_some_and(|space| !space.has_room_for_snapshot())
     }
 
-    /// Whether gathered requests cannot be written until this directory has space.
+    /// Whether queued requests are blocked until this directory has space.
     pub fn waits_for(&self, directory: Directory) -> bool {
         // The manifest that drops snapshots may itself wait for space, or behind a write that does.
-        let is_made = self.drops_snapshots() && !self.room.log_waits;
-        if self.room.removals > 0 || is_made {
+        let is_freeing_space = self.drops_snapshots() && !self.room.log_waits;
+        if self.room.removals > 0 || is_freeing_space {
             return false;
         }
         if self.in_flight.is_some() {
@@ -254,7 +253,7 @@ impl Wal {
         self.pump();
     }
 
-    /// What the next snapshot takes, at most: new data in the state went through the log.
+    /// An upper bound on the next snapshot's size. The state cannot have grown by more than the log has.
     pub(super) fn next_snapshot_bytes(&self) -> u64 {
         let newest = self.snapshots.ids().last();
         let grown = newest.map_or(u64::MAX, |newest| {
@@ -263,8 +262,7 @@ impl Wal {
         grown.min(self.room.state_bytes)
     }
 
-    /// How long the next segment is, which has to take `needed` bytes; `None` while it has no place and
-    /// something is under way that makes one.
+    /// The size of the next segment, at least `needed`. `None` if it does not fit yet and space is being freed.
     pub(super) fn segment_bytes(&self, needed: u64) -> Option<u64> {
         let needed = needed.next_multiple_of(4096);
         let usual = self.segments.next_bytes();
@@ -273,10 +271,10 @@ impl Wal {
         };
         let bytes = usual.min(space.segment_bytes_max());
         let bytes = bytes.max(needed).max(WalConfig::SEGMENT_BYTES_MIN);
-        let is_made =
-            self.room.removals > 0 || self.drops_snapshots() || self.snapshots.is_written();
-        let has_place = space.has_room_for_segment(bytes) || !is_made;
-        mutant!("log-takes-the-place-of-the-snapshot", has_place, true).then_some(bytes)
+        let is_freeing_space =
+            self.room.removals > 0 || self.drops_snapshots() || self.snapshots.is_being_written();
+        let may_allocate = space.has_room_for_segment(bytes) || !is_freeing_space;
+        mutant!("log-takes-the-place-of-the-snapshot", may_allocate, true).then_some(bytes)
     }
 
     /// How many spare segments are kept when `dead` segments go out of use. The log will need as many again before the
@@ -295,7 +293,7 @@ impl Wal {
         }
     }
 
-    /// Removes files, and asks what is free then where volumes have a limit.
+    /// Issues removals. On limited volumes, a final directory sync reports the new free space.
     pub(super) fn issue_removal(&mut self, directory: Directory, mut ops: Vec<DiskOp>) {
         if ops.is_empty() || !self.has_limits() {
             return self.issue_unreported(ops);
@@ -307,7 +305,7 @@ impl Wal {
         self.issue_background(ops, Background::Removed(directory));
     }
 
-    /// Whether disks say what is free.
+    /// Whether the disks report their free space.
     pub(super) fn has_limits(&self) -> bool {
         self.space().is_some()
     }
@@ -334,7 +332,7 @@ mod tests {
 
     const MIB: u64 = 1 << 20;
 
-    fn told(log: (u64, u64), data: (u64, u64), unfinished: u64) -> Room {
+    fn reported(log: (u64, u64), data: (u64, u64), unfinished: u64) -> Room {
         let mut room = Room::default();
         room.measure(FreeSpace::new(Directory::Log, log.0, log.1), unfinished);
         room.measure(FreeSpace::new(Directory::Data, data.0, data.1), unfinished);
@@ -342,14 +340,14 @@ mod tests {
     }
 
     #[test]
-    fn volumes_that_say_nothing_have_no_limit() {
+    fn volumes_without_reports_are_unlimited() {
         assert_eq!(Room::default().space(1, 1), None);
         assert!(Room::default().is_ample(Directory::Log));
     }
 
     #[test]
-    fn the_next_snapshot_keeps_its_place_on_a_shared_volume() {
-        let room = told((1, 100 * MIB), (1, 100 * MIB), 0);
+    fn space_is_reserved_for_the_next_snapshot_on_a_shared_volume() {
+        let room = reported((1, 100 * MIB), (1, 100 * MIB), 0);
         let short = |snapshot, log| room.space(snapshot, log).unwrap().is_short();
         assert!(!short(60 * MIB, 40 * MIB));
         assert!(short(60 * MIB, 40 * MIB + 1));
@@ -361,8 +359,8 @@ mod tests {
     }
 
     #[test]
-    fn volumes_apart_are_short_each_by_itself() {
-        let room = told((1, 40 * MIB), (2, 60 * MIB), 0);
+    fn separate_volumes_run_short_independently() {
+        let room = reported((1, 40 * MIB), (2, 60 * MIB), 0);
         let short = |snapshot, log| room.space(snapshot, log).unwrap().is_short();
         assert!(!short(60 * MIB, 40 * MIB));
         assert!(short(60 * MIB, 40 * MIB + 1));
@@ -370,10 +368,10 @@ mod tests {
     }
 
     #[test]
-    fn what_an_unfinished_snapshot_took_already_is_not_kept_free_again() {
-        let room = told((1, 70 * MIB), (1, 70 * MIB), 30 * MIB);
+    fn space_used_by_an_unfinished_snapshot_is_not_reserved_twice() {
+        let room = reported((1, 70 * MIB), (1, 70 * MIB), 30 * MIB);
         assert!(!room.space(60 * MIB, 40 * MIB).unwrap().is_short());
-        let apart = told((1, 70 * MIB), (2, 70 * MIB), 30 * MIB);
+        let apart = reported((1, 70 * MIB), (2, 70 * MIB), 30 * MIB);
         assert!(apart.space(60 * MIB, 70 * MIB + 1).unwrap().is_short());
     }
 }

@@ -193,7 +193,7 @@ impl Wal {
                 offset: place.map_or(segment.named.bytes, |place| segment.offset(place.end)),
                 after: last,
             };
-            Check::of_segment((self.storage_id, generation), start, end)
+            Check::of_segment(self.storage_id, generation, start, end)
         })
     }
 }

@@ -1,4 +1,4 @@
-//! The segments of the log, the one prepared to follow, and those out of use.
+//! Tracks the live segments, the preallocated next segment, and spares for reuse.
 
 use crate::format::as_u64;
 use crate::format::manifest::Named;
@@ -9,14 +9,14 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use zk_types::{Chain, Zxid, mutant};
 
-/// Segments out of use that are kept to be written again, unless space is ample.
+/// The most retired segments that are kept for reuse, unless space is ample.
 pub(crate) const SPARES_MAX: usize = 4;
 
-/// What part of the usual length the first segment of a log has.
-const FIRST_PART: u64 = 64;
+/// The first segment has the configured size divided by this.
+const FIRST_SEGMENT_DIVISOR: u64 = 64;
 
-/// How many times longer than the segment before it one is, until it has the usual length: zeros
-/// are written faster than records, but not by much on every disk.
+/// The factor by which segments grow until they reach the configured size. It is small, because some disks write zeros
+/// only slightly faster than records.
 const GROWTH: u64 = 4;
 
 /// A segment of the log.
@@ -27,22 +27,21 @@ pub(crate) struct Segment {
     pub(crate) previous: Zxid,
     /// Where its first frame starts, counted as in [`super::history::Place`].
     pub(crate) start: u64,
-    /// The bytes behind its last frame.
     pub(crate) rest: Rest,
 }
 
-/// The bytes behind the last frame of a segment.
+/// The contents of a segment after its last frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Rest {
     /// Zeros, or bytes of an earlier use of the file.
     Clean,
-    /// Perhaps frames that a cut removed. They are told by their incarnation only until the next
-    /// cut, so they have to be gone before the log goes on in another segment.
+    /// Possibly truncated frames. Their incarnation identifies them only until the next cut, so they must be zeroed
+    /// before the log rolls to another segment.
     Dead,
 }
 
 impl Segment {
-    /// Where in the file the frames end that are counted up to `end`.
+    /// Converts a log position to an offset in this file.
     pub(crate) fn offset(&self, end: u64) -> u64 {
         as_u64(HEADER_BYTES) + end - self.start
     }
@@ -73,15 +72,15 @@ impl Next {
 /// All segments.
 #[derive(Clone, Debug)]
 pub(crate) struct Segments {
-    /// Length of a usual segment.
+    /// The configured segment size.
     pub(crate) bytes: u64,
     /// Older generations are dead.
     pub(crate) floor_generation: u64,
-    /// No segment had this generation yet.
+    /// The first unused generation.
     pub(crate) next_generation: u64,
     /// How often the log was cut.
     pub(crate) incarnation: u32,
-    /// The last record when it was cut.
+    /// The last record that the latest cut kept.
     pub(crate) cut: (Zxid, Chain),
     /// The segments of the log, oldest first; records are appended to the last.
     pub(crate) live: VecDeque<Segment>,
@@ -106,16 +105,16 @@ impl Segments {
         live.position(|segment| segment.named.generation == generation)
     }
 
-    /// Cuts the log after `to`; the segments that are dead now come back.
-    pub(crate) fn cut(&mut self, to: (Zxid, Chain)) -> Vec<Named> {
+    /// Cuts the log after `to`, and returns the segments that became dead.
+    pub(crate) fn cut(&mut self, to: Zxid, chain: Chain) -> Vec<Named> {
         self.incarnation = self
             .incarnation
             .checked_add(1)
             .expect("the log is cut rarely");
-        self.cut = to;
+        self.cut = (to, chain);
         let mut dead = Vec::new();
         // A segment that begins exactly at the cut is dead, too: its header is of the old incarnation.
-        while let Some(segment) = self.live.pop_back_if(|segment| segment.previous >= to.0) {
+        while let Some(segment) = self.live.pop_back_if(|segment| segment.previous >= to) {
             dead.push(segment.named);
         }
         if let Some(segment) = self.live.back_mut() {
@@ -124,7 +123,7 @@ impl Segments {
         dead
     }
 
-    /// The operations that end the current segment, whose frames end at `end`.
+    /// The operations that zero any truncated frames after position `end` in the current segment.
     pub(crate) fn seal(&self, end: u64) -> Vec<DiskOp> {
         let Some(segment) = self.live.back() else {
             return Vec::new();
@@ -144,14 +143,14 @@ impl Segments {
         alloc::vec![write, DiskOp::Sync { file }]
     }
 
-    /// Ends the log: it begins again after `base`, in a segment that has not been written yet.
-    pub(crate) fn restart(&mut self, base: (Zxid, Chain)) -> Vec<Named> {
+    /// Restarts the log after `base` in an unwritten segment, and returns all old segments.
+    pub(crate) fn restart(&mut self, base: Zxid, chain: Chain) -> Vec<Named> {
         let dead = self.live.drain(..).map(|segment| segment.named).collect();
         self.incarnation = self
             .incarnation
             .checked_add(1)
             .expect("the log is cut rarely");
-        self.cut = base;
+        self.cut = (base, chain);
         let unwritten = self
             .next
             .named()
@@ -161,12 +160,11 @@ impl Segments {
         dead
     }
 
-    /// How long the next segment should be. The first write of a log waits until its segment is
-    /// filled with zeros, so the first one is short; each is longer than the one that is written
-    /// meanwhile, up to the usual length.
+    /// The preferred size of the next segment. The first one is small, because the first write waits until it is
+    /// zero-filled. Later ones grow to the configured size.
     pub(crate) fn next_bytes(&self) -> u64 {
         let grown = match self.live.back() {
-            None => (self.bytes / FIRST_PART).next_multiple_of(4096),
+            None => (self.bytes / FIRST_SEGMENT_DIVISOR).next_multiple_of(4096),
             Some(current) => current.named.bytes.saturating_mul(GROWTH),
         };
         grown.clamp(WalConfig::SEGMENT_BYTES_MIN.min(self.bytes), self.bytes)
@@ -177,7 +175,7 @@ impl Segments {
         matches!(self.next, Next::Ready(named) if named.bytes >= needed)
     }
 
-    /// Begins to write into the next segment after `previous`, if there is one.
+    /// Makes the next segment current, if it is ready. `previous` is the last record before it.
     pub(crate) fn roll(&mut self, previous: Zxid, start: u64) -> Option<Named> {
         let Next::Ready(named) = self.next else {
             return None;
@@ -192,7 +190,7 @@ impl Segments {
         Some(named)
     }
 
-    /// Gives out the generation of a new segment and the operations that put it on the disk.
+    /// Assigns a generation to a new segment, and returns the operations that create its file.
     pub(crate) fn prepare(&mut self, bytes: u64) -> (Named, Vec<DiskOp>) {
         let generation = self.next_generation;
         self.next_generation += 1;
@@ -218,8 +216,8 @@ impl Segments {
         (named, ops)
     }
 
-    /// The operations that take dead segments out of use, with the generations that are spares
-    /// afterwards: as many as make up `spares_max`.
+    /// The operations that turn dead segments into spares, up to `spares_max` in total, and remove the rest. Also
+    /// returns the generations of the new spares.
     pub(crate) fn retire(&self, dead: &[Named], spares_max: usize) -> (Vec<DiskOp>, Vec<u64>) {
         let mut ops = Vec::new();
         let mut spared = Vec::new();
@@ -245,9 +243,8 @@ impl Segments {
         (ops, spared)
     }
 
-    /// Segments before the holder of `oldest` are dead once the manifest is written, in whatever order
-    /// they are removed. The holder itself stays: if the next segment is cut off, records are appended
-    /// to the holder again.
+    /// Makes the next manifest invalidate the segments before the one that holds `oldest`, so that they can be removed
+    /// in any order. That segment stays valid, because it receives appends again if its successor is truncated away.
     pub(crate) fn raise_floor(&mut self, oldest: Zxid) {
         let holder = self.live.iter().rfind(|segment| segment.previous < oldest);
         if let Some(holder) = holder {
@@ -255,7 +252,7 @@ impl Segments {
         }
     }
 
-    /// Takes out the spares.
+    /// Forgets the spares, and returns the operations that remove them.
     pub(crate) fn remove_spares(&mut self) -> Vec<DiskOp> {
         let spares = self.spares.drain(..);
         let ops = spares.map(|generation| DiskOp::Remove {
@@ -264,13 +261,13 @@ impl Segments {
         ops.collect()
     }
 
-    /// Whether a segment would go if the oldest snapshot were one at `zxid`.
-    pub(crate) fn has_some_before(&self, zxid: Zxid) -> bool {
+    /// Whether a segment could be purged if the oldest snapshot were at `zxid`.
+    pub(crate) fn can_purge(&self, zxid: Zxid) -> bool {
         let second = self.live.get(1);
         second.is_some_and(|segment| segment.previous <= zxid)
     }
 
-    /// Takes out the segments that hold nothing after `oldest`.
+    /// Removes and returns the segments that hold nothing after `oldest`.
     pub(crate) fn purge(&mut self, oldest: Zxid) -> Vec<Named> {
         let is_before = |later: &&Segment| later.previous <= oldest;
         let count = self.live.iter().skip(1).take_while(is_before).count();

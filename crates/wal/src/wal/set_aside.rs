@@ -37,14 +37,14 @@ impl Wal {
     }
 
     pub(super) fn issue_set_aside(&mut self, ticket: Ticket, prefix: String) -> Issued {
-        if self.snapshots.is_written() {
+        if self.snapshots.is_being_written() {
             self.queue.push_front(Work::SetAside { ticket, prefix });
             return Issued::Waiting;
         }
         let mut ops = self.copy_small_files(&prefix);
         let (zxid, chain, end) = (Zxid::ZERO, Chain::default(), self.history.tail().end);
         self.history = History::starting_at(Place { zxid, chain, end });
-        let segments = self.segments.restart((zxid, chain)).into_iter();
+        let segments = self.segments.restart(zxid, chain).into_iter();
         let segments = segments.map(|named| names::segment(named.generation));
         let snapshots = self.snapshots.clear().into_iter().map(names::snapshot);
         ops.extend(self.manifest_ops());

@@ -1,6 +1,6 @@
-//! Snapshots: own snapshots, snapshots from a leader, and retention.
+//! Writes this server's own snapshots, stages and installs a leader's, and removes old ones.
 
-mod beginning;
+mod base;
 
 use super::Wal;
 use super::work::{AfterManifest, Background, Era, InFlight, Staged, Work};
@@ -10,15 +10,13 @@ use crate::{Directory, DiskOp, File, Misuse, Settled, SnapshotReader, Ticket};
 use alloc::vec::Vec;
 use zk_types::{SnapshotId, SnapshotMeta, Zxid, mutant};
 
-/// Unsynced bytes of an own snapshot after which it is synced: a sync of the log that writes wait
-/// for has to wait for them too.
+/// The sync interval for a local snapshot. It is small, because a log sync also waits for these unsynced bytes.
 const OWN_SYNC_BYTES: u64 = 128 << 10;
 
-/// The same behind the end of what it is written over, where each sync is a commit of the file
-/// system that finds blocks.
+/// The sync interval once the snapshot outgrows its recycled file, and each sync needs a journal commit.
 const GROWTH_SYNC_BYTES: u64 = 512 << 10;
 
-/// The same of a leader's snapshot: a learner that is brought up has no clients.
+/// The sync interval for a leader's snapshot. It can be large, because a syncing learner has no clients.
 const STAGED_SYNC_BYTES: u64 = 8 << 20;
 
 /// The snapshots in the manifest, and unfinished ones.
@@ -28,14 +26,13 @@ pub(super) struct Snapshots {
     ids: Vec<SnapshotId>,
     newest: Option<(SnapshotId, SnapshotMeta)>,
     own: Option<Own>,
-    /// Length of one that was handed over as a whole and has no name yet.
+    /// The length of a finished snapshot that waits for its final sync and rename.
     completing: Option<u64>,
-    /// The last record in the newest own snapshot that was handed over as a whole.
+    /// The last record in the newest finished local snapshot.
     finished: Zxid,
     incoming: Option<Incoming>,
     era: Era,
-    /// Length of the file that the next own snapshot is written over; too high if an operator removed
-    /// the file.
+    /// The length of the recycled file that the next local snapshot overwrites; too high if an operator removed it.
     room_bytes: u64,
     pub(super) backlog_bytes: u64,
 }
@@ -46,7 +43,7 @@ struct Own {
     meta: SnapshotMeta,
     writer: SnapshotWriter,
     unsynced_bytes: u64,
-    /// When it was begun.
+    /// The era in which it began.
     era: Era,
     /// Its final length, at most.
     bytes_max: u64,
@@ -62,7 +59,7 @@ struct Incoming {
     flaw: Flaw,
 }
 
-/// Whether a staged snapshot can still turn out right.
+/// Whether a staged snapshot has a gap or invalid bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Flaw {
     None,
@@ -94,19 +91,19 @@ impl Snapshots {
         named + self.room_bytes.max(written)
     }
 
-    /// The last record that an own snapshot covers, or will.
+    /// The last record that a local snapshot covers, including an unfinished one.
     pub(super) fn covered(&self) -> Zxid {
         self.own.as_ref().map_or(self.finished, |own| own.meta.zxid)
     }
 
     /// Whether an unfinished snapshot will shorten the log.
-    pub(super) fn is_written(&self) -> bool {
+    pub(super) fn is_being_written(&self) -> bool {
         self.own.is_some() || self.completing.is_some()
     }
 
-    /// Whether one is being written or received.
+    /// Whether a snapshot is being written or received.
     pub(super) fn is_under_way(&self) -> bool {
-        self.is_written() || self.incoming.is_some()
+        self.is_being_written() || self.incoming.is_some()
     }
 
     /// The final length of unfinished snapshots, at most.
@@ -126,13 +123,13 @@ impl Snapshots {
     pub(super) fn unfinished_bytes(&self) -> u64 {
         let own = self.own.as_ref().map_or(0, |own| own.writer.length());
         let incoming = self.incoming.as_ref().map_or(0, |incoming| incoming.length);
-        let handed_over = own + self.completing.unwrap_or(0) + incoming;
-        handed_over
+        let submitted = own + self.completing.unwrap_or(0) + incoming;
+        submitted
             .saturating_sub(self.backlog_bytes)
             .max(self.room_bytes)
     }
 
-    /// An own snapshot has its final name.
+    /// Records that a finished snapshot was renamed to its final name.
     pub(super) fn completed(&mut self) {
         self.completing = None;
     }
@@ -143,7 +140,7 @@ impl Snapshots {
         (self.ids.len() > kept).then(|| self.ids.remove(0))
     }
 
-    /// A leader's snapshot takes the place of all; the others come back.
+    /// Replaces all snapshots with a leader's, and returns the dropped ones.
     pub(super) fn replace_all(&mut self, id: SnapshotId) -> Vec<SnapshotId> {
         let mut dropped = core::mem::replace(&mut self.ids, alloc::vec![id]);
         dropped.retain(|old| *old != id);
@@ -158,17 +155,17 @@ impl Snapshots {
         core::mem::take(&mut self.ids)
     }
 
-    /// The manifest names it.
+    /// Call this once the manifest lists the snapshot.
     pub(super) fn set_newest(&mut self, id: SnapshotId, meta: SnapshotMeta) {
         self.newest = Some((id, meta));
     }
 
-    /// Adds a snapshot and drops those beyond `kept`, which come back.
+    /// Adds a snapshot. Drops and returns all but the newest `kept`.
     fn add(&mut self, id: SnapshotId, kept: usize) -> Vec<SnapshotId> {
         self.ids.retain(|old| *old != id);
         self.ids.push(id);
-        let beyond = self.ids.len().saturating_sub(kept);
-        self.ids.drain(..beyond).collect()
+        let excess = self.ids.len().saturating_sub(kept);
+        self.ids.drain(..excess).collect()
     }
 }
 
@@ -176,8 +173,8 @@ impl Wal {
     /// Starts a snapshot of this server's own state.
     ///
     /// # Errors
-    /// When one is open already, an install has not settled, or `meta` is not of written history since the newest
-    /// snapshot.
+    /// When a snapshot is already open, an install has not settled, or `meta` does not match a written record at or
+    /// after the newest snapshot.
     pub fn try_begin_snapshot(&mut self, meta: SnapshotMeta) -> Result<(), Misuse> {
         // A snapshot of the state that an install is about to replace would never settle.
         if self.is_installing() {
@@ -190,7 +187,7 @@ impl Wal {
         self.begin_own(meta)
     }
 
-    /// Starts a snapshot of written history, whatever is queued.
+    /// Starts a snapshot without checking it against queued requests.
     pub(crate) fn begin_own(&mut self, meta: SnapshotMeta) -> Result<(), Misuse> {
         let place = self.history.find(meta.zxid);
         if place.ok_or(Misuse::NotInLog(meta.zxid))?.chain != meta.chain {
@@ -202,8 +199,8 @@ impl Wal {
     fn is_installing(&self) -> bool {
         let is_queued = |work: &Work| matches!(work, Work::Install { .. } | Work::SetAside { .. });
         let is_last_step = |step: &AfterManifest| matches!(step, AfterManifest::Installed { .. });
-        let is_written = matches!(&self.in_flight, Some((_, InFlight::Manifest(after))) if after.iter().any(is_last_step));
-        is_written || self.queue.iter().any(is_queued)
+        let is_being_written = matches!(&self.in_flight, Some((_, InFlight::Manifest(after))) if after.iter().any(is_last_step));
+        is_being_written || self.queue.iter().any(is_queued)
     }
 
     fn open_own(&mut self, meta: SnapshotMeta) -> Result<(), Misuse> {
@@ -243,8 +240,8 @@ impl Wal {
         Ok(())
     }
 
-    /// Ends the open snapshot; settles as [`Settled::SnapshotTaken`] once it is whole, durable
-    /// and named, and takes older snapshots and log segments out of use that are no longer needed.
+    /// Ends the open snapshot. Settles as [`Settled::SnapshotTaken`] once it is durable and in the manifest. Obsolete
+    /// snapshots and segments are then retired.
     ///
     /// # Errors
     /// When none is open.
@@ -263,8 +260,7 @@ impl Wal {
         Ok(())
     }
 
-    /// Gives the open snapshot up, if there is one; [`Wal::install`] does the same. The next snapshot
-    /// is written over its file.
+    /// Abandons the open snapshot, if any, as [`Wal::install`] does. The next snapshot reuses its file.
     pub fn abandon_snapshot(&mut self) {
         if let Some(own) = self.snapshots.own.take() {
             let room_bytes = &mut self.snapshots.room_bytes;
@@ -272,16 +268,15 @@ impl Wal {
         }
     }
 
-    /// Bytes of snapshots, own and staged, that were handed over and are not written yet.
+    /// Bytes of local and staged snapshots that are queued but not yet written.
     pub fn snapshot_backlog_bytes(&self) -> u64 {
         self.snapshots.backlog_bytes
     }
 
-    /// Keeps part of a snapshot that comes from a leader. Offset 0 starts again; a hole or a flaw is
-    /// found at the install.
+    /// Stores part of a leader's snapshot. Offset 0 starts over. [`Wal::install`] reports gaps and corruption.
     pub fn stage(&mut self, id: SnapshotId, offset: u64, bytes: &[u8]) {
         if offset == 0 {
-            self.lend_room();
+            self.recycle_for_staging();
             self.snapshots.incoming = Some(Incoming {
                 id,
                 reader: SnapshotReader::new(),
@@ -308,7 +303,7 @@ impl Wal {
         self.issue_unreported(sync_ops(sync, names::staged()));
     }
 
-    /// Gives up a leader's snapshot that is not whole: the server caught up from the log.
+    /// Abandons a partly received snapshot, because the server caught up from the log instead.
     pub fn abandon_staged(&mut self) {
         if self.snapshots.incoming.take().is_some() && self.has_limits() {
             let file = names::staged();
@@ -316,9 +311,8 @@ impl Wal {
         }
     }
 
-    /// Has a leader's snapshot written over what the next own one would be, so that the two do not
-    /// take room side by side.
-    fn lend_room(&mut self) {
+    /// Stages a leader's snapshot in the file kept for the next local snapshot, to save disk space.
+    fn recycle_for_staging(&mut self) {
         if self.snapshots.own.is_none() {
             self.snapshots.room_bytes = 0;
             self.issue_unreported(alloc::vec![DiskOp::Recycle {
@@ -328,21 +322,20 @@ impl Wal {
         }
     }
 
-    /// Makes the staged snapshot the base of the log, which is empty afterwards, in the order of
-    /// appends; the promise stays. Settles as [`Settled::Installed`], or at once as
-    /// [`Settled::InstallFailed`] when what was staged is not the whole of `id` and `meta`; then
-    /// nothing changed, and what is appended next must continue the old log.
+    /// Queues the replacement of the whole log with the staged snapshot. The promise is kept. Settles as
+    /// [`Settled::Installed`]. If the staged bytes do not match `id` and `meta`, it settles at once as
+    /// [`Settled::InstallFailed`] and changes nothing, so the next append must continue the old log.
     ///
     /// No snapshot may begin until this has settled. The log does not load the state: push the staged bytes through a
     /// [`SnapshotReader`] as well.
     pub fn install(&mut self, ticket: Ticket, id: SnapshotId, meta: &SnapshotMeta) {
         self.abandon_snapshot();
-        let whole = self.snapshots.incoming.take().is_some_and(|incoming| {
+        let is_valid = self.snapshots.incoming.take().is_some_and(|incoming| {
             incoming.flaw == Flaw::None
                 && incoming.reader.finished() == Some(id)
                 && incoming.reader.meta() == Some(meta)
         });
-        if !whole {
+        if !is_valid {
             let removal = DiskOp::Remove {
                 file: names::staged(),
             };
@@ -390,8 +383,8 @@ impl Wal {
         self.snapshots.newest.as_ref().map(|(id, meta)| (*id, meta))
     }
 
-    /// A file of this server's own state is complete: the snapshot counts once the manifest names it.
-    pub(super) fn name_snapshot(&mut self, era: Era, id: SnapshotId, meta: SnapshotMeta) {
+    /// Adds a complete local snapshot to the next manifest, unless an install has made it obsolete.
+    pub(super) fn on_snapshot_complete(&mut self, era: Era, id: SnapshotId, meta: SnapshotMeta) {
         if era != self.snapshots.era {
             if !self.snapshots.ids.contains(&id) {
                 self.remove_snapshots(&[id]);
@@ -408,8 +401,8 @@ impl Wal {
             .push(AfterManifest::SnapshotNamed { id, meta, dropped });
     }
 
-    /// The manifest names a new snapshot: what only older ones needed can go.
-    pub(super) fn snapshot_is_named(
+    /// Settles a snapshot that the manifest now lists, and removes the files that it made obsolete.
+    pub(super) fn on_snapshot_listed(
         &mut self,
         id: SnapshotId,
         meta: SnapshotMeta,
@@ -417,13 +410,13 @@ impl Wal {
     ) {
         self.history.advance_floor(id.zxid);
         self.snapshots.set_newest(id, meta.clone());
-        self.remove_what_only_these_needed(dropped);
+        self.remove_obsolete_files(dropped);
         self.settled.push_back(Settled::SnapshotTaken { id, meta });
     }
 
-    /// Removes snapshots that the manifest no longer names, and what of the log is before the oldest that
-    /// is left. While the manifest names others that go with the next one, the log stays for them.
-    pub(super) fn remove_what_only_these_needed(&mut self, dropped: &[SnapshotId]) {
+    /// Removes snapshots that the manifest no longer lists, and the log before the oldest remaining one. The log is
+    /// kept while the on-disk manifest still lists other snapshots that are about to be dropped.
+    pub(super) fn remove_obsolete_files(&mut self, dropped: &[SnapshotId]) {
         if !self.drops_snapshots() {
             let oldest = self.snapshots.ids.first();
             let oldest = oldest.map_or(self.history.floor().zxid, |oldest| oldest.zxid);
@@ -435,7 +428,7 @@ impl Wal {
         self.remove_snapshots(dropped);
     }
 
-    /// Removes snapshots that the manifest no longer names; one is left to be written over.
+    /// Removes snapshots that the manifest no longer lists. If space is ample, one file is kept for reuse.
     pub(super) fn remove_snapshots(&mut self, ids: &[SnapshotId]) {
         let mut ids = ids.iter();
         let mut ops = Vec::new();
@@ -486,7 +479,7 @@ impl Wal {
     }
 }
 
-/// A file gets its name only when its contents are durable.
+/// Syncs a snapshot, then renames it, so that a file with a final name is always durable.
 fn complete(unfinished: File, id: SnapshotId) -> Vec<DiskOp> {
     let end = DiskOp::Truncate {
         file: unfinished.clone(),

@@ -7,11 +7,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use zk_types::{Chain, Promise, Record, SnapshotId, SnapshotMeta, Zxid};
 
-/// Counts installs; a snapshot of the state before one is worth nothing after it.
+/// Counts installs. A local snapshot that began in an earlier era is obsolete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Era(pub(crate) u64);
 
-/// One thing the log lane will do, in order.
+/// A queued request for the log lane.
 #[derive(Clone, Debug)]
 pub(crate) enum Work {
     Append(Batch),
@@ -36,30 +36,30 @@ pub(crate) enum Work {
     },
 }
 
-/// Whether the file of an install is complete under its name.
+/// Whether a staged snapshot has been synced and renamed to its final name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Staged {
     Moving,
     Durable,
 }
 
-/// Records that are gathered to be written together.
+/// Records that are written together.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Batch {
     pub(crate) records: Vec<(Ticket, Record)>,
-    /// Length of their frames. Frames are encoded when the batch is written: their buffer comes back
-    /// from the disk's thread, and each visit to it waits for another processor's cache.
+    /// The length of their frames. They are encoded in one pass at write time, because the buffer comes back from the
+    /// disk thread, and each access to it can miss the CPU cache.
     pub(crate) bytes: usize,
 }
 
-/// Records that a batch has room for when it begins, at most.
-const ROOM_MAX: usize = 4_096;
+/// The maximum capacity, in records, that is passed on to the next batch.
+const REUSED_CAPACITY_MAX: usize = 4_096;
 
 impl Batch {
-    /// The memory of its records, for the next batch.
-    pub(crate) fn into_room(mut self) -> Vec<(Ticket, Record)> {
+    /// Returns the emptied vector for the next batch to reuse.
+    pub(crate) fn into_buffer(mut self) -> Vec<(Ticket, Record)> {
         self.records.clear();
-        self.records.shrink_to(ROOM_MAX);
+        self.records.shrink_to(REUSED_CAPACITY_MAX);
         self.records
     }
 
@@ -95,7 +95,7 @@ impl Batch {
 #[derive(Clone, Debug)]
 pub(crate) enum InFlight {
     Append {
-        /// That of the last record.
+        /// The last record's ticket.
         ticket: Ticket,
         /// The record before the first.
         after: Zxid,
@@ -109,11 +109,11 @@ pub(crate) enum InFlight {
     },
 }
 
-/// A step that follows a manifest.
+/// A step to run once a manifest is durable.
 #[derive(Clone, Debug)]
 pub(crate) enum AfterManifest {
     SegmentNamed(Named),
-    /// Older snapshots are named no more.
+    /// The manifest no longer lists these snapshots.
     SnapshotsDropped(Vec<SnapshotId>),
     SnapshotNamed {
         id: SnapshotId,
@@ -134,7 +134,7 @@ pub(crate) enum AfterManifest {
 pub(crate) enum Background {
     Segment(Named),
     SnapshotBytes(u64),
-    /// The same of a leader's snapshot.
+    /// A write to a leader's snapshot.
     StagedBytes(u64),
     SnapshotComplete {
         era: Era,
@@ -150,7 +150,7 @@ pub(crate) enum Background {
 }
 
 impl Background {
-    /// Whose lane has it.
+    /// The directory whose lane runs the operation.
     pub(crate) fn directory(&self) -> Directory {
         match self {
             Background::Segment(_) => Directory::Log,
@@ -171,7 +171,7 @@ mod tests {
     use zk_types::{Bytes, Epoch, RecordBody};
 
     #[test]
-    fn as_many_records_fit_as_fill_the_room_to_its_last_byte() {
+    fn fitting_counts_records_up_to_the_last_byte() {
         let mut batch = Batch::default();
         let mut last = (Zxid::marker(Epoch(1)), Chain::default());
         for ticket in 0..5 {

@@ -7,14 +7,13 @@ use wal::{Directory, Disk, DiskOp, File};
 /// The fate of unsynced writes in a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Crash {
-    /// Nothing.
+    /// All are lost.
     PowerLost,
-    /// Everything; it is still not durable.
+    /// All stay visible, but are still not durable.
     ProcessKilled,
-    /// Everything stays visible and counts as written, but it is not on the disk: syncs failed, and
-    /// the process stopped.
+    /// All stay visible and are marked clean, but never reach the disk: syncs failed, and the process stopped.
     SyncsFailed,
-    /// Any sectors, torn ones too, and any names.
+    /// A random subset of sectors, partial sectors and directory changes survives.
     Torn,
 }
 
@@ -34,7 +33,7 @@ pub(crate) struct MemDisk {
 #[derive(Clone, Debug, Default)]
 struct Inode {
     durable: Vec<u8>,
-    seen: Vec<u8>,
+    visible: Vec<u8>,
     pending: Vec<(usize, Vec<u8>)>,
 }
 
@@ -45,7 +44,7 @@ enum NameOp {
     Unlink(File),
 }
 
-/// The disk was told to stop.
+/// The error once `ops_left` reaches zero.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Stopped;
 
@@ -56,7 +55,8 @@ impl Disk for MemDisk {
 
     fn list(&mut self) -> Result<Vec<(File, u64)>, Stopped> {
         let names = self.names.iter();
-        let files = names.map(|(file, inode)| (file.clone(), self.inodes[inode].seen.len() as u64));
+        let files =
+            names.map(|(file, inode)| (file.clone(), self.inodes[inode].visible.len() as u64));
         let mut files: Vec<_> = files.collect();
         if self.is_one_directory {
             files.extend(files.clone().into_iter().map(|(mut file, bytes)| {
@@ -69,7 +69,7 @@ impl Disk for MemDisk {
 
     fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, Stopped> {
         let op = &if self.is_one_directory {
-            in_the_log(op.clone())
+            in_log_directory(op.clone())
         } else {
             op.clone()
         };
@@ -84,7 +84,7 @@ impl Disk for MemDisk {
                 let zeros = vec![0; usize::try_from(*bytes).unwrap()];
                 let inode = self.new_inode(Inode {
                     durable: zeros.clone(),
-                    seen: zeros,
+                    visible: zeros,
                     pending: Vec::new(),
                 });
                 self.apply(NameOp::Link(file.clone(), inode));
@@ -105,7 +105,7 @@ impl Disk for MemDisk {
                 };
                 let inode = self.inodes.get_mut(&inode).unwrap();
                 let offset = usize::try_from(*offset).unwrap();
-                overwrite(&mut inode.seen, offset, bytes);
+                overwrite(&mut inode.visible, offset, bytes);
                 inode.pending.push((offset, bytes.clone()));
             }
             DiskOp::Sync { file } => {
@@ -119,7 +119,7 @@ impl Disk for MemDisk {
                 inode.sync();
                 let bytes = usize::try_from(*bytes).unwrap();
                 inode.durable.truncate(bytes);
-                inode.seen.truncate(bytes);
+                inode.visible.truncate(bytes);
             }
             DiskOp::Recycle { from, .. } if !self.names.contains_key(from) => {}
             DiskOp::Rename { from, to } | DiskOp::Recycle { from, to } => {
@@ -140,10 +140,10 @@ impl Disk for MemDisk {
                 let Some(inode) = self.names.get(file) else {
                     return Ok(Vec::new());
                 };
-                let seen = &self.inodes[inode].seen;
-                let from = usize::try_from(*offset).unwrap().min(seen.len());
-                let to = from.saturating_add(*bytes_max as usize).min(seen.len());
-                return Ok(seen[from..to].to_vec());
+                let visible = &self.inodes[inode].visible;
+                let from = usize::try_from(*offset).unwrap().min(visible.len());
+                let to = from.saturating_add(*bytes_max as usize).min(visible.len());
+                return Ok(visible[from..to].to_vec());
             }
         }
         Ok(Vec::new())
@@ -210,14 +210,14 @@ impl MemDisk {
                 }
             }
             inode.durable = found.clone();
-            inode.seen = found;
+            inode.visible = found;
         }
         if let (Crash::Torn, Some(DiskOp::Allocate { file, bytes })) = (how, unfinished) {
             let length = rng.below(usize::try_from(*bytes).unwrap());
             let zeros = vec![0; length];
             let inode = disk.new_inode(Inode {
                 durable: zeros.clone(),
-                seen: zeros,
+                visible: zeros,
                 pending: Vec::new(),
             });
             names.insert(file.clone(), inode);
@@ -228,29 +228,29 @@ impl MemDisk {
         disk
     }
 
-    /// All of a file, durable and not.
+    /// A file's visible contents, including unsynced writes.
     pub(crate) fn contents(&self, file: &File) -> Option<&[u8]> {
         self.names
             .get(file)
-            .map(|inode| self.inodes[inode].seen.as_slice())
+            .map(|inode| self.inodes[inode].visible.as_slice())
     }
 
-    /// Replaces a file, durably; for rot and hostile bytes.
+    /// Replaces a file durably, to inject corruption.
     pub(crate) fn replace(&mut self, file: &File, bytes: Vec<u8>) {
         let inode = self.new_inode(Inode {
             durable: bytes.clone(),
-            seen: bytes,
+            visible: bytes,
             pending: Vec::new(),
         });
         self.names.insert(file.clone(), inode);
         self.durable_names.insert(file.clone(), inode);
     }
 
-    /// No sync of a directory reached the disk so far: all names are seen, and none is durable.
+    /// Undoes all directory syncs: every entry stays visible, but none is durable.
     pub(crate) fn forget_directory_syncs(&mut self) {
         self.durable_names.clear();
-        let seen = self.names.iter();
-        self.name_ops = seen
+        let visible = self.names.iter();
+        self.name_ops = visible
             .map(|(file, inode)| NameOp::Link(file.clone(), *inode))
             .collect();
     }
@@ -261,7 +261,7 @@ impl MemDisk {
         self.durable_names.remove(file);
     }
 
-    /// The files of snapshots, whole or not.
+    /// The snapshot files, including temporary ones.
     pub(crate) fn snapshots(&self) -> Vec<File> {
         let snapshots = self
             .names
@@ -317,8 +317,8 @@ impl NameOp {
     }
 }
 
-/// The same operation where every file is in the directory of the log.
-fn in_the_log(mut op: DiskOp) -> DiskOp {
+/// Redirects an operation to the log directory.
+fn in_log_directory(mut op: DiskOp) -> DiskOp {
     match &mut op {
         DiskOp::Rename { from, to } | DiskOp::Recycle { from, to } => {
             (from.directory, to.directory) = (Directory::Log, Directory::Log);
@@ -342,7 +342,7 @@ fn overwrite(contents: &mut Vec<u8>, offset: usize, bytes: &[u8]) {
     contents[offset..end].copy_from_slice(bytes);
 }
 
-/// Keeps any of the sectors that a write touches, and of some only the first part.
+/// Applies a torn write: each sector is kept, lost or partly kept at random.
 fn keep_sectors(contents: &mut Vec<u8>, offset: usize, bytes: &[u8], rng: &mut Rng) {
     let mut at = 0;
     while at < bytes.len() {
@@ -351,7 +351,7 @@ fn keep_sectors(contents: &mut Vec<u8>, offset: usize, bytes: &[u8], rng: &mut R
         match rng.below(8) {
             0..=3 => {}
             4 => {
-                // What matters most is at the front of a small file.
+                // Favour the first bytes, where a small file has its header and payload.
                 let most = if rng.chance(2) {
                     64.min(end - at)
                 } else {

@@ -1,7 +1,7 @@
-//! What the tests of the log share: a disk, a model, and a world that holds both against the log.
+//! An in-memory disk, a reference model, and a harness that checks the log against the model.
 #![allow(dead_code, reason = "every test uses a part of it")]
 
 pub(crate) mod disk;
+pub(crate) mod harness;
 pub(crate) mod model;
 pub(crate) mod rng;
-pub(crate) mod world;

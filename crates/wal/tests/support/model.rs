@@ -1,5 +1,4 @@
-//! What a log must hold after a crash: something between all that was settled and all that was
-//! asked for.
+//! The reference model. After a crash, the log must reflect a prefix of the requests that includes all settled ones.
 
 use wal::{Finding, Recovered, Refused, SnapshotSink};
 use zk_types::{
@@ -34,7 +33,7 @@ impl State {
         last.unwrap_or((self.base.zxid, self.base.chain))
     }
 
-    /// What a snapshot at `zxid` states, if the history holds it.
+    /// The metadata of a snapshot at `zxid`, if the history contains that record.
     pub(crate) fn meta_at(&self, zxid: Zxid) -> Option<SnapshotMeta> {
         let mut meta = self.base.clone();
         for record in &self.records {
@@ -62,7 +61,7 @@ impl State {
     }
 
     /// Whether recovery found exactly this.
-    pub(crate) fn is(&self, recovered: &Recovered) -> bool {
+    pub(crate) fn matches(&self, recovered: &Recovered) -> bool {
         let base = recovered.base.as_ref().map(|(_, meta)| meta.clone());
         let base = base.unwrap_or_else(|| State::empty().base);
         let after: Vec<&Record> = self
@@ -106,9 +105,9 @@ impl Model {
     /// Checks that recovery found one of the possible states.
     pub(crate) fn accepts(&self, recovered: &Recovered, sink: &Sink) -> Result<State, String> {
         let possible = &self.states[self.settled..];
-        let Some(state) = possible.iter().find(|state| state.is(recovered)) else {
+        let Some(state) = possible.iter().find(|state| state.matches(recovered)) else {
             let tails: Vec<_> = possible.iter().map(State::tail).collect();
-            let found = super::world::outline(recovered);
+            let found = super::harness::summary(recovered);
             let findings = &recovered.findings;
             return Err(format!(
                 "found {found} {findings:?}, but possible are {tails:?}"
@@ -137,7 +136,7 @@ impl Model {
                 | Finding::Missing { .. }
                 | Finding::SnapshotInvalid { .. }
                 | Finding::PromiseLost
-                | Finding::ManifestLost => return Err(format!("unfounded: {finding}")),
+                | Finding::ManifestLost => return Err(format!("unexpected finding: {finding}")),
             }
         }
         Ok(state.clone())

@@ -1,4 +1,4 @@
-//! A small generator: equal seeds, equal tests.
+//! A small deterministic random number generator (`SplitMix64`).
 
 #[derive(Clone, Debug)]
 pub(crate) struct Rng(u64);

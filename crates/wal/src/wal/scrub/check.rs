@@ -25,9 +25,9 @@ pub(super) enum Progress {
 
 #[derive(Clone, Debug)]
 pub(super) struct Check {
-    /// Where the last read that was asked for ends.
+    /// The end offset of the last requested read.
     asked: u64,
-    /// Where the bytes that were pushed end.
+    /// The end offset of the bytes received so far.
     offset: u64,
     end: Position,
     contents: Contents,
@@ -64,7 +64,8 @@ impl Check {
 
     /// Includes the header if `start` is at offset 0.
     pub(super) fn of_segment(
-        (storage_id, generation): (u64, u64),
+        storage_id: u64,
+        generation: u64,
         start: Position,
         end: Position,
     ) -> Check {
@@ -94,7 +95,7 @@ impl Check {
         (self.offset, length)
     }
 
-    /// Takes the bytes of that read.
+    /// Verifies the result of the last read.
     pub(super) fn push(&mut self, bytes: &[u8]) -> Progress {
         self.offset += as_u64(bytes.len());
         let is_last = self.offset < self.asked || self.offset >= self.end.offset;

@@ -1,8 +1,8 @@
-//! Directories that begin with a snapshot from elsewhere.
+//! Bootstrapping directories from an imported snapshot.
 
 use crate::support::disk::MemDisk;
+use crate::support::harness::{config, recover};
 use crate::support::model::{Sink, body_of};
-use crate::support::world::{config, recover};
 use wal::{DataIdentity, FoundError, Wal};
 use zk_types::{Chain, Epoch, EpochSegments, Promise, SnapshotMeta, Standing, Zxid};
 
@@ -15,7 +15,9 @@ fn meta() -> SnapshotMeta {
     }
 }
 
-fn found(disk: &mut MemDisk) -> Result<DataIdentity, FoundError<crate::support::disk::Stopped>> {
+fn bootstrap(
+    disk: &mut MemDisk,
+) -> Result<DataIdentity, FoundError<crate::support::disk::Stopped>> {
     let identity = DataIdentity {
         server: config().me,
         storage_id: 77,
@@ -29,7 +31,7 @@ fn found(disk: &mut MemDisk) -> Result<DataIdentity, FoundError<crate::support::
 fn a_server_starts_from_the_snapshot() {
     let mut disk = MemDisk::default();
     assert_eq!(Wal::identity(&mut disk), Ok(None));
-    let identity = found(&mut disk).unwrap();
+    let identity = bootstrap(&mut disk).unwrap();
     assert_eq!(Wal::identity(&mut disk), Ok(Some(identity)));
     for _ in 0..2 {
         let (_, recovered, sink) = recover(&config(), &mut disk);
@@ -47,21 +49,24 @@ fn a_server_starts_from_the_snapshot() {
         };
         assert_eq!(recovered.promise, promise);
     }
-    assert!(matches!(found(&mut disk), Err(FoundError::NotEmpty { .. })));
+    assert!(matches!(
+        bootstrap(&mut disk),
+        Err(FoundError::NotEmpty { .. })
+    ));
 }
 
 #[test]
-fn an_interrupted_founding_is_never_taken_for_the_whole() {
+fn an_interrupted_bootstrap_never_yields_partial_data() {
     for ops in 0.. {
         let mut disk = MemDisk::default();
         disk.ops_left = Some(ops);
-        let is_done = found(&mut disk).is_ok();
+        let is_done = bootstrap(&mut disk).is_ok();
         disk.ops_left = None;
         let mut sink = Sink::default();
         if let Ok((_, recovered)) = Wal::recover(config(), &mut disk, 1, &mut sink) {
-            let is_whole = sink.contents() == Some(body_of(&meta()));
+            let is_complete = sink.contents() == Some(body_of(&meta()));
             assert!(
-                is_whole || recovered.fresh && !is_done,
+                is_complete || recovered.fresh && !is_done,
                 "after {ops} operations"
             );
         }

@@ -1,4 +1,4 @@
-//! A log on a disk in memory, driven at random, with a crash tried after every operation.
+//! Drives a log on an in-memory disk, and checks recovery from crashes between operations against the model.
 
 use super::disk::{Crash, MemDisk};
 use super::model::{Model, Sink, State, body_of, member, txn};
@@ -9,7 +9,7 @@ use zk_types::{Epoch, Promise, RecordBody, ServerId, SnapshotId, SnapshotMeta, Z
 
 pub(crate) const ME: ServerId = ServerId(3);
 
-pub(crate) struct World {
+pub(crate) struct Harness {
     pub(crate) config: WalConfig,
     pub(crate) disk: MemDisk,
     pub(crate) wal: Wal,
@@ -20,12 +20,12 @@ pub(crate) struct World {
     log_tickets: BTreeMap<Ticket, usize>,
     promise_tickets: BTreeMap<Ticket, usize>,
     reads: BTreeMap<Ticket, Vec<u8>>,
-    /// Own snapshots that were begun, and installs that are under way: nothing below is cut.
+    /// The zxid of the latest snapshot or install, finished or not. Truncations never go below it.
     floor: Zxid,
     /// Snapshots must wait while the base is changing.
     installing: u32,
     open: Option<(SnapshotMeta, usize)>,
-    /// How often crashes are tried: after one operation in so many.
+    /// Crashes are checked after one in this many operations, on average.
     pub(crate) crash_every: usize,
     pub(crate) crashes: u64,
     /// How many segments were zero-filled.
@@ -50,13 +50,13 @@ pub(crate) fn recover(config: &WalConfig, disk: &mut MemDisk) -> (Wal, Recovered
     (wal, recovered, sink)
 }
 
-impl World {
+impl Harness {
     pub(crate) fn new(seed: u64) -> Self {
         let mut disk = MemDisk::default();
         let config = config();
         let (wal, recovered, _) = recover(&config, &mut disk);
         assert!(recovered.fresh);
-        World {
+        Harness {
             config,
             disk,
             wal,
@@ -73,6 +73,13 @@ impl World {
             crash_every: 1,
             crashes: 0,
             allocations: 0,
+        }
+    }
+
+    pub(crate) fn without_crash_checks(seed: u64) -> Self {
+        Harness {
+            crash_every: usize::MAX / 8,
+            ..Harness::new(seed)
         }
     }
 
@@ -125,7 +132,7 @@ impl World {
     }
 
     /// Adds a piece to the open snapshot, or finishes it.
-    pub(crate) fn go_on_with_snapshot(&mut self) {
+    pub(crate) fn continue_snapshot(&mut self) {
         let Some((meta, done)) = self.open.take() else {
             return;
         };
@@ -143,7 +150,7 @@ impl World {
         let meta = self.model.states[self.model.settled].meta_at(zxid).unwrap();
         self.begin_snapshot(meta);
         while self.open.is_some() {
-            self.go_on_with_snapshot();
+            self.continue_snapshot();
         }
     }
 
@@ -167,7 +174,7 @@ impl World {
         });
     }
 
-    /// Takes over what the log asks and says.
+    /// Collects the log's disk tasks and completions.
     pub(crate) fn drain(&mut self) {
         while let Some(task) = self.wal.poll_task() {
             self.lanes.entry(task.lane).or_default().push_back(task);
@@ -197,7 +204,7 @@ impl World {
                 }
             }
             Settled::SnapshotTaken { meta, id } => {
-                let (newest, _) = self.wal.newest_snapshot().expect("there is this one");
+                let (newest, _) = self.wal.newest_snapshot().expect("a snapshot was taken");
                 assert!(newest == id || newest.zxid >= meta.zxid);
                 self.model.snapshot = Some(meta.zxid);
             }
@@ -206,7 +213,7 @@ impl World {
                 assert!(bytes.is_empty() || bytes == expected);
             }
             Settled::Staged => {}
-            Settled::InstallFailed(_) => panic!("the snapshot was right"),
+            Settled::InstallFailed(_) => panic!("a valid snapshot was rejected"),
         }
     }
 
@@ -269,8 +276,8 @@ impl World {
         while self.run_one() {}
     }
 
-    /// What a crash here leaves is recovered, recovered again, and recovered after a crash within
-    /// recovery, always with the same result.
+    /// Crashes a copy of the disk and checks its recovery. Sometimes also checks that a repeated or interrupted
+    /// recovery has the same result.
     fn try_crash(&mut self, how: Crash, unfinished: Option<&DiskTask>) {
         self.crashes += 1;
         let image = self
@@ -284,37 +291,35 @@ impl World {
         match self.rng.below(12) {
             0 => self.crash_within_recovery(&image, &first),
             1..=3 => self.expect_again(&disk, &first, "run twice"),
-            4 => self.goes_on(disk, &first),
+            4 => self.check_appends_after_crash(disk, &first),
             _ => {}
         }
     }
 
-    /// What is appended to what a crash left, in segments old and new, is found after the next one.
-    fn goes_on(&mut self, mut disk: MemDisk, first: &Recovered) {
+    /// Checks that records appended after a crash, to old and new segments, survive the next crash.
+    fn check_appends_after_crash(&mut self, mut disk: MemDisk, first: &Recovered) {
         let (wal, again, sink) = recover(&self.config, &mut disk);
         let state = self.model.accepts(&again, &sink).expect("as before");
         assert_same(first, &again, "before going on");
-        let mut world = World::new(self.rng.next());
-        world.config = self.config.clone();
-        world.disk = disk;
-        world.crash_every = usize::MAX / 8;
-        world.reopen(wal, state, again.promise);
+        let mut harness = Harness::without_crash_checks(self.rng.next());
+        harness.config = self.config.clone();
+        harness.disk = disk;
+        harness.reopen(wal, state, again.promise);
         for length in [0, 700, 3000, 3000, 60] {
             match length {
-                0 => world.begin_epoch(),
-                length => world.append(world.epoch(), txn(length, 7)),
+                0 => harness.begin_epoch(),
+                length => harness.append(harness.epoch(), txn(length, 7)),
             }
-            world.run_all();
-            world.takes_what_it_says();
+            harness.run_all();
+            harness.assert_disk_usage();
         }
-        world.restart(Crash::PowerLost);
-        world.run_all();
-        world.takes_what_it_says();
+        harness.restart(Crash::PowerLost);
+        harness.run_all();
+        harness.assert_disk_usage();
     }
 
-    /// When nothing is under way the directories hold what the log says that it takes, and nothing
-    /// else.
-    pub(crate) fn takes_what_it_says(&self) {
+    /// Checks [`Wal::directory_bytes`] against the files on the disk. No task may be pending.
+    pub(crate) fn assert_disk_usage(&self) {
         let (mut log, mut data) = (0, 0);
         for file in self.disk.files() {
             let bytes = self.disk.contents(&file).unwrap().len() as u64;
@@ -334,7 +339,7 @@ impl World {
             let mut sink = Sink::default();
             let done = Wal::recover(self.config.clone(), &mut disk, 0x5eed, &mut sink).is_ok();
             for how in [Crash::PowerLost, Crash::Torn] {
-                // What was not durable before recovery began may still be lost.
+                // Writes that were not durable before recovery may still be lost.
                 let twice = disk.crash(how, &mut self.rng, None);
                 let (_, second, sink) = recover(&self.config, &mut twice.clone());
                 if let Err(why) = self.model.accepts(&second, &sink) {
@@ -356,7 +361,7 @@ impl World {
         assert_same(first, &second, when);
     }
 
-    /// Crashes for good and goes on with what is left.
+    /// Crashes the harness's own disk, checks the recovered log and continues with it.
     pub(crate) fn restart(&mut self, how: Crash) -> Recovered {
         self.disk = self.disk.crash(how, &mut self.rng, None);
         let (wal, recovered, sink) = recover(&self.config, &mut self.disk);
@@ -371,13 +376,13 @@ impl World {
         recovered
     }
 
-    /// Crashes; what is found is for the caller to judge.
+    /// Crashes and recovers without checking the result against the model.
     pub(crate) fn restart_damaged(&mut self, how: Crash) -> Recovered {
         self.disk = self.disk.crash(how, &mut self.rng, None);
         recover(&self.config, &mut self.disk).1
     }
 
-    /// Goes on with a log that was recovered to `state`.
+    /// Continues with a log that was recovered to `state`.
     pub(crate) fn reopen(&mut self, wal: Wal, state: State, promise: Promise) {
         self.floor = state.base.zxid;
         self.model = Model::new(state, promise, None);
@@ -390,8 +395,8 @@ impl World {
         self.open = None;
     }
 
-    /// An operation of a server on its log.
-    pub(crate) fn act(&mut self) {
+    /// Makes a random request.
+    pub(crate) fn random_request(&mut self) {
         match self.rng.below(20) {
             0..=8 => {
                 for _ in 0..1 + self.rng.below(6) {
@@ -410,12 +415,12 @@ impl World {
                 }
             }
             9 => self.begin_epoch(),
-            10..=12 => self.truncate_somewhere(),
+            10..=12 => self.random_truncate(),
             13 => self.promise(self.epoch().0),
-            14..=15 => self.snapshot_somewhere(),
-            16..=17 => self.go_on_with_snapshot(),
-            18 => self.install_something(),
-            _ => self.read_something(),
+            14..=15 => self.random_snapshot(),
+            16..=17 => self.continue_snapshot(),
+            18 => self.random_install(),
+            _ => self.random_read(),
         }
         if !self.rng.chance(4) {
             self.wal.flush();
@@ -429,25 +434,25 @@ impl World {
         self.append(Epoch(epoch), RecordBody::Marker);
     }
 
-    fn truncate_somewhere(&mut self) {
+    fn random_truncate(&mut self) {
         let state = self.model.last();
         let floor = self.floor;
-        let mut places: Vec<Zxid> = state
+        let mut candidates: Vec<Zxid> = state
             .records
             .iter()
             .map(|record| record.zxid)
             .filter(|zxid| *zxid >= floor)
             .collect();
-        places.extend((state.base.zxid >= floor).then_some(state.base.zxid));
-        let near = places.len() - 1 - self.rng.below(places.len().min(8));
+        candidates.extend((state.base.zxid >= floor).then_some(state.base.zxid));
+        let near = candidates.len() - 1 - self.rng.below(candidates.len().min(8));
         let to = if self.rng.chance(4) {
-            places[self.rng.below(places.len())]
+            candidates[self.rng.below(candidates.len())]
         } else {
-            places[near]
+            candidates[near]
         };
         let again = self.model.last().clone();
         self.truncate(to);
-        // A leader may send the very records again that were cut.
+        // A leader may resend the same records that were truncated.
         if self.rng.chance(2) {
             let cut: Vec<_> = again
                 .records
@@ -461,43 +466,43 @@ impl World {
         }
     }
 
-    fn snapshot_somewhere(&mut self) {
+    fn random_snapshot(&mut self) {
         if self.open.is_some() || self.installing > 0 {
             return;
         }
         let last = self.model.last();
         let durable = &self.model.states[self.model.settled];
         let floor = self.floor;
-        let mut places = vec![durable.base.zxid];
-        places.extend(durable.records.iter().map(|record| record.zxid));
-        // Only what no truncation on its way removes.
+        let mut candidates = vec![durable.base.zxid];
+        candidates.extend(durable.records.iter().map(|record| record.zxid));
+        // Exclude records that a pending truncation removes.
         let unsettled = &self.model.states[self.model.settled..];
-        places.retain(|zxid| {
+        candidates.retain(|zxid| {
             *zxid >= floor
                 && unsettled
                     .iter()
                     .all(|state| state.meta_at(*zxid) == last.meta_at(*zxid))
         });
-        if !places.is_empty() {
-            let near = places.len() - 1 - self.rng.below(places.len().min(3));
-            let far = self.rng.below(places.len());
-            let zxid = places[if self.rng.chance(3) { far } else { near }];
+        if !candidates.is_empty() {
+            let near = candidates.len() - 1 - self.rng.below(candidates.len().min(3));
+            let far = self.rng.below(candidates.len());
+            let zxid = candidates[if self.rng.chance(3) { far } else { near }];
             let meta = self.model.last().meta_at(zxid).unwrap();
             self.begin_snapshot(meta);
         }
     }
 
-    fn install_something(&mut self) {
+    fn random_install(&mut self) {
         let mut leader = self.model.last().clone();
         let floor = self.floor;
-        let places: Vec<Zxid> = leader
+        let candidates: Vec<Zxid> = leader
             .records
             .iter()
             .map(|record| record.zxid)
             .filter(|zxid| *zxid >= floor)
             .collect();
-        if !places.is_empty() {
-            leader.truncate(places[self.rng.below(places.len())]);
+        if !candidates.is_empty() {
+            leader.truncate(candidates[self.rng.below(candidates.len())]);
         }
         let mut epoch = leader.tail().0.epoch().0;
         for _ in 0..self.rng.below(4) {
@@ -517,7 +522,7 @@ impl World {
         self.install(&leader);
     }
 
-    fn read_something(&mut self) {
+    fn random_read(&mut self) {
         if let Some((id, meta)) = self.wal.newest_snapshot() {
             let expected = self
                 .disk
@@ -535,13 +540,13 @@ impl World {
 }
 
 fn assert_same(first: &Recovered, second: &Recovered, when: &str) {
-    assert_eq!(outline(first), outline(second), "{when}");
+    assert_eq!(summary(first), summary(second), "{when}");
     assert!(first.records == second.records, "{when}");
     assert_eq!(first.identity, second.identity, "{when}");
 }
 
-/// What was recovered, without the bodies.
-pub(crate) fn outline(recovered: &Recovered) -> String {
+/// Summarizes a recovery, without the record bodies.
+pub(crate) fn summary(recovered: &Recovered) -> String {
     let records: Vec<_> = recovered
         .records
         .iter()
@@ -562,8 +567,8 @@ pub(crate) fn snapshot_name(id: SnapshotId) -> wal::File {
     }
 }
 
-/// What the next snapshot is written over.
-pub(crate) fn snapshot_written_over() -> wal::File {
+/// The recycled file that the next snapshot overwrites.
+pub(crate) fn recycled_snapshot() -> wal::File {
     wal::File {
         directory: wal::Directory::Data,
         name: "snapshot.tmp".to_owned(),
@@ -581,7 +586,7 @@ pub(crate) fn snapshot_file(state: &State) -> (SnapshotId, SnapshotMeta, Vec<u8>
     (reader.finished().expect("it is whole"), meta, bytes)
 }
 
-/// A snapshot file written from its description alone.
+/// Encodes a snapshot from the documented format, independently of the crate's writer.
 fn file_bytes(meta: &SnapshotMeta, body: &[u8]) -> Vec<u8> {
     let mut bytes = b"VIVSNAP\0".to_vec();
     let lasts = meta.segments.lasts();

@@ -1,4 +1,4 @@
-//! A data directory that begins with a snapshot from elsewhere.
+//! Bootstraps a data directory from an imported snapshot.
 
 use super::access::Access;
 use super::{RecoveryError, open};
@@ -10,11 +10,11 @@ use crate::{DataIdentity, Directory, Disk, DiskOp, File, Wal, WalConfig};
 use alloc::vec::Vec;
 use zk_types::{Epoch, Promise, SnapshotMeta, Standing};
 
-/// Why a data directory cannot begin with a snapshot.
+/// Why a data directory cannot be bootstrapped from a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum FoundError<E> {
-    /// The directories hold data of a server.
+    /// The directories already hold a server's data.
     #[error("{found} is data of a server: use an empty directory")]
     NotEmpty {
         /// A file of that data.
@@ -26,9 +26,9 @@ pub enum FoundError<E> {
 }
 
 impl Wal {
-    /// Makes empty directories the data of `identity.server`, with a snapshot as their only contents.
-    /// `body` is what a [`crate::SnapshotSink`] will be given. Like [`Wal::refound`], this begins an
-    /// ensemble whose other servers are empty. The server accepts no epoch before `accepted`.
+    /// Initializes empty directories for `identity.server`, with a snapshot as their only contents. A
+    /// [`crate::SnapshotSink`] later receives `body`. Like [`Wal::refound`], this bootstraps an ensemble whose other
+    /// servers are empty. The server accepts no epoch before `accepted`.
     ///
     /// # Errors
     /// When the directories hold data, or the disk fails.
@@ -39,7 +39,7 @@ impl Wal {
         meta: &SnapshotMeta,
         body: &mut dyn Iterator<Item = Vec<u8>>,
     ) -> Result<(), FoundError<D::Error>> {
-        found(disk, identity, accepted, meta, body)
+        bootstrap(disk, identity, accepted, meta, body)
     }
 
     /// The server whose data is in the directories, `None` for empty ones. Changes nothing.
@@ -54,7 +54,7 @@ impl Wal {
 }
 
 /// See [`Wal::found`].
-fn found<D: Disk>(
+fn bootstrap<D: Disk>(
     disk: &mut D,
     identity: DataIdentity,
     accepted: Epoch,
@@ -102,9 +102,9 @@ fn found<D: Disk>(
         accepted: accepted.max(meta.zxid.epoch()),
         standing: Standing::Fresh,
     };
-    // The identity of the log comes last: without it, the directories hold no data.
-    open::found(&mut access, identity, promise, &manifest)?;
-    open::join(&mut access, identity)?;
+    // The identity is written last, because the directories are not valid without it.
+    open::initialize(&mut access, identity, promise, &manifest)?;
+    open::write_log_identity(&mut access, identity)?;
     Ok(())
 }
 

@@ -1,44 +1,43 @@
-//! A log is read in pieces: how large they are makes no difference.
+//! Recovery's result does not depend on its read size.
 
 use crate::support::disk::{Crash, MemDisk};
+use crate::support::harness::{Harness, summary};
 use crate::support::model::Sink;
-use crate::support::world::{World, outline};
 use wal::{Directory, File, Wal, WalConfig};
 
-/// A disk after a life, with a few bytes of a segment changed.
+/// A disk after a random workload and a crash, usually with a few corrupt bytes in a segment.
 fn damaged(seed: u64) -> (WalConfig, MemDisk) {
-    let mut world = World::new(seed);
-    world.crash_every = usize::MAX / 8;
-    for _ in 0..30 + world.rng.below(60) {
-        world.act();
-        for _ in 0..world.rng.below(12) {
-            world.run_one();
+    let mut harness = Harness::without_crash_checks(seed);
+    for _ in 0..30 + harness.rng.below(60) {
+        harness.random_request();
+        for _ in 0..harness.rng.below(12) {
+            harness.run_one();
         }
     }
-    let how = [Crash::PowerLost, Crash::ProcessKilled, Crash::Torn][world.rng.below(3)];
-    let mut disk = world.disk.crash(how, &mut world.rng, None);
+    let how = [Crash::PowerLost, Crash::ProcessKilled, Crash::Torn][harness.rng.below(3)];
+    let mut disk = harness.disk.crash(how, &mut harness.rng, None);
     let logs: Vec<File> = disk
         .files()
         .into_iter()
         .filter(|file| file.directory == Directory::Log && file.name.starts_with("log."))
         .collect();
-    if !logs.is_empty() && !world.rng.chance(4) {
-        let file = &logs[world.rng.below(logs.len())];
+    if !logs.is_empty() && !harness.rng.chance(4) {
+        let file = &logs[harness.rng.below(logs.len())];
         let mut bytes = disk.contents(file).unwrap().to_vec();
-        for _ in 0..1 + world.rng.below(3) {
-            let place = world.rng.below(bytes.len());
-            bytes[place] = world.rng.next() as u8;
+        for _ in 0..1 + harness.rng.below(3) {
+            let place = harness.rng.below(bytes.len());
+            bytes[place] = harness.rng.next() as u8;
         }
-        if world.rng.chance(5) {
-            bytes.truncate(world.rng.below(bytes.len()));
+        if harness.rng.chance(5) {
+            bytes.truncate(harness.rng.below(bytes.len()));
         }
         disk.replace(file, bytes);
     }
-    (world.config, disk)
+    (harness.config, disk)
 }
 
-/// The result of a start with this read size, and the disk afterwards.
-fn start(config: &WalConfig, disk: &MemDisk, read_bytes: u32) -> String {
+/// Recovers with this read size, and describes the result and the files afterwards.
+fn describe_recovery(config: &WalConfig, disk: &MemDisk, read_bytes: u32) -> String {
     let (mut disk, mut sink) = (disk.clone(), Sink::default());
     let config = WalConfig {
         read_bytes,
@@ -48,7 +47,7 @@ fn start(config: &WalConfig, disk: &MemDisk, read_bytes: u32) -> String {
         Ok((_, recovered)) => {
             let bodies: Vec<_> = recovered.records.iter().map(|it| &it.body).collect();
             let findings = &recovered.findings;
-            format!("{} {findings:?} {bodies:?}", outline(&recovered))
+            format!("{} {findings:?} {bodies:?}", summary(&recovered))
         }
         Err(error) => format!("{error:?}"),
     };
@@ -61,13 +60,13 @@ fn start(config: &WalConfig, disk: &MemDisk, read_bytes: u32) -> String {
 }
 
 #[test]
-fn a_start_finds_the_same_however_much_it_reads_at_once() {
+fn recovery_is_independent_of_the_read_size() {
     for seed in 0..200 {
         let (config, disk) = damaged(seed);
-        let at_once = start(&config, &disk, 1 << 20);
+        let at_once = describe_recovery(&config, &disk, 1 << 20);
         for read_bytes in [WalConfig::READ_BYTES_MIN, 777, 4_096] {
             assert!(
-                start(&config, &disk, read_bytes) == at_once,
+                describe_recovery(&config, &disk, read_bytes) == at_once,
                 "seed {seed}, {read_bytes} at once"
             );
         }

@@ -1,4 +1,4 @@
-//! A snapshot of a state from elsewhere becomes the base of an empty log while the server runs.
+//! Installs an imported state as the base of an empty log while the server runs.
 
 use super::{Own, Wal, complete};
 use crate::format::names;
@@ -19,8 +19,8 @@ impl Wal {
         self.open_own(meta)
     }
 
-    /// Ends the open snapshot and makes it the base of the log, in the order of appends. Settles as
-    /// [`crate::Settled::Installed`]. A server that stops before has an empty log.
+    /// Ends the open snapshot and queues its install. Settles as [`crate::Settled::Installed`]. After a crash before
+    /// the install, the log is empty.
     ///
     /// # Errors
     /// When none is open.

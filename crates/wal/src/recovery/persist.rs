@@ -2,8 +2,8 @@
 
 use super::access::Access;
 use super::base::Base;
-use super::open::{NamedFiles, Promised};
-use super::segments::{Life, SegmentFile};
+use super::open::{LoadedManifest, Promised};
+use super::segments::{SegmentFile, Status};
 use super::walk::Walked;
 use super::{Finding, RecoveryError};
 use crate::format::manifest::{self, Manifest, Named};
@@ -15,9 +15,8 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use zk_types::{Epoch, Promise, SnapshotId, Standing, mutant};
 
-/// A process that crashed may have left its last writes in memory only. After a failed sync the page
-/// cache may mark them as written, and another sync does nothing: what no later record proves durable
-/// is written again.
+/// Syncs the recovered files, because a crashed process may have left its last writes in the page cache. After a failed
+/// sync those pages may be marked clean, so records that are not known to be durable are rewritten first.
 pub(super) fn sync<D: Disk>(
     access: &mut Access<'_, D>,
     base: &Base,
@@ -36,8 +35,7 @@ pub(super) fn sync<D: Disk>(
     access.sync_directories()
 }
 
-/// Writes the records again that are not known to be durable, with the header of a segment that
-/// begins with one of them.
+/// Rewrites the records that are not known to be durable, and the header of any segment that starts with one.
 fn write_unproven<D: Disk>(
     access: &mut Access<'_, D>,
     walked: &Walked,
@@ -68,7 +66,8 @@ fn write_unproven<D: Disk>(
     Ok(())
 }
 
-/// Updates the promise by the findings, durably.
+/// Durably downgrades the voter state if the promise was lost or the log is damaged. Returns the promise and its
+/// sequence number.
 pub(super) fn promise<D: Disk>(
     access: &mut Access<'_, D>,
     storage_id: u64,
@@ -78,7 +77,7 @@ pub(super) fn promise<D: Disk>(
 ) -> Result<(Promise, u64), RecoveryError<D::Error>> {
     let lost = mutant!("promise-from-log", Standing::Amnesiac, Standing::Member);
     let standing = match promised {
-        // A log that is of a later epoch than the promise has outlived it.
+        // If the log has a later epoch than the promise, a newer promise was lost.
         Some((_, promise))
             if mutant!(
                 "outlived-promise-kept",
@@ -114,36 +113,34 @@ pub(super) fn promise<D: Disk>(
     Ok((promise, sequence + 1))
 }
 
-/// What the log is opened with.
+/// The files that remain after recovery.
 pub(super) struct Kept {
     pub(super) segments: Segments,
     pub(super) snapshots: Vec<SnapshotId>,
-    /// Files that nobody finished. Freeing long files takes a file system long; so they are removed
-    /// after the start.
+    /// Leftover temporary files. They are removed after startup, because deleting large files is slow.
     pub(super) unfinished: Vec<File>,
     pub(super) manifest_sequence: u64,
 }
 
-/// Cuts the log at its end, so that records behind the end can never come back, and removes stray
-/// files.
+/// Writes a manifest that cuts the log at its end, so that later records never reappear. Removes stray files.
 pub(super) fn manifest<D: Disk>(
     access: &mut Access<'_, D>,
     config: &WalConfig,
     storage_id: u64,
-    named: &NamedFiles,
+    named: &LoadedManifest,
     base: &Base,
     files: &[SegmentFile],
     walked: &Walked,
 ) -> Result<Kept, RecoveryError<D::Error>> {
     let mut segments = segments(config, &named.manifest, files, walked);
-    let beyond = base.usable.len().saturating_sub(config.snapshots_to_keep());
-    let snapshots = base.usable[beyond..].to_vec();
+    let excess = base.usable.len().saturating_sub(config.snapshots_to_keep());
+    let snapshots = base.usable[excess..].to_vec();
 
-    // Dead segments of the last cut go before the next cut is made: a cut tells only its own.
-    let dead = |file: &&SegmentFile| file.life(&named.manifest) == Life::Dead;
-    let buried: Vec<Named> = files.iter().filter(dead).map(|file| file.named).collect();
+    // Retire the previous cut's dead segments first: the manifest can identify only those of the latest cut.
+    let dead = |file: &&SegmentFile| file.status(&named.manifest) == Status::Dead;
+    let already_dead: Vec<Named> = files.iter().filter(dead).map(|file| file.named).collect();
     let unfinished = remove_strays(access, &mut segments, named)?;
-    retire(access, &mut segments, &buried)?;
+    retire(access, &mut segments, &already_dead)?;
     access.sync_directories()?;
 
     let manifest = Manifest {
@@ -162,7 +159,7 @@ pub(super) fn manifest<D: Disk>(
 
     let unused = files.iter().map(|file| file.named).filter(|named| {
         let live = segments.live.iter().any(|segment| segment.named == *named);
-        !live && !buried.contains(named)
+        !live && !already_dead.contains(named)
     });
     let unused: Vec<Named> = unused.collect();
     retire(access, &mut segments, &unused)?;
@@ -184,8 +181,8 @@ fn segments(
 ) -> Segments {
     let tail = walked.history.tail();
     // As with every cut, a segment that begins exactly at the cut is dead.
-    let holds = |segment: &&Segment| segment.previous < tail.zxid;
-    let mut live: VecDeque<Segment> = walked.live.iter().filter(holds).copied().collect();
+    let has_records = |segment: &&Segment| segment.previous < tail.zxid;
+    let mut live: VecDeque<Segment> = walked.live.iter().filter(has_records).copied().collect();
     if let Some(current) = live.back_mut() {
         current.rest = Rest::Dead;
     }
@@ -201,20 +198,19 @@ fn segments(
         incarnation: mutant!("start-does-not-cut", incarnation, before.incarnation),
         cut: (tail.zxid, tail.chain),
         live,
-        // A crash may have left frames without their header in the one that was prepared; under
-        // another number they mean nothing.
+        // A crash may have left frames without a header in the preallocated segment. A new generation invalidates them.
         next: Next::None,
         outgrown: None,
         spares: Vec::new(),
     }
 }
 
-/// Takes the spares in that fit, and removes everything that nothing names but what was left
-/// unfinished, which is given back.
+/// Adopts spares of the configured size, and removes other spares and unlisted snapshots. Returns the temporary files,
+/// to be removed later.
 fn remove_strays<D: Disk>(
     access: &mut Access<'_, D>,
     segments: &mut Segments,
-    named: &NamedFiles,
+    named: &LoadedManifest,
 ) -> Result<Vec<File>, RecoveryError<D::Error>> {
     let (mut strays, mut unfinished) = (Vec::new(), Vec::new());
     for (file, bytes) in &access.files {
@@ -263,7 +259,7 @@ fn retire<D: Disk>(
     Ok(())
 }
 
-/// Removes the snapshots that turned out unusable, or are too many.
+/// Removes the snapshots that are unusable or exceed the retention count.
 fn remove_snapshots<D: Disk>(
     access: &mut Access<'_, D>,
     kept: &[SnapshotId],
