@@ -18,7 +18,7 @@ const STEP_BYTES_MIN: u64 = 64 << 10;
 pub(crate) const STEP_BYTES_MAX: u64 = 1 << 20;
 /// A log with fewer syncs is nearly idle, or waits for its first segment.
 const BUSY_SYNCS: u64 = 64;
-/// The average sync from which on zeros do not pay off.
+/// The average sync size at which zero-filling stops paying off.
 pub(crate) const LARGE_SYNC_BYTES: u64 = 256 << 10;
 
 /// How the next segment is preallocated.

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The mode of new data files. Znodes hold secrets, and whoever reads the files bypasses their ACLs.
+/// The mode of new data files. Znodes hold secrets, and reading the files bypasses their ACLs.
 pub(crate) const FILE_MODE: u32 = 0o640;
 const DIRECTORY_MODE: u32 = 0o750;
 
@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_waits_for_the_lock_of_one_that_is_ending() {
+    fn a_server_waits_for_the_lock_of_an_exiting_server() {
         let root = tempfile::tempdir().unwrap();
         let open = || DataDirectories::open(root.path(), root.path(), WhenMissing::Create);
         let mut first = Some(open().unwrap());

@@ -116,7 +116,7 @@ impl FileDisk {
         options.read(true).create(create == Create::Yes);
         options.write(self.shared.directories.is_writable);
         match self.open(|| options.open(self.path(file))) {
-            Ok(handle) => Ok(Some(self.keep(file, handle))),
+            Ok(handle) => Ok(Some(self.cache_handle(file, handle))),
             Err(error) if error.kind() == io::ErrorKind::NotFound && create == Create::No => {
                 Ok(None)
             }
@@ -138,7 +138,7 @@ impl FileDisk {
         try_once()
     }
 
-    fn keep(&self, file: &File, handle: fs::File) -> Arc<fs::File> {
+    fn cache_handle(&self, file: &File, handle: fs::File) -> Arc<fs::File> {
         let handle = Arc::new(handle);
         let mut open = self.open_files();
         if open.len() >= OPEN_FILES_MAX {
@@ -148,7 +148,7 @@ impl FileDisk {
         handle
     }
 
-    fn forget(&self, file: &File) {
+    fn drop_handle(&self, file: &File) {
         self.open_files().remove(file);
     }
 
@@ -162,7 +162,7 @@ impl FileDisk {
 
     /// Creates a file of zeros. One that would not fit is refused before it takes the remaining space.
     fn allocate(&self, file: &File, bytes: u64) -> io::Result<()> {
-        self.forget(file);
+        self.drop_handle(file);
         let free = self.free_bytes(file.directory);
         if free.is_ok_and(|free| free < bytes) {
             return Err(io::ErrorKind::StorageFull.into());
@@ -178,7 +178,7 @@ impl FileDisk {
             let _ = handle.set_len(0);
         }
         filled?;
-        self.keep(file, handle);
+        self.cache_handle(file, handle);
         self.sync_directory(self.directory(file.directory))
     }
 
@@ -213,15 +213,15 @@ impl FileDisk {
         let mut length = handle.metadata()?.len();
         while length > bytes {
             // In steps, because a sync of the log waits until a file system has freed the blocks.
-            length = length.saturating_sub(FREED_BYTES).max(bytes);
+            length = length.saturating_sub(TRUNCATE_STEP_BYTES).max(bytes);
             handle.set_len(length)?;
         }
         handle.sync_data()
     }
 
     fn rename(&self, from: &File, to: &File) -> io::Result<()> {
-        self.forget(to);
-        self.forget(from);
+        self.drop_handle(to);
+        self.drop_handle(from);
         fs::rename(self.path(from), self.path(to))
     }
 
@@ -256,7 +256,7 @@ impl FileDisk {
     }
 
     fn remove(&self, file: &File) -> io::Result<()> {
-        self.forget(file);
+        self.drop_handle(file);
         match fs::remove_file(self.path(file)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             other => other,
@@ -270,7 +270,7 @@ impl FileDisk {
         let rest = handle.metadata()?.len().saturating_sub(offset);
         let length = u64::from(bytes_max).min(rest);
         let mut bytes = mem::take(&mut self.buffer);
-        bytes.resize(usize::try_from(length).expect("it fits as a u32 does"), 0);
+        bytes.resize(usize::try_from(length).expect("a u32 fits in usize"), 0);
         let mut filled = 0;
         while filled < bytes.len() {
             match handle.read_at(&mut bytes[filled..], offset + filled as u64) {
@@ -405,10 +405,10 @@ impl Disk for FileDisk {
             other(disk)
         };
         thread::scope(|scope| {
-            let there = thread::Builder::new().name("recovery".to_owned());
-            let there = there.spawn_scoped(scope, || run_other(&mut disk));
+            let builder = thread::Builder::new().name("recovery".to_owned());
+            let spawned = builder.spawn_scoped(scope, || run_other(&mut disk));
             let one = one(self);
-            let other = match there {
+            let other = match spawned {
                 Ok(thread) => thread
                     .join()
                     .unwrap_or_else(|panic| panic::resume_unwind(panic)),
@@ -482,7 +482,7 @@ const DESCRIPTOR_RETRY_INTERVAL: Duration = Duration::from_millis(10);
 /// The size of the open file cache; more than a server ever uses at once.
 const OPEN_FILES_MAX: usize = 64;
 /// How much of a file is freed at once.
-const FREED_BYTES: u64 = 8 << 20;
+const TRUNCATE_STEP_BYTES: u64 = 8 << 20;
 
 #[cfg(test)]
 mod tests;

@@ -265,12 +265,14 @@ mod tests {
             threads.push(DiskTask { lane, op, id });
             for _ in 0..2 {
                 let free = reported.recv().unwrap();
-                let is_told = |id, bytes: &[u8]| {
+                let reports_no_space = |id, bytes: &[u8]| {
                     let free = FreeSpace::read(bytes).unwrap();
                     let is_none = free.bytes == 0;
                     id == FreeSpace::TASK && is_none && free.log_waits == (lane == Lane::Log)
                 };
-                assert!(matches!(&free, DiskReport::Done { id, bytes } if is_told(*id, bytes)));
+                assert!(
+                    matches!(&free, DiskReport::Done { id, bytes } if reports_no_space(*id, bytes))
+                );
                 let full = reported.recv().unwrap();
                 assert!(
                     matches!(&full, DiskReport::Full(Directory::Log, error) if error.is_lack_of_space())

@@ -85,10 +85,10 @@ fn a_renamed_file_replaces_the_other_even_when_both_are_open_in_two_lanes() {
 }
 
 #[test]
-fn a_file_ends_where_it_is_told_to_and_never_grows_by_that() {
+fn truncate_shortens_a_file_and_never_grows_it() {
     let (_home, mut disk) = disk();
     let file = log_file("snapshot");
-    let length = 2 * FREED_BYTES + 5;
+    let length = 2 * TRUNCATE_STEP_BYTES + 5;
     write(&mut disk, &file, length - 1, b"x");
     for (bytes, left) in [(length, length), (3, 3), (9, 3)] {
         let file = file.clone();
@@ -101,7 +101,7 @@ fn a_file_ends_where_it_is_told_to_and_never_grows_by_that() {
 }
 
 #[test]
-fn what_is_gone_is_not_recycled_and_what_is_there_is_written_over() {
+fn recycle_skips_a_missing_file_and_reuses_an_existing_one() {
     let (_home, mut disk) = disk();
     let recycle = DiskOp::Recycle {
         from: log_file("old"),
@@ -117,7 +117,7 @@ fn what_is_gone_is_not_recycled_and_what_is_there_is_written_over() {
 }
 
 #[test]
-fn what_has_another_name_somewhere_is_not_written_over() {
+fn recycle_never_overwrites_a_hard_linked_file() {
     let (home, mut disk) = disk();
     write(&mut disk, &log_file("old"), 0, b"old");
     let backup = home.path().join("backup");
@@ -133,7 +133,7 @@ fn what_has_another_name_somewhere_is_not_written_over() {
 }
 
 #[test]
-fn removing_what_is_not_there_is_no_failure() {
+fn removing_a_missing_file_succeeds() {
     let (_home, mut disk) = disk();
     let file = log_file("segment");
     write(&mut disk, &file, 0, b"x");
@@ -146,7 +146,7 @@ fn removing_what_is_not_there_is_no_failure() {
 }
 
 #[test]
-fn the_two_directories_are_apart_and_the_lock_is_no_file_of_the_log() {
+fn list_separates_the_directories_and_omits_the_lock_file() {
     let (home, mut disk) = disk();
     let snapshot = File {
         directory: Directory::Data,
@@ -160,17 +160,17 @@ fn the_two_directories_are_apart_and_the_lock_is_no_file_of_the_log() {
 }
 
 #[test]
-fn a_failure_says_what_on_which_file_and_what_to_do() {
+fn an_error_names_the_action_the_file_and_a_remedy() {
     let (_home, mut disk) = disk();
     let error = disk
         .run(&DiskOp::Sync {
             file: log_file("gone"),
         })
         .unwrap_err();
-    let sentence = error.to_string();
-    assert!(sentence.starts_with("could not sync "), "{sentence}");
-    assert!(sentence.contains("log/vivarium-1/gone: "), "{sentence}");
-    assert!(sentence.contains("restore it"), "{sentence}");
+    let message = error.to_string();
+    assert!(message.starts_with("could not sync "), "{message}");
+    assert!(message.contains("log/vivarium-1/gone: "), "{message}");
+    assert!(message.contains("restore it"), "{message}");
     let full = DiskError {
         action: "write to",
         path: PathBuf::from("/d/log"),
