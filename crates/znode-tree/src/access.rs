@@ -1,4 +1,4 @@
-//! Access lists: checked when a client sends one, and redacted when a client reads one.
+//! Validates the ACLs that clients send, and redacts those that they read.
 
 use crate::TreeConfig;
 use crate::ip::Range;
@@ -9,15 +9,15 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use zk_types::{Acl, ErrorCode, Identity, Perms, RawAcl};
 
-/// Most memory, in bytes, that entries of the scheme `auth` may expand to in one request: many such
-/// entries times many long identities would otherwise make gigabytes of one small request.
+/// The most memory that `auth` entries may expand to in one request. Without a limit, many entries and many long
+/// identities could turn a small request into gigabytes.
 pub(crate) const EXPANSION_BYTES_MAX: usize = 4 << 20;
 
-/// Entries of one list: a permission check may compare every entry.
+/// The most entries in one ACL, because a permission check may compare all of them.
 const ENTRIES_MAX: usize = 1_024;
 
-/// A list as a client sent it, turned into what is stored. `expansion_bytes` counts what entries of
-/// the scheme `auth` have expanded to in this request so far.
+/// Converts a client's ACL to its stored form, like Apache's `fixupACL`. `expansion_bytes` accumulates the size of the
+/// request's expanded `auth` entries.
 ///
 /// # Errors
 /// `InvalidAcl` when the list is empty or an entry is not valid; `MarshallingError` for a null id
@@ -61,19 +61,19 @@ pub(crate) fn normalise(
     Ok(acl)
 }
 
-/// The entries without repetitions. Apache trips over a null scheme or id while it compares: with
-/// an earlier entry of the same bits, and for an id of the same scheme too.
+/// Removes duplicate entries. Fails where Apache's comparison dereferences a null: on a null scheme if an earlier entry
+/// has the same permissions, and on a null id if it also has the same scheme.
 fn without_duplicates<'a, 'r>(raw: &'a [RawAcl<'r>]) -> Result<Vec<&'a RawAcl<'r>>, ErrorCode> {
     if let [only] = raw {
         return Ok(Vec::from([only]));
     }
     let mut seen = BTreeSet::new();
-    let mut seen_but_for_id = BTreeSet::new();
+    let mut seen_without_id = BTreeSet::new();
     let mut seen_bits = BTreeSet::new();
     let mut distinct = Vec::with_capacity(raw.len());
     for entry in raw {
         let scheme = entry.scheme.as_deref();
-        let is_new = seen_but_for_id.insert((entry.perms, scheme));
+        let is_new = seen_without_id.insert((entry.perms, scheme));
         let has_new_bits = seen_bits.insert(entry.perms);
         let is_comparable = match (scheme, &entry.id) {
             (None, _) => has_new_bits,
@@ -90,8 +90,8 @@ fn without_duplicates<'a, 'r>(raw: &'a [RawAcl<'r>]) -> Result<Vec<&'a RawAcl<'r
     Ok(distinct)
 }
 
-/// Appends one entry for everything the requester has proven, and says how many bytes they take. An
-/// address or the right to everything are no such proof.
+/// Expands an `auth` entry into one entry per authenticated identity, and returns their size in bytes. The `ip`,
+/// `super` and `world` identities do not count.
 fn expand(perms: Perms, identities: &[Identity], acl: &mut Vec<Acl>) -> Result<usize, ErrorCode> {
     let mut bytes = 0;
     for identity in identities {
@@ -125,7 +125,7 @@ fn is_known(scheme: &str, config: &TreeConfig) -> bool {
     }
 }
 
-/// Whether an id of a scheme that is known is one. Source: `client-protocol.md` §8.3.
+/// Whether `id` is valid in its scheme. Source: `client-protocol.md` §8.3.
 fn is_valid(scheme: &str, id: &str) -> bool {
     match scheme {
         "world" => id == "anyone",
@@ -137,12 +137,12 @@ fn is_valid(scheme: &str, id: &str) -> bool {
     }
 }
 
-/// Two pieces between colons, where empty pieces at the end do not count.
+/// Two colon-separated fields, ignoring trailing colons.
 fn is_digest(id: &str) -> bool {
     id.trim_end_matches(':').split(':').count() == 2
 }
 
-/// `service/host@REALM`, the last two optional; without a realm everything is a service.
+/// `service[/host][@REALM]`. Any name without a realm is accepted.
 fn is_kerberos_name(id: &str) -> bool {
     match id.split_once('@') {
         None => true,
@@ -152,8 +152,7 @@ fn is_kerberos_name(id: &str) -> bool {
     }
 }
 
-/// Roughly an X.500 name: it is compared with names that a certificate proved, so that an id that
-/// is not one grants nothing.
+/// A loose check for an X.500 name. That is safe, because a malformed id never matches a certificate's name.
 fn is_distinguished_name(id: &str) -> bool {
     id.is_empty()
         || id
@@ -233,7 +232,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn auth_stands_for_the_proven_identities_but_not_for_an_address_or_super() {
+    fn auth_expands_to_authenticated_identities_except_ip_and_super() {
         assert_eq!(
             normalised(&[raw(9, Some("auth"), None)]),
             Ok(Vec::from([acl(9, "digest", "u:h")]))
@@ -265,7 +264,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_list_that_takes_long_to_look_through_is_invalid() {
+    fn an_acl_with_too_many_entries_is_invalid() {
         let ids: Vec<String> = (0..=ENTRIES_MAX).map(|at| format!("u:{at}")).collect();
         let list: Vec<RawAcl<'_>> = ids
             .iter()
@@ -316,7 +315,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn each_scheme_has_its_form_of_id() {
+    fn each_scheme_validates_its_ids() {
         for (scheme, id) in [
             ("world", "anyone"),
             ("digest", "a:b"),

@@ -1,4 +1,4 @@
-//! An access list with permissions by identity: a check of a long list takes hardly longer.
+//! An ACL indexed by identity, so that permission checks stay fast on long lists.
 
 use crate::TreeConfig;
 use crate::ip::Range;
@@ -12,22 +12,22 @@ use core::net::IpAddr;
 use core::ops::Deref;
 use zk_types::{Acl, Identity, Perms};
 
-const NOTHING: Perms = Perms(0);
+const NO_PERMS: Perms = Perms(0);
 
-/// A node's access list. Comparison and order are those of the entries.
+/// A node's ACL. Equality and order depend only on the entries.
 #[derive(Clone, Debug)]
 pub struct AccessList(Arc<Contents>);
 
 #[derive(Debug)]
 struct Contents {
     entries: Box<[Acl]>,
-    /// What `world:anyone` may do.
+    /// The permissions of `world:anyone`.
     everybody: Perms,
-    /// Permissions that the entries of the scheme `sasl` grant together.
+    /// The union of the permissions of all `sasl` entries.
     sasl: Perms,
-    /// Addresses that may do something.
+    /// The `ip` entries.
     ranges: Vec<(Range, Perms)>,
-    /// Identities in the order of scheme and id, with the permissions that their entries grant together.
+    /// For each other identity, an index into `entries` and its combined permissions. Sorted by scheme and id.
     grants: Vec<(usize, Perms)>,
 }
 
@@ -50,19 +50,20 @@ impl AccessList {
 impl Contents {
     fn granted(&self, config: &TreeConfig, identity: &Identity) -> Perms {
         match identity.scheme.as_str() {
-            "ip" if self.ranges.is_empty() => NOTHING,
-            "ip" => identity.id.parse().map_or(NOTHING, |address: IpAddr| {
+            "ip" if self.ranges.is_empty() => NO_PERMS,
+            "ip" => identity.id.parse().map_or(NO_PERMS, |address: IpAddr| {
                 let covering = self
                     .ranges
                     .iter()
                     .filter(|(range, _)| range.covers(address));
-                covering.fold(NOTHING, |perms, (_, more)| perms | *more)
+                covering.fold(NO_PERMS, |perms, (_, more)| perms | *more)
             }),
             "sasl" if identity.id == "super" => self.sasl,
             "sasl" => {
-                let anybody = config.anybody_of_sasl.as_deref();
-                let anybody = anybody.map_or(NOTHING, |anybody| self.grants_to("sasl", anybody));
-                self.grants_to("sasl", &identity.id) | anybody
+                let wildcard = config.anybody_of_sasl.as_deref();
+                let wildcard =
+                    wildcard.map_or(NO_PERMS, |wildcard| self.grants_to("sasl", wildcard));
+                self.grants_to("sasl", &identity.id) | wildcard
             }
             scheme => self.grants_to(scheme, &identity.id),
         }
@@ -72,7 +73,7 @@ impl Contents {
         let found = self
             .grants
             .binary_search_by(|(at, _)| name(&self.entries[*at]).cmp(&(scheme, id)));
-        found.map_or(NOTHING, |at| self.grants[at].1)
+        found.map_or(NO_PERMS, |at| self.grants[at].1)
     }
 }
 
@@ -84,8 +85,8 @@ impl From<&[Acl]> for AccessList {
     fn from(entries: &[Acl]) -> Self {
         let mut list = Contents {
             entries: entries.to_owned().into(),
-            everybody: NOTHING,
-            sasl: NOTHING,
+            everybody: NO_PERMS,
+            sasl: NO_PERMS,
             ranges: Vec::new(),
             grants: Vec::new(),
         };
@@ -163,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bit_and_an_identity_of_the_same_entry_are_needed() {
+    fn one_entry_must_match_both_permission_and_identity() {
         let permitted = |acl: &[Acl], needed, identities: &[Identity]| {
             permits(&TreeConfig::new([0, 0]), acl, needed, identities)
         };
@@ -188,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn all_entries_of_an_identity_count_wherever_they_stand() {
+    fn all_entries_for_an_identity_are_combined() {
         let others = (0..100).map(|at| acl(31, "digest", &format!("u{at}:h")));
         let mut list: Vec<Acl> = others.collect();
         list.insert(7, acl(1, "digest", "me:h"));
@@ -196,14 +197,14 @@ mod tests {
         let me = [identity("ip", "::1"), identity("digest", "me:h")];
         let granted: String = [1, 2, 4, 8, 16]
             .map(|bit| permits(&TreeConfig::new([0, 0]), &list, Perms(bit), &me))
-            .map(|is| if is { '1' } else { '0' })
+            .map(|is_granted| if is_granted { '1' } else { '0' })
             .iter()
             .collect();
         assert_eq!(granted, "10100");
     }
 
     #[test]
-    fn the_sasl_user_super_and_everybody_where_it_is_said_match_entries_of_others() {
+    fn the_sasl_superuser_and_the_wildcard_id_match_other_entries() {
         let list = [acl(1, "sasl", "bob"), acl(2, "sasl", "everybody")];
         let permitted = |config: &TreeConfig, needed, id| {
             permits(config, &list, needed, &[identity("sasl", id)])

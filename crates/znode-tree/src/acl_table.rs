@@ -1,4 +1,4 @@
-//! Access lists, each kept once: most nodes of a tree share a handful.
+//! Interned ACLs. Most nodes of a tree share a handful.
 
 use crate::AccessList;
 use crate::footprint::acl_bytes;
@@ -6,16 +6,16 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use zk_types::Acl;
 
-/// Number of an access list in the table.
+/// An index into the table.
 pub(crate) type AclId = u32;
 
-/// Access lists in use, with reference counts.
+/// ACLs in use, with reference counts.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AclTable {
     entries: Vec<Entry>,
     free: Vec<AclId>,
     ids: BTreeMap<AccessList, AclId>,
-    /// What the lists of live nodes count as.
+    /// The estimated memory of the ACLs of live nodes.
     bytes: usize,
 }
 
@@ -28,7 +28,7 @@ struct Entry {
 }
 
 impl AclTable {
-    /// The id of `acl`, with one more user.
+    /// Returns the id of `acl`, and increments its reference count.
     pub(crate) fn intern(&mut self, acl: &[Acl]) -> AclId {
         if let Some(&id) = self.ids.get(acl) {
             self.retain(id);
@@ -54,7 +54,7 @@ impl AclTable {
         id
     }
 
-    /// Counts one more user of `id`.
+    /// Increments the reference count.
     pub(crate) fn retain(&mut self, id: AclId) {
         self.entry_mut(id).users += 1;
     }
@@ -67,8 +67,8 @@ impl AclTable {
             .checked_sub(1)
             .expect("a list is released by its users only");
         if entry.users == 0 {
-            let nobodys = AccessList::from(&[][..]);
-            let acl = core::mem::replace(&mut entry.acl, nobodys);
+            let empty = AccessList::from(&[][..]);
+            let acl = core::mem::replace(&mut entry.acl, empty);
             self.ids.remove(&acl);
             self.free.push(id);
         }
@@ -98,7 +98,7 @@ impl AclTable {
         self.ids.get(acl).map_or(0, |&id| self.entry(id).nodes)
     }
 
-    /// What the lists of live nodes count as.
+    /// The estimated memory of the ACLs of live nodes.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
@@ -119,11 +119,11 @@ impl AclTable {
     }
 
     fn entry(&self, id: AclId) -> &Entry {
-        &self.entries[usize::try_from(id).expect("addresses have 32 bits or more")]
+        &self.entries[usize::try_from(id).expect("a u32 fits in usize")]
     }
 
     fn entry_mut(&mut self, id: AclId) -> &mut Entry {
-        &mut self.entries[usize::try_from(id).expect("addresses have 32 bits or more")]
+        &mut self.entries[usize::try_from(id).expect("a u32 fits in usize")]
     }
 }
 

@@ -1,11 +1,11 @@
-//! A tree from the files of Apache ZooKeeper: the nodes of a snapshot, and then the log behind it.
+//! Builds a tree from Apache ZooKeeper's files: a snapshot, then the log after it.
 //!
-//! Apache writes its snapshots while writes go on, so the nodes may already show what the log tells.
-//! Source: `operations.md` §3.4; Apache `DataTree.java`, `processTxn` and `deserialize`.
+//! Apache's snapshots are fuzzy, so a node may already reflect transactions that are replayed later. Source:
+//! `operations.md` §3.4; Apache `DataTree.java`, `processTxn` and `deserialize`.
 
 use crate::name::Name;
 use crate::node::{NO_NODE, Node, NodeIndex, kind_of_owner};
-use crate::path::{shown, split};
+use crate::path::{or_root, split};
 use crate::tree::CONFIG_PATH;
 use crate::tree::quota::Quotas;
 use crate::{Tree, TreeConfig};
@@ -18,17 +18,17 @@ use zk_types::{
     ZnodePath, Zxid,
 };
 
-/// A tree under construction.
+/// A tree that is being imported from Apache's files.
 #[derive(Clone, Debug)]
 pub struct Adoption {
     tree: Tree,
-    /// Nodes whose access list the snapshot lacks: the log has it.
+    /// Nodes whose ACL is missing from the snapshot, and must come from the log.
     unlisted: BTreeSet<Box<str>>,
     /// Whether there was no snapshot, and the log has every transaction.
     is_from_log_alone: bool,
 }
 
-/// Why nodes and transactions make no tree.
+/// Why an imported node or transaction is inconsistent with the tree.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Misfit {
@@ -41,19 +41,19 @@ pub enum Misfit {
     /// A transaction changes a node that is not there, or deletes one with children.
     #[error("a transaction cannot be applied to the node {0}")]
     Change(String),
-    /// A log without a snapshot creates a child, and its number says that there were others before.
+    /// There is no snapshot, and a create's `parent_cversion` shows that earlier creates are missing.
     #[error("the start of the log is missing: {0} had children that the log does not create")]
     Late(String),
-    /// A path that no node can have.
+    /// A path is invalid.
     #[error("invalid node path {0:?}")]
     Path(String),
-    /// A node with a time to live of nothing.
+    /// A TTL node has a TTL of zero.
     #[error("the node {0} has an unknown type")]
     Kind(String),
     /// A transaction of ClickHouse Keeper.
     #[error("the log contains a transaction type that Apache ZooKeeper does not have")]
     Foreign,
-    /// Neither the snapshot nor the log has the access list of a node.
+    /// Neither the snapshot nor the log has the ACL of a node.
     #[error("the ACL of the node {0} is missing")]
     AccessList(String),
 }
@@ -78,10 +78,10 @@ impl Adoption {
     }
 
     /// Adds a node of the snapshot: the root first, parents before children. `acl` is `None` if the snapshot
-    /// lacks the node's access list.
+    /// lacks the node's ACL.
     ///
     /// # Errors
-    /// When the node has no place in the tree.
+    /// When the node is invalid or a duplicate, or its parent is missing.
     pub fn add(
         &mut self,
         path: &str,
@@ -139,7 +139,7 @@ impl Adoption {
         Ok(())
     }
 
-    /// Replays the next transaction of the log. What the tree shows already stays.
+    /// Replays the next transaction, which the snapshot may already reflect.
     ///
     /// # Errors
     /// When it creates a node with an invalid path, or earlier transactions are missing in a log without a snapshot.
@@ -149,7 +149,7 @@ impl Adoption {
             Txn::Delete { path } | Txn::DeleteContainer { path } => self.delete(header, path),
             Txn::SetData { path, .. } | Txn::SetAcl { path, .. } => {
                 if self.tree.find(path).is_none() {
-                    return self.pass_over(path);
+                    return self.skip_missing(path);
                 }
                 self.apply(header, txn);
                 if let Txn::SetAcl { .. } = txn {
@@ -160,11 +160,11 @@ impl Adoption {
                 for path in paths {
                     self.delete(header, path);
                 }
-                // Before 3.6 the log does not name them.
+                // Before 3.6, the transaction does not list the ephemeral nodes.
                 self.delete_ephemerals(header);
             }
             Txn::Multi(parts) => {
-                // A failed one is in the log, too, with the parts before the failure as they were meant.
+                // Apache also logs a failed multi, including the operations before the failure.
                 if !parts.iter().any(|part| matches!(part, Txn::Error(_))) {
                     for part in parts {
                         self.replay(header, part)?;
@@ -182,11 +182,11 @@ impl Adoption {
         self.tree.digest()
     }
 
-    /// The tree behind the transaction `last`, without the ephemeral nodes of sessions that are gone, and
-    /// with the nodes that older releases do not have.
+    /// Returns the tree as of transaction `last`. Removes the ephemeral nodes of ended sessions, and adds the built-in
+    /// nodes that older releases lack.
     ///
     /// # Errors
-    /// When something is still missing.
+    /// When the root or an ACL is missing.
     pub fn finish(
         mut self,
         last: Zxid,
@@ -237,9 +237,9 @@ impl Adoption {
         let Some((parent_path, _)) = split(path) else {
             return Ok(());
         };
-        let parent_path = shown(parent_path);
+        let parent_path = or_root(parent_path);
         let Some(parent) = self.tree.find(parent_path) else {
-            return self.pass_over(path);
+            return self.skip_missing(path);
         };
         let counted = self.tree.nodes[parent].cversion.saturating_add(1);
         if self.is_from_log_alone && create.parent_cversion > counted {
@@ -253,12 +253,12 @@ impl Adoption {
         };
         if self.tree.nodes[index].czxid == header.zxid && self.unlisted.remove(path) {
             let version = self.tree.nodes[index].aversion;
-            let listed = Txn::SetAcl {
+            let set_acl = Txn::SetAcl {
                 path: create.path.clone(),
                 acl: create.acl.clone(),
                 version,
             };
-            self.apply(header, &listed);
+            self.apply(header, &set_acl);
         }
         let known = self.tree.nodes[parent].cversion;
         let stated = match create.parent_cversion {
@@ -279,7 +279,7 @@ impl Adoption {
         let Some((parent_path, _)) = split(path) else {
             return;
         };
-        let parent_path = shown(parent_path);
+        let parent_path = or_root(parent_path);
         let Some(parent) = self.tree.find(parent_path) else {
             return;
         };
@@ -316,15 +316,15 @@ impl Adoption {
         }
     }
 
-    /// A child's transaction of long ago does not take the parent back behind a later one.
+    /// Never lowers the pzxid, which the snapshot may have from a later transaction.
     fn raise_pzxid(&mut self, path: &str, index: NodeIndex, to: Zxid) {
         if self.tree.nodes[index].pzxid < to {
             self.tree.alter(path, index, |node| node.pzxid = to);
         }
     }
 
-    /// Passes over a change where no node is: the snapshot shows what followed.
-    fn pass_over(&self, path: &str) -> Result<(), Misfit> {
+    /// Skips a change to a missing node, which a fuzzy snapshot may already show as deleted.
+    fn skip_missing(&self, path: &str) -> Result<(), Misfit> {
         if self.is_from_log_alone {
             Err(Misfit::Change(path.into()))
         } else {
@@ -336,16 +336,15 @@ impl Adoption {
         self.tree.apply_part(header, txn, &mut |_| {});
     }
 
-    /// Apache writes the children of a node in no order.
+    /// Sorts children by creation, because Apache writes them in arbitrary order.
     fn order_children(&mut self) {
         let nodes = &self.tree.nodes;
-        let parent_in_disorder = |index| {
+        let unsorted_parent = |index| {
             let node = nodes.get(index)?;
             let next = nodes.get(node.next_sibling)?;
             (next.czxid > node.czxid).then_some(node.parent)
         };
-        let found: BTreeSet<NodeIndex> =
-            (0..nodes.slots()).filter_map(parent_in_disorder).collect();
+        let found: BTreeSet<NodeIndex> = (0..nodes.slots()).filter_map(unsorted_parent).collect();
         for parent in found {
             self.tree.order_children(parent);
         }
@@ -364,7 +363,7 @@ impl Adoption {
             }
             at = self.tree.next_in_preorder(at, top);
         }
-        // The node with the limits comes first by name, and makes the quota count.
+        // `zookeeper_limits` sorts before `zookeeper_stats`, and activates the quota.
         paths.sort_unstable();
         for (path, length) in paths {
             self.tree.count_created(&path, length);

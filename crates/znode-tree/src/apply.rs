@@ -1,22 +1,22 @@
-//! Every server's half: a committed transaction becomes part of the tree.
+//! Applies committed transactions to the tree. This runs on every server.
 
 use crate::name::Name;
 use crate::node::{NO_NODE, Node, NodeIndex, is_later, owner_of_kind};
-use crate::path::{shown, split};
+use crate::path::{or_root, split};
 use crate::usage::Usage;
 use crate::{Applied, Change, ChangeKind, Tree};
 use alloc::boxed::Box;
 use zk_types::{Acl, Bytes, CreateTxn, KeeperTxn, Stat, Txn, TxnHeader};
 
-/// Why a lookup succeeds that a transaction of this history asks for.
+/// The panic message for a transaction that does not fit the tree.
 const PREPARED: &str = "a transaction was prepared against the tree it is applied to";
 
-/// What logs older than the field say of the parent's creation counter.
-const UNSTATED: i32 = -1;
+/// The `parent_cversion` in logs that predate the field.
+const UNKNOWN_CVERSION: i32 = -1;
 
 impl Tree {
-    /// Applies a committed transaction, the next in the order, and tells `changed` what watches
-    /// may wait for, in the order in which they are owed it.
+    /// Applies the next committed transaction. Calls `changed` for each change that may trigger watches, in
+    /// notification order.
     ///
     /// # Panics
     /// When the zxid is not above [`Tree::last_zxid`], or the transaction does not fit the tree:
@@ -72,7 +72,7 @@ impl Tree {
         changed: &mut dyn FnMut(Change<'_>),
     ) -> Applied<'t> {
         let (parent_path, name) = split(&txn.path).expect("the root is never created");
-        let parent_path = shown(parent_path);
+        let parent_path = or_root(parent_path);
         let parent = self.find(parent_path).expect(PREPARED);
         let path_hash = self.hash(&txn.path);
         assert!(
@@ -105,17 +105,17 @@ impl Tree {
         );
         self.alter(parent_path, parent, |node| {
             node.cversion = match txn.parent_cversion {
-                UNSTATED => node.cversion.wrapping_add(1),
+                UNKNOWN_CVERSION => node.cversion.wrapping_add(1),
                 stated if is_later(stated, node.cversion) => stated,
                 _ => node.cversion,
             };
             node.pzxid = header.zxid;
         });
-        // What the client wrote, even where the count of a quota takes its place at once.
+        // Read the stat first: it must describe the client's data, which quota accounting may overwrite.
         let stat = self.nodes[index].stat();
         self.count_created(&txn.path, txn.data.as_ref().map_or(0, |data| data.len()));
-        self.tell(changed, ChangeKind::Created, &txn.path, index);
-        self.tell(changed, ChangeKind::ChildrenChanged, parent_path, parent);
+        self.notify(changed, ChangeKind::Created, &txn.path, index);
+        self.notify(changed, ChangeKind::ChildrenChanged, parent_path, parent);
         Applied::Created {
             path: &txn.path,
             stat,
@@ -125,16 +125,16 @@ impl Tree {
 
     fn delete(&mut self, header: &TxnHeader, path: &str, changed: &mut dyn FnMut(Change<'_>)) {
         let index = self.find(path).expect(PREPARED);
-        let parent_path = shown(split(path).expect("the root is never deleted").0);
+        let parent_path = or_root(split(path).expect("the root is never deleted").0);
         let parent = self.nodes[index].parent;
         let data_length = self.nodes[index].data_length();
-        self.tell(changed, ChangeKind::Deleted, path, index);
+        self.notify(changed, ChangeKind::Deleted, path, index);
         self.detach(path, index);
         self.alter(parent_path, parent, |node| {
             node.pzxid = zk_types::mutant!("deletion-keeps-the-pzxid", header.zxid, node.pzxid);
         });
         self.count_deleted(path, data_length);
-        self.tell(changed, ChangeKind::ChildrenChanged, parent_path, parent);
+        self.notify(changed, ChangeKind::ChildrenChanged, parent_path, parent);
     }
 
     fn set_data(
@@ -157,7 +157,7 @@ impl Tree {
         let after = self.nodes[index].data_length();
         self.resize_data(before, after);
         self.count_change(path, Usage::of_change(before, after));
-        self.tell(changed, ChangeKind::DataChanged, path, index);
+        self.notify(changed, ChangeKind::DataChanged, path, index);
         stat
     }
 
@@ -213,7 +213,7 @@ impl Tree {
         }
     }
 
-    fn tell(
+    fn notify(
         &self,
         changed: &mut dyn FnMut(Change<'_>),
         kind: ChangeKind,

@@ -1,4 +1,4 @@
-//! What applying a transaction tells: whom to notify, and what to reply.
+//! The results of applying a transaction: watch events, and the data for the reply.
 
 use crate::AccessList;
 use alloc::vec::Vec;
@@ -25,16 +25,16 @@ pub enum ChangeKind {
 pub struct Change<'a> {
     /// What happened.
     pub kind: ChangeKind,
-    /// To which node.
+    /// The node's path.
     pub path: &'a str,
-    /// The node's access list: watchers without READ are not notified.
+    /// The node's ACL: watchers without READ are not notified.
     pub acl: &'a AccessList,
 }
 
 /// The result of applying a transaction: what a reply needs, as of that (sub-)transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Applied<'t> {
-    /// A deletion, a check, the begin or the end of a session.
+    /// A deletion, a check, or the creation or close of a session.
     Done,
     /// A creation.
     Created {
@@ -47,10 +47,10 @@ pub enum Applied<'t> {
     },
     /// New data.
     DataSet(Stat),
-    /// A new access list.
+    /// A new ACL.
     AclSet(Stat),
     /// The results of a multi, in order.
     Multi(Vec<Applied<'t>>),
-    /// A failure that was given a place in the order.
+    /// An error transaction.
     Error(ErrorCode),
 }

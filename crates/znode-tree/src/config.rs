@@ -1,8 +1,8 @@
-//! What an operator decides about the tree.
+//! The tree's configuration.
 
 use alloc::sync::Arc;
 
-/// How a tree behaves; equal on all servers of an ensemble but for the hash key.
+/// The tree's settings. All except the hash key must be equal on all servers of an ensemble.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TreeConfig {
     /// Key of the path index. Clients choose the paths, so the key must be unknown to them.
@@ -13,20 +13,20 @@ pub struct TreeConfig {
     pub enforce_quota: bool,
     /// Whether every permission check is skipped (`skipACL`).
     pub skip_acl: bool,
-    /// Longest data of a node, in bytes: what a client can create it must be able to read.
+    /// The maximum size of a node's data, so that clients can always read back what they wrote.
     pub data_bytes_max: usize,
-    /// Whether access lists may name identities of the scheme `digest`.
+    /// Whether ACLs may name identities of the scheme `digest`.
     pub digest: bool,
-    /// Whether access lists may name identities of the scheme `sasl`.
+    /// Whether ACLs may name identities of the scheme `sasl`.
     pub sasl: bool,
-    /// Entries for this id of the scheme `sasl` are for everybody it knows (`letAnySaslUserDoX`).
+    /// A `sasl` id that matches every SASL-authenticated user (`letAnySaslUserDoX`).
     pub anybody_of_sasl: Option<Arc<str>>,
-    /// Whether access lists may name identities of the scheme `x509`.
+    /// Whether ACLs may name identities of the scheme `x509`.
     pub x509: bool,
 }
 
 impl TreeConfig {
-    /// The defaults of `client-protocol.md` §16: everything off that can be.
+    /// The defaults of `client-protocol.md` §16, with optional features off.
     pub fn new(hash_key: [u64; 2]) -> Self {
         TreeConfig {
             hash_key,

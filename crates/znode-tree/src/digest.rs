@@ -4,12 +4,12 @@
 //! writing them stalls the processor. The hash of a node is kept, so that its removal does not read the data.
 
 use crate::node::{NO_NODE, Node, NodeIndex};
-use crate::slab::{CHUNK_NODES, place};
+use crate::slab::{CHUNK_NODES, locate};
 use alloc::vec::Vec;
 use core::mem;
 use crc32fast::Hasher;
 
-/// The digest of a tree, up to date whenever it is asked for.
+/// A tree's digest. [`Digest::value`] includes the nodes whose hashing is deferred.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Digest {
     summed: u64,
@@ -22,7 +22,7 @@ pub(crate) struct Digest {
 }
 
 impl Digest {
-    /// Counts a node as it is now; the nodes below `/zookeeper` count for nothing.
+    /// Adds a node in its current state. Nodes below `/zookeeper` are ignored.
     ///
     /// Source: `operations.md` §5.4.
     pub(crate) fn add(&mut self, path: &[u8], index: NodeIndex, node: &Node) {
@@ -33,27 +33,27 @@ impl Digest {
         let data = node.data.as_deref().unwrap_or_default();
         if path.len() + data.len() > COPIED_BYTES_MAX {
             let mut fixed = [0; FIXED_BYTES];
-            lay_out_fixed(node, &mut fixed);
+            serialize_stat(node, &mut fixed);
             let mut hasher = Hasher::new();
             for part in [path, data, &fixed] {
                 hasher.update(part);
             }
-            return self.keep(index, hasher.finalize());
+            return self.store_hash(index, hasher.finalize());
         }
         self.layouts.extend_from_slice(path);
         self.layouts.extend_from_slice(data);
         let start = self.layouts.len();
         self.layouts.extend_from_slice(&[0; FIXED_BYTES]);
-        lay_out_fixed(node, &mut self.layouts[start..]);
+        serialize_stat(node, &mut self.layouts[start..]);
         self.waiting.push((start + FIXED_BYTES, index));
         if self.waiting.len() == WAITING_MAX {
-            self.sum_waiting();
+            self.hash_waiting();
         }
     }
 
-    /// Counts a node no more that was counted.
-    pub(crate) fn take_away(&mut self, index: NodeIndex) {
-        let (chunk, offset) = place(index);
+    /// Subtracts a node that was added earlier.
+    pub(crate) fn subtract(&mut self, index: NodeIndex) {
+        let (chunk, offset) = locate(index);
         let sum = self
             .sums
             .get_mut(chunk)
@@ -61,21 +61,21 @@ impl Digest {
         self.summed = self.summed.wrapping_sub(sum.into());
         if sum == 0 {
             let mut waiting = self.waiting.iter_mut().rev();
-            if let Some((_, whose)) = waiting.find(|(_, whose)| *whose == index) {
-                *whose = NO_NODE;
+            if let Some((_, queued)) = waiting.find(|(_, queued)| *queued == index) {
+                *queued = NO_NODE;
             }
         }
     }
 
     pub(crate) fn value(&self) -> u64 {
-        let sums = sums_of(&self.layouts, &self.waiting).map(|(_, sum)| u64::from(sum));
+        let sums = hashes_of(&self.layouts, &self.waiting).map(|(_, sum)| u64::from(sum));
         sums.fold(self.summed, u64::wrapping_add)
     }
 
     /// Adds the hash of a node that has none.
     #[inline]
-    fn keep(&mut self, index: NodeIndex, sum: u32) {
-        let (chunk, offset) = place(index);
+    fn store_hash(&mut self, index: NodeIndex, sum: u32) {
+        let (chunk, offset) = locate(index);
         if chunk >= self.sums.len() {
             self.sums
                 .resize_with(chunk + 1, || alloc::vec![0; CHUNK_NODES]);
@@ -84,25 +84,25 @@ impl Digest {
         self.summed = self.summed.wrapping_add(sum.into());
     }
 
-    fn sum_waiting(&mut self) {
+    fn hash_waiting(&mut self) {
         let (mut layouts, mut waiting) =
             (mem::take(&mut self.layouts), mem::take(&mut self.waiting));
-        for (index, sum) in sums_of(&layouts, &waiting) {
-            self.keep(index, sum);
+        for (index, sum) in hashes_of(&layouts, &waiting) {
+            self.store_hash(index, sum);
         }
         layouts.clear();
         waiting.clear();
-        // Their room is used again.
+        // Reuse the allocations.
         (self.layouts, self.waiting) = (layouts, waiting);
     }
 }
 
 /// Hashes of the nodes that are still to be hashed.
-fn sums_of(
+fn hashes_of(
     layouts: &[u8],
     waiting: &[(usize, NodeIndex)],
 ) -> impl Iterator<Item = (NodeIndex, u32)> {
-    // Making a hasher asks which instructions the processor has.
+    // Cloning a hasher avoids repeating the CPU feature detection.
     let fresh = Hasher::new();
     let mut start = 0;
     waiting.iter().filter_map(move |&(end, index)| {
@@ -116,8 +116,8 @@ fn sums_of(
 }
 
 #[inline]
-fn lay_out_fixed(node: &Node, place: &mut [u8]) {
-    let (words, rest) = place.split_at_mut(40);
+fn serialize_stat(node: &Node, out: &mut [u8]) {
+    let (words, rest) = out.split_at_mut(40);
     let (versions, owner) = rest.split_at_mut(12);
     let times = [
         node.czxid.0,
@@ -126,18 +126,18 @@ fn lay_out_fixed(node: &Node, place: &mut [u8]) {
         node.ctime.0.cast_unsigned(),
         node.mtime.0.cast_unsigned(),
     ];
-    for (place, word) in words.chunks_exact_mut(8).zip(times) {
-        place.copy_from_slice(&word.to_be_bytes());
+    for (out, word) in words.chunks_exact_mut(8).zip(times) {
+        out.copy_from_slice(&word.to_be_bytes());
     }
     let counts = [node.version, node.cversion, node.aversion];
-    for (place, version) in versions.chunks_exact_mut(4).zip(counts) {
-        place.copy_from_slice(&version.to_be_bytes());
+    for (out, version) in versions.chunks_exact_mut(4).zip(counts) {
+        out.copy_from_slice(&version.to_be_bytes());
     }
     owner.copy_from_slice(&node.owner.to_be_bytes());
 }
 
 const FIXED_BYTES: usize = 60;
-/// A longer layout is not worth a copy.
+/// Larger nodes are hashed at once instead of being copied.
 const COPIED_BYTES_MAX: usize = 1_024;
 const WAITING_MAX: usize = 32;
 
@@ -171,7 +171,7 @@ mod tests {
         }
     }
 
-    /// As `operations.md` §5.4 lists the fields.
+    /// Hashes the fields in the order of `operations.md` §5.4.
     fn sum_of(path: &str, node: &Node) -> u64 {
         let mut whole = path.as_bytes().to_vec();
         whole.extend_from_slice(node.data.as_deref().unwrap_or_default());
@@ -189,13 +189,13 @@ mod tests {
     }
 
     #[test]
-    fn it_is_the_sum_of_what_counts_whenever_it_is_asked_for() {
+    fn the_digest_always_equals_the_sum_of_the_node_hashes() {
         let mut digest = Digest::default();
         let mut counted = BTreeMap::new();
         for turn in 0..10 * WAITING_MAX {
             let index = NodeIndex::try_from(turn * 7 % 50 * CHUNK_NODES / 25).expect("a few");
             if counted.remove(&index).is_some() {
-                digest.take_away(index);
+                digest.subtract(index);
             }
             if turn % 3 != 0 {
                 let length = [0, 1, 100, COPIED_BYTES_MAX - 2, COPIED_BYTES_MAX - 1][turn % 5];
@@ -208,11 +208,11 @@ mod tests {
     }
 
     #[test]
-    fn the_root_has_no_path_there_and_what_is_below_zookeeper_counts_for_nothing() {
+    fn the_root_has_an_empty_path_and_nodes_below_zookeeper_are_ignored() {
         let mut digest = Digest::default();
         digest.add(b"/zookeeper/quota", 0, &node(b"x", 0));
         assert_eq!(digest.value(), 0);
-        digest.take_away(0);
+        digest.subtract(0);
         digest.add(b"/", 0, &node(b"x", 0));
         assert_eq!(digest.value(), sum_of("", &node(b"x", 0)));
     }

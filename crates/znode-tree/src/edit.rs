@@ -1,7 +1,7 @@
-//! The three edits that everything else is made of: attach a node, alter it, detach it.
+//! The three primitive edits: attach, alter and detach a node.
 //!
-//! They keep up the index, the lists of siblings, the figures, the digest, and what a running
-//! snapshot needs; callers see to zxids, versions and notifications.
+//! They maintain the path index, the sibling lists, the counters, the digest and any running snapshot. Callers handle
+//! zxids, versions and notifications.
 
 use crate::Tree;
 use crate::node::{NO_NODE, Node, NodeIndex};
@@ -10,8 +10,8 @@ use core::mem;
 use zk_types::NodeKind;
 
 impl Tree {
-    /// Adds a node at `path`, whose parent it names; the parent's own fields stay, but for the
-    /// list of children. The caller has set the node's hash and counted the reference to the access list.
+    /// Adds a node at `path`, and links it to `node.parent` without updating the parent's versions. The caller must
+    /// have set the path hash and taken a reference to the ACL.
     pub(crate) fn attach(&mut self, path: &str, mut node: Node) -> NodeIndex {
         let (index, parent) = (self.nodes.next_index(), node.parent);
         self.note_created(index);
@@ -23,11 +23,11 @@ impl Tree {
         self.index.insert(node.path_hash, index);
         self.nodes.insert(node);
         self.count(path.as_bytes(), index);
-        self.list_by_kind(index);
+        self.index_by_kind(index);
         index
     }
 
-    /// Counts a node in the digest and the figures.
+    /// Adds a node to the digest and the counters.
     #[inline]
     pub(crate) fn count(&mut self, path: &[u8], index: NodeIndex) {
         let node = &self.nodes[index];
@@ -37,8 +37,8 @@ impl Tree {
         self.data_size += size_of_node(path, node);
     }
 
-    /// Enters a node with known children in the index of its kind.
-    pub(crate) fn list_by_kind(&mut self, index: NodeIndex) {
+    /// Adds a node to the ephemeral or reapable index, if it belongs in one. Its children must be linked already.
+    pub(crate) fn index_by_kind(&mut self, index: NodeIndex) {
         let node = &self.nodes[index];
         match node.kind() {
             NodeKind::Persistent => {}
@@ -57,14 +57,14 @@ impl Tree {
     pub(crate) fn alter(&mut self, path: &str, index: NodeIndex, change: impl FnOnce(&mut Node)) {
         self.preserve(index);
         let node = &mut self.nodes[index];
-        self.digest.take_away(index);
+        self.digest.subtract(index);
         self.reapable.leave(index, node);
         change(node);
         self.reapable.enter(index, node);
         self.digest.add(path.as_bytes(), index, node);
     }
 
-    /// Removes a childless node and releases its access list.
+    /// Removes a childless node and releases its ACL.
     pub(crate) fn detach(&mut self, path: &str, index: NodeIndex) {
         assert_eq!(
             self.nodes[index].children, 0,
@@ -79,7 +79,7 @@ impl Tree {
         self.reapable.enter(parent, &self.nodes[parent]);
         self.index.remove(self.nodes[index].path_hash, index);
         let node = self.nodes.remove(index);
-        self.digest.take_away(index);
+        self.digest.subtract(index);
         self.node_count -= 1;
         self.data_size -= size_of_node(path.as_bytes(), &node);
         self.acls.remove_node(node.acl);
@@ -100,7 +100,7 @@ impl Tree {
         }
     }
 
-    /// Keeps the size of all data up when one node's data went from `before` to `after` bytes.
+    /// Updates the total data size after a node's data changed from `before` to `after` bytes.
     pub(crate) fn resize_data(&mut self, before: usize, after: usize) {
         self.data_size = self.data_size - to_u64(before) + to_u64(after);
     }
@@ -166,5 +166,5 @@ fn size_of_node(path: &[u8], node: &Node) -> u64 {
 }
 
 fn to_u64(length: usize) -> u64 {
-    u64::try_from(length).expect("addresses have 64 bits or fewer")
+    u64::try_from(length).expect("a usize fits in u64")
 }

@@ -1,8 +1,8 @@
-//! Committed transactions of an ensemble of Apache's take effect in a tree that follows it. They were prepared
-//! elsewhere, so each is checked before it is applied.
+//! Applies transactions that an Apache ensemble committed. They were not prepared against this tree, so each is checked
+//! first.
 
 use crate::adoption::check_path;
-use crate::path::{shown, split};
+use crate::path::{or_root, split};
 use crate::{Applied, Change, Misfit, Tree};
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -43,7 +43,7 @@ impl Tree {
         Ok(self.apply_part(header, txn, changed))
     }
 
-    /// Deletes a node without children as if no transaction had created it. Nobody is told.
+    /// Deletes a childless node without a transaction, and without triggering watches.
     pub fn retract(&mut self, path: &str) {
         let delete = Txn::Delete { path: path.into() };
         if self.check(&delete).is_ok() {
@@ -57,7 +57,7 @@ impl Tree {
         }
     }
 
-    /// The ephemeral nodes of a session, and those that its end names.
+    /// The union of the session's ephemeral nodes and the paths in its close transaction.
     fn owned_by(&self, session: SessionId, named: &[Box<str>]) -> BTreeSet<Box<str>> {
         let owned = self.ephemerals.get(&session);
         let owned = owned.into_iter().flat_map(|owned| &owned.nodes);
@@ -70,23 +70,23 @@ impl Tree {
         match txn {
             Txn::Create(create) => {
                 check_path(&create.path)?;
-                let parent = split(&create.path).map(|(parent, _)| shown(parent));
-                let has_place = parent.is_some_and(|parent| self.find(parent).is_some())
+                let parent = split(&create.path).map(|(parent, _)| or_root(parent));
+                let can_create = parent.is_some_and(|parent| self.find(parent).is_some())
                     && self.find(&create.path).is_none();
-                has_place
+                can_create
                     .then_some(())
                     .ok_or_else(|| Misfit::Place(create.path.as_ref().into()))
             }
             Txn::Delete { path } | Txn::DeleteContainer { path } => {
                 let index = self.find(path).filter(|_| split(path).is_some());
-                let can_go = index.is_some_and(|index| self.nodes[index].children == 0);
-                can_go
+                let can_delete = index.is_some_and(|index| self.nodes[index].children == 0);
+                can_delete
                     .then_some(())
                     .ok_or_else(|| Misfit::Change(path.as_ref().into()))
             }
             Txn::SetData { path, .. } | Txn::SetAcl { path, .. } => {
-                let is_there = self.find(path).is_some();
-                is_there
+                let exists = self.find(path).is_some();
+                exists
                     .then_some(())
                     .ok_or_else(|| Misfit::Change(path.as_ref().into()))
             }
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_of_a_session_deletes_nodes_that_it_does_not_name() {
+    fn closing_a_session_also_deletes_unlisted_ephemerals() {
         let mut tree = Tree::new(TreeConfig::new([1, 2]));
         let empty = tree.digest();
         for (zxid, path) in [(1, "/a"), (2, "/b")] {
@@ -155,6 +155,6 @@ mod tests {
         };
         tree.follow(&header(3), &end, &mut |_| {}).unwrap();
         assert!(tree.stat("/a").is_none() && tree.stat("/b").is_none());
-        assert_ne!(tree.digest(), empty, "the root remembers its children");
+        assert_ne!(tree.digest(), empty, "the root's cversion has changed");
     }
 }

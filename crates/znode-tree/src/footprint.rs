@@ -1,4 +1,4 @@
-//! How much memory a tree counts as. The sizes are constants, so that all servers and all platforms count alike.
+//! Estimates a tree's memory. The sizes are constants, so that all servers and platforms agree.
 
 use zk_types::{Acl, Perms};
 
@@ -11,12 +11,12 @@ const ACL_BYTES: usize = 256;
 /// An ACL entry besides its scheme and ID.
 const ACL_ENTRY_BYTES: usize = 128;
 
-/// What a znode counts as, without its data and its ACL.
+/// A znode's estimated size, without its data and its ACL.
 pub(crate) fn node_bytes(path: &str) -> usize {
     NODE_BYTES + path.len()
 }
 
-/// What an ACL counts as while any znode has it. The open ACL is free, so that most writes need not track theirs.
+/// An ACL's estimated size while any znode has it. The open ACL is free, so that most writes need not track theirs.
 pub(crate) fn acl_bytes(acl: &[Acl]) -> usize {
     let entry_bytes = |entry: &Acl| ACL_ENTRY_BYTES + entry.scheme.len() + entry.id.len();
     match acl {

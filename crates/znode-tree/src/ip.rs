@@ -10,7 +10,7 @@ pub(crate) struct Range {
 }
 
 impl Range {
-    /// What an id of the scheme says: dotted quad or IPv6, optionally with `/bits`; `None` for other text.
+    /// Parses an IPv4 or IPv6 address with an optional `/bits` suffix.
     ///
     /// Source: `client-protocol.md` §8.3.
     pub(crate) fn parse(text: &str) -> Option<Range> {
@@ -55,7 +55,7 @@ fn parse_v4(text: &str) -> Option<Ipv4Addr> {
     parts.next().is_none().then(|| Ipv4Addr::from(octets))
 }
 
-/// Without an embedded IPv4 address.
+/// Rejects an embedded IPv4 address.
 fn parse_v6(text: &str) -> Option<Ipv6Addr> {
     if text.contains('.') {
         None
@@ -108,8 +108,8 @@ mod tests {
     }
 
     fn covers(range: &str, address: &str) -> bool {
-        let range = Range::parse(range).expect("it is one");
-        range.covers(address.parse().expect("it is one"))
+        let range = Range::parse(range).expect("valid test input");
+        range.covers(address.parse().expect("valid test input"))
     }
 
     #[test]

@@ -11,13 +11,13 @@ mod access_list;
 mod acl_table;
 mod adoption;
 mod apply;
-mod books;
 mod change;
 mod config;
 mod digest;
 mod edit;
 mod follow;
 mod footprint;
+mod invariants;
 mod ip;
 mod limits;
 mod listing;
@@ -53,3 +53,7 @@ pub use tree::Tree;
 pub use tree::quota::QuotaReport;
 pub use tree::reap::ReapLimits;
 pub use tree::snapshot::{Damage, LoadError, Loader};
+pub use zk_types::{
+    Acl, Bytes, CreateCall, CreateOp, CreateTxn, ErrorCode, Identity, KeeperOp, KeeperTxn,
+    NodeKind, Op, Perms, RawAcl, SessionId, Stat, StoredStat, Txn, TxnHeader, WallTime, Zxid,
+};

@@ -1,4 +1,4 @@
-//! The text of quota limits, as clients write it.
+//! Parses the quota limits in a `zookeeper_limits` node.
 //!
 //! Source: `client-protocol.md` §6.9; Apache `StatsTrack.java`.
 
@@ -6,12 +6,12 @@ use crate::usage::Usage;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-/// Soft and hard limit of one measure. A hard limit stands in for a soft one.
+/// A limit on the node count or on bytes. If both a soft and a hard limit are set, the hard one applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Limit {
-    /// More is remarked on.
+    /// Exceeding it is only reported.
     Soft(i64),
-    /// More is refused, where quotas are enforced.
+    /// Exceeding it is rejected if quotas are enforced.
     Hard(i64),
 }
 
@@ -42,24 +42,24 @@ pub enum Measure {
     Bytes,
 }
 
-/// A quota of which more is used than it allows, since just now.
+/// A report that a write has just exceeded a quota.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuotaPassed {
     /// The quota.
     pub path: Box<str>,
-    /// In which respect.
+    /// The measure that was exceeded.
     pub measure: Measure,
-    /// What is allowed.
+    /// The limit.
     pub limit: Limit,
-    /// What is used now.
+    /// The usage after the write.
     pub used: i64,
 }
 
-/// What is read of a limits node: it is read at each write that it covers.
+/// Only this much of a limits node is parsed, because every write under the quota parses it.
 const LIMITS_BYTES_MAX: usize = 1_024;
 
 impl Limits {
-    /// Reads what can be read: a part that is no limit, or negative, limits nothing.
+    /// Ignores malformed fields and negative values.
     pub(crate) fn parse(text: &[u8]) -> Limits {
         let [mut count, mut bytes, mut hard_count, mut hard_bytes] = [None; 4];
         let text = text.get(..LIMITS_BYTES_MAX).unwrap_or(text);
@@ -86,7 +86,7 @@ impl Limits {
         }
     }
 
-    /// Notes the limits between two usages.
+    /// Appends to `passed` each limit that `after` exceeds and `before` did not.
     pub(crate) fn note_passed(
         self,
         path: &str,
@@ -117,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn limits_are_read_as_far_as_they_can_be_read() {
+    fn malformed_limits_are_ignored() {
         let limits = |text: &str| {
             let limits = Limits::parse(text.as_bytes());
             (limits.count, limits.bytes)
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_limit_is_passed_once_and_only_on_the_way_up() {
+    fn a_limit_is_reported_only_when_usage_rises_above_it() {
         let limits = Limits::parse(b"count=2,bytes=10");
         let usage = |count, bytes| Usage { count, bytes };
         let passed = |before, after| {

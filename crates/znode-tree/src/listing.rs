@@ -1,4 +1,4 @@
-//! Listings that Apache does not know. Source: `docs/extensions.md`.
+//! Paged and recursive listings, which Apache does not have. Source: `docs/extensions.md`.
 
 use crate::Tree;
 use crate::acl_table::AclId;
@@ -9,7 +9,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use zk_types::{Bytes, ErrorCode, Identity, NodeKind, Perms, Stat, Zxid};
 
-/// A child as its parent's listing shows it; what is not asked for is not made.
+/// A child in a listing. Its fields are computed on demand.
 #[derive(Clone, Copy, Debug)]
 pub struct Child<'t> {
     node: &'t Node,
@@ -31,13 +31,13 @@ impl<'t> Child<'t> {
         self.node.data.as_ref()
     }
 
-    /// Whether it goes with a session.
+    /// Whether it is ephemeral.
     pub fn is_ephemeral(&self) -> bool {
         matches!(self.node.kind(), NodeKind::Ephemeral(_))
     }
 }
 
-/// What a caller may read; each access list is looked at once.
+/// Checks one client's READ permission on many nodes, and caches the result per ACL.
 #[derive(Debug)]
 pub struct Reader<'a> {
     tree: &'a Tree,
@@ -56,7 +56,7 @@ impl Reader<'_> {
     }
 }
 
-/// Some of a node's children, and where to go on.
+/// One page of a node's children.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Page<'t> {
     /// Their names, the latest first.
@@ -65,21 +65,20 @@ pub struct Page<'t> {
     pub stat: Stat,
     /// The transaction that created the last name, if older children follow.
     pub next: Option<Zxid>,
-    /// How many children were looked at.
+    /// How many children were visited.
     pub looked_at: usize,
 }
 
-/// What a page begins behind: the transaction that created the last child of the page before it,
-/// and that child's name.
+/// The cursor for the next page: the last child of the previous one.
 #[derive(Clone, Copy, Debug)]
 pub struct Before<'a> {
-    /// The transaction.
+    /// The child's czxid.
     pub zxid: Zxid,
-    /// The name; only speed depends on it.
+    /// The child's name. It only speeds up the lookup.
     pub name: &'a str,
 }
 
-/// How far a listing of all descendants has come.
+/// The cursor of a recursive listing.
 #[derive(Clone, Debug)]
 pub struct Walk {
     /// Nodes whose children are still to be listed.
@@ -95,20 +94,18 @@ impl Walk {
     }
 }
 
-/// Bytes of names and lengths after which a page ends.
+/// The size limit of a page's encoded names.
 const PAGE_BYTES: usize = 512 << 10;
 
-/// Bytes that the length of a name takes in an answer.
+/// The size of a name's length prefix in a reply.
 const NAME_LENGTH_BYTES: usize = 4;
 
 impl Tree {
-    /// The children that were created before a transaction, the latest first: `names_max` children, and the
-    /// rest of the last child's transaction. A page of more than half a mebibyte ends with the last
-    /// transaction that fits, but has at least one transaction.
+    /// Lists about `names_max` children that are older than `before`, newest first. A page never splits the children
+    /// that one transaction created. It is limited to 512 KiB, but holds at least one transaction.
     ///
-    /// So a child that exists from the first page to the last is listed once, whatever is created
-    /// and deleted meanwhile. Takes time in proportion to the page while the child that `before`
-    /// names exists, else to the children that are passed over.
+    /// A child that exists from the first page to the last is therefore listed exactly once, despite concurrent writes.
+    /// The time is proportional to the page, plus the skipped children if the child in `before` was deleted.
     ///
     /// # Errors
     /// `NoNode`, or `NoAuth` without READ on the node.
@@ -135,7 +132,7 @@ impl Tree {
         };
         let mut bytes = 0;
         let mut latest = below;
-        // How many names the transactions before `latest` have, and the last of those.
+        // The page's length and last czxid at the previous transaction boundary.
         let mut fitting = (0, below);
         for child in self.siblings_from(first) {
             page.looked_at += 1;
@@ -162,7 +159,7 @@ impl Tree {
         Ok(page)
     }
 
-    /// The named child if it still is what the page before ended with, else the first.
+    /// The child in `before` if it still exists, or else the first child.
     fn child_to_begin_at(&self, path: &str, parent: NodeIndex, before: Before<'_>) -> NodeIndex {
         let path = if parent == ROOT { "" } else { path };
         self.find(&format!("{path}/{}", before.name))
@@ -175,7 +172,7 @@ impl Tree {
 }
 
 impl Tree {
-    /// The node's children with what they are made of, in no particular order, and its metadata.
+    /// The node's children with their data and metadata, in no particular order, and its own metadata.
     ///
     /// # Errors
     /// `NoNode`, or `NoAuth` without READ on the node.
@@ -200,8 +197,8 @@ impl Tree {
         }
     }
 
-    /// Calls `each` with the paths of descendants, parents first, until it says no, and says how many
-    /// nodes were looked at. What lies below a node without READ is passed over, and so is the node.
+    /// Calls `each` with the paths of descendants, parents first, until it returns false. Skips nodes without READ, and
+    /// their subtrees. Returns the number of nodes visited.
     ///
     /// # Errors
     /// `NoNode`, or `NoAuth` without READ on the node.
@@ -294,10 +291,12 @@ impl Tree {
     }
 
     pub(crate) fn siblings_from(&self, first: NodeIndex) -> impl Iterator<Item = NodeIndex> {
-        core::iter::successors(some(first), |&at| some(self.nodes[at].next_sibling))
+        core::iter::successors(if_present(first), |&at| {
+            if_present(self.nodes[at].next_sibling)
+        })
     }
 }
 
-fn some(index: NodeIndex) -> Option<NodeIndex> {
+fn if_present(index: NodeIndex) -> Option<NodeIndex> {
     (index != NO_NODE).then_some(index)
 }

@@ -5,7 +5,7 @@ use alloc::boxed::Box;
 /// Names up to this many bytes live inside the node: no allocation, no second cache line.
 const INLINE_BYTES_MAX: usize = 22;
 
-/// A node's name. Its text is never empty but for the root, and holds no slash.
+/// A node's name. It has no slash, and is empty only for the root.
 #[derive(Clone, Debug)]
 pub(crate) enum Name {
     Inline {
@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_of_any_length_is_given_back() {
+    fn a_name_of_any_length_round_trips() {
         for length in 0..64 {
             let text = "é".repeat(length);
             let name = Name::new(&text);

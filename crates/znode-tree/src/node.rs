@@ -1,4 +1,4 @@
-//! A znode in memory: 128 bytes, its data apart.
+//! A znode in memory: 128 bytes, excluding its data.
 
 use crate::name::Name;
 use zk_types::{Bytes, NodeKind, SessionId, Stat, TTL_MS_MAX, WallTime, Zxid};
@@ -32,13 +32,13 @@ pub(crate) struct Node {
     pub(crate) cversion: i32,
     pub(crate) aversion: i32,
     pub(crate) parent: NodeIndex,
-    /// The child that was created last; its siblings follow, the later created first.
+    /// The newest child. Siblings are linked from newest to oldest.
     pub(crate) first_child: NodeIndex,
     pub(crate) next_sibling: NodeIndex,
     pub(crate) previous_sibling: NodeIndex,
     pub(crate) children: u32,
     pub(crate) acl: u32,
-    /// Hash of the full path, by which the index has it.
+    /// The hash of the full path, which is the key in the path index.
     pub(crate) path_hash: u32,
 }
 
@@ -71,15 +71,14 @@ impl Node {
     }
 }
 
-/// Creations plus deletions, which is what clients are told; wraps as Java does.
+/// The `cversion` that clients see: creations plus deletions. Wraps as in Java.
 pub(crate) fn reported_cversion(created: i32, children: u32) -> i32 {
     created
         .wrapping_mul(2)
         .wrapping_sub(i32::try_from(children).unwrap_or(i32::MAX))
 }
 
-/// Whether a counter of creations that stands at `before` reaches `counter` by going on. Behind the largest number
-/// comes the smallest.
+/// Whether `counter` is ahead of `before`, allowing for wraparound.
 pub(crate) fn is_later(counter: i32, before: i32) -> bool {
     zk_types::mutant!(
         "counter-freezes-at-its-overflow",
@@ -88,7 +87,7 @@ pub(crate) fn is_later(counter: i32, before: i32) -> bool {
     )
 }
 
-/// The session of an ephemeral node; clients are told of no other owner.
+/// The `ephemeralOwner` that clients see, which is set only for ephemeral nodes.
 pub(crate) fn reported_owner(owner: i64) -> SessionId {
     match kind_of_owner(owner) {
         NodeKind::Ephemeral(session) => session,

@@ -1,4 +1,4 @@
-//! Paths in parts.
+//! Path helpers.
 
 use alloc::borrow::Cow;
 use alloc::string::String;
@@ -11,8 +11,8 @@ pub(crate) fn split(path: &str) -> Option<(&str, &str)> {
     }
 }
 
-/// A path under the name that clients know: the empty one, as [`split`] gives it, is the root.
-pub(crate) fn shown(path: &str) -> &str {
+/// Maps the empty parent path from [`split`] to `/`.
+pub(crate) fn or_root(path: &str) -> &str {
     if path.is_empty() { "/" } else { path }
 }
 
@@ -29,5 +29,5 @@ pub(crate) fn moved<'p>(path: &'p str, from: &str, to: &str) -> Cow<'p, str> {
     }
     let rest = &path.trim_end_matches('/')[from.trim_end_matches('/').len()..];
     let path = [to.trim_end_matches('/'), rest].concat();
-    Cow::Owned(String::from(shown(&path)))
+    Cow::Owned(String::from(or_root(&path)))
 }

@@ -1,7 +1,6 @@
-//! Nodes by the hash of the path, in parts that grow independently.
+//! A hash index from paths to nodes, sharded into parts that grow independently.
 //!
-//! A growing table reads all nodes in the table: of a million, for longer than a write may
-//! be held up.
+//! Rehashing a single table of a million nodes would stall writes for too long.
 
 use crate::node::NodeIndex;
 use alloc::vec::Vec;
@@ -11,15 +10,13 @@ use hashbrown::hash_table::Entry;
 /// A power of two, 512 at most. A part of a tree of ten million nodes grows in a few milliseconds.
 const PARTS: usize = 256;
 
-/// Nodes by the hash of the path.
 #[derive(Clone, Debug)]
 pub(crate) struct PathIndex {
-    /// With their hashes: a table that grows would wait for the memory of each node that it holds.
+    /// Entries store their hash, so that rehashing does not incur a cache miss per node.
     parts: Vec<HashTable<(u32, NodeIndex)>>,
 }
 
 impl PathIndex {
-    /// Without any node.
     pub(crate) fn new() -> PathIndex {
         PathIndex {
             parts: alloc::vec![HashTable::new(); PARTS],
@@ -41,8 +38,8 @@ impl PathIndex {
         let table = |nodes: Vec<(u32, NodeIndex)>| {
             let mut table = HashTable::with_capacity(nodes.len() + nodes.len() / 4);
             for (hash, index) in nodes {
-                let is_it = |&(other, whose): &_| other == hash && has_same_path(whose, index);
-                match table.entry(spread(hash), is_it, |&(hash, _)| spread(hash)) {
+                let is_match = |&(other, stored): &_| other == hash && has_same_path(stored, index);
+                match table.entry(spread(hash), is_match, |&(hash, _)| spread(hash)) {
                     Entry::Occupied(_) => return None,
                     Entry::Vacant(entry) => entry.insert((hash, index)),
                 };
@@ -53,31 +50,30 @@ impl PathIndex {
         Some(PathIndex { parts })
     }
 
-    /// The node with this hash for which `is_it` returns true.
+    /// The node with this hash for which `is_match` returns true.
     pub(crate) fn find(
         &self,
         hash: u32,
-        mut is_it: impl FnMut(NodeIndex) -> bool,
+        mut is_match: impl FnMut(NodeIndex) -> bool,
     ) -> Option<NodeIndex> {
         let spread = spread(hash);
         let part = &self.parts[part(spread)];
-        let found = part.find(spread, |&(whose, index)| whose == hash && is_it(index));
+        let found = part.find(spread, |&(stored, index)| stored == hash && is_match(index));
         found.map(|&(_, index)| index)
     }
 
-    /// Probably the node with this hash.
+    /// A node with this hash, without comparing paths. It may be a collision.
     pub(crate) fn likely(&self, hash: u32) -> Option<NodeIndex> {
         self.find(hash, |_| true)
     }
 
-    /// Adds a node to the index.
     pub(crate) fn insert(&mut self, hash: u32, index: NodeIndex) {
         let spread = spread(hash);
         let part = &mut self.parts[part(spread)];
         part.insert_unique(spread, (hash, index), |&(hash, _)| self::spread(hash));
     }
 
-    /// Takes out a node.
+    /// Removes a node.
     ///
     /// # Panics
     /// When it is not there.
@@ -90,12 +86,12 @@ impl PathIndex {
     }
 }
 
-/// The hash as a table wants it: its low bits choose a place, its highest seven a tag.
+/// Widens a hash for hashbrown, which uses the low bits for the bucket and the top seven as a tag.
 pub(crate) fn spread(hash: u32) -> u64 {
     u64::from(hash).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
 
-/// Chosen by bits that neither the place nor the tag uses.
+/// Selects the part from bits that neither the bucket nor the tag uses.
 fn part(spread: u64) -> usize {
     usize::try_from((spread >> 48) & 0x1ff).expect("nine bits fit") % PARTS
 }

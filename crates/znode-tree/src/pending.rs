@@ -1,7 +1,7 @@
-//! What a leader has prepared and not yet applied.
+//! The changes that a leader has prepared but not yet applied, like Apache's `outstandingChanges`.
 //!
-//! Notes stay in order, and point to the previous note of the same node. Applied
-//! transactions are forgotten from the front, a failed multi is undone from the back.
+//! Each change is a *note* in a queue, and links to the previous note for the same node. Applied transactions are
+//! removed from the front. A failed multi is undone from the back.
 
 mod memory;
 
@@ -20,11 +20,11 @@ use memory::Memory;
 use smol_str::SmolStr;
 use zk_types::{NodeKind, SessionId, Stat, WallTime, Zxid};
 
-/// The changes of transactions that were prepared but not applied, so that the next request is
-/// checked against the state it will meet.
+/// The changes of transactions that are prepared but not applied. Each request is checked against the tree plus these
+/// changes.
 ///
-/// A leader owns one, starts with an empty one when it takes office, settles it after each
-/// applied transaction, and drops it when it resigns.
+/// A leader starts with an empty one, calls [`Pending::settle`] after each applied transaction, and drops it when it
+/// steps down.
 #[derive(Clone, Debug, Default)]
 pub struct Pending {
     /// The number of the last note of each node, by the hash of its path.
@@ -33,7 +33,7 @@ pub struct Pending {
     notes: Notes,
     /// Paths of ephemeral nodes by session, in the order of creation, including deleted ones.
     created: BTreeMap<SessionId, VecDeque<Arc<str>>>,
-    /// How often each session is being closed.
+    /// The number of pending closes per session.
     closing: BTreeMap<SessionId, usize>,
     /// Changes of usage by quota.
     usage: BTreeMap<Arc<str>, Usage>,
@@ -41,23 +41,22 @@ pub struct Pending {
     looked_at: LookedAt,
 }
 
-/// Nodes that were or will be looked at for requests that do not say how many that are.
+/// Counts node visits by requests whose cost is not bounded by their size, such as recursive deletes.
 #[derive(Clone, Copy, Default)]
 struct LookedAt(usize);
 
 impl fmt::Debug for LookedAt {
-    /// Prints no number: the effort is no pending change.
+    /// Omits the count, which is not a pending change.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("LookedAt")
     }
 }
 
-/// How many of them there may be between two calls of [`Pending::renew_effort`]: a tenth of a second
-/// of work.
-const LOOKED_AT_MAX: usize = 1 << 21;
+/// The budget of node visits between two calls of [`Pending::renew_effort`]: about 100 ms of work.
+const VISITS_MAX: usize = 1 << 21;
 
-/// The paths of pending nodes in order, kept from the first question for a subtree until nothing
-/// is pending: most leaders are never asked.
+/// The sorted paths of pending nodes. Most leaders never need them, so they are built on the first subtree query and
+/// dropped when nothing is pending.
 #[derive(Clone, Default)]
 struct Ordered(Option<BTreeSet<SmolStr>>);
 
@@ -70,13 +69,13 @@ impl Ordered {
 }
 
 impl fmt::Debug for Ordered {
-    /// Prints no notes: the nodes show the same.
+    /// Omits the paths, which only duplicate the notes.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Ordered")
     }
 }
 
-/// What has to be known about a node to check a request.
+/// The node fields that request checks need.
 #[derive(Clone, Debug)]
 pub(crate) struct NodeState {
     pub(crate) path_hash: u32,
@@ -116,7 +115,7 @@ impl NodeState {
     }
 }
 
-/// Notes in the order they were made, numbered from the first one ever.
+/// The queue of notes. Each has a sequence number that does not change as the queue drains.
 #[derive(Clone, Debug, Default)]
 struct Notes {
     list: VecDeque<(Zxid, Note)>,
@@ -136,13 +135,13 @@ enum Note {
     AclNodes(AccessList, i64),
 }
 
-/// What a transaction makes of a node.
+/// A node's state after a transaction.
 #[derive(Clone, Debug)]
 struct NodeNote {
     /// A short path needs no allocation.
     path: SmolStr,
     hash: u32,
-    /// How far before this note the last one of the node is, if one was pending.
+    /// The distance back to the node's previous note, if one was pending.
     last: Option<NonZeroU32>,
     /// `None` when the node is deleted.
     state: Option<NodeState>,
@@ -158,7 +157,7 @@ impl Notes {
         self.first + u64::try_from(self.list.len()).expect("a length fits")
     }
 
-    /// The note of a node with this number, which is pending.
+    /// The pending node note with this sequence number.
     fn node(&self, number: u64) -> &NodeNote {
         let index = usize::try_from(number - self.first).expect("it is in the list");
         match &self.list[index].1 {
@@ -212,7 +211,7 @@ impl Pending {
     }
 
     fn settle_node(&mut self, number: u64, note: &NodeNote) {
-        let is_it = |&last: &u64| {
+        let is_latest = |&last: &u64| {
             last == number
                 || zk_types::mutant!(
                     "newer-pending-change-settled",
@@ -220,24 +219,24 @@ impl Pending {
                     self.notes.node(last).path == note.path
                 )
         };
-        if let Ok(entry) = self.nodes.find_entry(spread(note.hash), is_it) {
+        if let Ok(entry) = self.nodes.find_entry(spread(note.hash), is_latest) {
             entry.remove();
             self.ordered.forget(&note.path);
         }
     }
 
-    /// Lets requests look at many nodes again, as after each second.
+    /// Resets the budget that limits how many nodes expensive requests may visit. Call this every second.
     pub fn renew_effort(&mut self) {
         self.looked_at.0 = 0;
     }
 
-    /// Whether a request may have so many nodes looked at. The first request after a renewal always may.
-    pub(crate) fn may_look_at(&self, nodes: usize) -> bool {
-        self.looked_at.0 == 0 || self.looked_at.0 + nodes <= LOOKED_AT_MAX
+    /// Whether the budget allows this many visits. The first request after a reset is always allowed.
+    pub(crate) fn may_visit(&self, nodes: usize) -> bool {
+        self.looked_at.0 == 0 || self.looked_at.0 + nodes <= VISITS_MAX
     }
 
-    /// Counts nodes that were looked at, or will be.
-    pub(crate) fn look_at(&mut self, nodes: usize) {
+    /// Charges node visits to the budget.
+    pub(crate) fn charge_visits(&mut self, nodes: usize) {
         self.looked_at.0 += nodes;
     }
 
@@ -270,8 +269,7 @@ impl Pending {
             .map(|&last| self.notes.node(last).state.as_ref())
     }
 
-    /// Paths that are changed and begin with `prefix`, in order, those of deleted nodes among
-    /// them. The first call since nothing was pending takes time in proportion to all that is.
+    /// The changed or deleted paths that begin with `prefix`, in order. The first call sorts all pending paths.
     pub(crate) fn changed_below(&mut self, prefix: &str) -> impl Iterator<Item = &SmolStr> {
         let ordered = self.ordered.0.get_or_insert_with(|| {
             self.nodes
@@ -301,7 +299,8 @@ impl Pending {
         let (path, last) = match entry {
             Entry::Occupied(mut entry) => {
                 let last = core::mem::replace(entry.get_mut(), number);
-                let distance = u32::try_from(number - last).expect("fewer are pending");
+                let distance =
+                    u32::try_from(number - last).expect("fewer than 2^32 notes are pending");
                 let path = self.notes.node(last).path.clone();
                 (path, NonZeroU32::new(distance))
             }
@@ -406,7 +405,7 @@ impl Pending {
         }
     }
 
-    /// A quota whose changes add up to nothing is not listed, though more of them may be noted.
+    /// A zero total is removed from the map, even if the quota still has pending notes.
     fn forget_usage(&mut self, quota: Arc<str>, change: Usage) {
         let rest = self.usage(&quota).minus(change);
         if rest == Usage::default() {

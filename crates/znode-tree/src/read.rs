@@ -1,4 +1,4 @@
-//! Reads: replies from the tree of the connected server.
+//! Read requests, which each server answers from its own tree.
 
 use crate::access::redacted_id;
 use crate::node::{NO_NODE, Node, NodeIndex, ROOT};
@@ -33,7 +33,7 @@ impl Tree {
         Ok((node.data.as_ref(), node.stat()))
     }
 
-    /// The node's access list as this caller may see it, and its metadata.
+    /// The node's ACL as this caller may see it, and its metadata.
     ///
     /// # Errors
     /// `NoNode`, or `NoAuth` without READ or ADMIN on the node.
@@ -51,12 +51,12 @@ impl Tree {
         let list = if self.permits(acl, Perms::ADMIN, identities) {
             AclList {
                 entries,
-                sight: Sight::Full,
+                sight: Visibility::Full,
             }
         } else {
             AclList {
                 entries,
-                sight: Sight::Redacted,
+                sight: Visibility::Redacted,
             }
         };
         Ok((list, node.stat()))
@@ -72,7 +72,7 @@ impl Tree {
         identities: &[Identity],
     ) -> Result<(Children<'_>, Stat), ErrorCode> {
         let node = &self.nodes[self.readable(path, identities)?];
-        let remaining = usize::try_from(node.children).expect("addresses have 32 bits or more");
+        let remaining = usize::try_from(node.children).expect("a u32 fits in usize");
         Ok((
             Children {
                 tree: self,
@@ -83,7 +83,7 @@ impl Tree {
         ))
     }
 
-    /// How many nodes there are below the node. Takes time in proportion, but for the root.
+    /// The number of descendants. Takes time proportional to the result, except for the root.
     ///
     /// # Errors
     /// `NoNode`, or `NoAuth` without READ on the node.
@@ -101,12 +101,12 @@ impl Tree {
         Ok(count)
     }
 
-    /// The node's metadata without any permission check, for watches that are set again.
+    /// The node's metadata without a permission check, for `setWatches`.
     pub fn stat(&self, path: &str) -> Option<Stat> {
         self.find(path).map(|index| self.nodes[index].stat())
     }
 
-    /// The node's access list, without any permission check.
+    /// The node's ACL, without any permission check.
     pub fn acl_of(&self, path: &str) -> Option<&AccessList> {
         self.find(path)
             .map(|index| self.acls.get(self.nodes[index].acl))
@@ -119,9 +119,8 @@ impl Tree {
         acl.permits(&self.config, needed, identities)
     }
 
-    /// Calls `each` with the path of every ephemeral node of the session that starts with
-    /// `prefix`, in no particular order, and says how many it has in all. A blank prefix and `/` mean
-    /// all.
+    /// Calls `each` with the session's ephemeral paths that start with `prefix`, in no particular order. A blank prefix
+    /// matches all. Returns the session's total number of ephemeral nodes.
     pub fn ephemerals_of(
         &self,
         session: SessionId,
@@ -145,8 +144,7 @@ impl Tree {
         owned.nodes.len()
     }
 
-    /// Whether the end of a session would be too long a transaction with one more node at this path:
-    /// it names all of them.
+    /// Whether another ephemeral node would make the session's close transaction, which lists all paths, too large.
     pub(crate) fn has_too_many_ephemerals(&self, session: SessionId, path: &str) -> bool {
         let owned = self.ephemerals.get(&session);
         owned.map_or(0, |owned| owned.path_bytes) + path.len() > EPHEMERALS_BYTES_MAX
@@ -198,7 +196,7 @@ impl Tree {
 /// See [`Tree::has_too_many_ephemerals`]: a session may have half a million with paths of 64 bytes.
 const EPHEMERALS_BYTES_MAX: usize = 32 << 20;
 
-/// The names of a node's children; knows their number beforehand.
+/// An iterator over the names of a node's children.
 #[derive(Clone, Debug)]
 pub struct Children<'t> {
     tree: &'t Tree,
@@ -227,28 +225,28 @@ impl<'t> Iterator for Children<'t> {
 impl ExactSizeIterator for Children<'_> {}
 impl FusedIterator for Children<'_> {}
 
-/// An entry of an access list as a caller may see it.
+/// An entry of an ACL as a caller may see it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AclEntry<'t> {
-    /// What the entry grants.
+    /// The granted permissions.
     pub perms: Perms,
-    /// How `id` is to be read.
+    /// The authentication scheme.
     pub scheme: &'t str,
-    /// Whom it grants it to; the hash of a digest identity is hidden from callers without ADMIN.
+    /// The identity. A digest's hash is hidden from callers without ADMIN.
     pub id: Cow<'t, str>,
 }
 
-/// An access list as a caller may see it; knows its length beforehand.
+/// An iterator over an ACL, redacted for callers without ADMIN.
 ///
 /// Source: `client-protocol.md` §8.6.
 #[derive(Clone, Debug)]
 pub struct AclList<'t> {
     entries: core::slice::Iter<'t, Acl>,
-    sight: Sight,
+    sight: Visibility,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Sight {
+enum Visibility {
     Full,
     Redacted,
 }
@@ -261,8 +259,8 @@ impl<'t> Iterator for AclList<'t> {
             perms: entry.perms,
             scheme: &entry.scheme,
             id: match self.sight {
-                Sight::Full => Cow::Borrowed(entry.id.as_str()),
-                Sight::Redacted => redacted_id(entry),
+                Visibility::Full => Cow::Borrowed(entry.id.as_str()),
+                Visibility::Redacted => redacted_id(entry),
             },
         })
     }

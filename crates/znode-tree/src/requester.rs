@@ -1,4 +1,4 @@
-//! The client of a write, and refusals.
+//! The sender of a write, and the ways in which a write is rejected.
 
 use alloc::vec::Vec;
 use zk_types::{ErrorCode, Identity, SessionId};
@@ -12,15 +12,15 @@ pub enum EphemeralRight {
     Denied,
 }
 
-/// Who asks for a write.
+/// The session and identities that sent a write.
 #[derive(Clone, Copy, Debug)]
 pub struct Requester<'a> {
     /// The session; the owner of ephemeral nodes it creates.
     pub session: SessionId,
-    /// What the connection had proven when the request was decoded.
+    /// The connection's identities when the request was decoded.
     pub identities: &'a [Identity],
-    /// What the session table says of the session. An error is reported at the place in the order
-    /// of checks where ZooKeeper looks at the session, so that earlier checks win.
+    /// The session table's check result. An error is returned at the point where ZooKeeper checks the session, so that
+    /// earlier checks take precedence.
     pub session_check: Result<(), ErrorCode>,
     /// Whether the session may own ephemeral nodes.
     pub ephemerals: EphemeralRight,
@@ -38,7 +38,7 @@ impl<'a> Requester<'a> {
     }
 }
 
-/// Why a request became no transaction.
+/// Why a request was rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Refusal {
     /// The reply's header carries this code and there is no body.

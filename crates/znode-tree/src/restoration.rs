@@ -1,4 +1,4 @@
-//! The way from a running tree to a backup, found in pieces while the tree goes on.
+//! Computes the steps that restore a backup, incrementally, while the live tree keeps changing.
 
 mod marker;
 mod step;
@@ -8,8 +8,8 @@ pub use step::{RestoreStep, RestoredNode};
 use crate::Tree;
 use crate::listing::Walk;
 use crate::node::{NO_NODE, Node, NodeIndex, ROOT, is_later};
-use crate::path::{is_within, moved, shown, split};
-use crate::tree::quota::is_usage;
+use crate::path::{is_within, moved, or_root, split};
+use crate::tree::quota::is_stats_node;
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -37,7 +37,7 @@ pub struct RestoreCounts {
 #[derive(Clone, Debug)]
 pub struct Restoration {
     backup: Tree,
-    /// The subtree of the backup, and its place in the running tree.
+    /// The subtree's path in the backup. `target` is its path in the live tree.
     top: String,
     target: String,
     /// The subtree of the backup that is not restored.
@@ -45,7 +45,7 @@ pub struct Restoration {
     /// The ancestors of the running tree's ephemeral nodes.
     pinned: BTreeSet<Box<str>>,
     counts: RestoreCounts,
-    /// How many nodes were compared or deleted, and how many are known to need it.
+    /// See [`Restoration::position`].
     position: (usize, usize),
     /// How many children of a node are left out, if any are.
     left_out: BTreeMap<NodeIndex, u32>,
@@ -66,13 +66,13 @@ enum Phase {
 }
 
 impl Restoration {
-    /// Begins with everything at and below `top`.
+    /// Starts to restore the subtree at `top`.
     ///
     /// # Errors
-    /// `NoNode` when the backup has no such node, or a session owned the node.
+    /// `NoNode` when the backup has no such node, or the node is ephemeral.
     pub fn new(backup: Tree, top: &str) -> Result<Restoration, ErrorCode> {
         let index = backup.find(top).ok_or(ErrorCode::NoNode)?;
-        if is_owned(&backup.nodes[index]) || is_within(top, MARKERS) {
+        if is_ephemeral(&backup.nodes[index]) || is_within(top, MARKERS) {
             return Err(ErrorCode::NoNode);
         }
         let mut left_out = BTreeMap::new();
@@ -83,7 +83,7 @@ impl Restoration {
             });
         }
         if let Some(markers) = backup.find(MARKERS)
-            && !is_owned(&backup.nodes[markers])
+            && !is_ephemeral(&backup.nodes[markers])
         {
             *left_out.entry(backup.nodes[markers].parent).or_default() += 1;
         }
@@ -121,7 +121,7 @@ impl Restoration {
         Ok(self)
     }
 
-    /// What the steps that were found so far do.
+    /// The effect of the steps found so far.
     pub fn counts(&self) -> RestoreCounts {
         self.counts
     }
@@ -147,27 +147,30 @@ impl Restoration {
         core::mem::take(&mut self.steps)
     }
 
-    /// Looks at about so many more nodes, and at fewer where their steps are long: a caller that wants transactions of
-    /// some length can take the steps in time.
+    /// Compares about `nodes_max` more nodes. Stops early after about 1 MiB of steps, so that the caller can bound the
+    /// size of its transactions.
     pub fn look(&mut self, live: &Tree, nodes_max: usize) {
-        let enough = self.bytes.saturating_add(BYTES_AT_ONCE);
+        let bytes_max = self.bytes.saturating_add(BATCH_BYTES);
         match &mut self.phase {
             Phase::Surplus(walk, surplus) => {
-                let everything = [Identity {
+                let superuser = [Identity {
                     scheme: String::from("super"),
                     id: String::new(),
                 }];
-                let begun = walk
+                let cursor = walk
                     .take()
-                    .map_or_else(|| live.begin_walk(&self.target, &everything), Ok);
-                if let Ok(mut begun) = begun {
+                    .map_or_else(|| live.begin_walk(&self.target, &superuser), Ok);
+                if let Ok(mut cursor) = cursor {
                     let backup = &self.backup;
-                    live.go_on_walking(&mut begun, &everything, nodes_max, &mut |path| {
+                    live.go_on_walking(&mut cursor, &superuser, nodes_max, &mut |path| {
                         let source = moved(path, &self.target, &self.top);
                         let found = backup.find(&source);
-                        let is_restored = found.is_some_and(|at| !is_owned(&backup.nodes[at]))
+                        let is_restored = found.is_some_and(|at| !is_ephemeral(&backup.nodes[at]))
                             && !is_within(&source, self.skipped);
-                        if live.find(path).is_some_and(|at| is_owned(&live.nodes[at])) {
+                        if live
+                            .find(path)
+                            .is_some_and(|at| is_ephemeral(&live.nodes[at]))
+                        {
                             pin_ancestors(path, &mut self.pinned);
                         } else if !is_restored && !is_within(path, MARKERS) {
                             surplus.push(Box::from(path));
@@ -175,8 +178,8 @@ impl Restoration {
                         }
                         true
                     });
-                    if !begun.is_over() {
-                        *walk = Some(begun);
+                    if !cursor.is_over() {
+                        *walk = Some(cursor);
                         return;
                     }
                 }
@@ -191,7 +194,7 @@ impl Restoration {
                     self.counts.deleted += usize::from(!self.pinned.contains(&path));
                     self.position.0 += 1;
                     self.push(RestoreStep::Delete(path));
-                    if self.bytes >= enough {
+                    if self.bytes >= bytes_max {
                         break;
                     }
                 }
@@ -204,11 +207,11 @@ impl Restoration {
                 } else {
                     self.create_ancestors(live);
                 }
-                let top = self.backup.find(&self.top).expect("it was there");
+                let top = self.backup.find(&self.top).expect("checked in new");
                 self.phase = Phase::Nodes(top);
             }
             Phase::Nodes(at) => {
-                let top = self.backup.find(&self.top).expect("it was there");
+                let top = self.backup.find(&self.top).expect("checked in new");
                 let mut at = *at;
                 for _ in 0..nodes_max {
                     self.put(live, at);
@@ -218,7 +221,7 @@ impl Restoration {
                         self.phase = Phase::Over;
                         return;
                     }
-                    if self.bytes >= enough {
+                    if self.bytes >= bytes_max {
                         break;
                     }
                 }
@@ -233,20 +236,19 @@ impl Restoration {
         self.steps.push(step);
     }
 
-    /// A subtree may be restored whose parents are gone, too.
+    /// Restores the subtree's missing ancestors.
     fn put_ancestors(&mut self, live: &Tree) {
         let mut missing = Vec::new();
         let mut path = &*self.top;
         while let Some((parent, _)) = split(path) {
-            path = shown(parent);
+            path = or_root(parent);
             if live.find(path).is_some() {
                 break;
             }
             missing.push(self.backup.find(path).expect("a node has a parent"));
         }
         for at in missing.into_iter().rev() {
-            // Only the next node on the way down comes back. The others still count, or their names would be given out
-            // again.
+            // Only one child is restored. The others must still count, or their sequential names would be reused.
             let others = self.backup.nodes[at].children.saturating_sub(1);
             let others = zk_types::mutant!("restore-reuses-sequential-names", others, 0);
             self.left_out.insert(at, others);
@@ -273,7 +275,7 @@ impl Restoration {
         let node = &self.backup.nodes[at];
         let source = self.backup.path_of(at);
         let path = moved(&source, &self.top, &self.target);
-        if is_owned(node) || is_within(&source, self.skipped) || path == CONFIG {
+        if is_ephemeral(node) || is_within(&source, self.skipped) || path == CONFIG {
             return;
         }
         let acl = self.backup.acls.get(node.acl);
@@ -284,7 +286,7 @@ impl Restoration {
         let missing = i32::try_from(missing).unwrap_or(i32::MAX);
         let created = node.cversion.wrapping_sub(missing);
         match present {
-            Some(present) if is_usage(&path) || is_owned(present) => return,
+            Some(present) if is_stats_node(&path) || is_ephemeral(present) => return,
             Some(present) => {
                 let is_same = present.data == node.data
                     && (present.version, present.aversion) == (node.version, node.aversion)
@@ -318,15 +320,15 @@ fn pin_ancestors(mut path: &str, pinned: &mut BTreeSet<Box<str>>) {
     }
 }
 
-/// Bytes of steps with which one look ends.
-const BYTES_AT_ONCE: usize = 1 << 20;
+/// [`Restoration::look`] returns after producing this many bytes of steps.
+const BATCH_BYTES: usize = 1 << 20;
 
 /// The subtree that belongs to the servers.
 const SYSTEM: &str = "/zookeeper";
 
-/// The members of the ensemble, which are not the business of a backup.
+/// The ensemble's membership, which is never restored.
 const CONFIG: &str = "/zookeeper/config";
 
-fn is_owned(node: &Node) -> bool {
+fn is_ephemeral(node: &Node) -> bool {
     matches!(node.kind(), NodeKind::Ephemeral(_))
 }

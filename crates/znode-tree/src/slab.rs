@@ -1,4 +1,4 @@
-//! Nodes in fixed chunks, addressed by index, with a list of the free places.
+//! Node storage: fixed-size chunks addressed by index, with a free list.
 
 use crate::node::{NO_NODE, Node, NodeIndex};
 use alloc::vec::Vec;
@@ -9,7 +9,7 @@ pub(crate) const CHUNK_NODES: usize = 1024;
 /// All nodes of a tree.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Slab {
-    /// A chunk without nodes gives its memory back, and is empty until one of its places is used again.
+    /// A chunk without nodes is deallocated until one of its slots is reused.
     chunks: Vec<Vec<Option<Node>>>,
     /// The number of nodes in each chunk.
     occupied: Vec<u16>,
@@ -20,7 +20,7 @@ pub(crate) struct Slab {
 }
 
 impl Slab {
-    /// Number of places, free ones included: every index is below it.
+    /// The number of slots, including free ones. Every index is below it.
     pub(crate) fn slots(&self) -> u32 {
         self.slots
     }
@@ -35,7 +35,7 @@ impl Slab {
         let index = self.free.pop().unwrap_or(self.slots);
         assert!(index < NO_NODE, "a tree holds fewer than 2^32 - 1 nodes");
         self.slots = self.slots.max(index + 1);
-        let (number, offset) = place(index);
+        let (number, offset) = locate(index);
         if number == self.chunks.len() {
             self.chunks.push(Vec::new());
             self.occupied.push(0);
@@ -54,7 +54,7 @@ impl Slab {
     }
 
     pub(crate) fn remove(&mut self, index: NodeIndex) -> Node {
-        let (number, offset) = place(index);
+        let (number, offset) = locate(index);
         let node = self.chunks[number][offset]
             .take()
             .expect("only a live node is removed");
@@ -70,14 +70,14 @@ impl Slab {
         node
     }
 
-    /// The node at `index`, or `None` when the place is free or beyond the end.
+    /// The node at `index`, or `None` if the slot is free or out of range.
     pub(crate) fn get(&self, index: NodeIndex) -> Option<&Node> {
-        let (chunk, offset) = place(index);
+        let (chunk, offset) = locate(index);
         self.chunks.get(chunk)?.get(offset)?.as_ref()
     }
 
     pub(crate) fn get_mut(&mut self, index: NodeIndex) -> Option<&mut Node> {
-        let (chunk, offset) = place(index);
+        let (chunk, offset) = locate(index);
         self.chunks.get_mut(chunk)?.get_mut(offset)?.as_mut()
     }
 }
@@ -98,8 +98,8 @@ impl core::ops::IndexMut<NodeIndex> for Slab {
     }
 }
 
-/// The chunk of a node, and where it is in there.
-pub(crate) fn place(index: NodeIndex) -> (usize, usize) {
-    let index = usize::try_from(index).expect("addresses have 32 bits or more");
+/// A node's chunk, and its offset in that chunk.
+pub(crate) fn locate(index: NodeIndex) -> (usize, usize) {
+    let index = usize::try_from(index).expect("a u32 fits in usize");
     (index / CHUNK_NODES, index % CHUNK_NODES)
 }

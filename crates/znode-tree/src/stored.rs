@@ -1,4 +1,4 @@
-//! The nodes as a store keeps them, for files of Apache ZooKeeper.
+//! Exposes the nodes' persistent fields, for export to Apache ZooKeeper's files.
 
 use crate::node::{NO_NODE, ROOT};
 use crate::{AccessList, Tree};
@@ -12,14 +12,14 @@ pub struct StoredNode<'t> {
     pub path: &'t str,
     /// Its data.
     pub data: Option<&'t [u8]>,
-    /// Its access list.
+    /// Its ACL.
     pub acl: &'t AccessList,
-    /// Its figures.
+    /// Its metadata.
     pub stat: StoredStat,
 }
 
 impl Tree {
-    /// Whether a node has a time to live.
+    /// Whether the tree has any TTL node.
     pub fn has_ttl_nodes(&self) -> bool {
         let mut found = false;
         self.walk_below(ROOT, &mut |node| {

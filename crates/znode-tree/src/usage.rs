@@ -1,6 +1,6 @@
-//! What nodes come to, as quotas count them.
+//! Quota usage.
 
-/// What the nodes under a quota come to, or a change of it.
+/// The usage of the nodes under a quota, or a change in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub(crate) struct Usage {
     /// Number of nodes, the root of the quota included.
@@ -24,7 +24,7 @@ impl Usage {
         }
     }
 
-    /// A node that appears.
+    /// The usage of one node.
     pub(crate) fn of_node(data_length: usize) -> Usage {
         Usage {
             count: 1,
@@ -42,5 +42,5 @@ impl Usage {
 }
 
 pub(crate) fn length(bytes: usize) -> i64 {
-    i64::try_from(bytes).expect("no data is longer than an i64 can say")
+    i64::try_from(bytes).expect("a length fits in i64")
 }

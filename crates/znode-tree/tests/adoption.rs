@@ -1,4 +1,4 @@
-//! Trees from snapshots that were written while writes went on, as Apache writes them.
+//! Importing Apache's fuzzy snapshots and logs.
 
 use crate::model::requests::op;
 use crate::support::*;
@@ -74,7 +74,7 @@ impl Writer {
 
 proptest! {
     #[test]
-    fn a_snapshot_of_a_changing_tree_and_its_log_make_the_tree(
+    fn a_fuzzy_snapshot_and_its_log_reproduce_the_tree(
         ops in prop::collection::vec((1..4_i64, op().prop_filter("Apache's", is_apache)), 0..80),
         before in 0..40_usize,
         between in prop::collection::vec(0..4_usize, 30),
@@ -87,7 +87,7 @@ proptest! {
         };
         writer.write(before);
         writer.log.clear();
-        // Sessions and access lists come first in the file, nodes as the walk comes to them.
+        // Apache writes the ACL table first, and then each node as its traversal reaches it.
         let known = writer.access_lists();
         let mut adoption = Adoption::new(config);
         let mut open = vec![String::from("/")];
@@ -120,7 +120,7 @@ fn header(session: SessionId, zxid: u64) -> TxnHeader {
     }
 }
 
-/// The nodes of a tree, without what `skip` names.
+/// Imports every node of `tree` except `skip`.
 fn adopted(tree: &Tree, skip: &str) -> Adoption {
     let mut adoption = Adoption::new(TreeConfig::new([1, 2]));
     tree.each_stored(&mut |node| {
@@ -133,11 +133,11 @@ fn adopted(tree: &Tree, skip: &str) -> Adoption {
 }
 
 #[test]
-fn ephemeral_nodes_go_with_sessions_that_are_gone() {
+fn ephemerals_of_ended_sessions_are_removed() {
     let mut server = Server::new();
     server.write(&create("/mine", 1)).unwrap();
     server
-        .ask(&Requester::new(OTHER, &[]), &create("/other", 1))
+        .write_as(&Requester::new(OTHER, &[]), &create("/other", 1))
         .unwrap();
     let finished = |adoption: Adoption| adoption.finish(Zxid(9), |session| session == ME).unwrap();
     let tree = finished(adopted(&server.tree, ""));
@@ -151,7 +151,7 @@ fn ephemeral_nodes_go_with_sessions_that_are_gone() {
 }
 
 #[test]
-fn quotas_count_and_nodes_that_old_releases_lack_are_added() {
+fn quotas_are_counted_and_missing_built_in_nodes_are_added() {
     let mut server = Server::new();
     for path in ["/a", "/a/b", "/zookeeper/quota/a"] {
         server.make(path);
@@ -166,7 +166,7 @@ fn quotas_count_and_nodes_that_old_releases_lack_are_added() {
     let mut tree = adoption.finish(last, |_| true).unwrap();
     assert_eq!(dump(&tree), dump(&server.tree));
     assert_eq!(tree.quotas().next(), server.tree.quotas().next());
-    // A tree that was adopted goes on as any other.
+    // An imported tree can be snapshotted like any other.
     tree.begin_snapshot();
     assert_eq!(
         dump(&load(&tree.snapshot_chunk(1 << 20).unwrap())),
@@ -208,7 +208,7 @@ fn a_log_with_every_transaction_needs_no_snapshot() {
 }
 
 #[test]
-fn nodes_without_a_place_are_refused() {
+fn orphans_duplicates_and_invalid_paths_are_rejected() {
     let new = || Adoption::new(TreeConfig::new([1, 2]));
     let stat = StoredStat::default();
     let open = Acl::open();

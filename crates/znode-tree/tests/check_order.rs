@@ -55,7 +55,7 @@ fn the_published_vectors_of_create_and_delete_hold() {
 }
 
 #[test]
-fn a_null_path_cannot_be_decoded_or_is_no_path() {
+fn a_null_path_is_a_marshalling_error_or_bad_arguments() {
     let mut server = Server::new();
     let creation = |flags| {
         Op::Create(CreateOp {
@@ -98,14 +98,14 @@ fn a_null_path_cannot_be_decoded_or_is_no_path() {
 fn create_checks_flags_then_ttl_support_then_ttl_then_session_then_path() {
     let mut server = Server::new();
     let mut ttl_server = with_ttl();
-    let gone = Requester {
+    let expired = Requester {
         session_check: Err(ErrorCode::SessionExpired),
         ..Requester::new(ME, &[])
     };
     for flags in [-1, 7, 99] {
         assert_eq!(server.code(&create("bad", flags)), ErrorCode::BadArguments);
         assert_eq!(
-            server.ask(&gone, &create("bad", flags)),
+            server.write_as(&expired, &create("bad", flags)),
             Err(Refusal::Error(ErrorCode::BadArguments))
         );
     }
@@ -121,12 +121,12 @@ fn create_checks_flags_then_ttl_support_then_ttl_then_session_then_path() {
         );
         for ttl_ms in [-1, 0, 1 << 40] {
             assert_eq!(
-                ttl_server.ask(&gone, &create_ttl("bad", flags, ttl_ms)),
+                ttl_server.write_as(&expired, &create_ttl("bad", flags, ttl_ms)),
                 Err(Refusal::Error(ErrorCode::BadArguments))
             );
         }
         assert_eq!(
-            ttl_server.ask(&gone, &create_ttl("bad", flags, 1)),
+            ttl_server.write_as(&expired, &create_ttl("bad", flags, 1)),
             Err(Refusal::Error(ErrorCode::SessionExpired))
         );
     }
@@ -147,7 +147,7 @@ fn create_checks_flags_then_ttl_support_then_ttl_then_session_then_path() {
 }
 
 #[test]
-fn a_session_that_may_own_nothing_is_refused_before_the_path_is_looked_at() {
+fn a_local_session_is_denied_ephemerals_before_the_path_check() {
     let mut server = Server::new();
     let local = Requester {
         ephemerals: EphemeralRight::Denied,
@@ -155,7 +155,7 @@ fn a_session_that_may_own_nothing_is_refused_before_the_path_is_looked_at() {
     };
     for flags in [1, 3] {
         assert_eq!(
-            server.ask(&local, &create("bad", flags)),
+            server.write_as(&local, &create("bad", flags)),
             Err(Refusal::Error(ErrorCode::EphemeralOnLocalSession))
         );
         let container = CreateOp {
@@ -163,15 +163,15 @@ fn a_session_that_may_own_nothing_is_refused_before_the_path_is_looked_at() {
             ..create_op("/container", flags)
         };
         assert_eq!(
-            server.ask(&local, &Op::Create(container)),
+            server.write_as(&local, &Op::Create(container)),
             Err(Refusal::Error(ErrorCode::EphemeralOnLocalSession))
         );
     }
-    server.ask(&local, &create("/fine", 0)).unwrap();
+    server.write_as(&local, &create("/fine", 0)).unwrap();
     for session in [SessionId::NONE, SessionId(i64::MIN), SessionId(-1 << 56)] {
         let odd = Requester::new(session, &[]);
         assert_eq!(
-            server.ask(&odd, &create("/odd", 1)),
+            server.write_as(&odd, &create("/odd", 1)),
             Err(Refusal::Error(ErrorCode::BadArguments)),
             "an owner that would read as another kind of node"
         );
@@ -229,12 +229,12 @@ fn a_sequential_path_is_validated_with_its_suffix() {
 #[test]
 fn delete_checks_session_path_parent_permission_node_version_children() {
     let mut server = Server::new();
-    let gone = Requester {
+    let expired = Requester {
         session_check: Err(ErrorCode::SessionExpired),
         ..Requester::new(ME, &[])
     };
     assert_eq!(
-        server.ask(&gone, &delete("/", -1)),
+        server.write_as(&expired, &delete("/", -1)),
         Err(Refusal::Error(ErrorCode::SessionExpired))
     );
     server.make("/a");
@@ -271,12 +271,12 @@ fn the_permission_to_delete_is_the_parents() {
 #[test]
 fn set_data_checks_session_path_node_permission_version() {
     let mut server = Server::new();
-    let gone = Requester {
+    let expired = Requester {
         session_check: Err(ErrorCode::SessionExpired),
         ..Requester::new(ME, &[])
     };
     assert_eq!(
-        server.ask(&gone, &set("bad", "", 0)),
+        server.write_as(&expired, &set("bad", "", 0)),
         Err(Refusal::Error(ErrorCode::SessionExpired))
     );
     server
@@ -381,11 +381,11 @@ fn the_server_itself_needs_neither_session_nor_permission_to_reap() {
     server
         .write(&set_acl("/", &[acl(1, "world", "anyone")], -1))
         .unwrap();
-    let nobody = Requester {
+    let reaper = Requester {
         session_check: Err(ErrorCode::SessionExpired),
         ..Requester::new(SessionId::NONE, &[])
     };
-    server.ask(&nobody, &delete_container("/c")).unwrap();
+    server.write_as(&reaper, &delete_container("/c")).unwrap();
 }
 
 #[test]
@@ -400,13 +400,13 @@ fn a_version_that_would_become_minus_one_becomes_zero() {
     let superuser = superuser();
     let requester = Requester::new(ME, &superuser);
     let stat = server
-        .ask(&requester, &set("/zookeeper/config", "x", -1))
+        .write_as(&requester, &set("/zookeeper/config", "x", -1))
         .unwrap()
         .stat();
     assert_eq!(stat.version, 0);
     let list = [acl(31, "world", "anyone")];
     let stat = server
-        .ask(&requester, &set_acl("/zookeeper/config", &list, -1))
+        .write_as(&requester, &set_acl("/zookeeper/config", &list, -1))
         .unwrap()
         .stat();
     assert_eq!(stat.aversion, 0);
@@ -433,7 +433,7 @@ fn a_null_acl_list_is_invalid_and_a_null_id_cannot_be_decoded() {
 }
 
 #[test]
-fn reads_know_no_invalid_path() {
+fn reads_report_an_invalid_path_as_no_node() {
     let server = Server::new();
     for path in ["a", "/none", "/zookeeper/", "//", "/../x"] {
         assert_eq!(

@@ -1,4 +1,4 @@
-//! How long nodes live that do not live until they are deleted: `client-protocol.md` §6.6 to §6.8.
+//! The lifetimes of ephemeral, container and TTL nodes: `client-protocol.md` §6.6 to §6.8.
 
 use crate::support::*;
 use zk_types::{CreateCall, CreateOp, ErrorCode, Op, SessionId, Txn, WallTime, Zxid};
@@ -11,7 +11,7 @@ fn closing_a_session_deletes_what_it_owns_and_nothing_else() {
     server.make("/p");
     server.write(&create("/p/mine", 1)).unwrap();
     server.write(&create("/top", 1)).unwrap();
-    server.ask(&other, &create("/p/other", 1)).unwrap();
+    server.write_as(&other, &create("/p/other", 1)).unwrap();
     assert_eq!(server.stat("/top").ephemeral_owner, ME);
     assert_eq!(server.tree.ephemeral_count(), 3);
     server.changes.clear();
@@ -102,7 +102,7 @@ fn a_new_session_changes_nothing_in_the_tree() {
 }
 
 #[test]
-fn the_end_of_a_session_stays_a_transaction_that_servers_can_send_each_other() {
+fn the_total_size_of_ephemeral_paths_per_session_is_limited() {
     let mut server = Server::new();
     let path = |at: usize| format!("/{at}{}", "n".repeat((1 << 20) - 3));
     for at in 10..42 {
@@ -118,7 +118,7 @@ fn the_end_of_a_session_stays_a_transaction_that_servers_can_send_each_other() {
 }
 
 #[test]
-fn ephemerals_are_found_by_a_prefix_of_their_text() {
+fn ephemerals_are_found_by_string_prefix() {
     let mut server = Server::new();
     server.make("/ab");
     for path in ["/a1", "/a2", "/ab/c", "/b"] {
@@ -150,7 +150,7 @@ fn due(tree: &Tree, now: i64, never_used_ms: Option<i64>) -> Vec<Box<str>> {
 }
 
 #[test]
-fn an_unowned_kind_shows_no_owner() {
+fn containers_and_ttl_nodes_report_no_owner() {
     let mut server = Server::with(TreeConfig {
         extended_types: true,
         ..TreeConfig::new([1, 1])
@@ -187,14 +187,14 @@ fn a_container_is_a_container_whichever_opcode_made_it() {
 }
 
 #[test]
-fn an_op_19_with_other_flags_keeps_the_suffix() {
+fn create_container_with_the_sequential_flag_appends_a_suffix() {
     let mut server = Server::new();
     let op = CreateOp {
         call: CreateCall::Container,
         ..create_op("/c-", 2)
     };
-    let told = server.write(&Op::Create(op)).unwrap();
-    assert_eq!(told.path(), "/c-0000000000");
+    let reply = server.write(&Op::Create(op)).unwrap();
+    assert_eq!(reply.path(), "/c-0000000000");
     server.write(&delete_container("/c-0000000000")).unwrap();
 }
 
@@ -223,7 +223,7 @@ fn a_container_is_due_when_its_last_child_is_gone_or_it_never_had_one_for_long()
 }
 
 #[test]
-fn a_ttl_node_is_due_when_it_was_childless_and_unmodified_for_so_long() {
+fn a_childless_ttl_node_is_due_once_unmodified_for_its_ttl() {
     let mut server = Server::with(TreeConfig {
         extended_types: true,
         ..TreeConfig::new([1, 1])
@@ -243,7 +243,7 @@ fn a_ttl_node_is_due_when_it_was_childless_and_unmodified_for_so_long() {
 }
 
 #[test]
-fn a_node_that_came_back_to_life_is_not_reaped() {
+fn a_pending_write_prevents_reaping() {
     let mut server = Server::with(TreeConfig {
         extended_types: true,
         ..TreeConfig::new([1, 1])
@@ -265,13 +265,13 @@ fn a_node_that_came_back_to_life_is_not_reaped() {
 }
 
 #[test]
-fn a_new_container_is_not_reaped_for_one_that_had_its_name() {
+fn a_recreated_container_is_not_reaped() {
     let mut server = Server::new();
     let me = Requester::new(ME, &[]);
     server.write(&create("/c", 4)).unwrap();
     server.make("/c/x");
     server.write(&delete("/c/x", -1)).unwrap();
-    // Found due twice before the first deletion is applied, and made again in between.
+    // The reaper picks the path twice before the first deletion is applied, and a client recreates it in between.
     server.prepare(&me, &delete_container("/c")).unwrap();
     server.prepare(&me, &create("/c", 4)).unwrap();
     assert_eq!(

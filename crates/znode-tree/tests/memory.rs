@@ -6,7 +6,7 @@ use znode_tree::{Refusal, Requester, Restoration};
 
 const FULL: ErrorCode = ErrorCode::QuotaExceeded;
 
-/// What an empty znode with a path of two bytes counts as.
+/// The estimated size of an empty znode with a two-byte path.
 const NODE: u64 = 194;
 
 fn leave_room(server: &mut Server, bytes: i64) {
@@ -131,7 +131,7 @@ fn a_restore_needs_room() {
 }
 
 #[test]
-fn the_places_of_deleted_znodes_are_used_again() {
+fn the_slots_of_deleted_znodes_are_reused() {
     let mut server = Server::new();
     let paths = || (0..3_500).map(|number| format!("/{number}"));
     let empty = server.tree.memory_bytes();

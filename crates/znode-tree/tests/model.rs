@@ -1,5 +1,5 @@
-//! The tree against a plain map: random requests of several sessions, prepared ahead of their
-//! application, with snapshots taken in between.
+//! Compares the tree with a reference model, under random pipelined requests from several sessions and concurrent
+//! snapshots.
 
 #[allow(
     unreachable_pub,
@@ -22,7 +22,7 @@ use znode_tree::{ReapLimits, Requester, Tree, TreeConfig};
 
 #[derive(Clone, Debug)]
 enum Step {
-    Ask(usize, Op<'static>),
+    Request(usize, Op<'static>),
     Apply(usize),
     Reopen(usize),
     Wait(i64),
@@ -34,7 +34,7 @@ enum Step {
 
 fn step() -> impl Strategy<Value = Step> {
     prop_oneof![
-        20 => (0..3_usize, op()).prop_map(|(who, op)| Step::Ask(who, op)),
+        20 => (0..3_usize, op()).prop_map(|(client, op)| Step::Request(client, op)),
         3 => (1..8_usize).prop_map(Step::Apply),
         1 => (0..3_usize).prop_map(Step::Reopen),
         2 => (1..40_i64).prop_map(Step::Wait),
@@ -45,33 +45,33 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// A snapshot under way: what it must show, what was given of it, and what was applied since.
-struct Taken {
+/// A snapshot in progress: its expected contents, its bytes so far, and the transactions applied since it began.
+struct RunningSnapshot {
     expected: Dump,
     bytes: Vec<u8>,
     since: Vec<(TxnHeader, Txn)>,
 }
 
-struct World {
+struct Harness {
     server: Server,
     model: Model,
     expected: Vec<Told>,
     sessions: [SessionId; 3],
-    taken: Option<Taken>,
+    running: Option<RunningSnapshot>,
 }
 
-impl World {
+impl Harness {
     fn new() -> Self {
         let config = TreeConfig {
             extended_types: true,
             ..TreeConfig::new([5, 6])
         };
-        World {
+        Harness {
             server: Server::with(config),
             model: Model::new(),
             expected: Vec::new(),
             sessions: [SessionId(1), SessionId(2), SessionId(3)],
-            taken: None,
+            running: None,
         }
     }
 
@@ -80,34 +80,34 @@ impl World {
             self.step(step);
         }
         self.settle();
-        while self.taken.is_some() {
+        while self.running.is_some() {
             self.chunk(64);
         }
     }
 
     fn step(&mut self, step: Step) {
         match step {
-            Step::Ask(who, op) => {
-                let identities: &[Identity] = match who {
+            Step::Request(client, op) => {
+                let identities: &[Identity] = match client {
                     0 => &[identity("ip", "1.2.3.4"), identity("digest", USER)],
                     1 => &[],
                     _ => &[identity("super", "")],
                 };
-                self.ask(self.sessions[who], identities, &op);
+                self.write_as(self.sessions[client], identities, &op);
             }
             Step::Apply(count) => {
                 for _ in 0..count.min(self.server.queue.len()) {
                     self.apply();
                 }
             }
-            Step::Reopen(who) => self.sessions[who].0 += 16,
+            Step::Reopen(client) => self.sessions[client].0 += 16,
             Step::Wait(ms) => self.server.now += ms,
             Step::Reap => self.reap(),
             Step::BeginSnapshot => {
-                if self.taken.is_none() {
+                if self.running.is_none() {
                     let expected = dump(&self.server.tree);
                     self.server.tree.begin_snapshot();
-                    self.taken = Some(Taken {
+                    self.running = Some(RunningSnapshot {
                         expected,
                         bytes: Vec::new(),
                         since: Vec::new(),
@@ -117,20 +117,20 @@ impl World {
             Step::Chunk(bytes_max) => self.chunk(bytes_max),
             Step::AbandonSnapshot => {
                 self.server.tree.abandon_snapshot();
-                self.taken = None;
+                self.running = None;
             }
         }
     }
 
-    fn ask(&mut self, session: SessionId, identities: &[Identity], op: &Op<'_>) {
-        let asked = Asked {
+    fn write_as(&mut self, session: SessionId, identities: &[Identity], op: &Op<'_>) {
+        let context = Asked {
             session,
             identities,
             zxid: Zxid(self.server.next),
             time: WallTime(self.server.now),
             in_multi: false,
         };
-        // The session table knows of a session's end once that is applied.
+        // The session table sees a close only once it is applied.
         let closing = self.server.queue.iter().any(|(header, txn)| {
             header.session == session && matches!(txn, Txn::CloseSession { .. })
         });
@@ -138,7 +138,7 @@ impl World {
         if self.model.closed.contains(&session) && !closing {
             requester.session_check = Err(ErrorCode::SessionExpired);
         }
-        let expected = self.model.request(asked, op);
+        let expected = self.model.request(context, op);
         let prepared = self.server.prepare(&requester, op);
         assert_eq!(
             prepared,
@@ -149,11 +149,11 @@ impl World {
     }
 
     fn apply(&mut self) {
-        if let Some(taken) = &mut self.taken {
-            taken.since.push(self.server.queue[0].clone());
+        if let Some(running) = &mut self.running {
+            running.since.push(self.server.queue[0].clone());
         }
-        let told = self.server.apply();
-        assert_eq!(told, self.expected.remove(0));
+        let reply = self.server.apply();
+        assert_eq!(reply, self.expected.remove(0));
     }
 
     fn settle(&mut self) {
@@ -214,26 +214,28 @@ impl World {
         due.sort();
         assert_eq!(due, self.model.due(now, 20));
         for path in due {
-            self.ask(SessionId::NONE, &[], &delete_container(&path));
+            self.write_as(SessionId::NONE, &[], &delete_container(&path));
         }
     }
 
     fn chunk(&mut self, bytes_max: usize) {
-        let Some(taken) = &mut self.taken else { return };
+        let Some(running) = &mut self.running else {
+            return;
+        };
         match self.server.tree.snapshot_chunk(bytes_max) {
-            Some(chunk) => taken.bytes.extend(chunk),
+            Some(chunk) => running.bytes.extend(chunk),
             None => self.restore(),
         }
     }
 
     /// A server that loads the snapshot and replays the later transactions has the same tree.
     fn restore(&mut self) {
-        let Some(taken) = self.taken.take() else {
+        let Some(running) = self.running.take() else {
             return;
         };
-        let mut tree = load(&taken.bytes);
-        assert_eq!(dump(&tree), taken.expected);
-        for (header, txn) in &taken.since {
+        let mut tree = load(&running.bytes);
+        assert_eq!(dump(&tree), running.expected);
+        for (header, txn) in &running.since {
             tree.apply(header, txn, &mut |_| {});
         }
         assert_eq!(dump(&tree), dump(&self.server.tree));
@@ -253,28 +255,28 @@ impl World {
 #[cfg(not(mutants))]
 proptest! {
     #[test]
-    fn the_tree_does_what_the_documentation_says(steps in prop::collection::vec(step(), 1..120)) {
-        World::new().run(steps);
+    fn the_tree_matches_the_model(steps in prop::collection::vec(step(), 1..120)) {
+        Harness::new().run(steps);
     }
 
     #[test]
-    fn damaged_bytes_are_refused_or_make_a_sound_tree(
+    fn a_corrupt_snapshot_is_rejected_or_yields_a_valid_tree(
         steps in prop::collection::vec(step(), 1..60),
         damage in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 0..4),
         cut in prop::option::weighted(0.2, any::<prop::sample::Index>()),
         piece in 1..200_usize,
     ) {
-        let mut world = World::new();
+        let mut harness = Harness::new();
         for step in steps {
             if !matches!(step, Step::BeginSnapshot) {
-                world.step(step);
+                harness.step(step);
             }
         }
-        world.settle();
-        let mut bytes = world.server.snapshot();
-        for (place, byte) in &damage {
-            let place = place.index(bytes.len());
-            bytes[place] = *byte;
+        harness.settle();
+        let mut bytes = harness.server.snapshot();
+        for (offset, byte) in &damage {
+            let offset = offset.index(bytes.len());
+            bytes[offset] = *byte;
         }
         if let Some(cut) = cut {
             bytes.truncate(cut.index(bytes.len()));
@@ -299,7 +301,7 @@ proptest! {
     }
 }
 
-/// With `--cfg mutants`: the property above notices each of them.
+/// With `--cfg mutants`, checks that the comparison detects each of these mutants.
 #[cfg(mutants)]
 #[test]
 fn every_mutant_is_found() {
@@ -316,7 +318,7 @@ fn every_mutant_is_found() {
         zk_types::activate_mutant(name);
         let steps = prop::collection::vec(step(), 1..120);
         let result = TestRunner::deterministic().run(&steps, |steps| {
-            World::new().run(steps);
+            Harness::new().run(steps);
             Ok(())
         });
         assert!(result.is_err(), "{name} was not noticed");

@@ -1,4 +1,4 @@
-//! All or nothing: `client-protocol.md` §9.
+//! Multi requests: `client-protocol.md` §9.
 
 use crate::support::*;
 use zk_types::{CreateCall, CreateOp, ErrorCode, KeeperOp, Op, SessionId, Zxid};
@@ -18,7 +18,7 @@ fn call(call: CreateCall, path: &str, flags: i32) -> Op<'static> {
 #[test]
 fn each_operation_sees_the_ones_before_it() {
     let mut server = Server::new();
-    let told = server
+    let reply = server
         .write(&multi(vec![
             create("/m", 0),
             call(CreateCall::Create2, "/m/c", 0),
@@ -29,8 +29,8 @@ fn each_operation_sees_the_ones_before_it() {
             create("/m/s", 2),
         ]))
         .unwrap();
-    let Told::Multi(parts) = told else {
-        panic!("{told:?}")
+    let Told::Multi(parts) = reply else {
+        panic!("{reply:?}")
     };
     assert_eq!(parts[0].path(), "/m");
     assert_eq!(parts[0].stat().num_children, 0);
@@ -44,7 +44,7 @@ fn each_operation_sees_the_ones_before_it() {
 }
 
 #[test]
-fn a_failed_multi_tells_each_operation_its_code() {
+fn a_failed_multi_returns_a_code_per_operation() {
     let mut server = Server::new();
     server.make("/a");
     let ops = vec![create("/b", 0), check("/a", 7), delete("/a", -1)];
@@ -66,7 +66,7 @@ fn a_failed_multi_leaves_nothing_behind() {
         create("/p/s", 2),
         create("/p/e", 1),
         set("/p", "x", 0),
-        set_acl_free_delete("/p/s0000000000"),
+        delete("/p/s0000000000", -1),
         check("/none", 0),
     ];
     let refused = server.prepare(&me, &multi(ops));
@@ -81,10 +81,6 @@ fn a_failed_multi_leaves_nothing_behind() {
     assert_eq!(server.tree.last_zxid(), Zxid(5));
 }
 
-fn set_acl_free_delete(path: &str) -> Op<'static> {
-    delete(path, -1)
-}
-
 #[test]
 fn an_ephemeral_created_in_the_same_multi_may_not_have_children() {
     let mut server = Server::new();
@@ -94,14 +90,14 @@ fn an_ephemeral_created_in_the_same_multi_may_not_have_children() {
 }
 
 #[test]
-fn an_empty_multi_asks_for_the_session_all_the_same() {
+fn an_empty_multi_still_checks_the_session() {
     let mut server = Server::new();
-    let gone = Requester {
+    let expired = Requester {
         session_check: Err(ErrorCode::SessionExpired),
         ..Requester::new(SessionId(9), &[])
     };
     assert_eq!(
-        server.ask(&gone, &multi(Vec::new())),
+        server.write_as(&expired, &multi(Vec::new())),
         Err(Refusal::Error(ErrorCode::SessionExpired))
     );
     assert_eq!(
@@ -112,7 +108,7 @@ fn an_empty_multi_asks_for_the_session_all_the_same() {
 }
 
 #[test]
-fn what_cannot_be_decoded_as_a_multi_fails_as_a_whole() {
+fn an_undecodable_operation_fails_the_whole_multi() {
     let mut server = Server::new();
     let bad = [
         call(CreateCall::Create, "/x", 9),
@@ -149,10 +145,10 @@ fn a_session_that_moved_fails_the_whole_and_one_that_expired_fails_its_operation
         ..Requester::new(ME, &[])
     };
     assert_eq!(
-        server.ask(&moved, &ops),
+        server.write_as(&moved, &ops),
         Err(Refusal::Error(ErrorCode::SessionMoved))
     );
-    let gone = Requester {
+    let expired = Requester {
         session_check: Err(ErrorCode::SessionExpired),
         ..Requester::new(ME, &[])
     };
@@ -160,7 +156,7 @@ fn a_session_that_moved_fails_the_whole_and_one_that_expired_fails_its_operation
         Some(ErrorCode::SessionExpired),
         Some(ErrorCode::RuntimeInconsistency),
     ];
-    assert_eq!(server.ask(&gone, &ops), Err(Refusal::Multi(codes)));
+    assert_eq!(server.write_as(&expired, &ops), Err(Refusal::Multi(codes)));
 }
 
 #[test]
@@ -169,7 +165,7 @@ fn a_create_ttl_with_other_flags_is_an_ordinary_creation_inside_a_multi() {
         extended_types: true,
         ..TreeConfig::new([1, 1])
     });
-    let told = server
+    let reply = server
         .write(&multi(vec![
             create_ttl("/plain", 0, 77),
             create_ttl("/seq-", 2, -1),
@@ -178,8 +174,8 @@ fn a_create_ttl_with_other_flags_is_an_ordinary_creation_inside_a_multi() {
             create_ttl("/container", 4, -1),
         ]))
         .unwrap();
-    let Told::Multi(parts) = told else {
-        panic!("{told:?}")
+    let Told::Multi(parts) = reply else {
+        panic!("{reply:?}")
     };
     let with_stat: Vec<bool> = parts
         .iter()
@@ -210,16 +206,16 @@ fn a_create_ttl_with_other_flags_is_an_ordinary_creation_inside_a_multi() {
 fn the_form_of_a_result_follows_opcode_and_kind() {
     let with_stat = |op: Op<'static>, in_multi: bool| {
         let mut server = Server::new();
-        let told = server
+        let reply = server
             .write(&if in_multi { multi(vec![op]) } else { op })
             .unwrap();
-        let told = if let Told::Multi(parts) = &told {
+        let reply = if let Told::Multi(parts) = &reply {
             parts[0].clone()
         } else {
-            told
+            reply
         };
         matches!(
-            told,
+            reply,
             Told::Created {
                 with_stat: true,
                 ..
@@ -253,7 +249,7 @@ fn a_wide_subtree_is_not_walked_for_every_removal_of_a_multi() {
         multi(ops)
     };
     let Err(Refusal::Multi(codes)) = server.write(&rounds(200)) else {
-        panic!("nodes that are deleted already were walked through for nothing")
+        panic!("visits to deleted nodes were not limited")
     };
     assert!(codes.contains(&Some(ErrorCode::NotEmpty)));
     server.write(&rounds(3)).unwrap();
@@ -261,11 +257,11 @@ fn a_wide_subtree_is_not_walked_for_every_removal_of_a_multi() {
 }
 
 #[test]
-fn few_quotas_of_many_nodes_are_begun_at_once_because_each_counts_all_of_them() {
+fn creating_quotas_on_large_subtrees_is_throttled() {
     let mut server = Server::new();
-    let turns = |limits: &str, count: usize| {
-        let turn = [create(limits, 0), delete(limits, -1)];
-        multi(turn.into_iter().cycle().take(2 * count).collect())
+    let toggle_quota = |limits: &str, count: usize| {
+        let pair = [create(limits, 0), delete(limits, -1)];
+        multi(pair.into_iter().cycle().take(2 * count).collect())
     };
     for path in ["/few", "/many"] {
         server.make(path);
@@ -277,17 +273,17 @@ fn few_quotas_of_many_nodes_are_begun_at_once_because_each_counts_all_of_them() 
         .unwrap();
     let few = "/zookeeper/quota/few/zookeeper_limits";
     let many = "/zookeeper/quota/many/zookeeper_limits";
-    assert!(server.write(&turns(few, 1_000)).is_ok());
-    let Err(Refusal::Multi(codes)) = server.write(&turns(many, 1_000)) else {
-        panic!("it is refused")
+    assert!(server.write(&toggle_quota(few, 1_000)).is_ok());
+    let Err(Refusal::Multi(codes)) = server.write(&toggle_quota(many, 1_000)) else {
+        panic!("the multi was not rejected")
     };
     assert!(codes.contains(&Some(ErrorCode::BadArguments)));
     server.pending.renew_effort();
-    assert!(server.write(&turns(many, 100)).is_ok());
+    assert!(server.write(&toggle_quota(many, 100)).is_ok());
 }
 
 #[test]
-fn removals_are_of_few_nodes_for_a_while_when_many_were_looked_at_for_refusals() {
+fn recursive_deletes_are_throttled_after_expensive_rejections() {
     let mut server = Server::new();
     let make = |server: &mut Server, top: &str, count: usize| {
         server.make(top);

@@ -1,4 +1,4 @@
-//! Children a page at a time: `docs/extensions.md`.
+//! Paged listing of children: `docs/extensions.md`.
 
 use crate::support::*;
 use proptest::prelude::*;
@@ -13,7 +13,7 @@ enum Step {
     Create(usize),
     /// Deletes a child.
     Delete(prop::sample::Index),
-    /// The same server after a restart, or another one.
+    /// Reloads the tree from a snapshot, as after a restart or on another server.
     Reload,
     Page(usize),
 }
@@ -34,7 +34,7 @@ struct Listing {
     listed: BTreeMap<String, usize>,
     end: Option<(Zxid, String)>,
     is_over: bool,
-    /// The same by a walk over all descendants.
+    /// How often the recursive walk listed each name.
     walked: BTreeMap<String, usize>,
     walk: Option<Walk>,
 }
@@ -92,14 +92,14 @@ proptest! {
         let mut stable: Option<Vec<String>> = None;
         let steps = before.into_iter().map(|step| (step, false));
         for (step, is_listing) in steps.chain(during.into_iter().map(|step| (step, true))) {
-            let there = server.names("/d");
+            let existing = server.names("/d");
             if is_listing && stable.is_none() {
-                stable = Some(there.clone());
+                stable = Some(existing.clone());
             }
             match step {
                 Step::Create(count) => create(&mut server, count),
-                Step::Delete(at) if !there.is_empty() => {
-                    let name = at.get(&there);
+                Step::Delete(at) if !existing.is_empty() => {
+                    let name = at.get(&existing);
                     server.write(&delete(&format!("/d/{name}"), -1)).unwrap();
                     if let Some(stable) = &mut stable {
                         stable.retain(|other| other != name);
@@ -168,7 +168,7 @@ fn a_page_ends_with_the_last_transaction_that_fits() {
     let mut server = Server::new();
     server.make("/d");
     server.make("/d/old");
-    // The names of the second and of the third fit on one page, but not with their lengths.
+    // The last two transactions would fit on one page without the names' length prefixes.
     let long = |at| format!("/d/{at:01000}");
     let short = |at| format!("/d/{at:05}");
     let transactions: [Vec<String>; 3] = [

@@ -1,4 +1,4 @@
-//! Limits below a path: `client-protocol.md` §6.9.
+//! Quotas: `client-protocol.md` §6.9.
 
 use crate::support::*;
 use zk_types::{ErrorCode, Op};
@@ -51,7 +51,7 @@ fn usage_is_counted_when_the_quota_appears_and_kept_from_then_on() {
 }
 
 #[test]
-fn what_a_client_writes_over_the_usage_does_no_harm() {
+fn overwriting_the_stats_node_does_not_affect_usage() {
     let mut server = Server::new();
     server.make("/q");
     activate(&mut server, "garbage");
@@ -126,7 +126,7 @@ fn pending_writes_count_against_a_hard_limit() {
 }
 
 #[test]
-fn pending_changes_of_usage_may_add_up_to_nothing_while_some_of_them_are_settled() {
+fn pending_usage_may_sum_to_zero_while_partly_settled() {
     let mut server = enforcing();
     let me = Requester::new(ME, &[]);
     server.make("/q");
@@ -201,7 +201,7 @@ fn usage_that_changes_during_a_snapshot_is_not_in_it() {
 }
 
 #[test]
-fn without_a_node_of_usage_nothing_is_refused() {
+fn a_quota_without_a_stats_node_is_not_enforced() {
     let mut server = enforcing();
     server.make("/q");
     server.make("/zookeeper/quota/q");
@@ -216,12 +216,12 @@ fn without_a_node_of_usage_nothing_is_refused() {
 }
 
 #[test]
-fn the_answer_to_a_node_of_usage_tells_what_was_written_and_not_what_is_counted() {
+fn creating_a_stats_node_returns_the_stat_of_the_written_data() {
     let mut server = Server::new();
     server.write(&create_with("/q", "12345")).unwrap();
     server.make("/zookeeper/quota/q");
     server.write(&create_with(LIMITS, "count=10")).unwrap();
-    let told = server.write(&create_with(STATS, "")).unwrap();
-    assert_eq!(told.stat().data_length, 0);
+    let reply = server.write(&create_with(STATS, "")).unwrap();
+    assert_eq!(reply.stat().data_length, 0);
     assert_eq!(stats(&server), "count=1,bytes=5");
 }

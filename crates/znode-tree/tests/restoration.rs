@@ -1,11 +1,11 @@
-//! A running tree becomes what a backup has.
+//! Restoring a backup into a live tree.
 
 use crate::support::*;
 use std::collections::BTreeMap;
 use zk_types::{Acl, ErrorCode, Op, TxnHeader, WallTime, Zxid};
 use znode_tree::{Restoration, RestoreStep, Tree};
 
-/// What a backup brings back of a node: data, access list, three counts, and its kind.
+/// A node's restored fields: data, ACL, `[version, aversion, cversion]` and encoded kind.
 type Restored = (Option<Vec<u8>>, Vec<Acl>, [i32; 3], i64);
 
 fn nodes(tree: &Tree) -> BTreeMap<String, Restored> {
@@ -27,7 +27,7 @@ fn nodes(tree: &Tree) -> BTreeMap<String, Restored> {
     nodes
 }
 
-/// Compares a tree with a backup. Nodes that were there before may have counted more children.
+/// Compares a tree with a backup. Nodes that already existed may have a higher `cversion`.
 fn check(tree: &Tree, backup: &BTreeMap<String, Restored>) {
     let mut restored = nodes(tree);
     for (path, (_, _, counts, _)) in &mut restored {
@@ -39,7 +39,7 @@ fn check(tree: &Tree, backup: &BTreeMap<String, Restored>) {
 }
 
 /// A server with nodes of each kind, a quota, and counters that have moved.
-fn busy() -> Server {
+fn populated() -> Server {
     let mut server = Server::with(znode_tree::TreeConfig {
         extended_types: true,
         ..znode_tree::TreeConfig::new([3, 4])
@@ -77,7 +77,7 @@ fn busy() -> Server {
     server
 }
 
-/// Restores in transactions of so many steps, looking at one node after the other.
+/// Restores in transactions of at most `steps_max` steps, and returns the number of steps.
 fn restore(server: &mut Server, backup: &Tree, top: &str, steps_max: usize) -> usize {
     let mut restoration = Restoration::new(backup.clone(), top).unwrap();
     let steps = steps_of(&mut restoration, server);
@@ -124,8 +124,8 @@ fn apply(server: &mut Server, steps: &[RestoreStep]) -> Result<(), ErrorCode> {
 }
 
 #[test]
-fn an_empty_tree_becomes_the_backup_but_for_nodes_of_sessions() {
-    let backup = busy();
+fn an_empty_tree_becomes_the_backup_without_its_ephemerals() {
+    let backup = populated();
     let mut expected = nodes(&backup.tree);
     expected.remove("/a/owned").unwrap();
     for steps_max in [1, 3, usize::MAX] {
@@ -147,7 +147,7 @@ fn an_empty_tree_becomes_the_backup_but_for_nodes_of_sessions() {
 fn the_usage_of_a_quota_that_was_set_during_a_restore_is_not_overwritten() {
     const STATS: &str = "/zookeeper/quota/a/zookeeper_stats";
     let mut server = Server::new();
-    let mut restoration = Restoration::new(busy().tree, "/zookeeper/quota").unwrap();
+    let mut restoration = Restoration::new(populated().tree, "/zookeeper/quota").unwrap();
     let steps = steps_of(&mut restoration, &server);
     server.make("/zookeeper/quota/a");
     server.make(STATS);
@@ -157,9 +157,9 @@ fn the_usage_of_a_quota_that_was_set_during_a_restore_is_not_overwritten() {
 }
 
 #[test]
-fn what_was_changed_since_is_taken_back() {
-    let backup = busy().tree;
-    let mut server = busy();
+fn changes_since_the_backup_are_reverted() {
+    let backup = populated().tree;
+    let mut server = populated();
     let expected = nodes(&server.tree);
     server.write(&set("/a/b", "three", -1)).unwrap();
     server.write(&delete("/a/b/c", -1)).unwrap();
@@ -173,7 +173,7 @@ fn what_was_changed_since_is_taken_back() {
 
 #[test]
 fn a_subtree_is_restored_alone_with_the_nodes_above_it() {
-    let backup = busy().tree;
+    let backup = populated().tree;
     let mut server = Server::new();
     server.make("/other");
     restore(&mut server, &backup, "/a/b", 1);
@@ -188,8 +188,8 @@ fn a_subtree_is_restored_alone_with_the_nodes_above_it() {
 }
 
 #[test]
-fn nodes_of_living_sessions_stay_and_so_do_their_parents() {
-    let backup = busy().tree;
+fn live_ephemerals_and_their_parents_are_kept() {
+    let backup = populated().tree;
     let mut server = Server::new();
     for path in ["/new", "/new/one"] {
         server.make(path);
@@ -234,7 +234,7 @@ fn steps_come_in_pieces_that_fit_into_a_transaction() {
 }
 
 #[test]
-fn the_parent_of_a_restored_node_gives_no_name_out_twice() {
+fn a_restored_parent_never_reuses_a_sequential_name() {
     let mut backup = Server::new();
     backup.make("/queue");
     for _ in 0..5 {
@@ -278,8 +278,8 @@ fn a_copy_gets_the_counter_of_the_backup_on_both_sides_of_each_overflow() {
 
 #[test]
 fn a_copy_changes_nothing_outside_its_path() {
-    let backup = busy().tree;
-    let mut server = busy();
+    let backup = populated().tree;
+    let mut server = populated();
     server.write(&set("/a/b", "newer", -1)).unwrap();
     server.make("/old");
     server.make("/older");
@@ -307,7 +307,7 @@ fn a_copy_changes_nothing_outside_its_path() {
 
 #[test]
 fn a_marker_stays_until_its_subtree_is_restored_and_is_never_restored_itself() {
-    let mut server = busy();
+    let mut server = populated();
     server.make("/a%2Fb");
     let of = |server: &Server, top| Restoration::new(server.tree.clone(), top).unwrap();
     let marked = |server: &Server| server.tree.incomplete_restores().collect::<Vec<_>>();
@@ -316,7 +316,7 @@ fn a_marker_stays_until_its_subtree_is_restored_and_is_never_restored_itself() {
         apply(&mut server, &steps).unwrap();
     }
     let partly_restored = server.tree.clone();
-    restore(&mut server, &busy().tree, "/zookeeper", 1);
+    restore(&mut server, &populated().tree, "/zookeeper", 1);
     let steps = of(&server, "/a").unmarking(&server.tree);
     apply(&mut server, &steps).unwrap();
     assert_eq!(marked(&server), ["/a%2Fb"]);

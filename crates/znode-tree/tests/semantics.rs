@@ -1,4 +1,4 @@
-//! What writes do to nodes: `client-protocol.md` §6.
+//! The effects of writes on nodes: `client-protocol.md` §6.
 
 use crate::support::*;
 use zk_types::{
@@ -66,15 +66,15 @@ fn the_fresh_tree_is_the_documented_one() {
 }
 
 #[test]
-fn the_configuration_is_shown_without_a_transaction() {
+fn the_config_node_is_set_without_a_transaction() {
     let mut server = Server::new();
-    let mut told = Vec::new();
+    let mut changes = Vec::new();
     server.tree.set_config(
         b"version=1",
         Zxid(0x1_0000_0000),
         WallTime(5),
         &mut |change| {
-            told.push((change.kind, change.path.to_string()));
+            changes.push((change.kind, change.path.to_string()));
         },
     );
     let stat = server.stat("/zookeeper/config");
@@ -84,7 +84,7 @@ fn the_configuration_is_shown_without_a_transaction() {
     );
     assert_eq!(stat.data_length, 9);
     assert_eq!(
-        told,
+        changes,
         [(ChangeKind::DataChanged, "/zookeeper/config".into())]
     );
     assert_eq!(server.tree.last_zxid(), Zxid::ZERO);
@@ -93,11 +93,11 @@ fn the_configuration_is_shown_without_a_transaction() {
 }
 
 #[test]
-fn a_creation_stamps_the_node_and_its_parent() {
+fn create_sets_the_stat_of_the_node_and_its_parent() {
     let mut server = Server::new();
     server.make("/a");
     server.now = 2_000;
-    let told = server.write(&create_with("/a/b", "data")).unwrap();
+    let reply = server.write(&create_with("/a/b", "data")).unwrap();
     let expected = Stat {
         czxid: Zxid(2),
         mzxid: Zxid(2),
@@ -107,7 +107,7 @@ fn a_creation_stamps_the_node_and_its_parent() {
         data_length: 4,
         ..ZERO
     };
-    assert_eq!(told.stat(), expected);
+    assert_eq!(reply.stat(), expected);
     assert_eq!(server.stat("/a/b"), expected);
     let parent = server.stat("/a");
     assert_eq!((parent.cversion, parent.num_children), (1, 1));
@@ -120,7 +120,7 @@ fn a_creation_stamps_the_node_and_its_parent() {
 }
 
 #[test]
-fn a_deletion_stamps_the_parent() {
+fn delete_updates_the_stat_of_the_parent() {
     let mut server = Server::new();
     server.make("/a");
     server.make("/a/b");
@@ -135,7 +135,7 @@ fn a_deletion_stamps_the_parent() {
 }
 
 #[test]
-fn new_data_stamps_the_node_even_if_it_is_the_same() {
+fn set_data_updates_the_stat_even_if_the_data_is_equal() {
     let mut server = Server::new();
     server.write(&create_with("/a", "x")).unwrap();
     server.now = 3_000;
@@ -152,16 +152,16 @@ fn new_data_stamps_the_node_even_if_it_is_the_same() {
 }
 
 #[test]
-fn a_new_acl_stamps_nothing_but_its_version() {
+fn set_acl_changes_only_aversion_in_the_stat() {
     let mut server = Server::new();
     server.make("/a");
     let before = server.stat("/a");
     server.now = 3_000;
-    let told = server
+    let reply = server
         .write(&set_acl("/a", &[acl(1, "world", "anyone")], 0))
         .unwrap();
     assert_eq!(
-        told.stat(),
+        reply.stat(),
         Stat {
             aversion: 1,
             ..before
@@ -265,7 +265,7 @@ fn pipelined_sequential_creations_see_each_other() {
 }
 
 #[test]
-fn behind_the_largest_number_of_a_sequential_name_comes_the_smallest() {
+fn the_sequence_counter_wraps_to_negative_numbers() {
     let mut server = Server::new();
     server.make("/p");
     let txn = Txn::Create(CreateTxn {
@@ -336,7 +336,7 @@ fn versions_wrap_around_and_skip_the_number_that_means_any() {
 }
 
 #[test]
-fn changes_are_told_in_the_order_in_which_watches_are_owed_them() {
+fn changes_are_reported_in_notification_order() {
     let mut server = Server::new();
     let ops = vec![
         create("/a", 0),
@@ -364,7 +364,7 @@ fn changes_are_told_in_the_order_in_which_watches_are_owed_them() {
 }
 
 #[test]
-fn a_change_carries_the_acl_that_decides_who_may_know() {
+fn a_change_carries_the_acl_for_checking_watchers() {
     let mut server = Server::new();
     let own = [acl(31, "digest", "u:h")];
     let me = Requester::new(ME, &[]);
@@ -431,7 +431,7 @@ fn readers_on_many_threads_may_share_a_tree() {
 }
 
 #[test]
-fn a_creation_from_a_log_without_the_counter_counts_by_one() {
+fn a_create_without_parent_cversion_increments_the_counter() {
     let mut server = Server::new();
     let txn = Txn::Create(CreateTxn {
         path: "/old".into(),
@@ -456,7 +456,7 @@ fn a_creation_from_a_log_without_the_counter_counts_by_one() {
 }
 
 #[test]
-fn whether_a_child_may_be_read_goes_by_its_own_list() {
+fn listings_check_the_acl_of_each_child() {
     let mut server = Server::new();
     server.make("/d");
     for at in 0..4 {

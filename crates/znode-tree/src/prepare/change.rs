@@ -1,6 +1,6 @@
-//! Changes and deletions of a node that exists, and checks of one.
+//! Prepares delete, setData, setACL and check requests.
 
-use super::{Preparation, check_version, is_built_in, next_version, parent_of, valid};
+use super::{Preparation, check_version, is_built_in, next_version, parent_of, validate_path};
 use crate::pending::NodeState;
 use crate::usage::Usage;
 use alloc::boxed::Box;
@@ -12,10 +12,10 @@ impl Preparation<'_> {
     pub(super) fn delete(&mut self, path: Option<&str>, version: i32) -> Result<Txn, ErrorCode> {
         let path = path.ok_or(ErrorCode::MarshallingError)?;
         self.check_session()?;
-        let parent_path = deletable(path)?;
-        let parent = self.look(parent_path).ok_or(ErrorCode::NoNode)?;
+        let parent_path = deletable_parent(path)?;
+        let parent = self.lookup(parent_path).ok_or(ErrorCode::NoNode)?;
         self.check_permission(&parent.acl, Perms::DELETE)?;
-        let node = self.look(path).ok_or(ErrorCode::NoNode)?;
+        let node = self.lookup(path).ok_or(ErrorCode::NoNode)?;
         check_version(version, node.version)?;
         if node.children > 0 {
             return Err(ErrorCode::NotEmpty);
@@ -26,32 +26,31 @@ impl Preparation<'_> {
         })
     }
 
-    /// Asked for by the server itself when it finds the node due in what is applied: what is
-    /// pending may have given it children, time, or its name to another node, so all of that is
-    /// checked again.
+    /// The reaper sends this based on the applied state. A pending transaction may have added children, updated the
+    /// node or recreated it, so the conditions are checked again.
     pub(super) fn delete_container(&mut self, path: Option<&str>) -> Result<Txn, ErrorCode> {
         let path = path.ok_or(ErrorCode::MarshallingError)?;
-        let parent_path = deletable(path)?;
-        let node = self.look(path).ok_or(ErrorCode::NoNode)?;
+        let parent_path = deletable_parent(path)?;
+        let node = self.lookup(path).ok_or(ErrorCode::NoNode)?;
         if node.children > 0 {
             return Err(ErrorCode::NotEmpty);
         }
-        let may_go = match node.kind() {
+        let is_expired = match node.kind() {
             NodeKind::Container => node.cversion != 0 || self.is_applied(path, &node),
             NodeKind::Ttl(ttl_ms) => self.time.0.saturating_sub(node.mtime.0) > ttl_ms,
             NodeKind::Persistent | NodeKind::Ephemeral(_) => false,
         };
-        if !may_go {
+        if !is_expired {
             return Err(ErrorCode::BadVersion);
         }
-        let parent = self.look(parent_path).ok_or(ErrorCode::NoNode)?;
+        let parent = self.lookup(parent_path).ok_or(ErrorCode::NoNode)?;
         self.note_deletion(parent_path, parent, path, &node);
         Ok(Txn::DeleteContainer {
             path: Box::from(path),
         })
     }
 
-    /// Whether nothing pending has made or changed the node.
+    /// Whether no pending transaction has created the node or set its data.
     fn is_applied(&self, path: &str, node: &NodeState) -> bool {
         self.tree.find(path).is_some_and(|index| {
             let applied = &self.tree.nodes[index];
@@ -66,7 +65,7 @@ impl Preparation<'_> {
         path: &str,
         node: &NodeState,
     ) {
-        self.note(
+        self.note_state(
             parent_path,
             NodeState {
                 children: parent.children - 1,
@@ -74,7 +73,7 @@ impl Preparation<'_> {
                 ..parent
             },
         );
-        self.note_gone(path, node.path_hash);
+        self.note_deleted(path, node.path_hash);
         self.note_acl(&node.acl, -1);
         self.note_usage(
             path,
@@ -89,8 +88,8 @@ impl Preparation<'_> {
         version: i32,
     ) -> Result<Txn, ErrorCode> {
         self.check_session()?;
-        let path = valid(path)?;
-        let node = self.look(path).ok_or(ErrorCode::NoNode)?;
+        let path = validate_path(path)?;
+        let node = self.lookup(path).ok_or(ErrorCode::NoNode)?;
         self.check_permission(&node.acl, Perms::WRITE)?;
         let data = self.checked_data(data)?;
         let data_length = data.as_ref().map_or(0, |data| data.len());
@@ -103,7 +102,7 @@ impl Preparation<'_> {
         });
         check_version(version, current)?;
         let version = next_version(node.version);
-        self.note(
+        self.note_state(
             path,
             NodeState {
                 version,
@@ -128,9 +127,9 @@ impl Preparation<'_> {
         version: i32,
     ) -> Result<Txn, ErrorCode> {
         self.check_session()?;
-        let path = valid(path)?;
+        let path = validate_path(path)?;
         let acl = self.normalise(acl)?;
-        let node = self.look(path).ok_or(ErrorCode::NoNode)?;
+        let node = self.lookup(path).ok_or(ErrorCode::NoNode)?;
         let needed = zk_types::mutant!("writers-set-acls", Perms::ADMIN, Perms::WRITE);
         self.check_permission(&node.acl, needed)?;
         check_version(version, node.aversion)?;
@@ -149,7 +148,7 @@ impl Preparation<'_> {
         self.note_acl(&list, 1);
         self.note_acl(&node.acl, -1);
         (node.acl, node.aversion) = (list, aversion);
-        self.note(path, node);
+        self.note_state(path, node);
         Txn::SetAcl {
             path: Box::from(path),
             acl,
@@ -159,8 +158,8 @@ impl Preparation<'_> {
 
     pub(super) fn check(&mut self, path: Option<&str>, version: i32) -> Result<Txn, ErrorCode> {
         self.check_session()?;
-        let path = valid(path)?;
-        let node = self.look(path).ok_or(ErrorCode::NoNode)?;
+        let path = validate_path(path)?;
+        let node = self.lookup(path).ok_or(ErrorCode::NoNode)?;
         self.check_permission(&node.acl, Perms::READ)?;
         check_version(version, node.version)?;
         Ok(Txn::Check {
@@ -171,7 +170,7 @@ impl Preparation<'_> {
 }
 
 /// The parent of a path that may be deleted.
-fn deletable(path: &str) -> Result<&str, ErrorCode> {
+fn deletable_parent(path: &str) -> Result<&str, ErrorCode> {
     let parent = parent_of(path)?;
     if is_built_in(path) {
         Err(ErrorCode::BadArguments)

@@ -1,6 +1,6 @@
-//! Creations.
+//! Prepares create requests.
 
-use super::{Place, Preparation, parent_of, valid};
+use super::{Context, Preparation, parent_of, validate_path};
 use crate::node::{kind_of_owner, owner_of_kind};
 use crate::pending::NodeState;
 use crate::requester::EphemeralRight;
@@ -22,11 +22,11 @@ impl Preparation<'_> {
     }
 
     pub(super) fn create_txn(&mut self, op: &CreateOp<'_>) -> Result<CreateTxn, ErrorCode> {
-        let mode = Mode::of(op, self.place, self.requester.session)?;
+        let mode = Mode::of(op, self.context, self.requester.session)?;
         if matches!(mode.kind, NodeKind::Ttl(_)) && !self.ttl_nodes {
             return Err(ErrorCode::Unimplemented);
         }
-        check_ttl(op, self.place)?;
+        check_ttl(op, self.context)?;
         self.check_session()?;
         if mode.needs_global_session && self.requester.ephemerals == EphemeralRight::Denied {
             return Err(ErrorCode::EphemeralOnLocalSession);
@@ -34,7 +34,7 @@ impl Preparation<'_> {
         let path = op.path.as_deref().ok_or(ErrorCode::MarshallingError)?;
         let parent_path = parent_of(path)?;
         let acl = self.normalise(op.acl.as_deref())?;
-        let parent = self.look(parent_path).ok_or(ErrorCode::NoNode)?;
+        let parent = self.lookup(parent_path).ok_or(ErrorCode::NoNode)?;
         self.check_permission(&parent.acl, Perms::CREATE)?;
         if op.call == CreateCall::IfNotExists && mode.naming == Naming::Sequential {
             return Err(ErrorCode::BadArguments);
@@ -45,13 +45,13 @@ impl Preparation<'_> {
             parent.children.cast_signed()
         );
         let path = full_path(path, mode.naming, counter);
-        valid(Some(&path))?;
+        validate_path(Some(&path))?;
         if let NodeKind::Ephemeral(session) = mode.kind
             && self.tree.has_too_many_ephemerals(session, &path)
         {
             return Err(ErrorCode::BadArguments);
         }
-        if self.look(&path).is_some() {
+        if self.lookup(&path).is_some() {
             return Err(ErrorCode::NodeExists);
         }
         if let NodeKind::Ephemeral(_) = parent.kind() {
@@ -64,12 +64,12 @@ impl Preparation<'_> {
         }
         if let Some(nodes) = self
             .tree
-            .nodes_to_count(&path, |path| self.look(path).is_some())
+            .nodes_to_count(&path, |path| self.lookup(path).is_some())
         {
-            if !self.pending.may_look_at(nodes) {
+            if !self.pending.may_visit(nodes) {
                 return Err(ErrorCode::BadArguments);
             }
-            self.pending.look_at(nodes);
+            self.pending.charge_visits(nodes);
         }
         let txn = CreateTxn {
             path: Box::from(path),
@@ -94,7 +94,7 @@ impl Preparation<'_> {
             pzxid: self.zxid,
             ..parent
         };
-        self.note(parent_path, parent);
+        self.note_state(parent_path, parent);
         let data_length = length(txn.data.as_ref());
         let state = NodeState {
             path_hash: self.tree.hash(&txn.path),
@@ -112,7 +112,7 @@ impl Preparation<'_> {
             acl: self.tree.acls.list_of(&txn.acl),
         };
         self.note_acl(&state.acl, 1);
-        self.note(&txn.path, state);
+        self.note_state(&txn.path, state);
         if let NodeKind::Ephemeral(session) = txn.kind {
             let (pending, zxid) = (&mut *self.pending, self.zxid);
             zk_types::mutant!(
@@ -131,7 +131,7 @@ enum Naming {
     Sequential,
 }
 
-/// What opcode and flags ask for together.
+/// The create mode that results from the opcode and the flags.
 #[derive(Clone, Copy)]
 struct Mode {
     kind: NodeKind,
@@ -141,9 +141,9 @@ struct Mode {
 }
 
 impl Mode {
-    /// Source: `client-protocol.md` §4.1, flags, and §9.1 for the form of a multi's result. A
-    /// container asked for by flag is one whichever opcode asked (§14).
-    fn of(op: &CreateOp<'_>, place: Place, session: SessionId) -> Result<Mode, ErrorCode> {
+    /// Source: `client-protocol.md` §4.1 for the flags, and §9.1 for a multi's result. The container flag creates a
+    /// container with any opcode (§14).
+    fn of(op: &CreateOp<'_>, context: Context, session: SessionId) -> Result<Mode, ErrorCode> {
         let by_flags = match op.flags {
             0 | 2 => NodeKind::Persistent,
             1 | 3 => NodeKind::Ephemeral(zk_types::mutant!(
@@ -181,21 +181,21 @@ impl Mode {
                 Naming::Verbatim
             },
             needs_global_session: matches!(op.flags, 1 | 3),
-            with_stat: match (op.call, place) {
+            with_stat: match (op.call, context) {
                 (CreateCall::Create2 | CreateCall::Container, _) => true,
-                (CreateCall::Create, Place::Alone) | (CreateCall::IfNotExists, _) => false,
-                (CreateCall::Create, Place::InMulti) | (CreateCall::Ttl, _) => has_stat_by_kind,
+                (CreateCall::Create, Context::Alone) | (CreateCall::IfNotExists, _) => false,
+                (CreateCall::Create, Context::InMulti) | (CreateCall::Ttl, _) => has_stat_by_kind,
             },
         })
     }
 }
 
-/// A time to live goes with the flags for one and with no others.
-fn check_ttl(op: &CreateOp<'_>, place: Place) -> Result<(), ErrorCode> {
+/// Checks that a TTL is given exactly if the flags ask for a TTL node.
+fn check_ttl(op: &CreateOp<'_>, context: Context) -> Result<(), ErrorCode> {
     let fits = match (op.call, op.flags) {
         (CreateCall::Ttl, 5 | 6) => (1..=TTL_MS_MAX).contains(&op.ttl_ms),
-        // Alone it would pass as a TTL node without a time; in a multi it is an ordinary creation.
-        (CreateCall::Ttl, _) => place == Place::InMulti,
+        // Outside a multi this would become a TTL node without a TTL. Inside one it is an ordinary create.
+        (CreateCall::Ttl, _) => context == Context::InMulti,
         (_, 5 | 6) => false,
         (
             CreateCall::Create
@@ -212,8 +212,8 @@ fn check_ttl(op: &CreateOp<'_>, place: Place) -> Result<(), ErrorCode> {
     }
 }
 
-/// The path with the suffix of a sequential node. Behind the largest number comes the smallest, as the guide of
-/// Apache ZooKeeper says: BookKeeper and Pulsar change to longer ledger ids when they see a negative number.
+/// Appends a sequential node's suffix. The counter wraps to negative numbers, as Apache's guide documents. BookKeeper
+/// and Pulsar rely on that to switch to longer ledger ids.
 fn full_path(path: &str, naming: Naming, counter: i32) -> Cow<'_, str> {
     match naming {
         Naming::Verbatim => Cow::Borrowed(path),

@@ -1,6 +1,6 @@
-//! What ClickHouse Keeper adds. Source: `docs/extensions.md`.
+//! Prepares the ClickHouse Keeper extensions. Source: `docs/extensions.md`.
 
-use super::{Preparation, check_version, is_built_in, parent_of, valid};
+use super::{Preparation, check_version, is_built_in, parent_of, validate_path};
 use crate::node::NO_NODE;
 use crate::path::split;
 use crate::pending::NodeState;
@@ -11,7 +11,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use zk_types::{CreateOp, ErrorCode, KeeperOp, KeeperTxn, Perms, Stat, Txn};
 
-/// Bytes of paths below the named nodes that a transaction may delete: more than a multi has room to name.
+/// The most bytes of paths that one transaction may delete recursively: more than a multi could list.
 const DELETED_BYTES_MAX: usize = 1 << 20;
 
 /// Bytes of paths that a request may visit, with [`VISIT_BYTES`] added per path: enough for twice the paths
@@ -19,14 +19,15 @@ const DELETED_BYTES_MAX: usize = 1 << 20;
 const VISITED_BYTES_MAX: usize = 16 << 20;
 const VISIT_BYTES: usize = 32;
 
-/// Nodes that a removal may delete after refused removals have visited many nodes.
-const LATE_NODES_MAX: usize = 1_000;
+/// The node limit for a recursive delete once the visit budget is exhausted.
+const THROTTLED_NODES_MAX: usize = 1_000;
 
 impl Preparation<'_> {
-    /// What a refused request has looked at is counted: it takes no room in the log, so that nothing else
-    /// slows down who asks for it. A path that is kept costs as much as four nodes that are counted.
+    /// Charges a rejected request's visits to the budget. It writes nothing to the log, so nothing else would throttle
+    /// the client. Collecting a path costs about as much as counting four nodes.
     pub(super) fn count_refused(&mut self) {
-        self.pending.look_at(self.visited_bytes / VISIT_BYTES * 4);
+        self.pending
+            .charge_visits(self.visited_bytes / VISIT_BYTES * 4);
     }
 
     pub(super) fn keeper(&mut self, op: &KeeperOp<'_>) -> Result<Txn, ErrorCode> {
@@ -47,7 +48,7 @@ impl Preparation<'_> {
         txn.map(Txn::Keeper)
     }
 
-    /// As a creation, but for a node that exists.
+    /// Like a create, but succeeds without a change if the node exists.
     pub(super) fn create_if_not_exists(&mut self, op: &CreateOp<'_>) -> Result<Txn, ErrorCode> {
         let txn = match self.create_txn(op) {
             Ok(txn) => KeeperTxn::Create(txn),
@@ -68,8 +69,8 @@ impl Preparation<'_> {
         version: i32,
     ) -> Result<KeeperTxn, ErrorCode> {
         self.check_session()?;
-        let path = valid(path)?;
-        if let Some(node) = self.look(path) {
+        let path = validate_path(path)?;
+        if let Some(node) = self.lookup(path) {
             self.check_permission(&node.acl, Perms::READ)?;
             if zk_types::mutant!("keeper-check-misses-any-version", version == -1, false)
                 || version == node.version
@@ -90,8 +91,8 @@ impl Preparation<'_> {
         expected: &Stat,
     ) -> Result<KeeperTxn, ErrorCode> {
         self.check_session()?;
-        let path = valid(path)?;
-        let node = self.look(path).ok_or(ErrorCode::NoNode)?;
+        let path = validate_path(path)?;
+        let node = self.lookup(path).ok_or(ErrorCode::NoNode)?;
         self.check_permission(&node.acl, Perms::READ)?;
         check_version(version, node.version)?;
         if !node.stat().is(expected) {
@@ -116,7 +117,7 @@ impl Preparation<'_> {
         })
     }
 
-    /// Each node is deleted as if alone: with DELETE on the parent.
+    /// Requires DELETE on the parent of every deleted node, as separate deletes would.
     fn delete_recursive(
         &mut self,
         path: Option<&str>,
@@ -129,14 +130,14 @@ impl Preparation<'_> {
             return Err(ErrorCode::BadArguments);
         }
         let mut paths = Vec::new();
-        if let Some(parent) = self.look(parent_path) {
+        if let Some(parent) = self.lookup(parent_path) {
             self.check_permission(&parent.acl, Perms::DELETE)?;
-            if self.look(path).is_some() {
+            if self.lookup(path).is_some() {
                 paths = self.subtree(path, nodes_max)?;
             }
         }
         for path in &paths {
-            let node = self.look(path).expect("it was just found");
+            let node = self.lookup(path).expect("it was just found");
             if node.children > 0 {
                 self.check_permission(&node.acl, Perms::DELETE)?;
             }
@@ -150,17 +151,16 @@ impl Preparation<'_> {
 
     pub(super) fn with_parent<'s>(&self, path: &'s str) -> (&'s str, NodeState, NodeState) {
         let parent_path = split(path).expect("the root is never deleted").0;
-        let parent = self.look(parent_path).expect("a node has a parent");
-        let node = self.look(path).expect("a node is deleted once");
+        let parent = self.lookup(parent_path).expect("a node has a parent");
+        let node = self.lookup(path).expect("a node is deleted once");
         (parent_path, parent, node)
     }
 
-    /// The paths that the transaction will meet at and below a node, children before parents.
-    /// Takes time in proportion to what is charged for.
+    /// The paths at and below `top`, including pending changes, children before parents. Every visit is charged.
     fn subtree(&mut self, top: &str, nodes_max: u32) -> Result<Vec<Box<str>>, ErrorCode> {
         let mut nodes_max = usize::try_from(nodes_max).unwrap_or(usize::MAX).max(1);
-        if !self.pending.may_look_at(0) {
-            nodes_max = nodes_max.min(LATE_NODES_MAX);
+        if !self.pending.may_visit(0) {
+            nodes_max = nodes_max.min(THROTTLED_NODES_MAX);
         }
         let mut found: BTreeSet<String> = BTreeSet::new();
         let mut bytes = self.deleted_bytes;
@@ -181,7 +181,7 @@ impl Preparation<'_> {
             changed.push(path.clone());
         }
         for path in changed {
-            if self.look(&path).is_some() && self.tree.find(&path).is_none() {
+            if self.lookup(&path).is_some() && self.tree.find(&path).is_none() {
                 total = add(String::from(&*path))?;
             }
         }
@@ -190,7 +190,7 @@ impl Preparation<'_> {
             while at != NO_NODE {
                 let path = self.tree.path_of(at);
                 charge(&mut self.visited_bytes, &path)?;
-                if self.look(&path).is_some() {
+                if self.lookup(&path).is_some() {
                     total = add(path)?;
                 }
                 at = self.tree.next_in_preorder(at, index);
@@ -205,7 +205,8 @@ impl Preparation<'_> {
     }
 }
 
-/// Dead or alive: a multi may delete and create the top of a wide subtree often.
+/// Charges one visit. Nodes with a pending deletion count too, because a multi could repeatedly delete and recreate the
+/// root of a large subtree.
 fn charge(visited_bytes: &mut usize, path: &str) -> Result<(), ErrorCode> {
     *visited_bytes += path.len() + VISIT_BYTES;
     if *visited_bytes > VISITED_BYTES_MAX {

@@ -1,8 +1,8 @@
-//! The leader's half: a request becomes a transaction with a known result.
+//! Turns a request into a transaction with a known result. This runs on the leader.
 //!
-//! One file per family of requests. Each first makes every check, in the documented order, and
-//! only then notes what the transaction will change; so a refused request leaves no trace. Only a
-//! multi and the memory limit, which judges the notes, ever have something to undo.
+//! Each submodule handles one family of requests. It runs all checks in the documented order before it records any
+//! pending change, so a rejected request leaves no trace. Only a multi and the memory limit, which is checked last,
+//! need to roll back.
 
 mod change;
 mod create;
@@ -13,7 +13,7 @@ mod restore;
 mod session;
 
 use crate::access;
-use crate::path::shown;
+use crate::path::or_root;
 use crate::pending::NodeState;
 use crate::usage::Usage;
 use crate::{AccessList, Pending, Refusal, Requester, Tree};
@@ -23,17 +23,16 @@ use zk_types::{
     ZnodePath, Zxid,
 };
 
-/// Longest data of a node in bytes: what one record of a snapshot can hold with room to spare.
+/// The maximum size of a node's data. It fits comfortably in one snapshot record.
 pub(crate) const DATA_BYTES_MAX: usize = 1 << 29;
 
 impl Tree {
     /// Turns a request into the transaction `zxid`, checked against this tree and what is pending.
     ///
-    /// The tree stays as it is; what the transaction will change is added to `pending`. A refused
-    /// request leaves `pending` untouched and its zxid unused. `time` is what the caller stamps
-    /// into the transaction's header.
+    /// The tree is not modified; the changes are added to `pending`. A rejected request adds none, and leaves its zxid
+    /// unused. `time` must be the time in the transaction's header.
     ///
-    /// Checks stand in a multi only; alone they are refused as `Unimplemented`.
+    /// Check operations are valid only in a multi. Outside one they fail with `Unimplemented`.
     ///
     /// # Errors
     /// The first failing check, in the order of `client-protocol.md` §4.1.
@@ -49,7 +48,7 @@ impl Tree {
         op: &Op<'_>,
     ) -> Result<Txn, Refusal> {
         let ttl_nodes = self.config.extended_types;
-        self.prepare_with(pending, requester, (zxid, time), op, ttl_nodes)
+        self.prepare_with(pending, requester, zxid, time, op, ttl_nodes)
     }
 
     /// As [`Tree::prepare`], but TTL nodes may be created whatever [`TreeConfig::extended_types`](crate::TreeConfig::extended_types) says.
@@ -67,18 +66,19 @@ impl Tree {
         time: WallTime,
         op: &Op<'_>,
     ) -> Result<Txn, Refusal> {
-        self.prepare_with(pending, requester, (zxid, time), op, true)
+        self.prepare_with(pending, requester, zxid, time, op, true)
     }
 
     fn prepare_with(
         &self,
         pending: &mut Pending,
         requester: &Requester<'_>,
-        moment: (Zxid, WallTime),
+        zxid: Zxid,
+        time: WallTime,
         op: &Op<'_>,
         ttl_nodes: bool,
     ) -> Result<Txn, Refusal> {
-        let mut preparation = self.preparation(pending, requester, moment, ttl_nodes);
+        let mut preparation = self.preparation(pending, requester, zxid, time, ttl_nodes);
         let prepared = match op {
             Op::Multi(ops) => preparation.multi(ops),
             Op::Check { .. }
@@ -93,7 +93,7 @@ impl Tree {
             | Op::CreateSession { .. }
             | Op::CloseSession
             | Op::Keeper(KeeperOp::TryDelete { .. } | KeeperOp::DeleteRecursive { .. }) => {
-                preparation.alone(op).map_err(Refusal::Error)
+                preparation.single_request(op).map_err(Refusal::Error)
             }
         };
         if prepared.is_err() {
@@ -106,7 +106,8 @@ impl Tree {
         &'p self,
         pending: &'p mut Pending,
         requester: &'p Requester<'p>,
-        (zxid, time): (Zxid, WallTime),
+        zxid: Zxid,
+        time: WallTime,
         ttl_nodes: bool,
     ) -> Preparation<'p> {
         assert!(
@@ -119,7 +120,7 @@ impl Tree {
             requester,
             zxid,
             time,
-            place: Place::Alone,
+            context: Context::Alone,
             ttl_nodes,
             expansion_bytes: 0,
             deleted_bytes: 0,
@@ -130,7 +131,7 @@ impl Tree {
 }
 
 impl Tree {
-    /// Whether the identities have one of `needed` on a node, once what is pending is applied.
+    /// Checks that the identities have one of `needed` on a node, including pending changes.
     ///
     /// # Errors
     /// `NoNode`, or `NoAuth` when they do not.
@@ -141,7 +142,7 @@ impl Tree {
         needed: Perms,
         identities: &[Identity],
     ) -> Result<(), ErrorCode> {
-        let node = self.look(pending, path).ok_or(ErrorCode::NoNode)?;
+        let node = self.lookup(pending, path).ok_or(ErrorCode::NoNode)?;
         if self.permits(&node.acl, needed, identities) {
             Ok(())
         } else {
@@ -149,8 +150,8 @@ impl Tree {
         }
     }
 
-    fn look(&self, pending: &Pending, path: &str) -> Option<NodeState> {
-        let path = shown(path);
+    fn lookup(&self, pending: &Pending, path: &str) -> Option<NodeState> {
+        let path = or_root(path);
         let hash = self.hash(path);
         if let Some(state) = pending.node(path, hash) {
             return state.cloned();
@@ -174,9 +175,9 @@ impl Tree {
     }
 }
 
-/// Where an operation stands; some rules differ.
+/// Whether an operation is part of a multi, where some rules differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Place {
+enum Context {
     Alone,
     InMulti,
 }
@@ -188,12 +189,12 @@ pub(crate) struct Preparation<'p> {
     requester: &'p Requester<'p>,
     zxid: Zxid,
     time: WallTime,
-    place: Place,
+    context: Context,
     /// Whether TTL nodes may be created.
     ttl_nodes: bool,
-    /// What access lists of this request have expanded to, in bytes.
+    /// The size of this request's expanded `auth` entries.
     expansion_bytes: usize,
-    /// Bytes of deleted paths that the request does not name.
+    /// The bytes of recursively deleted paths.
     deleted_bytes: usize,
     /// Bytes of visited paths, including deleted ones.
     visited_bytes: usize,
@@ -202,13 +203,13 @@ pub(crate) struct Preparation<'p> {
 }
 
 impl Preparation<'_> {
-    fn alone(&mut self, op: &Op<'_>) -> Result<Txn, ErrorCode> {
+    fn single_request(&mut self, op: &Op<'_>) -> Result<Txn, ErrorCode> {
         let notes_before = self.pending.len();
-        let txn = self.one(op)?;
+        let txn = self.operation(op)?;
         self.check_memory(notes_before).map(|()| txn)
     }
 
-    fn one(&mut self, op: &Op<'_>) -> Result<Txn, ErrorCode> {
+    fn operation(&mut self, op: &Op<'_>) -> Result<Txn, ErrorCode> {
         match op {
             Op::Create(op) => self.create(op),
             Op::Delete { path, version } => self.delete(path.as_deref(), *version),
@@ -231,19 +232,19 @@ impl Preparation<'_> {
         }
     }
 
-    /// The node as the transaction will meet it; `""` is the root.
-    pub(crate) fn look(&self, path: &str) -> Option<NodeState> {
-        self.tree.look(self.pending, path)
+    /// The node's state including pending changes; `""` is the root.
+    pub(crate) fn lookup(&self, path: &str) -> Option<NodeState> {
+        self.tree.lookup(self.pending, path)
     }
 
-    /// Notes what the transaction makes of the node; `""` is the root.
-    fn note(&mut self, path: &str, state: NodeState) {
+    /// Records the node's state after this transaction; `""` is the root.
+    fn note_state(&mut self, path: &str, state: NodeState) {
         self.pending
-            .note_node(self.zxid, shown(path), state.path_hash, Some(state));
+            .note_node(self.zxid, or_root(path), state.path_hash, Some(state));
     }
 
     /// Notes that the transaction deletes the node.
-    fn note_gone(&mut self, path: &str, path_hash: u32) {
+    fn note_deleted(&mut self, path: &str, path_hash: u32) {
         self.pending.note_node(self.zxid, path, path_hash, None);
     }
 
@@ -311,14 +312,14 @@ impl Preparation<'_> {
     }
 }
 
-/// A path by the full rules.
-fn valid(path: Option<&str>) -> Result<&str, ErrorCode> {
+/// Fully validates a path.
+fn validate_path(path: Option<&str>) -> Result<&str, ErrorCode> {
     let path = path.ok_or(ErrorCode::BadArguments)?;
     ZnodePath::validate(path).map_err(|_| ErrorCode::BadArguments)?;
     Ok(path)
 }
 
-/// The parent by the weak rules that come before its lookup: a slash, and no NUL.
+/// The parent's path. Before the parent is looked up, a path only needs a slash and no NUL.
 fn parent_of(path: &str) -> Result<&str, ErrorCode> {
     if path.contains('\0') {
         return Err(ErrorCode::BadArguments);
@@ -337,7 +338,7 @@ fn check_version(expected: i32, actual: i32) -> Result<(), ErrorCode> {
     }
 }
 
-/// The version after `version`; −1 is skipped, for it means "any".
+/// The version after `version`. Skips −1, which means "any".
 fn next_version(version: i32) -> i32 {
     match version.wrapping_add(1) {
         -1 => zk_types::mutant!("version-becomes-any", 0, -1),
@@ -345,7 +346,6 @@ fn next_version(version: i32) -> i32 {
     }
 }
 
-/// Whether the path is a built-in node.
 fn is_built_in(path: &str) -> bool {
     matches!(
         path,

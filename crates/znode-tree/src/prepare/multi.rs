@@ -1,6 +1,6 @@
-//! Several operations, all or nothing.
+//! Prepares a multi: several operations, all or nothing.
 
-use super::{Place, Preparation};
+use super::{Context, Preparation};
 use crate::Refusal;
 use alloc::vec::Vec;
 use zk_types::{CreateCall, ErrorCode, Op, Txn};
@@ -17,13 +17,13 @@ impl Preparation<'_> {
             // No operation checks the session.
             self.check_session().map_err(Refusal::Error)?;
         }
-        self.place = Place::InMulti;
+        self.context = Context::InMulti;
         let notes_before = self.pending.len();
         let mut txns = Vec::with_capacity(ops.len());
         // Later operations may make room again. If they do not, this one is blamed.
         let mut first_too_large = None;
         for op in ops {
-            match self.one(op) {
+            match self.operation(op) {
                 Ok(txn) => {
                     if first_too_large.is_none() && self.exceeds_memory() {
                         first_too_large = Some(txns.len());

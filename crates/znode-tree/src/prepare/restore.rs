@@ -1,11 +1,11 @@
-//! Steps towards the state in a backup, as one transaction of kinds that every release knows.
+//! Prepares a batch of restore steps as one multi, using only transaction types that every release understands.
 
-use super::{Place, Preparation, is_built_in, valid};
+use super::{Context, Preparation, is_built_in, validate_path};
 use crate::node::is_later;
 use crate::path::split;
 use crate::pending::NodeState;
 use crate::restoration::{RestoreStep, RestoredNode};
-use crate::tree::quota::is_usage;
+use crate::tree::quota::is_stats_node;
 use crate::usage::Usage;
 use crate::{Pending, Requester, Tree};
 use alloc::boxed::Box;
@@ -14,12 +14,12 @@ use alloc::vec::Vec;
 use zk_types::{Acl, Bytes, CreateTxn, ErrorCode, NodeKind, SessionId, Txn, WallTime, Zxid};
 
 impl Tree {
-    /// Makes the transaction `zxid` of steps towards a backup. Nobody's rights are checked, and no quota
-    /// refuses anything. A node that a live session owns stays as it is.
+    /// Turns restore steps into the transaction `zxid`. ACLs and quotas are not checked. Ephemeral nodes are left
+    /// unchanged.
     ///
     /// # Errors
-    /// `NoNode` for a node whose parent is missing, `NoChildrenForEphemerals`, and `BadArguments` for what
-    /// no node may have; `QuotaExceeded` at the limit of [`Pending::limit_memory`]. `pending` is untouched then.
+    /// `NoNode` for a missing parent, `NoChildrenForEphemerals`, `BadArguments` for an invalid path or oversized data,
+    /// or `QuotaExceeded` at the limit of [`Pending::limit_memory`]. `pending` is then unchanged.
     ///
     /// # Panics
     /// As [`Tree::prepare`].
@@ -30,8 +30,8 @@ impl Tree {
         steps: &[RestoreStep],
     ) -> Result<Txn, ErrorCode> {
         let requester = Requester::new(SessionId::NONE, &[]);
-        let mut preparation = self.preparation(pending, &requester, (zxid, time), true);
-        preparation.place = Place::InMulti;
+        let mut preparation = self.preparation(pending, &requester, zxid, time, true);
+        preparation.context = Context::InMulti;
         let notes_before = preparation.pending.len();
         let mut txns = Vec::with_capacity(steps.len());
         for step in steps {
@@ -49,7 +49,7 @@ impl Preparation<'_> {
     fn restore(&mut self, step: &RestoreStep, txns: &mut Vec<Txn>) -> Result<(), ErrorCode> {
         match step {
             RestoreStep::Delete(path) => {
-                if let Some(node) = self.look(path)
+                if let Some(node) = self.lookup(path)
                     && node.children == 0
                     && !matches!(node.kind(), NodeKind::Ephemeral(_))
                 {
@@ -62,9 +62,9 @@ impl Preparation<'_> {
     }
 
     fn put(&mut self, wanted: &RestoredNode, txns: &mut Vec<Txn>) -> Result<(), ErrorCode> {
-        let path = valid(Some(&wanted.path))?;
-        let mut present = self.look(path);
-        if is_usage(path) {
+        let path = validate_path(Some(&wanted.path))?;
+        let mut present = self.lookup(path);
+        if is_stats_node(path) {
             // Servers write its data, and the usage in the backup may be out of date.
             if present.is_none() {
                 self.create_as(path, None, &wanted.acl, wanted.kind(), None, txns)?;
@@ -83,7 +83,7 @@ impl Preparation<'_> {
         let data = self.checked_data(wanted.data())?;
         let is_new = present.is_none();
         if is_new {
-            // With a version above 0 a second step sets data and version, and the data is in that step only.
+            // A nonzero version needs a setData, so only that carries the data.
             let first = data.clone().filter(|_| wanted.version == 0);
             self.create_as(path, first, &wanted.acl, wanted.kind(), None, txns)?;
         }
@@ -122,7 +122,7 @@ impl Preparation<'_> {
         txns: &mut Vec<Txn>,
     ) -> Result<(), ErrorCode> {
         let (parent_path, _) = split(path).ok_or(ErrorCode::BadArguments)?;
-        let parent = self.look(parent_path).ok_or(ErrorCode::NoNode)?;
+        let parent = self.lookup(parent_path).ok_or(ErrorCode::NoNode)?;
         if let NodeKind::Ephemeral(_) = parent.kind() {
             return Err(ErrorCode::NoChildrenForEphemerals);
         }
@@ -140,7 +140,7 @@ impl Preparation<'_> {
     }
 
     fn set_data_as(&mut self, path: &str, data: Option<Bytes>, version: i32, txns: &mut Vec<Txn>) {
-        let node = self.look(path).expect("it was found or made");
+        let node = self.lookup(path).expect("it was found or made");
         let data_length = data.as_ref().map_or(0, |data| data.len());
         self.note_usage(path, Usage::of_change(node.data_length, data_length));
         let changed = NodeState {
@@ -150,7 +150,7 @@ impl Preparation<'_> {
             mtime: self.time,
             ..node
         };
-        self.note(path, changed);
+        self.note_state(path, changed);
         txns.push(Txn::SetData {
             path: Box::from(path),
             data,
@@ -159,27 +159,27 @@ impl Preparation<'_> {
     }
 
     fn set_acl_as(&mut self, wanted: &RestoredNode, txns: &mut Vec<Txn>) {
-        let node = self.look(&wanted.path).expect("it was found or made");
+        let node = self.lookup(&wanted.path).expect("it was found or made");
         if node.acl[..] == wanted.acl[..] && node.aversion == wanted.aversion {
             return;
         }
         txns.push(self.replace_acl(&wanted.path, node, wanted.acl.clone(), wanted.aversion));
     }
 
-    /// Raises the counter of sequential names, so that no name is given out again. Only the creation of a
-    /// child states the counter: one is made and deleted.
+    /// Raises the sequence counter, so that no sequential name is reused. Only a create can set the counter, so this
+    /// creates and deletes a temporary child.
     fn raise_counter(
         &mut self,
         path: &str,
         counter: i32,
         txns: &mut Vec<Txn>,
     ) -> Result<(), ErrorCode> {
-        let node = self.look(path).expect("it was found or made");
+        let node = self.lookup(path).expect("it was found or made");
         if !is_later(counter, node.cversion) {
             return Ok(());
         }
-        let mut child = format!("{}/{CHILD}", if path == "/" { "" } else { path });
-        while self.look(&child).is_some() {
+        let mut child = format!("{}/{TEMPORARY_CHILD}", if path == "/" { "" } else { path });
+        while self.lookup(&child).is_some() {
             child.push('_');
         }
         let (acl, kind) = (Acl::open(), NodeKind::Persistent);
@@ -189,5 +189,4 @@ impl Preparation<'_> {
     }
 }
 
-/// The name of a child that is there within a transaction only.
-const CHILD: &str = "restored";
+const TEMPORARY_CHILD: &str = "restored";

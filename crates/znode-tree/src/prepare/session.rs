@@ -1,4 +1,4 @@
-//! The end of a session.
+//! Prepares the close of a session.
 
 use super::Preparation;
 use crate::path::split;
@@ -22,15 +22,15 @@ impl Preparation<'_> {
             .collect();
         for path in &paths {
             let parent_path = split(path).expect("the root is not ephemeral").0;
-            let parent = self.look(parent_path).expect("a node has a parent");
-            let node = self.look(path).expect("it was just found");
+            let parent = self.lookup(parent_path).expect("a node has a parent");
+            let node = self.lookup(path).expect("it was just found");
             self.note_deletion(parent_path, parent, path, &node);
         }
         self.pending.note_closing(self.zxid, session);
         Txn::CloseSession { paths }
     }
 
-    /// Sorted, so that the transaction depends on what the tree says and not on how it lies.
+    /// Sorted, so that the transaction does not depend on the tree's memory layout.
     fn ephemerals_of(&self, session: SessionId) -> BTreeSet<String> {
         let mut paths = BTreeSet::new();
         self.tree.ephemerals_of(session, "/", &mut |path| {
@@ -41,7 +41,7 @@ impl Preparation<'_> {
             paths.extend(self.pending.created_by(session).map(String::from));
         }
         paths.retain(|path| {
-            self.look(path)
+            self.lookup(path)
                 .is_some_and(|node| node.kind() == NodeKind::Ephemeral(session))
         });
         paths

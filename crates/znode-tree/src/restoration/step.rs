@@ -6,13 +6,13 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use zk_types::{Acl, Bytes, NodeKind};
 
-/// One step towards a backup.
+/// One operation of a restore.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum RestoreStep {
     /// Delete the node with this path, which the backup lacks. A node with children stays.
     Delete(Box<str>),
-    /// Make a node what it is in the backup.
+    /// Create or update a node to match the backup.
     Put(RestoredNode),
 }
 
@@ -26,7 +26,7 @@ pub struct RestoredNode {
     pub(super) owner: i64,
     pub(crate) version: i32,
     pub(crate) aversion: i32,
-    /// The counter of sequential names before those children are created that are in the backup.
+    /// The sequence counter to set before the backup's children are created.
     pub(crate) created: i32,
 }
 

@@ -1,5 +1,4 @@
-//! Has the processor fetch many nodes at once. Those of a large tree are in no cache, and one after
-//! the other would be waited for.
+//! Prefetches nodes into the CPU cache in batches, so that the cache misses of a large tree overlap.
 
 use super::Tree;
 use crate::node::NodeIndex;
@@ -7,16 +6,16 @@ use crate::slab::Slab;
 use core::array;
 use core::hint::black_box;
 
-/// How many nodes are fetched at once: about as many as a processor waits for at a time.
-pub(crate) const AT_ONCE: usize = 16;
+/// About the number of cache misses that a CPU can have outstanding.
+pub(crate) const BATCH: usize = 16;
 
 impl Tree {
-    /// Fetches the nodes of paths that are about to be asked for. It pays when the tree is larger
-    /// than the caches; what is no path, or none of a node, does no harm.
+    /// Prefetches the nodes at paths that are about to be accessed. This helps when the tree is larger than the CPU
+    /// caches. Invalid and missing paths are harmless.
     pub fn fetch<'a>(&self, mut paths: impl Iterator<Item = &'a [u8]>) {
         loop {
             let mut count = 0;
-            let hashes: [u32; AT_ONCE] = array::from_fn(|_| {
+            let hashes: [u32; BATCH] = array::from_fn(|_| {
                 let hash = paths.next().map(|path| self.hash_bytes(path));
                 count += usize::from(hash.is_some());
                 hash.unwrap_or_default()
@@ -25,24 +24,24 @@ impl Tree {
             let likely = &likely[..count];
             fetch_nodes(&self.nodes, likely);
             fetch_data(&self.nodes, likely.iter().copied());
-            if count < AT_ONCE {
+            if count < BATCH {
                 return;
             }
         }
     }
 }
 
-fn fetch_nodes(nodes: &Slab, places: &[NodeIndex]) {
-    for node in places.iter().filter_map(|place| nodes.get(*place)) {
+fn fetch_nodes(nodes: &Slab, indexes: &[NodeIndex]) {
+    for node in indexes.iter().filter_map(|index| nodes.get(*index)) {
         black_box(node.children ^ node.path_hash);
     }
 }
 
-/// Fetches the first and the last of each node's data.
-pub(crate) fn fetch_data(nodes: &Slab, places: impl Iterator<Item = NodeIndex>) {
-    let data = |place| nodes.get(place)?.data.as_deref();
+/// Prefetches the first and last byte of each node's data.
+pub(crate) fn fetch_data(nodes: &Slab, indexes: impl Iterator<Item = NodeIndex>) {
+    let data = |index| nodes.get(index)?.data.as_deref();
     let ends = |data: &[u8]| data.first().copied().zip(data.last().copied());
-    for (first, last) in places.filter_map(data).filter_map(ends) {
+    for (first, last) in indexes.filter_map(data).filter_map(ends) {
         black_box(first ^ last);
     }
 }
@@ -53,10 +52,10 @@ mod tests {
     use crate::TreeConfig;
 
     #[test]
-    fn any_number_of_anything_is_fetched() {
+    fn fetch_consumes_any_number_of_arbitrary_paths() {
         let tree = Tree::new(TreeConfig::new([1, 2]));
         let paths: [&[u8]; 4] = [b"/zookeeper/quota", b"/", b"/none", b"\xff\0 no path"];
-        for count in [0, 1, AT_ONCE - 1, AT_ONCE, AT_ONCE + 1, 5 * AT_ONCE] {
+        for count in [0, 1, BATCH - 1, BATCH, BATCH + 1, 5 * BATCH] {
             let mut left = count;
             tree.fetch(paths.into_iter().cycle().take(count).inspect(|_| left -= 1));
             assert_eq!(left, 0, "of {count}");
@@ -64,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_fetched_is_the_node_of_the_path() {
+    fn the_prefetched_node_matches_the_path() {
         let tree = Tree::new(TreeConfig::new([1, 2]));
         for path in ["/", "/zookeeper", "/zookeeper/quota", "/zookeeper/config"] {
             assert_eq!(tree.index.likely(tree.hash(path)), tree.find(path));

@@ -1,4 +1,4 @@
-//! The tree itself: nodes, the index of paths, and the figures kept about them.
+//! The tree itself: its nodes, path index and counters.
 
 mod fetch;
 pub(crate) mod quota;
@@ -12,7 +12,7 @@ use crate::digest::Digest;
 use crate::footprint::NODE_BYTES;
 use crate::name::Name;
 use crate::node::{NO_NODE, Node, NodeIndex, ROOT};
-use crate::path::{shown, split};
+use crate::path::{or_root, split};
 use crate::path_index::PathIndex;
 use crate::slab::Slab;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -25,7 +25,7 @@ use siphasher::sip::SipHasher13;
 use snapshot::Snapshot;
 use zk_types::{Acl, Bytes, Perms, SessionId, WallTime, Zxid};
 
-/// Where the text of the ensemble's configuration is shown.
+/// The znode that holds the ensemble's configuration.
 pub(crate) const CONFIG_PATH: &str = "/zookeeper/config";
 
 /// The ephemeral nodes of one session.
@@ -64,17 +64,17 @@ impl Tree {
         let mut tree = Tree::without_nodes(config);
         let open = tree.acls.intern(&[Acl::world(Perms::ALL)]);
         let config_acl = tree.acls.intern(&[Acl::world(Perms::READ)]);
-        tree.plant("/", open);
-        tree.plant("/zookeeper", open);
-        tree.plant("/zookeeper/quota", open);
-        let shown = tree.plant(CONFIG_PATH, config_acl);
-        tree.nodes[shown].aversion = -1;
+        tree.add_built_in("/", open);
+        tree.add_built_in("/zookeeper", open);
+        tree.add_built_in("/zookeeper/quota", open);
+        let config_node = tree.add_built_in(CONFIG_PATH, config_acl);
+        tree.nodes[config_node].aversion = -1;
         tree.acls.retain(open);
         tree.acls.retain(open);
         tree
     }
 
-    /// Lets the root's version and its counter of sequential names begin at `count`, so that tests reach their overflow.
+    /// Sets the root's version and sequence counter to `count`, so that tests can reach their overflow.
     ///
     /// # Panics
     /// After the first transaction.
@@ -103,7 +103,7 @@ impl Tree {
         self.ephemeral_count
     }
 
-    /// How many different access lists are in use.
+    /// How many different ACLs are in use.
     pub fn acl_count(&self) -> usize {
         self.acls.len()
     }
@@ -117,7 +117,7 @@ impl Tree {
     /// have equal estimates.
     pub fn memory_bytes(&self) -> u64 {
         let overhead = self.node_count * NODE_BYTES + self.acls.bytes();
-        self.data_size + u64::try_from(overhead).expect("addresses have 64 bits or fewer")
+        self.data_size + u64::try_from(overhead).expect("a usize fits in u64")
     }
 
     /// Digest of all nodes but those below `/zookeeper`; equal trees have equal digests.
@@ -132,7 +132,7 @@ impl Tree {
         self.last_zxid
     }
 
-    /// Notes a record of the log that does not concern the tree, such as an epoch's marker.
+    /// Advances the last zxid past a record that does not affect the tree, such as an epoch marker.
     ///
     /// # Panics
     /// When `zxid` is not above [`Tree::last_zxid`].
@@ -145,8 +145,8 @@ impl Tree {
         self.last_zxid = zxid;
     }
 
-    /// Shows `text` in `/zookeeper/config`, as a start-up or a reconfiguration does: version −1,
-    /// `zxid` that of the configuration. No transaction, so the last zxid stays.
+    /// Sets `/zookeeper/config` to `text`, at startup or after a reconfiguration. Its version becomes −1 and its mzxid
+    /// `zxid`. This is not a transaction, so the last zxid is unchanged.
     pub fn set_config(
         &mut self,
         text: &[u8],
@@ -191,10 +191,9 @@ impl Tree {
         }
     }
 
-    /// A node of the initial tree.
-    fn plant(&mut self, path: &str, acl: AclId) -> NodeIndex {
+    fn add_built_in(&mut self, path: &str, acl: AclId) -> NodeIndex {
         let parent = match split(path) {
-            Some((parent, _)) => self.find(parent).expect("parents are planted first"),
+            Some((parent, _)) => self.find(parent).expect("parents are added first"),
             None => NO_NODE,
         };
         let name = split(path).map_or("", |(_, name)| name);
@@ -225,7 +224,7 @@ impl Tree {
 
     /// The node of a path; the empty path is the root.
     pub(crate) fn find(&self, path: &str) -> Option<NodeIndex> {
-        let path = shown(path);
+        let path = or_root(path);
         self.find_hashed(path, self.hash(path))
     }
 

@@ -25,17 +25,17 @@ const COUNTED_MAX: usize = 4_096;
 /// An active quota.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct QuotaReport<'t> {
-    /// The node whose descendants it covers, and itself.
+    /// The root of the subtree that it covers.
     pub path: &'t str,
-    /// What is allowed.
+    /// Its limits.
     pub limits: Limits,
     /// How many nodes there are.
     pub count: i64,
-    /// How long their data is together.
+    /// The total size of their data.
     pub bytes: i64,
 }
 
-/// The active quotas by path, and what is used of each.
+/// The active quotas and their usage, by path.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Quotas {
     active: BTreeMap<Box<str>, Usage>,
@@ -67,8 +67,8 @@ impl Quotas {
 }
 
 impl Tree {
-    /// Refuses a write that a hard limit of its quota does not allow, `pending` being used already.
-    /// Nothing is enforced where usage has no node to be seen in.
+    /// Rejects a change that would exceed a hard limit, including `pending` usage. A quota without a `zookeeper_stats`
+    /// node is not enforced.
     pub(crate) fn check_quota(
         &self,
         quota: &str,
@@ -103,8 +103,8 @@ impl Tree {
         })
     }
 
-    /// The quotas whose limits were passed since the last call, hard or soft. The caller should take the
-    /// reports after each transaction; otherwise they accumulate.
+    /// The hard or soft limits that were exceeded since the last call. Call this after each transaction, or the reports
+    /// accumulate.
     pub fn take_quotas_passed(&mut self) -> Vec<QuotaPassed> {
         core::mem::take(&mut self.quotas.passed)
     }
@@ -132,7 +132,7 @@ impl Tree {
                 if let Some(active) = self.quotas.active.get_mut(quota) {
                     *active = usage;
                 }
-                self.show_usage(quota, usage);
+                self.write_stats(quota, usage);
             }
             None => {}
         }
@@ -163,10 +163,10 @@ impl Tree {
             let limits = self.limits_of(quota);
             limits.note_passed(quota, before, usage, &mut self.quotas.passed);
         }
-        self.show_usage(quota, usage);
+        self.write_stats(quota, usage);
     }
 
-    /// Takes a quota over from a snapshot; false when the node that activates it is missing.
+    /// Restores a quota from a snapshot. Returns false if its limits node is missing.
     pub(crate) fn restore_quota(&mut self, quota: &str, usage: Usage) -> bool {
         let is_active = self
             .find(&format!("{QUOTA_ROOT}{quota}/{LIMITS}"))
@@ -177,7 +177,7 @@ impl Tree {
         is_active
     }
 
-    /// Whether a quota covers too many nodes for a count without need.
+    /// Whether the quota's subtree is large enough that recounting it is expensive.
     fn covers_many(&self, quota: &str) -> bool {
         let Some(top) = self.find(quota) else {
             return false;
@@ -192,16 +192,16 @@ impl Tree {
         true
     }
 
-    /// Number of nodes to be counted for the creation of a quota: the size of the tree, if the quota
-    /// covers many nodes. `None` if it covers few, or has limits already (`is_there` tells for a path).
+    /// If creating `path` triggers an expensive quota count, an upper bound on its cost: the tree's size. A stats node
+    /// needs no count if the limits node `exists` already.
     pub(crate) fn nodes_to_count(
         &self,
         path: &str,
-        is_there: impl FnOnce(&str) -> bool,
+        exists: impl FnOnce(&str) -> bool,
     ) -> Option<usize> {
         let (quota, node) = quota_node(path)?;
         let is_known =
-            matches!(node, QuotaNode::Stats) && is_there(&format!("{QUOTA_ROOT}{quota}/{LIMITS}"));
+            matches!(node, QuotaNode::Stats) && exists(&format!("{QUOTA_ROOT}{quota}/{LIMITS}"));
         (!is_known && self.covers_many(quota)).then(|| self.node_count())
     }
 
@@ -209,11 +209,11 @@ impl Tree {
     pub(crate) fn miscounts_a_quota(&self) -> bool {
         let all = &self.quotas.active;
         all.iter().any(|(path, usage)| {
-            let has_others = all.keys().any(|other| {
+            let has_nested = all.keys().any(|other| {
                 let above = split(other).map(|(above, _)| above);
                 above.and_then(|above| self.quotas.covering(above)) == Some(&**path)
             });
-            !has_others && self.usage_below(path) != *usage
+            !has_nested && self.usage_below(path) != *usage
         })
     }
 
@@ -229,7 +229,7 @@ impl Tree {
     }
 
     /// Writes usage in place: neither version nor times of the node change.
-    fn show_usage(&mut self, quota: &str, usage: Usage) {
+    fn write_stats(&mut self, quota: &str, usage: Usage) {
         let path = format!("{QUOTA_ROOT}{quota}/{STATS}");
         let Some(index) = self.find(&path) else {
             return;
@@ -243,8 +243,8 @@ impl Tree {
     }
 }
 
-/// Whether a node shows the usage of a quota: each server writes it.
-pub(crate) fn is_usage(path: &str) -> bool {
+/// Whether the path is a `zookeeper_stats` node, which each server maintains itself.
+pub(crate) fn is_stats_node(path: &str) -> bool {
     matches!(quota_node(path), Some((_, QuotaNode::Stats)))
 }
 
@@ -254,7 +254,7 @@ enum QuotaNode {
     Stats,
 }
 
-/// The quota that a node belongs to; the root may have none.
+/// The quota that a limits or stats node belongs to. The root cannot have a quota.
 fn quota_node(path: &str) -> Option<(&str, QuotaNode)> {
     let (parent, name) = split(path.strip_prefix(QUOTA_ROOT)?)?;
     if !parent.starts_with('/') {

@@ -1,9 +1,7 @@
-//! Containers and TTL nodes whose time has come.
+//! Finds the containers and TTL nodes that are due for deletion.
 //!
-//! Only childless ones can be due, and they are listed by when: a container that had children is
-//! due at once, a TTL node at a time that it states itself, and a container that never had a child
-//! some time after its last change. So the cost of a search depends on the due nodes, not on the number of
-//! containers.
+//! Only childless nodes can be due, and they are indexed by deadline. A search therefore takes time proportional to its
+//! result, not to the number of containers.
 
 use super::Tree;
 use crate::node::{Node, NodeIndex};
@@ -13,12 +11,12 @@ use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 use zk_types::{NodeKind, WallTime};
 
-/// Which containers are due, and how many at most.
+/// The parameters of [`Tree::expired_containers`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReapLimits {
     /// Milliseconds after which a container that never had a child is due; `None` for never.
     pub never_used_ms: Option<i64>,
-    /// At most so many paths.
+    /// The maximum number of paths to return.
     pub count_max: usize,
 }
 
@@ -26,19 +24,19 @@ pub struct ReapLimits {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Reapable(BTreeSet<(Due, NodeIndex)>);
 
-/// When a childless node may go.
+/// When a childless node may be deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Due {
     /// At once: a container whose last child is gone.
     Emptied,
-    /// Once the clock shows more than this: a TTL node.
+    /// After this time: a TTL node.
     After(WallTime),
     /// Some time after its last change: a container that never had a child.
     Unused(WallTime),
 }
 
 impl Due {
-    /// When the node may go; `None` while it has children, and for nodes of other kinds.
+    /// `None` unless the node is a childless container or TTL node.
     fn of(node: &Node) -> Option<Due> {
         if node.children > 0 {
             return None;
@@ -55,17 +53,17 @@ impl Due {
 }
 
 impl Reapable {
-    /// Lists a node as it is now, if it can be due.
+    /// Indexes the node in its current state, if it can become due.
     pub(crate) fn enter(&mut self, index: NodeIndex, node: &Node) {
         if let Some(due) = Due::of(node) {
             self.0.insert((due, index));
         }
     }
 
-    /// Removes an unchanged node from the index.
+    /// Removes a node from the index. Call this before changing the node.
     pub(crate) fn leave(&mut self, index: NodeIndex, node: &Node) {
         if let Some(due) = Due::of(node) {
-            assert!(self.0.remove(&(due, index)), "what can be due is listed");
+            assert!(self.0.remove(&(due, index)), "reapable nodes are indexed");
         }
     }
 
@@ -83,15 +81,15 @@ impl Tree {
     ///
     /// The time is proportional to the number of returned paths. Source: `client-protocol.md` §6.7 and §6.8.
     pub fn expired_containers(&self, now: WallTime, limits: ReapLimits) -> Vec<Box<str>> {
-        const ALWAYS: WallTime = WallTime(i64::MIN);
+        const EARLIEST: WallTime = WallTime(i64::MIN);
         let before = |at: i64| at.checked_sub(1).map(WallTime);
         let emptied = self.reapable.within(Due::Emptied..=Due::Emptied);
-        let outlived = before(now.0).map(|last| Due::After(ALWAYS)..=Due::After(last));
+        let expired = before(now.0).map(|last| Due::After(EARLIEST)..=Due::After(last));
         let unused = limits
             .never_used_ms
             .and_then(|ms| before(now.0.saturating_sub(ms)))
-            .map(|last| Due::Unused(ALWAYS)..=Due::Unused(last));
-        let later = [outlived, unused].into_iter().flatten();
+            .map(|last| Due::Unused(EARLIEST)..=Due::Unused(last));
+        let later = [expired, unused].into_iter().flatten();
         emptied
             .chain(later.flat_map(|range| self.reapable.within(range)))
             .take(limits.count_max)

@@ -1,4 +1,4 @@
-//! ZooKeeper's tree as a plain map, written from the documentation and with no eye to speed.
+//! A simple reference model of ZooKeeper's tree, written from the documentation.
 
 use crate::Told;
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,7 +29,7 @@ pub struct Model {
     pub closed: BTreeSet<SessionId>,
 }
 
-/// One request of one session.
+/// The sender, zxid and time of a request.
 #[derive(Clone, Copy)]
 pub struct Asked<'a> {
     pub session: SessionId,
@@ -66,9 +66,9 @@ impl Model {
         }
     }
 
-    pub fn request(&mut self, asked: Asked<'_>, op: &Op<'_>) -> Result<Told, Refusal> {
+    pub fn request(&mut self, context: Asked<'_>, op: &Op<'_>) -> Result<Told, Refusal> {
         let Op::Multi(ops) = op else {
-            return self.one(asked, op).map_err(Refusal::Error);
+            return self.operation(context, op).map_err(Refusal::Error);
         };
         let is_undecodable = |op: &Op<'_>| match op {
             Op::Create(op) => op.call != CreateCall::Ttl && !(0..=4).contains(&op.flags),
@@ -78,42 +78,42 @@ impl Model {
             return Err(Refusal::Error(ErrorCode::MarshallingError));
         }
         if ops.is_empty() {
-            self.alive(asked).map_err(Refusal::Error)?;
+            self.check_session(context).map_err(Refusal::Error)?;
         }
         let before = self.clone();
-        let asked = Asked {
+        let context = Asked {
             in_multi: true,
-            ..asked
+            ..context
         };
-        let mut told = Vec::new();
+        let mut replies = Vec::new();
         for op in ops {
-            match self.one(asked, op) {
-                Ok(one) => told.push(one),
+            match self.operation(context, op) {
+                Ok(reply) => replies.push(reply),
                 Err(code) => {
                     *self = before;
-                    let mut codes = vec![None; told.len()];
+                    let mut codes = vec![None; replies.len()];
                     codes.push(Some(code));
                     codes.resize(ops.len(), Some(ErrorCode::RuntimeInconsistency));
                     return Err(Refusal::Multi(codes));
                 }
             }
         }
-        Ok(Told::Multi(told))
+        Ok(Told::Multi(replies))
     }
 
-    fn one(&mut self, asked: Asked<'_>, op: &Op<'_>) -> Result<Told, ErrorCode> {
+    fn operation(&mut self, context: Asked<'_>, op: &Op<'_>) -> Result<Told, ErrorCode> {
         match op {
-            Op::Create(op) => self.create(asked, op),
+            Op::Create(op) => self.create(context, op),
             Op::Delete { path, version } => {
                 let path = path.as_deref().unwrap();
-                self.alive(asked)?;
+                self.check_session(context)?;
                 if !path.contains('/') || BUILT_IN.contains(&path) {
                     return Err(ErrorCode::BadArguments);
                 }
                 let parent = self.node(parent(path))?;
-                may(&parent.acl, Perms::DELETE, asked)?;
-                same(*version, self.node(path)?.version)?;
-                self.remove_childless(asked, path)
+                may(&parent.acl, Perms::DELETE, context)?;
+                check_version(*version, self.node(path)?.version)?;
+                self.remove_childless(context, path)
             }
             Op::DeleteContainer { path } => {
                 let path = path.as_deref().unwrap();
@@ -124,47 +124,47 @@ impl Model {
                 }
                 match kind {
                     NodeKind::Container => {}
-                    NodeKind::Ttl(ttl) if asked.time.0 - mtime.0 > ttl => {}
+                    NodeKind::Ttl(ttl) if context.time.0 - mtime.0 > ttl => {}
                     _ => return Err(ErrorCode::BadVersion),
                 }
-                self.remove_childless(asked, path)
+                self.remove_childless(context, path)
             }
             Op::SetData {
                 path,
                 data,
                 version,
             } => {
-                self.alive(asked)?;
-                let path = full(path.as_deref().unwrap())?;
-                may(&self.node(path)?.acl, Perms::WRITE, asked)?;
-                same(*version, self.node(path)?.version)?;
+                self.check_session(context)?;
+                let path = validate_path(path.as_deref().unwrap())?;
+                may(&self.node(path)?.acl, Perms::WRITE, context)?;
+                check_version(*version, self.node(path)?.version)?;
                 let node = self.nodes.get_mut(path).unwrap();
                 node.data = data.as_ref().map(|data| data.to_vec());
                 node.version += 1;
-                node.mzxid = asked.zxid;
-                node.mtime = asked.time;
+                node.mzxid = context.zxid;
+                node.mtime = context.time;
                 Ok(Told::Data(self.stat(path)))
             }
             Op::SetAcl { path, acl, version } => {
-                self.alive(asked)?;
-                let path = full(path.as_deref().unwrap())?;
-                let acl = fix_up(acl.as_deref().unwrap(), asked)?;
-                may(&self.node(path)?.acl, Perms::ADMIN, asked)?;
-                same(*version, self.node(path)?.aversion)?;
+                self.check_session(context)?;
+                let path = validate_path(path.as_deref().unwrap())?;
+                let acl = fix_up_acl(acl.as_deref().unwrap(), context)?;
+                may(&self.node(path)?.acl, Perms::ADMIN, context)?;
+                check_version(*version, self.node(path)?.aversion)?;
                 let node = self.nodes.get_mut(path).unwrap();
                 node.acl = acl;
                 node.aversion += 1;
                 Ok(Told::Acl(self.stat(path)))
             }
             Op::Check { path, version } => {
-                self.alive(asked)?;
-                let path = full(path.as_deref().unwrap())?;
-                may(&self.node(path)?.acl, Perms::READ, asked)?;
-                same(*version, self.node(path)?.version)?;
+                self.check_session(context)?;
+                let path = validate_path(path.as_deref().unwrap())?;
+                may(&self.node(path)?.acl, Perms::READ, context)?;
+                check_version(*version, self.node(path)?.version)?;
                 Ok(Told::Done)
             }
             Op::CloseSession => {
-                let owned = |node: &ModelNode| node.kind == NodeKind::Ephemeral(asked.session);
+                let owned = |node: &ModelNode| node.kind == NodeKind::Ephemeral(context.session);
                 let paths: Vec<String> = self
                     .nodes
                     .iter()
@@ -172,23 +172,23 @@ impl Model {
                     .map(|(path, _)| path.clone())
                     .collect();
                 for path in paths {
-                    self.remove_childless(asked, &path).unwrap();
+                    self.remove_childless(context, &path).unwrap();
                 }
-                self.closed.insert(asked.session);
+                self.closed.insert(context.session);
                 Ok(Told::Done)
             }
             Op::CreateSession { .. } => Ok(Told::Done),
-            Op::Keeper(op) => self.keeper(asked, op),
+            Op::Keeper(op) => self.keeper(context, op),
             Op::Multi(_) => unreachable!(),
         }
     }
 
-    fn keeper(&mut self, asked: Asked<'_>, op: &KeeperOp<'_>) -> Result<Told, ErrorCode> {
+    fn keeper(&mut self, context: Asked<'_>, op: &KeeperOp<'_>) -> Result<Told, ErrorCode> {
         match op {
             KeeperOp::CheckNotExists { path, version } => {
-                self.alive(asked)?;
-                if let Ok(node) = self.node(full(path.as_deref().unwrap())?) {
-                    may(&node.acl, Perms::READ, asked)?;
+                self.check_session(context)?;
+                if let Ok(node) = self.node(validate_path(path.as_deref().unwrap())?) {
+                    may(&node.acl, Perms::READ, context)?;
                     if [-1, node.version].contains(version) {
                         return Err(ErrorCode::NodeExists);
                     }
@@ -199,27 +199,27 @@ impl Model {
                 version,
                 stat,
             } => {
-                self.alive(asked)?;
-                let path = full(path.as_deref().unwrap())?;
-                may(&self.node(path)?.acl, Perms::READ, asked)?;
-                same(*version, self.node(path)?.version)?;
+                self.check_session(context)?;
+                let path = validate_path(path.as_deref().unwrap())?;
+                may(&self.node(path)?.acl, Perms::READ, context)?;
+                check_version(*version, self.node(path)?.version)?;
                 let own = self.stat(path);
-                same(stat.cversion, own.cversion)?;
-                same(stat.num_children, own.num_children)?;
+                check_version(stat.cversion, own.cversion)?;
+                check_version(stat.num_children, own.num_children)?;
             }
             KeeperOp::TryDelete { path, version } => {
                 let delete = Op::Delete {
                     path: path.clone(),
                     version: *version,
                 };
-                match self.one(asked, &delete) {
+                match self.operation(context, &delete) {
                     Ok(_) | Err(ErrorCode::NoNode | ErrorCode::BadVersion) => {}
                     Err(ErrorCode::NotEmpty) => {}
                     Err(code) => return Err(code),
                 }
             }
             KeeperOp::DeleteRecursive { path, nodes_max } => {
-                self.delete_recursive(asked, path.as_deref().unwrap(), *nodes_max)?;
+                self.delete_recursive(context, path.as_deref().unwrap(), *nodes_max)?;
             }
         }
         Ok(Told::Done)
@@ -227,18 +227,18 @@ impl Model {
 
     fn delete_recursive(
         &mut self,
-        asked: Asked<'_>,
+        context: Asked<'_>,
         path: &str,
         nodes_max: u32,
     ) -> Result<(), ErrorCode> {
-        self.alive(asked)?;
+        self.check_session(context)?;
         if !path.contains('/') || BUILT_IN.contains(&path) {
             return Err(ErrorCode::BadArguments);
         }
         let Ok(parent) = self.node(parent(path)) else {
             return Ok(());
         };
-        may(&parent.acl, Perms::DELETE, asked)?;
+        may(&parent.acl, Perms::DELETE, context)?;
         if self.node(path).is_err() {
             return Ok(());
         }
@@ -254,17 +254,17 @@ impl Model {
         }
         for path in &paths {
             if !self.children(path).is_empty() {
-                may(&self.nodes[path].acl, Perms::DELETE, asked)?;
+                may(&self.nodes[path].acl, Perms::DELETE, context)?;
             }
         }
         paths.sort_by_key(|path| std::cmp::Reverse(path.len()));
         for path in paths {
-            self.remove_childless(asked, &path).unwrap();
+            self.remove_childless(context, &path).unwrap();
         }
         Ok(())
     }
 
-    fn create(&mut self, asked: Asked<'_>, op: &CreateOp<'_>) -> Result<Told, ErrorCode> {
+    fn create(&mut self, context: Asked<'_>, op: &CreateOp<'_>) -> Result<Told, ErrorCode> {
         let path = op.path.as_deref().unwrap();
         let is_ttl = matches!(op.flags, 5 | 6);
         if !(0..=6).contains(&op.flags) {
@@ -273,16 +273,16 @@ impl Model {
         if is_ttl && !(op.call == CreateCall::Ttl && (1..1 << 40).contains(&op.ttl_ms)) {
             return Err(ErrorCode::BadArguments);
         }
-        if op.call == CreateCall::Ttl && !is_ttl && !asked.in_multi {
+        if op.call == CreateCall::Ttl && !is_ttl && !context.in_multi {
             return Err(ErrorCode::BadArguments);
         }
-        self.alive(asked)?;
+        self.check_session(context)?;
         if !path.contains('/') {
             return Err(ErrorCode::BadArguments);
         }
-        let acl = fix_up(op.acl.as_deref().unwrap(), asked)?;
+        let acl = fix_up_acl(op.acl.as_deref().unwrap(), context)?;
         let parent_node = self.node(parent(path))?;
-        may(&parent_node.acl, Perms::CREATE, asked)?;
+        may(&parent_node.acl, Perms::CREATE, context)?;
         let mut path = path.to_string();
         if op.call == CreateCall::IfNotExists && matches!(op.flags, 2 | 3) {
             return Err(ErrorCode::BadArguments);
@@ -290,7 +290,7 @@ impl Model {
         if matches!(op.flags, 2 | 3 | 6) {
             path += &format!("{:010}", parent_node.creations);
         }
-        full(&path)?;
+        validate_path(&path)?;
         if self.nodes.contains_key(&path) && op.call == CreateCall::IfNotExists {
             return Ok(Told::Done);
         }
@@ -302,13 +302,13 @@ impl Model {
         }
         let kind = match (op.call, op.flags) {
             (CreateCall::Container, _) | (_, 4) => NodeKind::Container,
-            (_, 1 | 3) => NodeKind::Ephemeral(asked.session),
+            (_, 1 | 3) => NodeKind::Ephemeral(context.session),
             (_, 5 | 6) => NodeKind::Ttl(op.ttl_ms),
             _ => NodeKind::Persistent,
         };
         let parent_node = self.nodes.get_mut(parent(&path)).unwrap();
         parent_node.creations += 1;
-        parent_node.pzxid = asked.zxid;
+        parent_node.pzxid = context.zxid;
         self.nodes.insert(
             path.clone(),
             ModelNode {
@@ -318,15 +318,15 @@ impl Model {
                 creations: 0,
                 version: 0,
                 aversion: 0,
-                czxid: asked.zxid,
-                mzxid: asked.zxid,
-                pzxid: asked.zxid,
-                ctime: asked.time,
-                mtime: asked.time,
+                czxid: context.zxid,
+                mzxid: context.zxid,
+                pzxid: context.zxid,
+                ctime: context.time,
+                mtime: context.time,
             },
         );
         let with_stat = match op.call {
-            CreateCall::Create => asked.in_multi && op.flags == 4,
+            CreateCall::Create => context.in_multi && op.flags == 4,
             CreateCall::Create2 | CreateCall::Container => true,
             CreateCall::Ttl => op.flags >= 4,
             CreateCall::IfNotExists => false,
@@ -338,17 +338,17 @@ impl Model {
         })
     }
 
-    fn remove_childless(&mut self, asked: Asked<'_>, path: &str) -> Result<Told, ErrorCode> {
+    fn remove_childless(&mut self, context: Asked<'_>, path: &str) -> Result<Told, ErrorCode> {
         if !self.children(path).is_empty() {
             return Err(ErrorCode::NotEmpty);
         }
         self.nodes.remove(path);
-        self.nodes.get_mut(parent(path)).unwrap().pzxid = asked.zxid;
+        self.nodes.get_mut(parent(path)).unwrap().pzxid = context.zxid;
         Ok(Told::Done)
     }
 
-    fn alive(&self, asked: Asked<'_>) -> Result<(), ErrorCode> {
-        if self.closed.contains(&asked.session) {
+    fn check_session(&self, context: Asked<'_>) -> Result<(), ErrorCode> {
+        if self.closed.contains(&context.session) {
             Err(ErrorCode::SessionExpired)
         } else {
             Ok(())
@@ -360,10 +360,10 @@ impl Model {
     }
 
     pub fn children(&self, path: &str) -> Vec<&str> {
-        let mine = |other: &&String| *other != "/" && parent(other) == path;
+        let is_child = |other: &&String| *other != "/" && parent(other) == path;
         self.nodes
             .keys()
-            .filter(mine)
+            .filter(is_child)
             .map(|other| other.rsplit_once('/').unwrap().1)
             .collect()
     }
@@ -392,7 +392,7 @@ impl Model {
         }
     }
 
-    /// `operations.md` §5.4, over everything.
+    /// Computes the digest from scratch (`operations.md` §5.4).
     pub fn digest(&self) -> u64 {
         let mut digest = 0_u64;
         for (path, node) in &self.nodes {
@@ -446,13 +446,13 @@ fn parent(path: &str) -> &str {
     }
 }
 
-fn full(path: &str) -> Result<&str, ErrorCode> {
+fn validate_path(path: &str) -> Result<&str, ErrorCode> {
     ZnodePath::validate(path)
         .map(|()| path)
         .map_err(|_| ErrorCode::BadArguments)
 }
 
-fn same(expected: i32, actual: i32) -> Result<(), ErrorCode> {
+fn check_version(expected: i32, actual: i32) -> Result<(), ErrorCode> {
     if expected == -1 || expected == actual {
         Ok(())
     } else {
@@ -460,10 +460,10 @@ fn same(expected: i32, actual: i32) -> Result<(), ErrorCode> {
     }
 }
 
-pub fn may(acl: &[Acl], needed: Perms, asked: Asked<'_>) -> Result<(), ErrorCode> {
+pub fn may(acl: &[Acl], needed: Perms, context: Asked<'_>) -> Result<(), ErrorCode> {
     let holds = |entry: &Acl| {
         entry.scheme == "world"
-            || asked
+            || context
                 .identities
                 .iter()
                 .any(|id| id.scheme == entry.scheme && id.id == entry.id)
@@ -471,7 +471,7 @@ pub fn may(acl: &[Acl], needed: Perms, asked: Asked<'_>) -> Result<(), ErrorCode
     let granted = acl
         .iter()
         .any(|entry| entry.perms.0 & needed.0 != 0 && holds(entry));
-    let is_super = asked.identities.iter().any(|id| id.scheme == "super");
+    let is_super = context.identities.iter().any(|id| id.scheme == "super");
     if granted || is_super {
         Ok(())
     } else {
@@ -479,14 +479,14 @@ pub fn may(acl: &[Acl], needed: Perms, asked: Asked<'_>) -> Result<(), ErrorCode
     }
 }
 
-fn fix_up(raw: &[RawAcl<'_>], asked: Asked<'_>) -> Result<Vec<Acl>, ErrorCode> {
+fn fix_up_acl(raw: &[RawAcl<'_>], context: Asked<'_>) -> Result<Vec<Acl>, ErrorCode> {
     let mut acl: Vec<Acl> = Vec::new();
     for entry in raw {
         let scheme = entry.scheme.as_deref().unwrap();
         if scheme == "auth" {
-            let proven = asked.identities.iter().filter(|id| id.scheme == "digest");
+            let authenticated = context.identities.iter().filter(|id| id.scheme == "digest");
             let before = acl.len();
-            acl.extend(proven.map(|id| Acl {
+            acl.extend(authenticated.map(|id| Acl {
                 perms: entry.perms,
                 scheme: id.scheme.clone(),
                 id: id.id.clone(),

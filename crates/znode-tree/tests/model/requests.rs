@@ -1,11 +1,11 @@
-//! Requests that meet each other: all operations on few paths.
+//! Generates all kinds of requests on a few paths, so that they often conflict.
 
 use proptest::prelude::*;
 use zk_types::{
     CreateCall, CreateOp, KeeperOp, Op, Perms, RawAcl, SessionId, Stat, WallTime, Zxid,
 };
 
-/// The digest identity that some lists grant everything: of `u:p`.
+/// The digest identity for the credentials `u:p`.
 pub const USER: &str = "u:Jq7wMyA/w2Vd5WIDAKdu4OIIFEQ=";
 
 pub fn path() -> impl Strategy<Value = String> {
@@ -41,7 +41,7 @@ fn data() -> impl Strategy<Value = Option<Vec<u8>>> {
     ]
 }
 
-fn list() -> impl Strategy<Value = Vec<RawAcl<'static>>> {
+fn acl_list() -> impl Strategy<Value = Vec<RawAcl<'static>>> {
     let lists = vec![
         vec![acl(31, "world", "anyone")],
         vec![acl(31, "world", "anyone")],
@@ -65,13 +65,13 @@ fn creation() -> impl Strategy<Value = Op<'static>> {
         CreateCall::IfNotExists,
     ]);
     let flags = prop_oneof![12 => 0..5, 4 => 5..7, 1 => Just(9)];
-    (call, create_path(), data(), list(), flags, 0..60_i64).prop_map(
-        |(call, path, data, list, flags, ttl)| {
+    (call, create_path(), data(), acl_list(), flags, 0..60_i64).prop_map(
+        |(call, path, data, acl_list, flags, ttl)| {
             Op::Create(CreateOp {
                 call,
                 path: Some(path.into()),
                 data: data.map(Into::into),
-                acl: Some(list),
+                acl: Some(acl_list),
                 flags,
                 ttl_ms: if call == CreateCall::Ttl { ttl } else { -1 },
             })
@@ -79,7 +79,7 @@ fn creation() -> impl Strategy<Value = Op<'static>> {
     )
 }
 
-fn part() -> impl Strategy<Value = Op<'static>> {
+fn multi_part() -> impl Strategy<Value = Op<'static>> {
     prop_oneof![
         8 => creation(),
         4 => (path(), version()).prop_map(|(path, version)| Op::Delete {
@@ -129,7 +129,7 @@ fn keeper() -> impl Strategy<Value = KeeperOp<'static>> {
 }
 
 pub fn op() -> impl Strategy<Value = Op<'static>> {
-    let alone = part().prop_filter("a check stands in a multi", |op| {
+    let alone = multi_part().prop_filter("checks are valid only in a multi", |op| {
         !matches!(
             op,
             Op::Check { .. }
@@ -138,12 +138,12 @@ pub fn op() -> impl Strategy<Value = Op<'static>> {
     });
     prop_oneof![
         12 => alone,
-        2 => (path(), list(), version()).prop_map(|(path, list, version)| Op::SetAcl {
+        2 => (path(), acl_list(), version()).prop_map(|(path, acl_list, version)| Op::SetAcl {
             path: Some(path.into()),
-            acl: Some(list),
+            acl: Some(acl_list),
             version,
         }),
-        4 => prop::collection::vec(part(), 0..5).prop_map(Op::Multi),
+        4 => prop::collection::vec(multi_part(), 0..5).prop_map(Op::Multi),
         1 => Just(Op::CloseSession),
     ]
 }

@@ -1,8 +1,8 @@
-//! The reply to a write, of model and tree.
+//! The reply to a write, in a form that both the model and the tree produce.
 
 use zk_types::Stat;
 
-/// What a client would be told, owned.
+/// An owned version of `Applied`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Told {
     Done,

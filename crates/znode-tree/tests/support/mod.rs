@@ -1,4 +1,4 @@
-//! A server in miniature, and short ways to write requests down.
+//! A minimal leader, and helpers that build requests.
 #![allow(
     dead_code,
     unreachable_pub,
@@ -7,10 +7,10 @@
 )]
 
 #[path = "../model/told.rs"]
-mod told;
+mod reply;
 
+pub use reply::Told;
 use std::collections::BTreeMap;
-pub use told::Told;
 use zk_types::{
     Acl, CreateCall, CreateOp, ErrorCode, Identity, Op, Perms, RawAcl, SessionId, Stat, Txn,
     TxnHeader, WallTime, Zxid,
@@ -33,7 +33,7 @@ pub struct Server {
     pub changes: Vec<(ChangeKind, String)>,
 }
 
-pub fn told(applied: &Applied<'_>) -> Told {
+pub fn to_reply(applied: &Applied<'_>) -> Told {
     match applied {
         Applied::Done => Told::Done,
         Applied::Created {
@@ -47,7 +47,7 @@ pub fn told(applied: &Applied<'_>) -> Told {
         },
         Applied::DataSet(stat) => Told::Data(*stat),
         Applied::AclSet(stat) => Told::Acl(*stat),
-        Applied::Multi(parts) => Told::Multi(parts.iter().map(told).collect()),
+        Applied::Multi(parts) => Told::Multi(parts.iter().map(to_reply).collect()),
         Applied::Error(code) => panic!("{code:?} was never prepared"),
     }
 }
@@ -103,15 +103,15 @@ impl Server {
         let applied = self.tree.apply(&header, &txn, &mut |change: Change<'_>| {
             changes.push((change.kind, change.path.into()));
         });
-        let told = told(&applied);
+        let reply = to_reply(&applied);
         self.pending.settle(header.zxid);
         if self.queue.is_empty() {
             assert!(self.pending.is_empty());
         }
-        told
+        reply
     }
 
-    pub fn ask(&mut self, requester: &Requester<'_>, op: &Op<'_>) -> Result<Told, Refusal> {
+    pub fn write_as(&mut self, requester: &Requester<'_>, op: &Op<'_>) -> Result<Told, Refusal> {
         self.prepare(requester, op)?;
         while self.queue.len() > 1 {
             self.apply();
@@ -119,9 +119,9 @@ impl Server {
         Ok(self.apply())
     }
 
-    /// As a session without identities.
+    /// Executes a write as session [`ME`], without identities.
     pub fn write(&mut self, op: &Op<'_>) -> Result<Told, Refusal> {
-        self.ask(&Requester::new(ME, &[]), op)
+        self.write_as(&Requester::new(ME, &[]), op)
     }
 
     pub fn code(&mut self, op: &Op<'_>) -> ErrorCode {
@@ -282,7 +282,7 @@ pub fn load(bytes: &[u8]) -> Tree {
     loader.finish().unwrap()
 }
 
-/// Data, access list and metadata.
+/// Data, ACL and metadata.
 type DumpedNode = (Option<Vec<u8>>, Vec<Acl>, Stat);
 
 /// Everything a client could find out about a tree.

@@ -1,49 +1,49 @@
-//! What can be wrong with a snapshot of a tree.
+//! Errors from loading a tree snapshot.
 
-/// Why bytes are no snapshot of a tree.
+/// Why a tree snapshot is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{damage} (detected at byte {at})")]
 pub struct LoadError {
-    /// Where the record begins that shows the damage; the end for what only the whole shows.
+    /// The offset of the invalid record, or the end of the snapshot if a final check failed.
     pub at: u64,
     /// What is wrong.
     pub damage: Damage,
 }
 
-/// What can be wrong with a snapshot of a tree.
+/// A kind of corruption in a tree snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Damage {
-    /// A length that no record has.
+    /// A record's length is zero or too large.
     #[error("a record's length is not valid")]
     Length,
-    /// A record that cannot be decoded, or is followed by something within its length.
+    /// A record cannot be decoded, or has trailing bytes.
     #[error("a record cannot be decoded")]
     Undecodable,
     /// A format of another version.
     #[error("the format is unknown")]
     Format,
-    /// A record where it may not stand.
+    /// A record is out of order.
     #[error("a record is out of order")]
     Order,
     /// The bytes end too early.
     #[error("the snapshot is truncated")]
     Incomplete,
-    /// Not as many nodes as announced.
+    /// The number of nodes differs from the header.
     #[error("the number of nodes is wrong")]
     NodeCount,
-    /// A name that no node may have.
+    /// A node's name is invalid.
     #[error("a node's name is not valid")]
     Name,
     /// A kind of node that does not exist.
     #[error("a node's kind is not valid")]
     Kind,
-    /// A reference to an access list that was not given, or a number given twice.
+    /// An ACL id is undefined, or defined twice.
     #[error("an ACL is missing or duplicated")]
     AclId,
     /// A reference to a missing parent.
     #[error("a node's parent is missing")]
     Parent,
-    /// Children that are not as many as stated, or children of an ephemeral node.
+    /// A child count is wrong, or an ephemeral node has children.
     #[error("a node's child count is wrong")]
     Children,
     /// A node that is not below the root.

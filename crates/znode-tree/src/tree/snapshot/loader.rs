@@ -1,7 +1,7 @@
-//! A tree from the bytes of a snapshot, which may be damaged in any way.
+//! Loads a tree from a snapshot, which may be arbitrarily corrupt.
 
 use super::damage::{Damage, LoadError};
-use super::families::Families;
+use super::linking::Families;
 use super::node_record::{self, NodeRecord};
 use super::record::{FORMAT, PREFIX_BYTES, RECORD_BYTES_MAX, Record};
 use crate::TreeConfig;
@@ -14,14 +14,14 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use zk_types::{Acl, Bytes, NodeKind, ZnodePath, Zxid};
 
-/// Builds a tree from the bytes of a snapshot, cut anywhere.
+/// Builds a tree from a snapshot's bytes, which may be split at any offset.
 ///
-/// Nodes go straight to where they stay: the places are those of the snapshot, without its free
-/// ones. Memory grows with the bytes pushed, never with a number they claim.
+/// Nodes are stored directly in their final slots. Memory grows only with the bytes pushed, never with a length that
+/// they declare.
 #[derive(Clone, Debug)]
 pub struct Loader {
     tree: Tree,
-    /// Bytes taken so far, up to the record at hand.
+    /// The offset of the current record.
     offset: u64,
     /// The beginning of a record whose end was not pushed yet.
     partial: Vec<u8>,
@@ -41,6 +41,7 @@ enum Phase {
     Ended,
 }
 
+/// The values in the snapshot's header, which are verified at the end.
 #[derive(Clone, Copy, Debug, Default)]
 struct Stated {
     zxid: Zxid,
@@ -49,7 +50,7 @@ struct Stated {
 }
 
 impl Loader {
-    /// A loader that has seen nothing yet.
+    /// A loader at the start of a snapshot.
     pub fn new(config: TreeConfig) -> Self {
         Loader {
             tree: Tree::without_nodes(config),
@@ -64,21 +65,21 @@ impl Loader {
         }
     }
 
-    /// Takes the next bytes.
+    /// Parses the next bytes.
     ///
     /// # Errors
-    /// The first damage found; it is given again from then on.
+    /// The first corruption found. Later calls return the same error.
     pub fn push(&mut self, bytes: &[u8]) -> Result<(), LoadError> {
         match self.failed {
             Some(error) => Err(error),
-            None => self.take_bytes(bytes).map_err(|damage| self.fail(damage)),
+            None => self.parse_bytes(bytes).map_err(|damage| self.fail(damage)),
         }
     }
 
     /// The tree, once all bytes were pushed.
     ///
     /// # Errors
-    /// What the bytes lack, or where they contradict themselves.
+    /// When the snapshot is incomplete or inconsistent.
     pub fn finish(mut self) -> Result<Tree, LoadError> {
         if let Some(error) = self.failed {
             return Err(error);
@@ -98,13 +99,13 @@ impl Loader {
         error
     }
 
-    fn take_bytes(&mut self, mut bytes: &[u8]) -> Result<(), Damage> {
+    fn parse_bytes(&mut self, mut bytes: &[u8]) -> Result<(), Damage> {
         while !bytes.is_empty() {
             if self.partial.is_empty()
                 && let Some(length) = record_length(bytes)?
                 && let Some((record, rest)) = bytes.split_at_checked(length)
             {
-                self.take_record(&record[PREFIX_BYTES..])?;
+                self.load_record(&record[PREFIX_BYTES..])?;
                 self.offset += u64::try_from(length).expect("a record's length is bounded");
                 bytes = rest;
                 continue;
@@ -115,18 +116,18 @@ impl Loader {
             bytes = rest;
             if record_length(&self.partial)? == Some(self.partial.len()) {
                 let record = core::mem::take(&mut self.partial);
-                self.take_record(&record[PREFIX_BYTES..])?;
+                self.load_record(&record[PREFIX_BYTES..])?;
                 self.offset += u64::try_from(record.len()).expect("a record's length is bounded");
             }
         }
         Ok(())
     }
 
-    fn take_record(&mut self, bytes: &[u8]) -> Result<(), Damage> {
+    fn load_record(&mut self, bytes: &[u8]) -> Result<(), Damage> {
         if bytes.first() == Some(&node_record::TAG) {
             let record = NodeRecord::read(bytes).ok_or(Damage::Undecodable)?;
             return match self.phase {
-                Phase::Nodes => self.take_node(&record),
+                Phase::Nodes => self.load_node(&record),
                 Phase::BeforeHead | Phase::Quotas | Phase::Ended => Err(Damage::Order),
             };
         }
@@ -165,7 +166,7 @@ impl Loader {
             }
             (Phase::Quotas | Phase::Nodes, Record::Acl { id, entries }) => {
                 self.phase = Phase::Nodes;
-                self.take_acl(id, &entries)
+                self.load_acl(id, &entries)
             }
             (Phase::Nodes, Record::End) => {
                 self.phase = Phase::Ended;
@@ -178,22 +179,22 @@ impl Loader {
         }
     }
 
-    /// The loader holds a reference to every access list until the end, so no list is freed.
-    fn take_acl(&mut self, id: u32, entries: &[Acl]) -> Result<(), Damage> {
-        let own = self.tree.acls.intern(entries);
-        match self.acls.insert(id, own) {
+    /// The loader holds a reference to every ACL until the end, so no list is freed.
+    fn load_acl(&mut self, id: u32, entries: &[Acl]) -> Result<(), Damage> {
+        let interned = self.tree.acls.intern(entries);
+        match self.acls.insert(id, interned) {
             None => Ok(()),
             Some(_) => Err(Damage::AclId),
         }
     }
 
-    fn take_node(&mut self, record: &NodeRecord<'_>) -> Result<(), Damage> {
+    fn load_node(&mut self, record: &NodeRecord<'_>) -> Result<(), Damage> {
         if self.tree.nodes.slots() == 0 {
             if record.index != ROOT || record.parent != NO_NODE || !record.name.is_empty() {
                 return Err(Damage::Order);
             }
         } else {
-            if !self.families.may_have(record.index) {
+            if !self.families.is_in_order(record.index) {
                 return Err(Damage::Order);
             }
             if !ZnodePath::is_name(record.name) {
@@ -237,8 +238,8 @@ impl Loader {
             return Err(Damage::NodeCount);
         }
         core::mem::take(&mut self.families).finish(&mut self.tree)?;
-        for &own in self.acls.values() {
-            self.tree.acls.release(own);
+        for &interned in self.acls.values() {
+            self.tree.acls.release(interned);
         }
         if self.tree.digest() != self.stated.digest {
             return Err(Damage::Digest);
@@ -256,13 +257,12 @@ impl Loader {
     }
 }
 
-/// Length of the record that `bytes` begin with, its prefix included; `None` while that is short.
+/// The length of the first record, including its prefix; `None` if the prefix is incomplete.
 fn record_length(bytes: &[u8]) -> Result<Option<usize>, Damage> {
     let Some(prefix) = bytes.first_chunk::<PREFIX_BYTES>() else {
         return Ok(None);
     };
-    let length =
-        usize::try_from(u32::from_be_bytes(*prefix)).expect("addresses have 32 bits or more");
+    let length = usize::try_from(u32::from_be_bytes(*prefix)).expect("a u32 fits in usize");
     if length == 0 || length > RECORD_BYTES_MAX {
         return Err(Damage::Length);
     }

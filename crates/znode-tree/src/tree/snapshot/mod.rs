@@ -1,18 +1,16 @@
-//! An exact snapshot while writes go on.
+//! Copy-on-write snapshots, which are exact at one zxid while writes continue.
 //!
-//! A cursor walks the slab. Nodes ahead of the cursor are written in their state at the begin of the
-//! snapshot: the first change of such a node saves the old state, and a node that appears in a place before
-//! the
-//! cursor comes there is noted as absent. So the snapshot is exact at one zxid, beginning it costs
-//! nothing, and its memory is that of the nodes changed meanwhile, whose data stays shared.
+//! A cursor walks the slab. The first change to a node ahead of the cursor saves its old state, and a node created
+//! ahead of the cursor is marked as absent. Starting a snapshot is therefore cheap, and it needs memory only for the
+//! changed nodes, whose data stays shared.
 //!
 //! ```text
-//! slab    | written | written | old self kept | live, unchanged | new: skipped | beyond the end
+//! slab    | written | written | old copy kept | live, unchanged | new: skipped | beyond the end
 //!                             ^ cursor                                         ^ end
 //! ```
 
 mod damage;
-mod families;
+mod linking;
 mod loader;
 mod node_record;
 mod record;
@@ -32,26 +30,25 @@ use alloc::vec::Vec;
 use node_record::NodeRecord;
 use record::{FORMAT, Record};
 
-/// Nodes whose data is fetched before the first of them is written.
-const AHEAD: NodeIndex = 16;
+/// The number of nodes whose data is prefetched together.
+const PREFETCH_NODES: NodeIndex = 16;
 
-/// Room for the node with which a chunk ends.
+/// Spare capacity for a chunk's last node.
 const NODE_BYTES: usize = 2048;
 
-/// What an access list usually takes, at most.
+/// A generous estimate of an encoded ACL's size.
 const ACCESS_LIST_BYTES: u64 = 256;
 
 /// A snapshot under way.
 #[derive(Clone, Debug)]
 pub(crate) struct Snapshot {
-    /// The first place that was not looked at.
+    /// The next slot to write.
     cursor: NodeIndex,
-    /// The first place that did not exist when the snapshot began.
+    /// The number of slots when the snapshot began.
     end: NodeIndex,
-    /// Places ahead of the cursor that changed: the node as it was, `None` for a free place.
+    /// The original contents of changed slots ahead of the cursor; `None` for a slot that was free.
     kept: BTreeMap<NodeIndex, Option<Node>>,
-    /// Access lists that were written. Their ids mean the same until the end: unwritten nodes hold references
-    /// to them.
+    /// The ACLs already written. An id that is still needed cannot be reused, because unwritten nodes reference it.
     listed: BTreeSet<AclId>,
     /// The records before the nodes, until they are written.
     head: Vec<u8>,
@@ -59,7 +56,7 @@ pub(crate) struct Snapshot {
 }
 
 impl Tree {
-    /// Begins a snapshot of the tree as it is now. Takes no time worth mentioning; writes go on.
+    /// Begins a snapshot of the current state. This copies no nodes, and writes may continue.
     ///
     /// # Panics
     /// When a snapshot is under way already.
@@ -72,7 +69,7 @@ impl Tree {
                 format: FORMAT,
                 zxid: self.last_zxid,
                 digest: self.digest(),
-                nodes: u64::try_from(self.node_count).expect("addresses have 64 bits or fewer"),
+                nodes: u64::try_from(self.node_count).expect("a usize fits in u64"),
             },
         );
         for (path, usage) in self.quotas.iter() {
@@ -93,10 +90,9 @@ impl Tree {
         });
     }
 
-    /// Bytes that a snapshot of the tree as it is now takes, at most. Only access lists are counted by
-    /// their usual length.
+    /// An upper bound on the size of a snapshot of the current state, assuming ACLs of typical size.
     pub fn snapshot_bytes_max(&self) -> u64 {
-        let count = |count| u64::try_from(count).expect("addresses have 64 bits or fewer");
+        let count = |count| u64::try_from(count).expect("a usize fits in u64");
         let nodes = count(self.node_count) * count(node_record::FIXED_BYTES_MAX);
         self.approximate_data_size() + nodes + ACCESS_LIST_BYTES * count(self.acl_count())
     }
@@ -106,8 +102,7 @@ impl Tree {
         self.snapshot.is_some()
     }
 
-    /// The next bytes of the snapshot, about `bytes_max` of them: one node more at most. `None`
-    /// when everything was given; the snapshot is over then.
+    /// The next bytes of the snapshot, which exceed `bytes_max` by at most one node. `None` ends the snapshot.
     ///
     /// # Panics
     /// When no snapshot is under way.
@@ -124,8 +119,8 @@ impl Tree {
                 return Some(chunk);
             }
             let index = snapshot.cursor;
-            if index.is_multiple_of(AHEAD) {
-                fetch_data(&self.nodes, index..snapshot.end.min(index + AHEAD));
+            if index.is_multiple_of(PREFETCH_NODES) {
+                fetch_data(&self.nodes, index..snapshot.end.min(index + PREFETCH_NODES));
             }
             snapshot.cursor += 1;
             match snapshot.kept.remove(&index) {

@@ -1,5 +1,5 @@
-//! A node as a record of a snapshot. Nearly all of a snapshot is nodes, so these are laid out by
-//! hand: numbers of fixed length, and only those that a node was not born with.
+//! The snapshot record of a node. Nodes dominate a snapshot, so they have a custom encoding: fixed-width numbers,
+//! omitting fields that still have their initial values.
 //!
 //! ```text
 //! tag: 1  parts: 1  index: 4  parent: 4  acl: 4  czxid: 8  ctime: 8
@@ -7,7 +7,7 @@
 //!   name length: 4  name  [data]
 //! ```
 //!
-//! Numbers are big-endian. `parts` says which brackets are there; data is what is left.
+//! Numbers are big-endian. `parts` has one bit per bracketed group. The data is the rest of the record.
 
 use super::record::{PREFIX_BYTES, RECORD_BYTES_MAX};
 use crate::node::NodeIndex;
@@ -19,10 +19,10 @@ pub(super) const TAG: u8 = 0xff;
 
 const OWNER: u8 = 1;
 const MODIFIED: u8 = 2;
-const FAMILY: u8 = 4;
-const ACCESS: u8 = 8;
+const CHILDREN: u8 = 4;
+const ACL_VERSION: u8 = 8;
 const DATA: u8 = 16;
-const PARTS: u8 = OWNER | MODIFIED | FAMILY | ACCESS | DATA;
+const PARTS: u8 = OWNER | MODIFIED | CHILDREN | ACL_VERSION | DATA;
 
 /// The longest part before the name.
 pub(super) const FIXED_BYTES_MAX: usize = PREFIX_BYTES + 30 + 8 + 20 + 16 + 4 + 4;
@@ -65,19 +65,22 @@ impl NodeRecord<'_> {
             fixed.put(self.mtime.0.to_be_bytes());
             fixed.put(self.version.to_be_bytes());
         }
-        if self.parts() & FAMILY != 0 {
+        if self.parts() & CHILDREN != 0 {
             fixed.put(self.pzxid.0.to_be_bytes());
             fixed.put(self.cversion.to_be_bytes());
             fixed.put(self.children.to_be_bytes());
         }
-        if self.parts() & ACCESS != 0 {
+        if self.parts() & ACL_VERSION != 0 {
             fixed.put(self.aversion.to_be_bytes());
         }
         let name_length = u32::try_from(self.name.len()).expect("a name fits a record");
         fixed.put(name_length.to_be_bytes());
         let data = self.data.unwrap_or(&[]);
         let length = fixed.length - PREFIX_BYTES + self.name.len() + data.len();
-        assert!(length <= RECORD_BYTES_MAX, "what is accepted fits a record");
+        assert!(
+            length <= RECORD_BYTES_MAX,
+            "an accepted write fits a record"
+        );
         let length = u32::try_from(length).expect("the bound is below 2^32");
         fixed.bytes[..PREFIX_BYTES].copy_from_slice(&length.to_be_bytes());
         out.extend_from_slice(&fixed.bytes[..fixed.length]);
@@ -86,19 +89,19 @@ impl NodeRecord<'_> {
     }
 
     fn parts(&self) -> u8 {
-        let part = |is_there, part| if is_there { part } else { 0 };
+        let part = |is_present, part| if is_present { part } else { 0 };
         let modified = (self.mzxid, self.mtime, self.version) != (self.czxid, self.ctime, 0);
-        let family = (self.pzxid, self.cversion, self.children) != (self.czxid, 0, 0);
+        let had_children = (self.pzxid, self.cversion, self.children) != (self.czxid, 0, 0);
         part(self.owner != 0, OWNER)
             | part(modified, MODIFIED)
-            | part(family, FAMILY)
-            | part(self.aversion != 0, ACCESS)
+            | part(had_children, CHILDREN)
+            | part(self.aversion != 0, ACL_VERSION)
             | part(self.data.is_some(), DATA)
     }
 }
 
 impl<'a> NodeRecord<'a> {
-    /// The node of a record, without its length. `None` when the bytes are none.
+    /// Decodes a record without its length prefix; `None` if it is invalid.
     #[inline]
     pub(super) fn read(mut bytes: &'a [u8]) -> Option<Self> {
         let from = &mut bytes;
@@ -135,12 +138,12 @@ impl<'a> NodeRecord<'a> {
             record.mtime = WallTime(i64::from_be_bytes(take(from)?));
             record.version = i32::from_be_bytes(take(from)?);
         }
-        if parts & FAMILY != 0 {
+        if parts & CHILDREN != 0 {
             record.pzxid = Zxid(u64::from_be_bytes(take(from)?));
             record.cversion = i32::from_be_bytes(take(from)?);
             record.children = u32::from_be_bytes(take(from)?);
         }
-        if parts & ACCESS != 0 {
+        if parts & ACL_VERSION != 0 {
             record.aversion = i32::from_be_bytes(take(from)?);
         }
         let name_length = usize::try_from(u32::from_be_bytes(take(from)?)).ok()?;
@@ -215,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_as_it_was_born_has_these_bytes() {
+    fn golden_bytes_of_a_new_node() {
         let expected = [
             &[0, 0, 0, 36, 0xff, 0][..],
             &[1, 2, 3, 4, 0, 0, 0, 5, 0, 0, 0, 6],
@@ -226,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_with_all_that_can_change_has_these_bytes() {
+    fn golden_bytes_of_a_node_with_every_optional_field() {
         let changed = NodeRecord {
             data: Some(b"xyz"),
             children: 0x10,
@@ -256,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_cut_short_or_claims_unknown_parts_is_no_node() {
+    fn truncated_records_and_unknown_parts_are_rejected() {
         let whole = bytes(&node())[PREFIX_BYTES..].to_vec();
         for length in 0..whole.len() {
             assert_eq!(NodeRecord::read(&whole[..length]), None, "{length} bytes");

@@ -1,4 +1,4 @@
-//! Snapshots with nodes in any order, or with contradictions.
+//! Loading snapshots whose nodes are out of order or inconsistent.
 
 use super::damage::Damage;
 use super::loader::Loader;
@@ -11,10 +11,10 @@ use alloc::borrow::Cow;
 use alloc::vec::Vec;
 use zk_types::{Acl, Perms, WallTime, Zxid};
 
-/// A node by its place, its parent's, its name, and how many children it states.
-type Stated = (NodeIndex, NodeIndex, &'static str, u32);
+/// A node's slot, its parent's slot, its name and its child count.
+type NodeSpec = (NodeIndex, NodeIndex, &'static str, u32);
 
-fn load(nodes: &[Stated]) -> Result<Tree, Damage> {
+fn load(nodes: &[NodeSpec]) -> Result<Tree, Damage> {
     let mut bytes = Vec::new();
     let head = Record::Head {
         format: FORMAT,
@@ -52,10 +52,10 @@ fn load(nodes: &[Stated]) -> Result<Tree, Damage> {
 }
 
 #[test]
-fn families_are_found_right_or_what_is_wrong_with_them_is_said() {
+fn parent_links_are_resolved_or_the_error_is_reported() {
     let root = |children| (0, NO_NODE, "", children);
-    // Only the digest, which comes after families, is wrong with those that are right.
-    let cases: [(&[Stated], Damage); 14] = [
+    // `Damage::Digest` means that the structure is valid: the digest is checked later, and is always wrong here.
+    let cases: [(&[NodeSpec], Damage); 14] = [
         (&[], Damage::NodeCount),
         (&[root(1), (1, 0, "a", 0)], Damage::Digest),
         (&[root(1), (1, 2, "c", 0), (2, 0, "p", 1)], Damage::Digest),

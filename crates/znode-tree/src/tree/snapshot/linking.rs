@@ -1,7 +1,7 @@
-//! Parents and paths of the nodes in a snapshot.
+//! Links a snapshot's nodes to their parents, and computes their paths.
 //!
-//! Most nodes come after their parents. Such a node is attached and hashed at once, while the node is in the
-//! processor's cache.
+//! Most nodes come after their parents, and are linked and hashed at once, while they are in the CPU cache. A node's
+//! *slot* is its index in the tree that wrote the snapshot. Its new index can differ, because loading skips free slots.
 
 use super::damage::Damage;
 use crate::node::{NO_NODE, Node, NodeIndex, ROOT};
@@ -16,15 +16,15 @@ use zk_types::NodeKind;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Families {
     places: Places,
-    /// How many children of each node did not come yet.
+    /// The number of children that each node still expects.
     missing: Vec<u32>,
     /// The hash of each node's path. The index is built from these, because the nodes have left the cache by then.
     hashes: Vec<u32>,
-    /// The last requested parent: its place in the snapshot, and its index in the tree.
+    /// The slot and index of the last parent that was looked up.
     latest: Option<(NodeIndex, NodeIndex)>,
     /// Nodes that precede their parents in the snapshot.
     orphans: Vec<NodeIndex>,
-    /// Orphans and their descendants without a path.
+    /// Orphans and their descendants, whose paths are not known yet.
     unnamed: BTreeSet<NodeIndex>,
     /// Parents with children out of the order of creation.
     disordered: BTreeSet<NodeIndex>,
@@ -34,22 +34,22 @@ pub(super) struct Families {
 }
 
 impl Families {
-    /// Whether a node may have this place: they ascend.
-    pub(super) fn may_have(&self, place: NodeIndex) -> bool {
-        u64::from(place) >= self.places.next
+    /// Slots must ascend.
+    pub(super) fn is_in_order(&self, slot: NodeIndex) -> bool {
+        u64::from(slot) >= self.places.next
     }
 
-    /// Adds the node that has this place in the snapshot. Its parent and child count are as the snapshot states them.
+    /// Adds a node whose `parent` and `children` fields still hold the snapshot's values.
     #[inline]
     pub(super) fn push(
         &mut self,
         tree: &mut Tree,
-        place: NodeIndex,
+        slot: NodeIndex,
         mut node: Node,
     ) -> Result<(), Damage> {
         let index = tree.nodes.slots();
         let children = mem::take(&mut node.children);
-        self.places.push(place, index);
+        self.places.push(slot, index);
         self.missing.push(children);
         match node.kind() {
             NodeKind::Persistent => {}
@@ -82,7 +82,7 @@ impl Families {
         Ok(())
     }
 
-    /// Completes the tree once all nodes have come.
+    /// Links the orphans and builds the indexes, after the last node.
     pub(super) fn finish(mut self, tree: &mut Tree) -> Result<(), Damage> {
         let orphans = mem::take(&mut self.orphans);
         for &index in &orphans {
@@ -98,19 +98,19 @@ impl Families {
         for index in orphans {
             // An orphan below another orphan has a path by now.
             if self.is_unnamed(index) && !self.is_unnamed(tree.nodes[index].parent) {
-                self.name_below(tree, index);
+                self.assign_paths(tree, index);
             }
         }
-        // Who is its own ancestor is below no node with a path.
+        // Nodes in a cycle are unreachable from the root, so they never get a path.
         if !self.unnamed.is_empty() {
             return Err(Damage::Cycle);
         }
-        // Places that became free were taken by later nodes.
+        // Slots are reused, so slot order can differ from creation order.
         for parent in self.disordered {
             tree.order_children(parent);
         }
         for index in self.kinds {
-            tree.list_by_kind(index);
+            tree.index_by_kind(index);
         }
         let nodes = &tree.nodes;
         let is_same = |one: NodeIndex, other: NodeIndex| {
@@ -122,20 +122,20 @@ impl Families {
         Ok(())
     }
 
-    /// Finds the parent with this place in the snapshot among the first `nodes` nodes, and counts one of its children.
+    /// Finds the parent with this slot among the first `nodes` nodes, and counts one of its children.
     #[inline]
     fn claim_parent(
         &mut self,
-        place: NodeIndex,
+        slot: NodeIndex,
         nodes: NodeIndex,
     ) -> Result<Option<NodeIndex>, Damage> {
         let parent = match self.latest {
-            Some((latest, parent)) if latest == place => parent,
+            Some((latest, parent)) if latest == slot => parent,
             Some(_) | None => {
-                let Some(parent) = self.places.find(place, nodes) else {
+                let Some(parent) = self.places.find(slot, nodes) else {
                     return Ok(None);
                 };
-                self.latest = Some((place, parent));
+                self.latest = Some((slot, parent));
                 parent
             }
         };
@@ -149,7 +149,7 @@ impl Families {
     }
 
     /// Sets the paths of an orphan and its descendants.
-    fn name_below(&mut self, tree: &mut Tree, top: NodeIndex) {
+    fn assign_paths(&mut self, tree: &mut Tree, top: NodeIndex) {
         let mut at = top;
         loop {
             self.unnamed.remove(&at);
@@ -172,7 +172,7 @@ impl Families {
     }
 }
 
-/// Paths of nodes, most of which have the parent of the one before.
+/// Builds node paths. Caches the parent's path, because consecutive nodes are usually siblings.
 #[derive(Clone, Debug, Default)]
 struct Paths {
     parent: Option<NodeIndex>,
@@ -195,33 +195,32 @@ impl Paths {
     }
 }
 
-/// Where the places of a snapshot are in the tree: each run of places without a gap, as the first
-/// of it there and here.
+/// Maps slots to indexes. Each run of consecutive slots is stored as its first slot and first index.
 #[derive(Clone, Debug, Default)]
 struct Places {
     runs: Vec<(NodeIndex, NodeIndex)>,
-    /// The first place in the snapshot after the last run.
+    /// The slot after the last run.
     next: u64,
 }
 
 impl Places {
-    /// A place that is not before `next`.
-    fn push(&mut self, place: NodeIndex, index: NodeIndex) {
-        if u64::from(place) != self.next || self.runs.is_empty() {
-            self.runs.push((place, index));
+    /// `slot` must be at least `next`.
+    fn push(&mut self, slot: NodeIndex, index: NodeIndex) {
+        if u64::from(slot) != self.next || self.runs.is_empty() {
+            self.runs.push((slot, index));
         }
-        self.next = u64::from(place) + 1;
+        self.next = u64::from(slot) + 1;
     }
 
-    /// Where a place of the snapshot is in a tree of so many nodes.
-    fn find(&self, place: NodeIndex, nodes: NodeIndex) -> Option<NodeIndex> {
-        let after = self.runs.partition_point(|(first, _)| *first <= place);
+    /// The index for `slot`, if it is among the first `nodes` nodes.
+    fn find(&self, slot: NodeIndex, nodes: NodeIndex) -> Option<NodeIndex> {
+        let after = self.runs.partition_point(|(first, _)| *first <= slot);
         let (first, index) = self.runs[..after].last()?;
         let end = self.runs.get(after).map_or(nodes, |(_, end)| *end);
-        Some(index + (place - first)).filter(|found| *found < end)
+        Some(index + (slot - first)).filter(|found| *found < end)
     }
 }
 
 fn to_usize(index: NodeIndex) -> usize {
-    usize::try_from(index).expect("addresses have 32 bits or more")
+    usize::try_from(index).expect("a u32 fits in usize")
 }

@@ -1,4 +1,4 @@
-//! Consistency of the indexes and counters with the nodes.
+//! Checks the tree's indexes and counters against its nodes.
 
 use crate::Tree;
 use crate::node::ROOT;
@@ -6,8 +6,8 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 impl Tree {
-    /// Which figures are not what the nodes come to; for oracles. Takes time in proportion to the nodes.
-    /// Says nothing of access lists while a snapshot is taken: that uses them, too.
+    /// Describes the counters that disagree with the nodes, for the simulator's oracles. Takes linear time. ACLs are
+    /// not checked during a snapshot, which holds its own references to them.
     pub fn out_of_balance(&self) -> Vec<&'static str> {
         let mut lists = BTreeSet::from([self.nodes[ROOT].acl]);
         self.walk_below(ROOT, &mut |node| {
@@ -17,7 +17,7 @@ impl Tree {
             let paths = owned.nodes.iter().map(|index| self.path_length(*index));
             paths.sum::<usize>() != owned.path_bytes
         });
-        let books = [
+        let checks = [
             (
                 "access lists that no node has",
                 self.snapshot.is_none() && self.acls.len() != lists.len(),
@@ -25,9 +25,9 @@ impl Tree {
             ("lengths of ephemeral nodes that are gone", has_wrong_length),
             ("usage that no quota's nodes have", self.miscounts_a_quota()),
         ];
-        books
+        checks
             .into_iter()
-            .filter_map(|(what, is)| is.then_some(what))
+            .filter_map(|(description, failed)| failed.then_some(description))
             .collect()
     }
 }
