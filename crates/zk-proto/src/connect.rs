@@ -6,10 +6,10 @@ use core::fmt;
 use jute::{DecodeError, Reader, Writer};
 use zk_types::{SessionId, Zxid};
 
-/// Length of a session password in bytes, in everything this crate's users send.
+/// The length of the session passwords that Vivarium sends.
 pub const PASSWORD_BYTES: usize = 16;
 
-/// What a client opens a connection with.
+/// A client's first frame.
 ///
 /// Source: `client-protocol.md` §2.1.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -22,7 +22,7 @@ pub struct ConnectRequest<'a> {
     pub session: SessionId,
     /// Password of the session to resume; of any length, null included.
     pub password: Option<&'a [u8]>,
-    /// Whether a read-only server will do; `None` when the client does not know of the field.
+    /// Whether the client accepts a read-only server; `None` if it omits the field.
     pub read_only: Option<bool>,
 }
 
@@ -30,7 +30,7 @@ impl<'a> ConnectRequest<'a> {
     /// Reads the first frame of a client.
     ///
     /// # Errors
-    /// A frame that ends before its password does: the connection is to be closed without a word.
+    /// When the frame is truncated. Close the connection without a reply.
     pub fn decode(frame: &'a [u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new(frame, frame.len());
         reader.int("protocolVersion")?;
@@ -60,7 +60,7 @@ impl<'a> ConnectRequest<'a> {
     }
 }
 
-/// What a server answers a [`ConnectRequest`] with.
+/// A server's reply to a [`ConnectRequest`].
 ///
 /// Source: `client-protocol.md` §2.1.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -71,7 +71,7 @@ pub struct ConnectResponse<'a> {
     pub session: SessionId,
     /// Its password.
     pub password: &'a [u8],
-    /// Whether the server is read-only; `None` exactly when the request did not ask.
+    /// Whether the server is read-only; `None` exactly when the request omitted the field.
     pub read_only: Option<bool>,
 }
 
@@ -99,8 +99,8 @@ impl fmt::Debug for ConnectResponse<'_> {
 }
 
 impl<'a> ConnectResponse<'a> {
-    /// The refusal of a session that is unknown, expired, or not the client's. Never for a
-    /// condition that passes: clients give the session up.
+    /// Rejects a session that is unknown, expired or has another password. Never use it for a temporary condition,
+    /// because clients abandon the session.
     pub fn refusal(read_only: Option<bool>) -> ConnectResponse<'static> {
         ConnectResponse {
             timeout_ms: 0,
@@ -110,7 +110,7 @@ impl<'a> ConnectResponse<'a> {
         }
     }
 
-    /// Whether the session was refused, by either of the two signs that clients go by.
+    /// Whether the session was rejected. Some clients check the timeout, and others the session ID.
     pub fn is_refusal(&self) -> bool {
         self.timeout_ms <= 0 || self.session == SessionId::NONE
     }
@@ -118,7 +118,7 @@ impl<'a> ConnectResponse<'a> {
     /// Reads the first frame of a server.
     ///
     /// # Errors
-    /// A frame that ends before its password does, or a null password.
+    /// When the frame is truncated, or the password is null.
     pub fn decode(frame: &'a [u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new(frame, frame.len());
         reader.int("protocolVersion")?;

@@ -1,4 +1,4 @@
-//! Watch events, and the numbers that name kinds of watches.
+//! Watch events, watcher types and watch modes.
 
 use crate::frame::sized;
 use crate::{ReplyHeader, Xid};
@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use jute::{DecodeError, Reader, Writer};
 use zk_types::Zxid;
 
-/// What happened to a node, or to a watch.
+/// The type of a watch event.
 ///
 /// Source: `client-protocol.md` §7.3.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -53,19 +53,19 @@ impl EventKind {
     }
 }
 
-/// How a session stands, as events report it. A server only ever says `SyncConnected`.
+/// The session state in an event. A server only ever sends `SyncConnected`.
 ///
 /// Source: `client-protocol.md` §7.3.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(i32)]
 pub enum KeeperState {
-    /// The session is over.
+    /// The session has expired.
     Expired = -112,
     /// No server is connected.
     Disconnected = 0,
     /// Connected to a server of a quorum.
     SyncConnected = 3,
-    /// An identity was refused; the session is over.
+    /// Authentication failed, and the session is unusable.
     AuthFailed = 4,
     /// Connected to a read-only server.
     ConnectedReadOnly = 5,
@@ -101,7 +101,7 @@ impl KeeperState {
 pub struct WatcherEvent<'a> {
     /// What happened.
     pub kind: EventKind,
-    /// How the session stands.
+    /// The session state.
     pub state: KeeperState,
     /// The node it happened to; for a recursive watch the descendant.
     pub path: Cow<'a, str>,
@@ -111,7 +111,7 @@ impl<'a> WatcherEvent<'a> {
     /// Reads the body of a notification.
     ///
     /// # Errors
-    /// A body that is short, a kind or state without a meaning, a null path.
+    /// When the body is truncated, the kind or state is unknown, or the path is null.
     pub fn decode(body: &'a [u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new(body, body.len());
         let kind = reader.int("type")?;
@@ -131,8 +131,8 @@ impl<'a> WatcherEvent<'a> {
         })
     }
 
-    /// Appends the event as a whole frame. `zxid` is that of the transaction that caused it,
-    /// [`ReplyHeader::NO_ZXID`] for an event made up by `setWatches`.
+    /// Appends the event as a frame. `zxid` is that of the triggering transaction, or [`ReplyHeader::NO_ZXID`] for an
+    /// event that `setWatches` synthesizes.
     pub fn encode(&self, zxid: Zxid, out: &mut Vec<u8>) {
         sized(out, |out| {
             let mut writer = Writer::new(out);

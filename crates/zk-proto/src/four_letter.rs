@@ -1,4 +1,4 @@
-//! Four-letter words: what monitoring sends in place of a handshake.
+//! Four-letter words: monitoring commands that are sent instead of a handshake.
 
 /// A word that a connection may begin with instead of a frame.
 ///
@@ -74,7 +74,7 @@ impl FourLetterWord {
         }
     }
 
-    /// The word that four bytes stand for; `stmk` with the mask 0, to be read after it.
+    /// Parses a word. For `stmk` the mask is 0, and the caller reads the real one.
     pub(crate) fn from_bytes(word: [u8; 4]) -> Option<FourLetterWord> {
         Some(match &word {
             b"conf" => FourLetterWord::Conf,

@@ -1,4 +1,4 @@
-//! Frames: a length word and that many bytes, cut anywhere by the network.
+//! Length-prefixed frames.
 
 use crate::FourLetterWord;
 use alloc::vec::Vec;
@@ -6,10 +6,10 @@ use alloc::vec::Vec;
 /// Apache's default of `jute.maxbuffer`: the longest frame that is accepted, in bytes.
 pub const FRAME_BYTES_MAX_DEFAULT: usize = 0xfffff;
 
-/// Why a stream of bytes cannot be cut into frames any further; the connection is to be closed.
+/// A framing error. The connection must be closed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
-    /// A length word that is negative or above the limit.
+    /// A length prefix that is negative or above the limit.
     #[error("invalid frame length {length} (the limit is {limit})")]
     Length {
         /// The length as stated.
@@ -24,14 +24,14 @@ pub enum FrameError {
 pub enum Incoming<'f> {
     /// A four-letter word in place of the first frame; everything after it is ignored.
     Word(FourLetterWord),
-    /// The payload of a whole frame, without its length word.
+    /// The payload of a whole frame, without its length prefix.
     Frame(&'f [u8]),
 }
 
-/// Cuts a stream of bytes into frames.
+/// Splits a byte stream into frames.
 ///
-/// A frame that lies whole in the bytes at hand is lent from there; any other is gathered in one
-/// buffer, which grows with what arrives and never by what a length word claims.
+/// A frame that is complete in the input is borrowed from it. Any other frame is buffered. The buffer grows only with
+/// the bytes received, never with a declared length.
 ///
 /// Source: `client-protocol.md` §1.1 and §12.1.
 #[derive(Debug, Clone)]
@@ -43,13 +43,12 @@ pub struct FrameDecoder {
 }
 
 impl FrameDecoder {
-    /// A decoder of what a client sends: its first four bytes may be a four-letter word.
-    /// Frames are at most `limit` bytes long.
+    /// A decoder for a client's stream, which may start with a four-letter word. Frames are at most `limit` bytes long.
     pub fn for_requests(limit: usize) -> Self {
         FrameDecoder::new(State::First, limit)
     }
 
-    /// A decoder of what a server sends: frames of at most `limit` bytes and nothing else.
+    /// A decoder for a server's stream. Frames are at most `limit` bytes long.
     pub fn for_replies(limit: usize) -> Self {
         FrameDecoder::new(State::Frames, limit)
     }
@@ -68,11 +67,11 @@ impl FrameDecoder {
         self.limit = self.limit.max(limit);
     }
 
-    /// Takes bytes off the front of `bytes` up to the end of the next unit and returns it; `None`
-    /// when they are used up. Call it until then, or keep the rest of `bytes` for later.
+    /// Consumes and returns the next frame or word from `bytes`; `None` once they are exhausted. Call it until then, or
+    /// keep the rest of `bytes` for later.
     ///
     /// # Errors
-    /// A length word outside its limits; nothing can be read after that.
+    /// A length prefix outside its limits; nothing can be read after that.
     pub fn next<'f, 'b: 'f>(
         &'f mut self,
         bytes: &mut &'b [u8],
@@ -94,8 +93,8 @@ impl FrameDecoder {
         self.gather(bytes)
     }
 
-    /// Frees the room of the frame that was returned last. [`FrameDecoder::next`] does so too, but a client may stay
-    /// silent for long.
+    /// Releases the buffer of the last frame. [`FrameDecoder::next`] also does, but a client may stay idle for a long
+    /// time.
     pub fn release(&mut self) {
         self.drop_lent();
     }
@@ -108,15 +107,15 @@ impl FrameDecoder {
         }
     }
 
-    /// The four-letter word that came without its argument so far.
+    /// The four-letter word whose argument has not arrived yet, if any.
     pub fn word_without_argument(&self) -> Option<FourLetterWord> {
         let word = self.gathered.first_chunk().copied();
         word.filter(|_| self.state == State::First)
             .and_then(FourLetterWord::from_bytes)
     }
 
-    /// The frames that lie whole in `bytes`, which are about to be taken. Where three bytes or fewer
-    /// of a length word are held, none.
+    /// Peeks at the complete frames in the next input, `bytes`. Yields nothing if the decoder holds a partial length
+    /// prefix.
     pub fn look_ahead<'b>(&self, bytes: &'b [u8]) -> impl Iterator<Item = &'b [u8]> + use<'b> {
         let missing = match (self.held(), self.gathered.first_chunk()) {
             (0, _) => Some(0),
@@ -125,9 +124,9 @@ impl FrameDecoder {
         };
         let mut rest = missing.and_then(|missing| bytes.get(missing..));
         core::iter::from_fn(move || {
-            let (word, behind) = rest?.split_first_chunk()?;
-            let (frame, behind) = behind.split_at_checked(length_of(*word))?;
-            rest = Some(behind);
+            let (word, after) = rest?.split_first_chunk()?;
+            let (frame, after) = after.split_at_checked(length_of(*word))?;
+            rest = Some(after);
             Some(frame)
         })
     }
@@ -234,11 +233,11 @@ const MASK_BYTES: usize = 8;
 /// A longer buffer is freed after its frame.
 const KEPT_BYTES_MAX: usize = 16 * 1024;
 
-/// Room for most frames, so that a buffer does not grow word by word.
+/// An initial capacity that fits most frames, to avoid repeated growth.
 const USUAL_BYTES: usize = 256;
 
 fn length_of(word: [u8; 4]) -> usize {
-    usize::try_from(u32::from_be_bytes(word)).expect("addresses have 32 bits or more")
+    usize::try_from(u32::from_be_bytes(word)).expect("a u32 fits in usize")
 }
 
 /// Appends a length, and the bytes that `fill` appends: a frame, or a buffer inside one.
@@ -253,8 +252,8 @@ pub(crate) fn sized(out: &mut Vec<u8>, fill: impl FnOnce(&mut Vec<u8>)) {
     patch(out, start, length);
 }
 
-/// Overwrites the count or length word at `at`.
+/// Overwrites the count or length prefix at `at`.
 pub(crate) fn patch(out: &mut [u8], at: usize, count: usize) {
-    let count = i32::try_from(count).expect("what is sent was held in memory within its bound");
+    let count = i32::try_from(count).expect("an encoded length fits in i32");
     out[at..at + HEAD_BYTES].copy_from_slice(&count.to_be_bytes());
 }

@@ -10,13 +10,13 @@ use zk_types::Zxid;
 pub struct Xid(pub i32);
 
 impl Xid {
-    /// A watch event, which answers nothing.
+    /// A watch event.
     pub const NOTIFICATION: Xid = Xid(-1);
     /// Every reply to a ping.
     pub const PING: Xid = Xid(-2);
-    /// What most clients number an auth packet with.
+    /// The xid that most clients use for auth packets.
     pub const AUTH: Xid = Xid(-4);
-    /// The number of a `setWatches` of some clients.
+    /// The xid that some clients use for `setWatches`.
     pub const SET_WATCHES: Xid = Xid(-8);
 }
 
@@ -25,7 +25,7 @@ impl Xid {
 pub struct RequestHeader {
     /// Number of the request.
     pub xid: Xid,
-    /// Which operation is meant; any number may arrive.
+    /// The opcode, not yet validated.
     pub opcode: i32,
 }
 
@@ -33,7 +33,7 @@ impl RequestHeader {
     /// Reads the header of a frame and returns it with the rest of the frame.
     ///
     /// # Errors
-    /// A frame shorter than eight bytes: the connection is to be closed without a word.
+    /// A frame shorter than eight bytes. Close the connection without a reply.
     pub fn decode(frame: &[u8]) -> Result<(RequestHeader, &[u8]), DecodeError> {
         let mut reader = Reader::new(frame, frame.len());
         let xid = Xid(reader.int("xid")?);
@@ -52,14 +52,14 @@ impl RequestHeader {
 pub struct ReplyHeader {
     /// Number of the request that is answered.
     pub xid: Xid,
-    /// See `client-protocol.md` §3.2; all bits set stands for the −1 of the wire.
+    /// See `client-protocol.md` §3.2. The wire's −1 is [`Self::NO_ZXID`].
     pub zxid: Zxid,
-    /// Error code, 0 for success; any number may arrive.
+    /// The error code, not yet validated; 0 for success.
     pub err: i32,
 }
 
 impl ReplyHeader {
-    /// The zxid that the wire calls −1: none.
+    /// No zxid: −1 on the wire.
     pub const NO_ZXID: Zxid = Zxid(u64::MAX);
 
     /// Reads the header of a frame and returns it with the rest of the frame.

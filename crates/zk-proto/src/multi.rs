@@ -1,4 +1,4 @@
-//! Several operations in one request: a list of headers and records that a last header ends.
+//! `multi` and `multiRead`: a sequence of headers and records, terminated by a header with `done` set.
 //!
 //! Source: `client-protocol.md` §9.
 
@@ -126,7 +126,7 @@ pub enum OpResult<'a> {
     Keeper(KeeperResult<'a>),
 }
 
-/// Reads the parts of a multi, and refuses the whole for what Apache refuses the whole for.
+/// Decodes a multi. It fails as a whole in the same cases as in Apache.
 pub(crate) fn decode_multi<'a>(reader: &mut Reader<'a>) -> Result<Vec<Op<'a>>, DecodeError> {
     let mut ops = Vec::new();
     while let Some(code) = read_header(reader)? {
@@ -152,7 +152,7 @@ pub(crate) fn decode_multi<'a>(reader: &mut Reader<'a>) -> Result<Vec<Op<'a>>, D
             return Err(DecodeError::Null { field: "path" });
         }
         ops.push(if let Op::Create(create) = op {
-            Op::Create(admit_create(create)?)
+            Op::Create(normalise_create(create)?)
         } else {
             op
         });
@@ -160,9 +160,8 @@ pub(crate) fn decode_multi<'a>(reader: &mut Reader<'a>) -> Result<Vec<Op<'a>>, D
     Ok(ops)
 }
 
-/// What a creation becomes inside a multi: flags choose the call (§9.1), and some choices spoil
-/// the whole request (§9.2).
-fn admit_create(mut create: CreateOp<'_>) -> Result<CreateOp<'_>, DecodeError> {
+/// Inside a multi, a create's flags determine its call (§9.1), and some flags invalidate the whole request (§9.2).
+fn normalise_create(mut create: CreateOp<'_>) -> Result<CreateOp<'_>, DecodeError> {
     if create.acl.is_none() && create.call != CreateCall::Ttl {
         return Err(DecodeError::Null { field: "acl" });
     }
@@ -418,7 +417,7 @@ fn write_end(out: &mut Vec<u8>) {
     writer.int(ERR_UNSET);
 }
 
-/// What may stand in a multi.
+/// The opcodes allowed in a multi.
 const MULTI_OPCODES: [OpCode; 12] = [
     OpCode::Create,
     OpCode::Create2,
@@ -434,7 +433,7 @@ const MULTI_OPCODES: [OpCode; 12] = [
     OpCode::TryDelete,
 ];
 
-/// What may stand in a `multiRead`.
+/// The opcodes allowed in a `multiRead`.
 const MULTI_READ_OPCODES: [OpCode; 7] = [
     OpCode::GetData,
     OpCode::GetChildren,
@@ -445,11 +444,11 @@ const MULTI_READ_OPCODES: [OpCode; 7] = [
     OpCode::ListRecursive,
 ];
 
-/// Parts of a `multiRead`. A part may take only 14 bytes of a request, and takes some hundred once it is decoded.
+/// The most parts in a `multiRead`. A part of 14 bytes takes a few hundred once it is decoded.
 const READS_MAX: usize = 1 << 20;
 
-/// The last of the flags that need no time to live.
+/// The highest create flag that needs no TTL.
 const FLAGS_CONTAINER: i32 = 4;
 
-/// What the error field of a header holds where it has no meaning.
+/// The value of a header's error field when it is unused.
 const ERR_UNSET: i32 = -1;

@@ -1,4 +1,4 @@
-//! The numbers of operations.
+//! Opcodes.
 //!
 //! A new request type takes these steps:
 //!
@@ -9,7 +9,7 @@
 //! 4. For a write: an `Op` in `zk-types`, and its checks in `prepare/` of `znode-tree`. A new transaction also needs
 //!    `txn.rs` here, and `apply.rs` of `znode-tree`.
 
-/// A number that names an operation on the wire or a record in a log.
+/// The type of a request on the wire, or of a transaction in a log.
 ///
 /// Source: `client-protocol.md` §4; from 500 on, `docs/extensions.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -17,7 +17,7 @@
 pub enum OpCode {
     /// Begins a session; inside the ensemble only.
     CreateSession = -10,
-    /// Ends the session that asks.
+    /// Closes the sender's session.
     CloseSession = -11,
     /// Marks a failed part of a multi; never a request.
     Error = -1,
@@ -33,9 +33,9 @@ pub enum OpCode {
     GetData = 4,
     /// Sets data.
     SetData = 5,
-    /// Reads an access list.
+    /// Reads an ACL.
     GetAcl = 6,
-    /// Sets an access list.
+    /// Sets an ACL.
     SetAcl = 7,
     /// Lists children.
     GetChildren = 8,
@@ -65,7 +65,7 @@ pub enum OpCode {
     CreateTtl = 21,
     /// Several reads.
     MultiRead = 22,
-    /// Proves an identity.
+    /// Authenticates the connection.
     Auth = 100,
     /// Re-arms watches after a reconnect.
     SetWatches = 101,
@@ -81,7 +81,7 @@ pub enum OpCode {
     AddWatch = 106,
     /// Lists the connection's identities.
     WhoAmI = 107,
-    /// Lists persistent or ephemeral children; of ClickHouse Keeper, as are those that follow.
+    /// Lists persistent or ephemeral children. Opcodes 500 to 507 are ClickHouse Keeper extensions.
     FilteredList = 500,
     /// Checks that a node does not exist.
     CheckNotExists = 501,
@@ -97,7 +97,7 @@ pub enum OpCode {
     ListWithStatsAndData = 506,
     /// Lists the paths of all descendants.
     ListRecursive = 507,
-    /// Lists children a page at a time; of this project alone.
+    /// Lists children a page at a time. A Vivarium extension.
     GetChildrenPage = 2260,
 }
 

@@ -1,4 +1,4 @@
-//! Children a page at a time: an operation of this project's own.
+//! Paged listing of children, a Vivarium extension.
 //!
 //! ```text
 //! request  ustring path | boolean watch | i32 names_max | i64 before | ustring after
@@ -20,13 +20,13 @@ pub struct PageRequest<'a> {
     pub path: RawPath<'a>,
     /// Whether to set a one-shot watch, as `getChildren` does.
     pub watch: bool,
-    /// How many names are enough, at least 1. The server may be content with fewer, and goes on to
-    /// the last child of the same transaction.
+    /// The desired page size, at least 1. The server may return fewer names, or more to keep the children from one
+    /// transaction together.
     pub names_max: i32,
-    /// What the page before this one said of the next; 0 for the first.
+    /// The previous page's [`ChildrenPage::next`]; 0 for the first page.
     pub before: i64,
-    /// The last name of the page before this one, null for the first: where the server looks
-    /// first. Any name makes for the same page.
+    /// The previous page's last name; null for the first page. It is only a lookup hint, and does not affect the
+    /// result.
     pub after: RawPath<'a>,
 }
 
@@ -37,7 +37,7 @@ pub struct ChildrenPage<'a> {
     pub names: Vec<Cow<'a, str>>,
     /// The parent's Stat as of this page.
     pub stat: Stat,
-    /// What to ask the next page with; 0 when this is the last.
+    /// The [`PageRequest::before`] for the next page; 0 on the last page.
     pub next: i64,
 }
 

@@ -1,4 +1,4 @@
-//! Parts of records: Stat and access lists.
+//! Parts of records: Stat and ACLs.
 
 use alloc::borrow::Cow;
 use alloc::string::String;
@@ -18,7 +18,7 @@ pub(crate) fn read_string<'a>(
     reader.ustring(field)?.ok_or(DecodeError::Null { field })
 }
 
-/// A vector of strings, none of them null, nor the vector.
+/// A non-null vector of non-null strings.
 pub(crate) fn read_strings<'a>(
     reader: &mut Reader<'a>,
     field: &'static str,
@@ -53,7 +53,6 @@ pub(crate) fn write_stat(writer: &mut Writer<'_>, stat: &Stat) {
     writer.raw(&bytes);
 }
 
-/// Length of a Stat.
 const STAT_BYTES: usize = 68;
 
 pub(crate) fn read_stat(reader: &mut Reader<'_>) -> Result<Stat, DecodeError> {
@@ -105,7 +104,7 @@ pub(crate) fn write_acl(writer: &mut Writer<'_>, acl: &[Acl]) {
     }
 }
 
-/// An access list that a server made: nothing in it is null.
+/// An ACL from a server, which contains no nulls.
 pub(crate) fn read_acl(reader: &mut Reader<'_>) -> Result<Vec<Acl>, DecodeError> {
     let acl = reader.vector("acl", |reader| {
         Ok(Acl {

@@ -1,6 +1,6 @@
 //! Replies as a server sends them: each function appends one whole frame.
 //!
-//! One function per form of the body; which operation has which is in `client-protocol.md` §4:
+//! There is one function per body layout (`client-protocol.md` §4):
 //!
 //! | operations | function |
 //! | --- | --- |
@@ -85,7 +85,7 @@ pub fn data(out: &mut Vec<u8>, xid: Xid, zxid: Zxid, data: Option<&[u8]>, stat: 
     });
 }
 
-/// An access list and the Stat of its node.
+/// An ACL and the Stat of its node.
 pub fn acl(out: &mut Vec<u8>, xid: Xid, zxid: Zxid, acl: &[Acl], stat: &Stat) {
     success(out, xid, zxid, |out| {
         let mut writer = Writer::new(out);
@@ -104,7 +104,7 @@ pub fn names<N: AsRef<str>>(
     names_with(out, xid, zxid, |list| list.extend(names));
 }
 
-/// As [`names`], for whoever can only walk the names himself.
+/// Like [`names`], but a callback pushes the names.
 pub fn names_with(out: &mut Vec<u8>, xid: Xid, zxid: Zxid, fill: impl FnOnce(&mut NameList<'_>)) {
     success(out, xid, zxid, |out| NameList::write(out, fill));
 }
@@ -120,7 +120,7 @@ pub fn names_stat<N: AsRef<str>>(
     names_stat_with(out, xid, zxid, |list| list.extend(names), stat);
 }
 
-/// As [`names_stat`], for whoever can only walk the names himself.
+/// Like [`names_stat`], but a callback pushes the names.
 pub fn names_stat_with(
     out: &mut Vec<u8>,
     xid: Xid,
@@ -176,7 +176,7 @@ pub fn sasl(out: &mut Vec<u8>, xid: Xid, zxid: Zxid, token: Option<&[u8]>) {
     success(out, xid, zxid, |out| Writer::new(out).buffer(token));
 }
 
-/// The end of a SASL exchange that proved nothing: an error with a null token behind it.
+/// A failed SASL exchange: an error, followed by a null token.
 pub fn sasl_refused(out: &mut Vec<u8>, xid: Xid, code: ErrorCode) {
     sized(out, |out| {
         let zxid = Zxid::ZERO;
@@ -186,7 +186,7 @@ pub fn sasl_refused(out: &mut Vec<u8>, xid: Xid, code: ErrorCode) {
     });
 }
 
-/// A vector of strings that is written as it is walked; its count is set afterwards.
+/// Encodes a vector of strings incrementally, and fills in its count afterwards.
 #[derive(Debug)]
 pub struct NameList<'a> {
     out: &'a mut Vec<u8>,

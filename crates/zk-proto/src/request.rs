@@ -1,4 +1,4 @@
-//! Requests: what a client may ask for, decoded by servers and encoded by clients.
+//! Client requests, which clients encode and servers decode.
 
 mod encode;
 mod op;
@@ -19,8 +19,7 @@ use zk_types::{ErrorCode, Op, RawPath};
 
 /// One request of a client.
 ///
-/// Nothing in it is trusted: paths may be null or no paths at all. Source: `client-protocol.md`
-/// §4 and §5.
+/// It is not validated: paths may be null or malformed. Source: `client-protocol.md` §4 and §5.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request<'a> {
     /// Keeps the session alive.
@@ -41,7 +40,7 @@ pub enum Request<'a> {
         /// Whether to set a one-shot watch.
         watch: bool,
     },
-    /// Reads an access list.
+    /// Reads an ACL.
     GetAcl {
         /// Node.
         path: RawPath<'a>,
@@ -95,16 +94,16 @@ pub enum Request<'a> {
     AddWatch {
         /// Node.
         path: RawPath<'a>,
-        /// Which.
+        /// Whether the watch is recursive.
         mode: AddWatchMode,
     },
     /// Re-arms watches after a reconnect: opcode 105 when any is persistent, else 101.
     SetWatches(SetWatches<'a>),
-    /// Proves an identity.
+    /// Authenticates the connection.
     Auth(AuthPacket<'a>),
     /// One step of a SASL exchange.
     Sasl {
-        /// What the mechanism says.
+        /// The mechanism's token.
         token: Option<Cow<'a, [u8]>>,
     },
     /// Lists the connection's identities.
@@ -120,8 +119,7 @@ pub enum Request<'a> {
 /// Watches to arm again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SetWatches<'a> {
-    /// What the client has seen: later changes are told at once. Signed as on the wire, and
-    /// compared as such.
+    /// The last zxid that the client saw. Later changes trigger events at once. It is compared as a signed number.
     pub relative_zxid: i64,
     /// Watches that `getData` set, and `exists` on nodes that existed.
     pub data: Vec<Cow<'a, str>>,
@@ -142,16 +140,16 @@ impl SetWatches<'_> {
     pub const GAP_PATH: &'static str = "/zookeeper/vivarium-watch-gap";
 }
 
-/// The proof of an identity. The packet's type is ignored, and sent as 0.
+/// A client's credentials. The packet's type field is ignored, and sent as 0.
 #[derive(Clone, PartialEq, Eq)]
 pub struct AuthPacket<'a> {
     /// Scheme.
     pub scheme: Option<Cow<'a, str>>,
-    /// What the scheme takes for a proof.
+    /// The credentials, in the scheme's format.
     pub auth: Option<Cow<'a, [u8]>>,
 }
 
-/// Shows no proof: most proofs are passwords.
+/// Omits the credentials, which are usually passwords.
 impl fmt::Debug for AuthPacket<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut shown = f.debug_struct("AuthPacket");
@@ -159,41 +157,40 @@ impl fmt::Debug for AuthPacket<'_> {
     }
 }
 
-/// A change of configuration, as text.
+/// A reconfiguration request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reconfig<'a> {
     /// Servers to add or change, as `server.N=` lines.
     pub joining: Option<Cow<'a, str>>,
     /// Ids of servers to remove.
     pub leaving: Option<Cow<'a, str>>,
-    /// All servers, in place of a difference.
+    /// The full membership, for a non-incremental reconfiguration.
     pub members: Option<Cow<'a, str>>,
     /// Version of the configuration this changes, −1 for any.
     pub config_version: i64,
 }
 
-/// Why a frame is no request, and how the sender is answered.
+/// Why a request cannot be decoded, and how the server must respond.
 ///
 /// Source: `client-protocol.md` §1.3.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum RequestError {
-    /// No operation that clients may ask for has this number: answer
-    /// [`ErrorCode::Unimplemented`] with the zxid −1, then close.
+    /// The opcode is unknown, or not for clients. Reply [`ErrorCode::Unimplemented`] with zxid −1, then close.
     #[error("unknown opcode {opcode}")]
     UnknownOpcode {
         /// The number.
         opcode: i32,
     },
-    /// The record is damaged: answer [`ErrorCode::MarshallingError`] and go on.
+    /// The record is malformed. Reply [`ErrorCode::MarshallingError`], and keep the connection.
     #[error("the request is malformed")]
     Marshalling(#[source] DecodeError),
-    /// The record is damaged, and of a kind that is answered by closing without a word.
+    /// An auth or SASL record is malformed. Close the connection without a reply.
     #[error("the auth packet is malformed")]
     Auth(#[source] DecodeError),
 }
 
 impl RequestError {
-    /// What the client is answered before anything else happens; `None` for silence.
+    /// The error to reply with; `None` for no reply.
     pub fn code(&self) -> Option<ErrorCode> {
         match self {
             RequestError::UnknownOpcode { opcode: _ } => Some(ErrorCode::Unimplemented),
@@ -204,7 +201,7 @@ impl RequestError {
 }
 
 impl<'a> Request<'a> {
-    /// Decodes the body of a request: what follows its header. Bytes after the record are ignored.
+    /// Decodes the body after a request's header. Trailing bytes are ignored.
     ///
     /// Strings and buffers are at most `limit` bytes long. The opcodes of [`OpCode`] that only
     /// servers or multis may use are unknown here (`client-protocol.md` §14, 3 and 4).
@@ -361,7 +358,7 @@ fn decode_add_watch<'a>(reader: &mut Reader<'a>) -> Result<Request<'a>, DecodeEr
     Ok(Request::AddWatch { path, mode })
 }
 
-/// The part that both forms share. A null list stops Apache where it walks the list: −5.
+/// The fields common to both opcodes. A null list is a `MarshallingError`, as in Apache.
 fn decode_set_watches<'a>(reader: &mut Reader<'a>) -> Result<SetWatches<'a>, DecodeError> {
     Ok(SetWatches {
         relative_zxid: reader.long("relativeZxid")?,

@@ -44,7 +44,7 @@ pub enum Response<'a> {
         /// The Stat.
         stat: Stat,
     },
-    /// An access list and the Stat of its node.
+    /// An ACL and the Stat of its node.
     Acl {
         /// The list.
         acl: Vec<Acl>,
@@ -75,10 +75,10 @@ pub enum Response<'a> {
 }
 
 impl<'a> Response<'a> {
-    /// Decodes the body of a reply without an error to a request with this opcode.
+    /// Decodes the body of a successful reply to a request with this opcode.
     ///
     /// # Errors
-    /// A damaged body, or an opcode that is never a request of a client.
+    /// When the body is malformed, or clients never send this opcode.
     pub fn decode(opcode: OpCode, body: &'a [u8]) -> Result<Self, DecodeError> {
         let reader = &mut Reader::new(body, body.len());
         Ok(match opcode {

@@ -1,4 +1,4 @@
-//! Statements of `client-protocol.md`, and properties of the codecs.
+//! Tests the codecs against `client-protocol.md`, and with random inputs.
 
 mod frames;
 mod keeper;
@@ -11,7 +11,7 @@ mod transactions;
 
 use std::vec::Vec;
 
-/// The bytes of a hex dump; blanks and bars are for the reader.
+/// Parses a hex dump, ignoring whitespace and bars.
 fn hex(dump: &str) -> Vec<u8> {
     let digits: Vec<u8> = dump
         .bytes()

@@ -19,12 +19,11 @@ use zk_types::{
     Bytes, CreateTxn, ErrorCode, NodeKind, SessionId, TTL_MS_MAX, Txn, TxnHeader, WallTime,
 };
 
-/// Length of what precedes the record.
 const HEADER_BYTES: usize = 32;
 
 /// Appends a transaction.
 ///
-/// Whether a container's or TTL node's requester was shown its Stat is not kept: it always is.
+/// `with_stat` is not stored for containers and TTL nodes, and always decodes as true.
 ///
 /// # Panics
 /// When an ephemeral node is owned by another session than the header's, or a multi holds a multi
@@ -41,11 +40,11 @@ pub fn encode_txn(header: &TxnHeader, txn: &Txn, out: &mut Vec<u8>) {
     write_record(header.session, txn, out);
 }
 
-/// Decodes a transaction. A digest after the record is passed over; a session's end may lack its
-/// paths and a creation its counter, as in logs of older releases.
+/// Decodes a transaction, and skips a trailing digest. As in older releases' logs, a `closeSession` may lack its paths,
+/// and a create its `parentCVersion`.
 ///
 /// # Errors
-/// Damaged bytes, a type that is no transaction, or bytes left over.
+/// When the bytes are malformed, the type is unknown, or bytes are left over.
 pub fn decode_txn(bytes: &[u8]) -> Result<(TxnHeader, Txn), DecodeError> {
     let reader = &mut Reader::new(bytes, bytes.len());
     let session = SessionId(reader.long("clientId")?);
@@ -187,7 +186,7 @@ fn read_multi(session: SessionId, reader: &mut Reader<'_>) -> Result<Vec<Txn>, D
     txns.ok_or(DecodeError::Null { field: "txns" })
 }
 
-/// What may stand in a multi as well as alone.
+/// Decodes a transaction of a type that may also be part of a multi.
 fn read_simple(session: SessionId, code: i32, reader: &mut Reader<'_>) -> Result<Txn, DecodeError> {
     Ok(match code {
         CREATE | CREATE2 | CREATE_CONTAINER | CREATE_TTL => {
@@ -213,9 +212,9 @@ fn read_simple(session: SessionId, code: i32, reader: &mut Reader<'_>) -> Result
             path: boxed(read_string(reader, "path")?),
             version: reader.int("version")?,
         },
-        // A failure changes nothing, whatever its code says, and old releases of ZooKeeper have codes of their own. In a
-        // multi the code may be missing: a leader that applies a failed multi before it logs the multi turns the parts
-        // into errors, but leaves their records.
+        // Accept unknown codes: an error changes nothing, and old releases have their own codes. In a multi the code
+        // may be missing, because a leader that applies a failed multi before logging it changes the parts' types to
+        // errors but keeps their records.
         ERROR => {
             let code = ErrorCode::from_code(reader.int("err")?);
             Txn::Error(code.unwrap_or(ErrorCode::RuntimeInconsistency))
@@ -298,7 +297,7 @@ const CHECK: i32 = OpCode::Check as i32;
 const MULTI: i32 = OpCode::Multi as i32;
 const ERROR: i32 = OpCode::Error as i32;
 
-/// What a creation of an old release says of its parent's counter.
+/// The value for creates from releases that do not log the field.
 const PARENT_CVERSION_UNKNOWN: i32 = -1;
 
 /// Length of the digest that Apache appends: a version and a number.

@@ -1,4 +1,4 @@
-//! What ClickHouse Keeper adds to the protocol: opcodes from 500 on.
+//! ClickHouse Keeper's protocol extensions, with opcodes from 500 up.
 //!
 //! Source: `docs/extensions.md`.
 

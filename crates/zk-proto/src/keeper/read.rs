@@ -1,4 +1,4 @@
-//! Reads.
+//! ClickHouse Keeper's read requests.
 
 use super::unknown;
 use crate::OpCode;
@@ -12,14 +12,14 @@ use zk_types::{RawPath, Stat};
 pub enum ListFilter {
     /// All.
     All = 0,
-    /// Those that no session owns.
+    /// Only non-ephemeral children.
     Persistent = 1,
-    /// Those that a session owns.
+    /// Only ephemeral children.
     Ephemeral = 2,
 }
 
 impl ListFilter {
-    /// The filter of a number on the wire.
+    /// The filter with this wire code.
     pub fn from_code(code: u8) -> Option<ListFilter> {
         match code {
             0 => Some(ListFilter::All),
@@ -62,7 +62,7 @@ pub enum KeeperRead<'a> {
         /// The most paths that are listed.
         paths_max: u32,
     },
-    /// Checks that a node does not exist, or not in this version.
+    /// Checks that a node does not exist, or has another version.
     CheckNotExists {
         /// Node.
         path: RawPath<'a>,
@@ -75,7 +75,7 @@ pub enum KeeperRead<'a> {
         path: RawPath<'a>,
         /// Expected version, −1 for any.
         version: i32,
-        /// What the Stat must be; a field of −1 may be anything.
+        /// The expected Stat. A field of −1 matches any value.
         stat: Stat,
     },
 }

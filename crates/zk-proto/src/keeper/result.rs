@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use jute::{DecodeError, Reader, Writer};
 use zk_types::{ErrorCode, Stat};
 
-/// Children with Stats and data, as requested: a list that was asked for has an entry for each name.
+/// Children with optional Stats and data. Each requested list has one entry per name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChildrenDetails<'a> {
     /// Their names.
@@ -64,15 +64,15 @@ pub enum KeeperResult<'a> {
         /// Its path.
         path: Cow<'a, str>,
     },
-    /// Nothing is left of the node.
+    /// The subtree no longer exists.
     DeleteRecursive,
-    /// The Stat was right.
+    /// The Stat matched.
     CheckStat,
     /// The node was deleted, or could not be.
     TryDelete,
     /// Children were listed.
     ListWithStatsAndData(ChildrenDetails<'a>),
-    /// A read failed: its own opcode stands before the error, which has no body.
+    /// A read failed. Its header carries the read's opcode and the error, and there is no body.
     FailedRead(OpCode, ErrorCode),
 }
 

@@ -1,6 +1,6 @@
-//! Writes, and their transactions.
+//! ClickHouse Keeper's write requests and their transactions.
 //!
-//! The records of transactions, by type; the types are the opcodes:
+//! A transaction's type is its opcode. The records are:
 //!
 //! ```text
 //! 501  ustring path | i32 version
@@ -174,5 +174,5 @@ fn read_create_txn(session: SessionId, reader: &mut Reader<'_>) -> Result<Keeper
     }))
 }
 
-/// Says that nothing was created.
+/// The tag of a `createIfNotExists` that found an existing node.
 const EXISTED: i32 = 0;

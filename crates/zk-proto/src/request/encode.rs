@@ -13,7 +13,7 @@ impl Request<'_> {
     /// Appends the request as a whole frame.
     ///
     /// # Panics
-    /// When a multi holds what no multi may hold.
+    /// When a multi contains an operation that is not allowed in one.
     pub fn encode(&self, xid: Xid, out: &mut Vec<u8>) {
         sized(out, |out| {
             let opcode = self.opcode().code();
@@ -22,7 +22,7 @@ impl Request<'_> {
         });
     }
 
-    /// Appends what follows the header.
+    /// Appends the body without the header.
     ///
     /// # Panics
     /// As [`Request::encode`].

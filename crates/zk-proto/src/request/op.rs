@@ -1,4 +1,4 @@
-//! Writes: the part of the protocol that servers also pass among themselves.
+//! Write requests, which servers also forward to each other.
 
 use crate::OpCode;
 use crate::keeper;
@@ -9,19 +9,19 @@ use alloc::vec::Vec;
 use jute::{DecodeError, Reader, Writer};
 use zk_types::{CreateCall, CreateOp, Op};
 
-/// Decodes the record of a write, also of writes between servers. Bytes after
-/// the record are ignored; strings and buffers are at most `limit` bytes long.
+/// Decodes a write's body, including server-only writes. Trailing bytes are ignored. Strings and buffers are at most
+/// `limit` bytes long.
 ///
 /// # Errors
-/// A damaged record, or an opcode that is no write.
+/// When the record is malformed, or the opcode is not a write.
 pub fn decode_op(opcode: OpCode, body: &[u8], limit: usize) -> Result<Op<'_>, DecodeError> {
     read_op(opcode, &mut Reader::new(body, limit))
 }
 
-/// Appends the record of a write: what follows the header.
+/// Appends a write's body without the header.
 ///
 /// # Panics
-/// When a multi holds what no multi may hold.
+/// When a multi contains an operation that is not allowed in one.
 pub fn encode_op(op: &Op<'_>, out: &mut Vec<u8>) {
     let mut writer = Writer::new(out);
     match op {

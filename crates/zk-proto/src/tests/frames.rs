@@ -1,4 +1,4 @@
-//! Statements of §1.1, §1.3 and §12.1.
+//! Framing and four-letter words: `client-protocol.md` §1.1, §1.3 and §12.1.
 
 use crate::{FourLetterWord, FrameDecoder, FrameError, Incoming};
 use proptest::prelude::*;
@@ -11,7 +11,7 @@ enum Unit {
     Frame(Vec<u8>),
 }
 
-/// Pushes the pieces one after the other and collects what comes out.
+/// Feeds the pieces to the decoder, and collects its output.
 fn decode(decoder: &mut FrameDecoder, pieces: &[&[u8]]) -> Result<Vec<Unit>, FrameError> {
     let mut units = Vec::new();
     for piece in pieces {
@@ -28,7 +28,7 @@ fn decode(decoder: &mut FrameDecoder, pieces: &[&[u8]]) -> Result<Vec<Unit>, Fra
 }
 
 #[test]
-fn a_whole_frame_is_lent_from_the_bytes_at_hand() {
+fn a_complete_frame_is_borrowed_from_the_input() {
     let wire = [0, 0, 0, 2, 7, 8, 0, 0, 0, 1, 9];
     let mut decoder = FrameDecoder::for_requests(10);
     let mut bytes = &wire[..];
@@ -68,7 +68,7 @@ fn a_negative_length_is_refused() {
 }
 
 #[test]
-fn looking_ahead_shows_the_frames_that_will_be_taken_from_the_bytes_at_hand() {
+fn look_ahead_yields_the_complete_frames_of_the_next_input() {
     let frames: [&[u8]; 4] = [b"first", b"", b"third", b"fourth and last"];
     let mut stream = Vec::new();
     for frame in frames {
@@ -130,13 +130,13 @@ fn a_word_after_the_first_frame_is_a_length() {
 }
 
 #[test]
-fn a_word_of_another_case_is_a_length() {
+fn an_uppercase_or_unknown_word_is_a_length() {
     assert!(decode(&mut FrameDecoder::for_requests(0xfffff), &[b"RUOK"]).is_err());
     assert!(decode(&mut FrameDecoder::for_requests(0xfffff), &[b"lead"]).is_err());
 }
 
 #[test]
-fn a_server_is_never_taken_to_say_a_word() {
+fn the_reply_decoder_accepts_no_four_letter_words() {
     assert!(decode(&mut FrameDecoder::for_replies(0xfffff), &[b"ruok"]).is_err());
 }
 
@@ -197,7 +197,7 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_are_cut_or_refused_without_panic(pieces: Vec<Vec<u8>>) {
+    fn arbitrary_bytes_never_panic(pieces: Vec<Vec<u8>>) {
         let mut decoder = FrameDecoder::for_requests(64);
         for piece in &pieces {
             let mut bytes = &piece[..];

@@ -12,7 +12,7 @@ use zk_types::{
 const ANY_STAT: &str = "ffffffffffffffff ffffffffffffffff ffffffffffffffff ffffffffffffffff
     ffffffff 00000003 ffffffff ffffffffffffffff ffffffff ffffffff ffffffffffffffff";
 
-/// Any, but for the cversion.
+/// A Stat that matches anything with `cversion` 3.
 fn any_stat() -> Stat {
     Stat {
         czxid: Zxid(u64::MAX),

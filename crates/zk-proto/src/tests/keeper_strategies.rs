@@ -1,4 +1,4 @@
-//! What ClickHouse Keeper adds, drawn at random.
+//! Proptest strategies for ClickHouse Keeper's extensions.
 
 use super::strategies::{boxed_path, data, path, stat, string, strings};
 use crate::*;
@@ -99,7 +99,7 @@ pub(super) fn result() -> impl Strategy<Value = KeeperResult<'static>> {
 pub(super) fn txn(create: impl Strategy<Value = Txn>) -> impl Strategy<Value = KeeperTxn> {
     let create = create.prop_map(|txn| {
         let Txn::Create(create) = txn else {
-            unreachable!("it makes creations")
+            unreachable!("the strategy yields only creates")
         };
         let kind = match create.kind {
             NodeKind::Ttl(_) => NodeKind::Container,

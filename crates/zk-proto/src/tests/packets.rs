@@ -1,4 +1,4 @@
-//! The worked packets of §15, byte for byte in both directions.
+//! The example packets of `client-protocol.md` §15, byte for byte in both directions.
 
 use super::{hex, payload};
 use crate::*;
@@ -48,7 +48,7 @@ fn stat_of_a() -> Stat {
     }
 }
 
-/// The request is these bytes, and these bytes are the request.
+/// Checks that the request encodes to `dump`, and decodes back.
 fn assert_request(xid: Xid, request: &Request<'_>, dump: &str) {
     let mut wire = Vec::new();
     request.encode(xid, &mut wire);
@@ -61,10 +61,12 @@ fn assert_request(xid: Xid, request: &Request<'_>, dump: &str) {
     );
 }
 
-/// The reply is these bytes, and these bytes are the reply.
+/// Checks that the reply encodes to `dump`, and decodes back.
 fn assert_reply(
     opcode: OpCode,
-    expected: (Xid, Zxid, Result<Response<'_>, ErrorCode>),
+    xid: Xid,
+    zxid: Zxid,
+    expected: Result<Response<'_>, ErrorCode>,
     encode: impl FnOnce(&mut Vec<u8>),
     dump: &str,
 ) {
@@ -72,8 +74,8 @@ fn assert_reply(
     encode(&mut wire);
     assert_eq!(wire, hex(dump));
     let (header, body) = ReplyHeader::decode(payload(&wire)).unwrap();
-    assert_eq!((header.xid, header.zxid), (expected.0, expected.1));
-    match expected.2 {
+    assert_eq!((header.xid, header.zxid), (xid, zxid));
+    match expected {
         Ok(response) => {
             assert_eq!(header.err, 0);
             assert_eq!(Response::decode(opcode, body), Ok(response));
@@ -136,7 +138,9 @@ fn create_persistent() {
     );
     assert_reply(
         OpCode::Create,
-        (Xid(1), Zxid(3), Ok(Response::Path(Some("/a".into())))),
+        Xid(1),
+        Zxid(3),
+        Ok(Response::Path(Some("/a".into()))),
         |out| reply::path(out, Xid(1), Zxid(3), "/a"),
         "00000016 | 00000001 0000000000000003 00000000 | 00000002 2f61",
     );
@@ -155,14 +159,12 @@ fn get_data_with_a_watch() {
     let stat = stat_of_a();
     assert_reply(
         OpCode::GetData,
-        (
-            Xid(1),
-            Zxid(3),
-            Ok(Response::Data {
-                data: Some(Cow::Borrowed(b"v1")),
-                stat,
-            }),
-        ),
+        Xid(1),
+        Zxid(3),
+        Ok(Response::Data {
+            data: Some(Cow::Borrowed(b"v1")),
+            stat,
+        }),
         |out| reply::data(out, Xid(1), Zxid(3), Some(b"v1"), &stat),
         "0000005a | 00000001 0000000000000003 00000000 | 00000002 7631
          | 0000000000000003 0000000000000003 000001a20189f067 000001a20189f067
@@ -190,7 +192,9 @@ fn set_data_and_its_event() {
     };
     assert_reply(
         OpCode::SetData,
-        (Xid(2), Zxid(4), Ok(Response::Stat(stat))),
+        Xid(2),
+        Zxid(4),
+        Ok(Response::Stat(stat)),
         |out| reply::stat(out, Xid(2), Zxid(4), &stat),
         "00000054 | 00000002 0000000000000004 00000000
          | 0000000000000003 0000000000000004 000001a20189f067 000001a20189f07e
@@ -236,7 +240,9 @@ fn exists_on_a_missing_node_has_no_body() {
     );
     assert_reply(
         OpCode::Exists,
-        (Xid(3), Zxid(4), Err(ErrorCode::NoNode)),
+        Xid(3),
+        Zxid(4),
+        Err(ErrorCode::NoNode),
         |out| reply::error(out, Xid(3), Zxid(4), ErrorCode::NoNode),
         "00000010 | 00000003 0000000000000004 ffffff9b",
     );
@@ -256,11 +262,9 @@ fn create_ephemeral_sequential() {
     );
     assert_reply(
         OpCode::Create,
-        (
-            Xid(4),
-            Zxid(5),
-            Ok(Response::Path(Some("/a/s-0000000000".into()))),
-        ),
+        Xid(4),
+        Zxid(5),
+        Ok(Response::Path(Some("/a/s-0000000000".into()))),
         |out| reply::path(out, Xid(4), Zxid(5), "/a/s-0000000000"),
         "00000023 | 00000004 0000000000000005 00000000
          | 0000000f 2f612f732d30303030303030303030",
@@ -297,7 +301,9 @@ fn a_multi_that_fails_on_its_second_part() {
     ];
     assert_reply(
         OpCode::Multi,
-        (Xid(5), Zxid(6), Ok(Response::Multi(results.clone()))),
+        Xid(5),
+        Zxid(6),
+        Ok(Response::Multi(results.clone())),
         |out| reply::multi(out, Xid(5), Zxid(6), &results),
         "00000040 | 00000005 0000000000000006 00000000
          | ffffffff 00 00000000 | 00000000
@@ -312,7 +318,9 @@ fn ping() {
     assert_request(Xid::PING, &Request::Ping, "00000008 | fffffffe 0000000b");
     assert_reply(
         OpCode::Ping,
-        (Xid::PING, Zxid(6), Ok(Response::Void)),
+        Xid::PING,
+        Zxid(6),
+        Ok(Response::Void),
         |out| reply::void(out, Xid::PING, Zxid(6)),
         "00000010 | fffffffe 0000000000000006 00000000",
     );
@@ -332,14 +340,16 @@ fn auth_with_a_digest() {
     );
     assert_reply(
         OpCode::Auth,
-        (Xid::AUTH, Zxid::ZERO, Ok(Response::Void)),
+        Xid::AUTH,
+        Zxid::ZERO,
+        Ok(Response::Void),
         |out| reply::void(out, Xid::AUTH, Zxid::ZERO),
         "00000010 | fffffffc 0000000000000000 00000000",
     );
 }
 
 #[test]
-fn set_watches_and_the_event_it_makes_up() {
+fn set_watches_and_its_synthetic_event() {
     let watches = SetWatches {
         relative_zxid: 3,
         data: vec!["/a".into()],
@@ -361,7 +371,9 @@ fn set_watches_and_the_event_it_makes_up() {
     );
     assert_reply(
         OpCode::SetWatches,
-        (Xid::SET_WATCHES, Zxid(6), Ok(Response::Void)),
+        Xid::SET_WATCHES,
+        Zxid(6),
+        Ok(Response::Void),
         |out| reply::void(out, Xid::SET_WATCHES, Zxid(6)),
         "00000010 | fffffff8 0000000000000006 00000000",
     );
@@ -376,7 +388,9 @@ fn close_and_the_refusal_of_the_dead_session() {
     );
     assert_reply(
         OpCode::CloseSession,
-        (Xid(6), Zxid(7), Ok(Response::Void)),
+        Xid(6),
+        Zxid(7),
+        Ok(Response::Void),
         |out| reply::void(out, Xid(6), Zxid(7)),
         "00000010 | 00000006 0000000000000007 00000000",
     );
@@ -425,7 +439,9 @@ fn a_successful_multi_has_a_result_of_each_type() {
         .replace("SS", &stat_dump);
     assert_reply(
         OpCode::Multi,
-        (Xid(1), Zxid(1), Ok(Response::Multi(results.clone()))),
+        Xid(1),
+        Zxid(1),
+        Ok(Response::Multi(results.clone())),
         |out| reply::multi(out, Xid(1), Zxid(1), &results),
         &dump,
     );
@@ -439,21 +455,25 @@ fn the_answer_to_an_unknown_opcode() {
     );
     assert_reply(
         OpCode::Ping,
-        (Xid(1), ReplyHeader::NO_ZXID, Err(ErrorCode::Unimplemented)),
+        Xid(1),
+        ReplyHeader::NO_ZXID,
+        Err(ErrorCode::Unimplemented),
         |out| reply::error(out, Xid(1), ReplyHeader::NO_ZXID, ErrorCode::Unimplemented),
         "00000010 | 00000001 ffffffffffffffff fffffffa",
     );
 }
 
 #[test]
-fn who_am_i_of_a_connection_that_proved_nothing() {
+fn who_am_i_of_an_unauthenticated_connection() {
     let infos = vec![ClientInfo {
         scheme: "ip".into(),
         user: "127.0.0.1".into(),
     }];
     assert_reply(
         OpCode::WhoAmI,
-        (Xid(2), Zxid(6), Ok(Response::WhoAmI(infos.clone()))),
+        Xid(2),
+        Zxid(6),
+        Ok(Response::WhoAmI(infos.clone())),
         |out| reply::who_am_i(out, Xid(2), Zxid(6), &infos),
         "00000027 | 00000002 0000000000000006 00000000
          | 00000001 | 00000002 6970 | 00000009 3132372e302e302e31",
@@ -496,7 +516,7 @@ fn a_page_of_children() {
 }
 
 #[test]
-fn packets_with_passwords_are_shown_without_them() {
+fn debug_output_omits_passwords() {
     let password: &[u8] = &[201, 202, 203];
     let request = ConnectRequest {
         last_zxid_seen: Zxid(1),

@@ -1,4 +1,4 @@
-//! What was encoded is decoded, and any bytes are decoded or refused without panic.
+//! Round-trip properties, and decoding of arbitrary bytes without a panic.
 
 use super::{payload, strategies};
 use crate::*;
@@ -54,7 +54,7 @@ proptest! {
     }
 
     #[test]
-    fn a_transaction_that_is_cut_short_is_refused_or_older(
+    fn a_truncated_transaction_is_rejected_or_read_as_an_older_format(
         (header, txn) in strategies::transaction(), cut in any::<prop::sample::Index>()
     ) {
         let mut bytes = Vec::new();

@@ -1,4 +1,4 @@
-//! Statements of §1.2, §1.3, §2.1, §9 and §14.
+//! Request decoding: `client-protocol.md` §1.2, §1.3, §2.1, §9 and §14.
 
 use super::hex;
 use crate::*;
@@ -26,7 +26,7 @@ fn bytes_after_the_record_are_ignored() {
 }
 
 #[test]
-fn null_paths_are_kept_for_the_handler_to_judge() {
+fn null_paths_are_passed_to_the_handler() {
     let body = hex("ffffffff 01");
     assert_eq!(
         decode(OpCode::GetData, &body),
@@ -46,7 +46,7 @@ fn null_paths_are_kept_for_the_handler_to_judge() {
 }
 
 #[test]
-fn a_null_path_spoils_a_multi_and_a_multi_read() {
+fn a_null_path_invalidates_a_multi_and_a_multi_read() {
     let end = "ffffffff 01 ffffffff";
     let deletion = hex(&format!("00000002 00 ffffffff ffffffff ffffffff {end}"));
     assert!(is_marshalling(&decode(OpCode::Multi, &deletion)));
@@ -65,7 +65,7 @@ fn any_byte_but_zero_asks_for_a_watch() {
 }
 
 #[test]
-fn a_null_access_list_and_null_ids_are_kept_outside_a_multi() {
+fn a_null_acl_and_null_ids_are_kept_outside_a_multi() {
     let body = hex("00000002 2f61 ffffffff ffffffff 00000000");
     let Ok(Request::Write(Op::Create(create))) = decode(OpCode::Create, &body) else {
         panic!("a creation")
@@ -74,7 +74,7 @@ fn a_null_access_list_and_null_ids_are_kept_outside_a_multi() {
     let body = hex("00000002 2f61 00000001 0000001f 00000004 61757468 ffffffff 00000000");
     let Ok(Request::Write(Op::SetAcl { acl: Some(acl), .. })) = decode(OpCode::SetAcl, &body)
     else {
-        panic!("an access list")
+        panic!("an ACL")
     };
     assert_eq!(acl[0].id, None);
 }
@@ -102,7 +102,7 @@ fn a_short_record_is_a_marshalling_error_and_a_short_auth_packet_ends_the_connec
 }
 
 #[test]
-fn what_only_servers_and_multis_may_say_is_unknown() {
+fn server_only_and_multi_only_opcodes_are_unknown() {
     for opcode in [13, 0, -1, -10, 20, 99, 10] {
         let error = Request::decode(opcode, &[0; 40], 100).unwrap_err();
         assert_eq!(error, RequestError::UnknownOpcode { opcode });
@@ -234,7 +234,7 @@ fn in_a_multi_the_flags_of_a_creation_choose_its_call() {
 }
 
 #[test]
-fn flags_and_lists_that_spoil_a_whole_multi() {
+fn bad_flags_or_a_null_acl_invalidate_the_whole_multi() {
     for (opcode, record) in [
         (1, "00000002 2f61 ffffffff 00000000 00000005"),
         (15, "00000002 2f61 ffffffff 00000000 00000006"),
@@ -253,7 +253,7 @@ fn flags_and_lists_that_spoil_a_whole_multi() {
 }
 
 #[test]
-fn parts_that_may_not_stand_in_a_multi_spoil_it() {
+fn a_disallowed_opcode_invalidates_the_whole_multi() {
     for opcode in [-11, -10, -1, 0, 3, 4, 6, 7, 8, 12, 14, 16, 20, 99, 1000] {
         let body = multi_of(opcode, "00000002 2f61 00000000 00000000 00000000");
         assert!(is_marshalling(&decode(OpCode::Multi, &body)), "{opcode}");
@@ -278,7 +278,7 @@ fn a_multi_read_has_no_more_than_a_million_parts() {
 }
 
 #[test]
-fn a_multi_read_says_what_it_would_watch() {
+fn a_multi_read_keeps_its_watch_flags() {
     let body = hex("00000004 00 ffffffff 00000002 2f61 01
                     00000008 00 ffffffff 00000002 2f62 01 ffffffff 01 ffffffff");
     let reads = vec![
@@ -298,7 +298,7 @@ fn a_multi_read_says_what_it_would_watch() {
 }
 
 #[test]
-fn a_container_and_a_persistent_watch_take_the_newer_opcodes() {
+fn a_persistent_watch_selects_set_watches2() {
     let mut watches = SetWatches {
         relative_zxid: 0,
         data: vec![],
@@ -323,7 +323,7 @@ fn every_opcode_is_found_by_its_number() {
 }
 
 #[test]
-fn names_can_be_walked_or_iterated() {
+fn names_from_a_callback_and_an_iterator_encode_equally() {
     let (mut walked, mut iterated) = (Vec::new(), Vec::new());
     reply::names_with(&mut walked, Xid(1), Zxid(2), |list| {
         list.push("a");

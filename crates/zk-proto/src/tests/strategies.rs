@@ -1,4 +1,4 @@
-//! What properties are tried with.
+//! Proptest strategies for requests, replies and transactions.
 
 use super::keeper_strategies as keeper;
 use crate::*;
@@ -145,7 +145,7 @@ fn op() -> impl Strategy<Value = Op<'static>> {
     ]
 }
 
-/// No part of a multi may be without one.
+/// Replaces a null path, which is invalid in a multi.
 fn with_path(mut op: Op<'static>) -> Op<'static> {
     if let Op::Create(CreateOp { path, .. })
     | Op::Delete { path, .. }

@@ -1,4 +1,4 @@
-//! Statements of `operations.md` §5.2.
+//! Transaction records: `operations.md` §5.2.
 
 use super::hex;
 use crate::{decode_txn, encode_txn};
@@ -39,7 +39,7 @@ fn assert_record(txn: &Txn, dump: &str) {
 }
 
 #[test]
-fn the_kind_of_a_node_chooses_type_and_form() {
+fn the_node_kind_selects_the_type_and_layout() {
     let owner = NodeKind::Ephemeral(HEADER.session);
     assert_record(
         &create(NodeKind::Persistent, false),
@@ -60,7 +60,7 @@ fn the_kind_of_a_node_chooses_type_and_form() {
 }
 
 #[test]
-fn the_other_records_have_the_forms_of_the_table() {
+fn the_other_records_have_the_documented_layouts() {
     let path = || "/a".into();
     assert_record(
         &Txn::CreateSession { timeout_ms: 30_000 },
@@ -135,7 +135,7 @@ fn records_of_older_releases_are_read() {
 }
 
 #[test]
-fn a_digest_is_passed_over_and_anything_else_left_over_is_refused() {
+fn a_trailing_digest_is_skipped_and_other_trailing_bytes_are_rejected() {
     let digest = "00000002 00000000deadbeef";
     let record = [HEADER_DUMP, "00000002 00000002 2f61", digest].concat();
     assert_eq!(
