@@ -3,42 +3,42 @@
 use jute::DecodeError;
 use zk_types::PathError;
 
-/// What is wrong with the bytes of a file, and where.
+/// An error in a file, with its offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{fault} at byte {offset}")]
 pub struct Damage {
     /// The offset in the uncompressed file.
     pub offset: u64,
-    /// What is wrong there.
+    /// The kind of error.
     pub fault: Fault,
 }
 
-/// What may be wrong with a file.
+/// A kind of error in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Fault {
     /// Another kind of file.
     #[error("not an Apache ZooKeeper {expected}: bad magic number")]
     Magic {
-        /// What was expected.
+        /// The expected kind of file.
         expected: &'static str,
     },
-    /// A format that is not known.
+    /// An unknown format version.
     #[error("unknown format version {0}")]
     Version(i32),
-    /// The bytes of a record are not those that were written, and more records follow.
+    /// A record is corrupt, and more records follow it.
     #[error("a transaction in the middle of the log is corrupt")]
     DamagedMiddle,
     /// The bytes of the last record are incomplete or damaged.
     #[error("the last transaction is incomplete")]
     Torn,
-    /// The bytes are as they were written, and mean nothing.
+    /// A record cannot be decoded.
     #[error("a record cannot be decoded ({0})")]
     Record(#[from] DecodeError),
     /// A transaction that Apache does not have.
     #[error("unknown transaction type")]
     ForeignTxn,
-    /// A node whose name no client could have given.
+    /// A node has an invalid path.
     #[error("a node has an invalid path ({0})")]
     Path(PathError),
     /// The checksum over a snapshot is wrong.

@@ -14,13 +14,13 @@ const HEADER_BYTES: usize = 16;
 
 /// Checksum and length before a record.
 const PREFIX_BYTES: usize = 12;
-/// The byte behind each record.
+/// The byte that ends each record.
 const END: u8 = b'B';
 /// Length of a transaction's header.
 const TXN_HEADER_BYTES: usize = 32;
 
 const DIGEST_BYTES: usize = 12;
-/// The version of the digest that this project computes, too.
+/// The digest version that Vivarium also computes.
 const DIGEST_VERSION: i32 = 2;
 
 const CLOSE_SESSION: i32 = -11;
@@ -33,9 +33,9 @@ pub struct Entry {
     pub offset: u64,
     /// Session, zxid and time of the transaction.
     pub header: TxnHeader,
-    /// What it does.
+    /// The transaction.
     pub txn: Txn,
-    /// The digest of the tree behind it, where the log has one.
+    /// The tree's digest after the transaction, if the log has one.
     pub digest: Option<u64>,
 }
 
@@ -50,11 +50,10 @@ pub struct LogReader<'a> {
 }
 
 impl<'a> LogReader<'a> {
-    /// Begins with the bytes of a whole file. An empty file is a log without transactions: a crash
-    /// may leave one.
+    /// A reader over the contents of a whole file. An empty file, which a crash may leave, is an empty log.
     ///
     /// # Errors
-    /// When it is no log, or one of an unknown version.
+    /// When the magic number or the version is wrong.
     pub fn new(file: &'a [u8]) -> Result<Self, Damage> {
         let used = file.iter().rposition(|&byte| byte != 0);
         let bytes = &file[..used.map_or(0, |last| last + 1)];
@@ -75,7 +74,7 @@ impl<'a> LogReader<'a> {
             let expected = "transaction log";
             return Err(Damage::at(0, Fault::Magic { expected }));
         }
-        // The header ends with zeros, which were taken off where no transaction follows.
+        // The header ends in zeros, which were trimmed if no transaction follows.
         let mut version = [0; 4];
         let stated = bytes.get(4..).unwrap_or_default();
         let length = stated.len().min(4);
@@ -89,8 +88,8 @@ impl<'a> LogReader<'a> {
         }
     }
 
-    /// After the end: the incomplete record behind the last transaction. A crash leaves such a record, whose
-    /// write was never acknowledged.
+    /// After iteration, the incomplete record at the end of the log, if any. A crash leaves such a record, whose write
+    /// was never acknowledged.
     pub fn torn(&self) -> Option<Damage> {
         self.torn
     }
@@ -102,7 +101,7 @@ impl<'a> LogReader<'a> {
         let start = self.at;
         let Some(payload) = payload_at(self.bytes, start, &mut { usize::MAX }) else {
             self.at = self.bytes.len();
-            if self.goes_on_behind(start) {
+            if self.has_later_transaction(start) {
                 return Err(Damage::at(start, Fault::DamagedMiddle));
             }
             self.torn = Some(Damage::at(start, Fault::Torn));
@@ -122,20 +121,19 @@ impl<'a> LogReader<'a> {
         }))
     }
 
-    /// Whether a later transaction can be found behind bytes that are none. Data of clients may look
-    /// like very many of them, so the search ends after an effort that such data alone takes; then the
-    /// worse is assumed.
-    fn goes_on_behind(&self, start: usize) -> bool {
-        let mut effort = self.bytes.len().saturating_mul(EFFORT_FACTOR);
+    /// Whether a valid later transaction follows the invalid record at `start`. Client data may imitate many records,
+    /// so the search has a budget. If that runs out, it conservatively returns true.
+    fn has_later_transaction(&self, start: usize) -> bool {
+        let mut budget = self.bytes.len().saturating_mul(BUDGET_FACTOR);
         (start + 1..self.bytes.len()).any(|at| {
             let later = stated_zxid(self.bytes, at).is_some_and(|zxid| zxid > self.last);
-            later && (payload_at(self.bytes, at, &mut effort).is_some() || effort == 0)
+            later && (payload_at(self.bytes, at, &mut budget).is_some() || budget == 0)
         })
     }
 }
 
-/// How many times over a damaged log may be summed in the search for what follows the damage.
-const EFFORT_FACTOR: usize = 16;
+/// The search may checksum this many times the log's length.
+const BUDGET_FACTOR: usize = 16;
 
 impl Iterator for LogReader<'_> {
     type Item = Result<Entry, Damage>;
@@ -145,9 +143,9 @@ impl Iterator for LogReader<'_> {
     }
 }
 
-/// The payload of the record at an offset, if a whole one is there. `effort` is how many bytes may still
-/// be summed, 0 when they were not enough.
-fn payload_at<'a>(bytes: &'a [u8], at: usize, effort: &mut usize) -> Option<&'a [u8]> {
+/// The payload of the valid record at an offset, if any. Deducts the checksummed bytes from `budget`, and sets it to 0
+/// if it is too small.
+fn payload_at<'a>(bytes: &'a [u8], at: usize, budget: &mut usize) -> Option<&'a [u8]> {
     let reader = &mut Reader::new(bytes.get(at..)?, 0);
     let stated = reader.long("checksum").ok()?;
     let length = usize::try_from(reader.int("length").ok()?).ok()?;
@@ -155,11 +153,11 @@ fn payload_at<'a>(bytes: &'a [u8], at: usize, effort: &mut usize) -> Option<&'a 
     if length < TXN_HEADER_BYTES || reader.byte("end").ok()? != END {
         return None;
     }
-    let Some(left) = effort.checked_sub(length) else {
-        *effort = 0;
+    let Some(left) = budget.checked_sub(length) else {
+        *budget = 0;
         return None;
     };
-    *effort = left;
+    *budget = left;
     (stated == i64::from(adler2::adler32_slice(payload))).then_some(payload)
 }
 
@@ -171,17 +169,16 @@ fn stated_zxid(bytes: &[u8], at: usize) -> Option<Zxid> {
     (high == [0; 4]).then_some(Zxid(u64::from_be_bytes(*zxid)))
 }
 
-/// Reads a transaction as logs have it, and as leaders send it: header, record, and the digest of the tree
-/// behind it where there is one.
+/// Decodes a transaction from a log or from a leader: its header, its record and an optional tree digest.
 ///
 /// # Errors
-/// When the bytes are no transaction of Apache's.
+/// When the bytes are not an Apache transaction.
 pub fn read_transaction(payload: &[u8]) -> Result<(TxnHeader, Txn, Option<u64>), Fault> {
     let (record, digest) = match payload.split_last_chunk::<DIGEST_BYTES>() {
         Some((record, end)) if record.len() >= TXN_HEADER_BYTES => (record, read_digest(end)),
         Some(_) | None => (payload, None),
     };
-    // Whether a digest follows is not stated: it does if the rest is a transaction without it.
+    // No flag marks a digest. Assume one if the transaction decodes without those bytes.
     let (header, txn, digest) = match digest.map(|digest| (decode_record(record), digest)) {
         Some((Ok((header, txn)), digest)) => (header, txn, Some(digest)),
         Some((Err(_), _)) | None => {
@@ -211,7 +208,7 @@ fn decode_record(bytes: &[u8]) -> Result<(TxnHeader, Txn), DecodeError> {
         time: WallTime(reader.long("time")?),
     };
     let code = reader.int("type")?;
-    // Before 3.6, and where that is switched off, the paths are missing.
+    // The paths are missing before 3.6, and if `closeSessionTxn` is disabled.
     if code == CLOSE_SESSION && reader.remaining() == 0 {
         let paths = Vec::new();
         return Ok((header, Txn::CloseSession { paths }));
@@ -236,7 +233,7 @@ fn is_foreign(txn: &Txn) -> bool {
     }
 }
 
-/// What [`read_transaction`] reads.
+/// The inverse of [`read_transaction`].
 ///
 /// # Panics
 /// As [`encode_txn`].
@@ -258,7 +255,7 @@ pub struct LogWriter {
 }
 
 impl LogWriter {
-    /// Begins with the header of the file.
+    /// Starts a log with its file header.
     pub fn new() -> LogWriter {
         let mut out = Vec::new();
         let mut writer = Writer::new(&mut out);
@@ -268,7 +265,7 @@ impl LogWriter {
         LogWriter { out }
     }
 
-    /// Appends a transaction, and the digest of the tree behind it.
+    /// Appends a transaction, and the digest of the tree after it.
     ///
     /// # Panics
     /// As [`encode_txn`].
@@ -280,7 +277,7 @@ impl LogWriter {
         writer.byte(END);
     }
 
-    /// What was written since the last call.
+    /// Returns the bytes written since the last call.
     pub fn take(&mut self) -> Vec<u8> {
         core::mem::take(&mut self.out)
     }

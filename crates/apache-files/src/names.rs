@@ -1,4 +1,4 @@
-//! What the files in `version-2` are called, and the small ones.
+//! The file names in `version-2`, and the epoch files.
 
 use alloc::format;
 use alloc::string::String;
@@ -7,11 +7,11 @@ use zk_types::{Epoch, Zxid};
 /// How a snapshot is compressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Compression {
-    /// It is not.
+    /// Uncompressed.
     None,
     /// One gzip stream.
     Gzip,
-    /// The framing of the Java library for Snappy.
+    /// The stream format of snappy-java.
     Snappy,
 }
 
@@ -20,7 +20,7 @@ pub enum Compression {
 pub enum FileName {
     /// A transaction log, by its first transaction.
     Log(Zxid),
-    /// A snapshot, by the last transaction that is in it for certain; later ones may be.
+    /// A snapshot, by the last transaction that it certainly contains. It may also reflect later ones.
     Snapshot(Zxid, Compression),
 }
 

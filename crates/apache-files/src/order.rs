@@ -1,8 +1,8 @@
-//! The logs and transactions behind a snapshot.
+//! Selects the logs to replay after a snapshot, and detects gaps in them.
 
 use zk_types::Zxid;
 
-/// The logs that may have transactions behind `snapshot`. `logs` has the first zxid of each log, sorted.
+/// The logs that may have transactions after `snapshot`. `logs` has the first zxid of each log, sorted.
 ///
 /// Source: `operations.md` §3.4.
 pub fn logs_behind(snapshot: Zxid, logs: &[Zxid]) -> &[Zxid] {
@@ -10,7 +10,7 @@ pub fn logs_behind(snapshot: Zxid, logs: &[Zxid]) -> &[Zxid] {
     &logs[begun_before.saturating_sub(1)..]
 }
 
-/// Watches over the transactions behind a snapshot: none may be missing.
+/// Checks that the transactions after a snapshot have no gaps.
 #[derive(Clone, Copy, Debug)]
 pub struct Order {
     last: Zxid,
@@ -20,14 +20,14 @@ pub struct Order {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the transactions between {after} and {found} are missing")]
 pub struct Gap {
-    /// The last one before.
+    /// The last zxid before the gap.
     pub after: Zxid,
-    /// The first one behind.
+    /// The first zxid after the gap.
     pub found: Zxid,
 }
 
 impl Order {
-    /// Begins behind a snapshot.
+    /// Starts after a snapshot.
     pub fn behind(snapshot: Zxid) -> Order {
         Order { last: snapshot }
     }
@@ -37,14 +37,14 @@ impl Order {
         self.last
     }
 
-    /// Whether all transactions up to `zxid` were seen. A server may state its last zxid with counter 0: a new
-    /// leader had no transaction yet.
+    /// Whether all transactions up to `zxid` were seen. Always true for counter 0, which a new leader reports before
+    /// its first transaction.
     pub fn reaches(self, zxid: Zxid) -> bool {
         self.last >= zxid || zxid.counter() == 0
     }
 
-    /// Whether a transaction of the log is to be applied. False for one before the snapshot, and for a
-    /// repeated one, which some releases wrote when a follower came back.
+    /// Whether to apply this transaction. False if the snapshot covers it, or if it is a duplicate, which some releases
+    /// logged when a follower rejoined.
     ///
     /// # Errors
     /// When the transactions before `zxid` are missing.
@@ -55,7 +55,7 @@ impl Order {
         let is_next = if zxid.epoch() == self.last.epoch() {
             zxid.0 == self.last.0 + 1
         } else {
-            // A leader counts its transactions from 1 on.
+            // The first transaction of an epoch has counter 1.
             zxid.counter() <= 1
         };
         if !is_next {

@@ -19,42 +19,42 @@ use zk_types::{Acl, Perms, SessionId, StoredStat, WallTime, ZnodePath, Zxid};
 const MAGIC: i32 = 0x5A4B_534E;
 const VERSION: i32 = 2;
 
-/// The number of the access list that allows everybody everything; it is never listed.
+/// The number of the open ACL (`world:anyone`), which is never in the ACL table.
 pub const OPEN_ACCESS: i64 = -1;
 
-/// The path behind the last node, and behind each checksum.
+/// The terminator after the last node, and after each checksum.
 const END: &str = "/";
 
-/// Checksum and end behind each section.
+/// The length of a *seal*: the checksum and terminator after each section.
 const SEAL_BYTES: usize = 13;
-/// Length of the section with the last zxid alone, sealed.
+/// The length of the last-zxid section, including its seal.
 const LAST_ZXID_BYTES: usize = 8 + SEAL_BYTES;
 
 /// From this version on, the digest is a number and not text.
 const DIGEST_VERSION: i32 = 2;
 
-/// What comes before the nodes.
+/// The sections before the nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Head {
     /// The sessions, with their timeouts in milliseconds.
     pub sessions: Vec<(SessionId, i32)>,
-    /// The access lists of the nodes.
+    /// The ACLs of the nodes.
     pub access: AccessLists,
 }
 
-/// Access lists by the numbers that nodes refer to.
+/// ACLs by the numbers that nodes refer to.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct AccessLists(BTreeMap<i64, Vec<Acl>>);
 
 impl AccessLists {
-    /// Takes the list of a number.
+    /// Adds an ACL under its number.
     pub fn insert(&mut self, number: i64, list: Vec<Acl>) {
         self.0.insert(number, list);
     }
 
-    /// The list of a number, `None` for an unknown number. If a node was created while Apache wrote the
-    /// snapshot, only the log may have its list.
+    /// The ACL with this number. It may be missing for a node that was created while Apache wrote the snapshot; the log
+    /// then has it.
     pub fn get(&self, number: i64) -> Option<Cow<'_, [Acl]>> {
         if number == OPEN_ACCESS {
             return Some(Cow::Owned(Acl::open().to_vec()));
@@ -67,28 +67,28 @@ impl AccessLists {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Node<'a> {
-    /// Its path, valid.
+    /// Its validated path.
     pub path: Cow<'a, str>,
     /// Its data.
     pub data: Option<&'a [u8]>,
-    /// The number of its access list.
+    /// The number of its ACL.
     pub access: i64,
-    /// Its figures.
+    /// Its metadata.
     pub stat: StoredStat,
 }
 
-/// What follows the nodes; older releases write neither.
+/// The optional sections after the nodes. Older releases write neither.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct Seals {
-    /// The tree's digest of version 2 behind a transaction.
+    /// A zxid, and the tree's version 2 digest at that zxid.
     pub digest: Option<(Zxid, u64)>,
     /// The last transaction when the snapshot was complete.
     pub last_zxid: Option<Zxid>,
 }
 
-/// The nodes of a snapshot, parents first. The checksum is behind the last node: what was read counts
-/// only when [`Nodes::finish`] agrees.
+/// The nodes of a snapshot, parents first. The checksum follows the last node, so trust them only once
+/// [`Nodes::finish`] succeeds.
 #[derive(Clone, Debug)]
 pub struct Nodes<'a> {
     input: Input<'a>,
@@ -102,10 +102,10 @@ enum State {
     Failed(Damage),
 }
 
-/// Begins to read a snapshot with the bytes of a whole uncompressed file.
+/// Starts to read a snapshot from the contents of a whole uncompressed file.
 ///
 /// # Errors
-/// When it is no snapshot, or damaged before the first node.
+/// When the file is not a snapshot, or is corrupt before the first node.
 pub fn read_snapshot(file: &[u8]) -> Result<(Head, Nodes<'_>), Damage> {
     let mut input = Input {
         file,
@@ -180,10 +180,10 @@ impl<'a> Nodes<'a> {
         u64::try_from(self.input.offset()).unwrap_or(u64::MAX)
     }
 
-    /// Checks the rest of the file behind the last node.
+    /// Reads any remaining nodes, and verifies the rest of the file.
     ///
     /// # Errors
-    /// When anything in the file is damaged, or nodes were not read.
+    /// When any part of the file is corrupt.
     pub fn finish(mut self) -> Result<Seals, Damage> {
         for node in self.by_ref() {
             node?;
@@ -193,8 +193,8 @@ impl<'a> Nodes<'a> {
         }
         self.input.check_seal()?;
         let mut seals = Seals::default();
-        // What follows has no mark. Either section may be switched off, and what later releases may add
-        // behind them is not for us.
+        // The trailing sections are untagged and optional, so their length identifies them. Ignore anything that later
+        // releases add after them.
         if self.input.reader.remaining() > LAST_ZXID_BYTES {
             seals.digest = self.input.read(read_digest)?;
             self.input.check_seal()?;
@@ -261,8 +261,8 @@ fn read_stat(reader: &mut Reader<'_>) -> Result<StoredStat, DecodeError> {
     })
 }
 
-/// The digest and its zxid. `None` for version 1, another sum, and for zxid 0, with which Apache writes an
-/// unknown digest.
+/// The digest and its zxid. `None` for version 1, which is another algorithm, and for zxid 0, which Apache writes if
+/// the digest is unknown.
 fn read_digest(reader: &mut Reader<'_>) -> Result<Option<(Zxid, u64)>, Fault> {
     let zxid = Zxid(reader.long("zxid")?.cast_unsigned());
     if reader.int("digestVersion")? < DIGEST_VERSION {
@@ -273,7 +273,7 @@ fn read_digest(reader: &mut Reader<'_>) -> Result<Option<(Zxid, u64)>, Fault> {
     Ok((zxid != Zxid::ZERO).then_some((zxid, digest)))
 }
 
-/// The unread part of a file, with the checksum of the read one.
+/// A cursor in a file, with a running checksum.
 #[derive(Clone)]
 struct Input<'a> {
     file: &'a [u8],
@@ -288,7 +288,7 @@ impl<'a> Input<'a> {
         self.file.len() - self.reader.remaining()
     }
 
-    /// Reads something; a fault is at its beginning.
+    /// Runs a decoder, and reports any error at its start offset.
     fn read<T>(
         &mut self,
         read: impl FnOnce(&mut Reader<'a>) -> Result<T, Fault>,
@@ -297,15 +297,15 @@ impl<'a> Input<'a> {
         read(&mut self.reader).map_err(|fault| Damage::at(start, fault))
     }
 
-    /// Reads a checksum over everything before, and the end behind it.
+    /// Verifies the checksum of all preceding bytes, and the terminator after it.
     fn check_seal(&mut self) -> Result<(), Damage> {
         let start = self.offset();
         self.checksum.write_slice(&self.file[self.summed..start]);
         self.summed = start;
         let sum = i64::from(self.checksum.checksum());
         self.read(|reader| {
-            let is_right = reader.long("checksum")? == sum && read_text(reader, "end")? == END;
-            is_right.then_some(()).ok_or(Fault::Checksum)
+            let is_valid = reader.long("checksum")? == sum && read_text(reader, "end")? == END;
+            is_valid.then_some(()).ok_or(Fault::Checksum)
         })
     }
 }

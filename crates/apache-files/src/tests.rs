@@ -1,4 +1,4 @@
-//! Files made by hand from the description of the formats, random ones, and damaged ones.
+//! Tests with files built from the format description, with random files, and with corrupt ones.
 
 use super::*;
 use alloc::format;
@@ -33,7 +33,7 @@ fn create(path: &str) -> Txn {
     })
 }
 
-/// Bytes written as hexadecimal digits; spaces and lines mean nothing.
+/// Parses hex digits, ignoring whitespace.
 fn hex(text: &str) -> Vec<u8> {
     let digits: Vec<u8> = text.bytes().filter(u8::is_ascii_hexdigit).collect();
     let byte = |pair: &[u8]| {
@@ -45,7 +45,7 @@ fn hex(text: &str) -> Vec<u8> {
 
 const LOG_HEADER: &str = "5a4b4c47 00000002 0000000000000000";
 
-/// A record of a log around a payload.
+/// Wraps a payload in a log record.
 fn record(payload: &[u8]) -> Vec<u8> {
     let mut bytes = vec![0; 4];
     bytes.extend(adler2::adler32_slice(payload).to_be_bytes());
@@ -138,7 +138,7 @@ fn a_log_without_transactions_is_read() {
 }
 
 #[test]
-fn another_file_is_no_log_and_no_snapshot() {
+fn a_wrong_magic_or_version_is_rejected() {
     for file in ["5a4b534e 00000002", "5a4b4c47 00000003", "5a4b4d00", "01"] {
         assert!(LogReader::new(&hex(file)).is_err(), "{file}");
     }
@@ -187,14 +187,14 @@ fn a_damaged_tail_ends_a_log_and_a_damaged_middle_is_an_error() {
             assert_eq!(log.next(), None);
         }
     }
-    // A lost sector reads as zeros, which is no end where others follow.
+    // A lost sector reads as zeros. That is not the end of the log if records follow.
     let mut holed = file;
     holed[starts[1]..starts[2]].fill(0);
     assert!(LogReader::new(&holed).unwrap().any(|read| read.is_err()));
 }
 
 #[test]
-fn every_cut_of_a_log_is_a_log_with_fewer_transactions() {
+fn a_truncated_log_yields_its_complete_transactions() {
     let txns: Vec<_> = (1..=3).map(|zxid| (zxid, create("/node"))).collect();
     let (file, starts) = log_of(&txns);
     for length in 16..file.len() {
@@ -202,7 +202,7 @@ fn every_cut_of_a_log_is_a_log_with_fewer_transactions() {
         let is_between = starts.contains(&length);
         let (read, torn) = entries(&file[..length]);
         assert_eq!(read.len(), whole.saturating_sub(usize::from(!is_between)));
-        // The first bytes of a record are zeros like those behind the last one.
+        // A record starts with zeros, which look like the padding at the end of a log.
         let begins = starts
             .iter()
             .any(|&start| (start..start + 5).contains(&length));
@@ -211,8 +211,8 @@ fn every_cut_of_a_log_is_a_log_with_fewer_transactions() {
 }
 
 #[test]
-fn the_search_behind_damage_ends() {
-    // Beginnings of long records at every eighth byte, none of them whole.
+fn the_search_after_corruption_terminates() {
+    // Many fake headers of long records, none of them valid.
     let mut file = hex(LOG_HEADER);
     let length = 1 << 17;
     for _ in 0..length / 16 {
@@ -259,7 +259,7 @@ fn logs_are_read_from_the_last_one_that_begins_before_the_snapshot() {
 }
 
 #[test]
-fn no_transaction_may_be_missing_behind_a_snapshot() {
+fn a_gap_after_the_snapshot_is_an_error() {
     let epoch_2 = Zxid::new(Epoch(2), 1);
     let mut order = Order::behind(Zxid(4));
     assert_eq!(order.admit(Zxid(3)), Ok(false));
@@ -294,7 +294,7 @@ fn sealed(mut bytes: Vec<u8>) -> Vec<u8> {
 }
 
 #[test]
-fn a_snapshot_is_read_with_and_without_what_later_releases_added() {
+fn the_trailing_snapshot_sections_are_optional() {
     let old = sealed(hex(SNAPSHOT));
     let then = |before: &[u8], more: &str| sealed([before, &hex(more)].concat());
     let digest = then(&old, "0000000000000009 00000002 0000000000abcdef");
@@ -353,7 +353,7 @@ fn outcome(file: &[u8]) -> Result<Seals, Damage> {
 }
 
 #[test]
-fn every_cut_and_every_changed_byte_of_a_snapshot_is_found() {
+fn any_truncation_or_changed_byte_of_a_snapshot_is_detected() {
     let old = sealed(hex(SNAPSHOT));
     let digest = hex("0000000000000009 00000002 0000000000abcdef");
     let file = sealed([&old[..], &digest].concat());
@@ -404,7 +404,7 @@ fn any_single() -> impl Strategy<Value = Txn> {
                 acl,
                 kind,
                 parent_cversion,
-                // Containers and TTL nodes are always shown.
+                // Creating a container or TTL node always returns a Stat.
                 with_stat: matches!(kind, NodeKind::Container | NodeKind::Ttl(_)),
             })
         }),
@@ -509,7 +509,7 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_end_in_a_result(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
+    fn arbitrary_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
         for start in [LOG_HEADER, "5a4b534e 00000002 0000000000000000", ""] {
             let file = [hex(start), bytes.clone()].concat();
             if let Ok(log) = LogReader::new(&file) {
@@ -517,7 +517,7 @@ proptest! {
             }
             let _ = outcome(&file);
         }
-        // A right checksum around them does not make them a transaction.
+        // Also try the bytes as a record with a valid checksum.
         let file = [hex(LOG_HEADER), record(&bytes)].concat();
         prop_assert!(LogReader::new(&file).unwrap().count() <= 1);
     }

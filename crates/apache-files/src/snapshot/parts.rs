@@ -1,5 +1,5 @@
-//! A snapshot as a leader sends it to a learner: the sections of the file without its header, checksums and
-//! digest, in pieces of any length.
+//! Incrementally parses a snapshot that a leader sends to a learner. It has the file's sections without the header,
+//! checksums and digest.
 //!
 //! Source: `operations.md` §12.4.
 
@@ -9,28 +9,28 @@ use alloc::vec::Vec;
 use jute::{DecodeError, Reader};
 use zk_types::{Acl, SessionId, ZnodePath};
 
-/// Behind the last node.
+/// Follows the last node.
 pub(super) const SIGNATURE: &str = "BenWasHere";
 
-/// One part of a snapshot that is sent.
+/// One item of a streamed snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Part<'a> {
     /// A session with its timeout in milliseconds.
     Session(SessionId, i32),
-    /// An access list under the number that nodes refer to.
+    /// An ACL under the number that nodes refer to.
     AccessList(i64, Vec<Acl>),
     /// A node: the root first, parents before children.
     Node(Node<'a>),
-    /// Nothing of the snapshot follows.
+    /// The end of the snapshot.
     End,
 }
 
-/// Reads the parts of a snapshot that is sent. The caller keeps the bytes of an incomplete part.
+/// A parser for a streamed snapshot. The caller buffers the bytes of an incomplete part.
 #[derive(Clone, Debug, Default)]
 pub struct Parts(Section);
 
-/// What comes next, with how many of a kind are left.
+/// The section that the parser expects, with the number of items left in it.
 #[derive(Clone, Copy, Debug, Default)]
 enum Section {
     #[default]
@@ -44,10 +44,10 @@ enum Section {
 }
 
 impl Parts {
-    /// Takes the next part off `bytes`; `None` when it is not whole, or after the end.
+    /// Consumes the next part from `bytes`; `None` if it is incomplete, or after the end.
     ///
     /// # Errors
-    /// When the bytes are no snapshot.
+    /// When the bytes are not a valid snapshot.
     pub fn next<'a>(&mut self, bytes: &mut &'a [u8]) -> Result<Option<Part<'a>>, Fault> {
         loop {
             let reader = &mut Reader::new(bytes, i32::MAX as usize);

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use jute::Writer;
 use zk_types::{Acl, SessionId, StoredStat, Zxid};
 
-/// Length of what only files have in front.
+/// The length of the file header, which is not sent to learners.
 const HEADER_BYTES: usize = 16;
 
 /// Writes a snapshot as the releases from 3.9 on do; older releases ignore the last sections.
@@ -20,8 +20,7 @@ pub struct SnapshotWriter {
 }
 
 impl SnapshotWriter {
-    /// Begins with the sessions and their timeouts, and the access lists under the numbers that nodes
-    /// will refer to: from 1 on.
+    /// Starts a snapshot with the sessions and their timeouts, and the ACL table, numbered from 1.
     pub fn new<'a>(
         sessions: impl ExactSizeIterator<Item = (SessionId, i32)>,
         access: impl ExactSizeIterator<Item = (i64, &'a [Acl])>,
@@ -71,8 +70,7 @@ impl SnapshotWriter {
         writer.long(stat.pzxid.0.cast_signed());
     }
 
-    /// Ends the snapshot of a tree that has a digest behind its last transaction, and gives what was
-    /// not taken yet.
+    /// Ends the snapshot with the last zxid and the tree's digest. Returns the remaining bytes.
     pub fn finish(mut self, last: Zxid, digest: u64) -> Vec<u8> {
         Writer::new(&mut self.out).ustring(Some(END));
         self.seal();
@@ -86,8 +84,8 @@ impl SnapshotWriter {
         self.out
     }
 
-    /// Ends the snapshot in the form in which a leader sends it to a learner, for [`super::Parts`]. Nothing of it
-    /// may have been taken before.
+    /// Ends the snapshot in the form that a leader sends and [`super::Parts`] reads. [`Self::take`] must not have been
+    /// called.
     pub fn finish_for_learner(mut self) -> Vec<u8> {
         let mut writer = Writer::new(&mut self.out);
         writer.ustring(Some(END));
@@ -95,7 +93,7 @@ impl SnapshotWriter {
         self.out.split_off(HEADER_BYTES)
     }
 
-    /// What was written since the last call.
+    /// Returns the bytes written since the last call.
     pub fn take(&mut self) -> Vec<u8> {
         self.sum();
         self.summed = 0;
