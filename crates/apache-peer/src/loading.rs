@@ -1,7 +1,7 @@
-//! A snapshot becomes a tree while it comes.
+//! Builds a tree from a snapshot as it arrives.
 //!
-//! A leader writes the snapshot while its writes go on, so the nodes may already show the transactions that
-//! follow. The state is that of one moment from [`Loading::finish`] on.
+//! The leader's snapshot is fuzzy: its nodes may already reflect the transactions that follow. The state is consistent
+//! only after [`Loading::finish`].
 
 use crate::observer::Fault;
 use alloc::boxed::Box;
@@ -10,7 +10,7 @@ use session::Sessions;
 use zk_types::{Txn, TxnHeader, Zxid};
 use znode_tree::{Adoption, Tree, TreeConfig};
 
-/// Tree and sessions behind one transaction.
+/// The tree and the sessions as of one transaction.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct State {
@@ -33,15 +33,15 @@ pub(crate) struct Loading {
     last: Zxid,
 }
 
-/// Whether more of a snapshot is to come.
+/// Whether the whole snapshot has arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Progress {
     Incomplete,
-    Whole,
+    Complete,
 }
 
 impl Loading {
-    /// Nothing yet of a snapshot that was begun behind `last`.
+    /// Starts to load a snapshot that the leader began at zxid `last`.
     pub(crate) fn begin(config: TreeConfig, last: Zxid) -> Box<Loading> {
         Box::new(Loading {
             parts: Parts::default(),
@@ -52,8 +52,8 @@ impl Loading {
         })
     }
 
-    /// Takes what is whole of the snapshot off `bytes`.
-    pub(crate) fn take(&mut self, bytes: &mut &[u8]) -> Result<Progress, Fault> {
+    /// Consumes the complete snapshot parts at the start of `bytes`.
+    pub(crate) fn consume(&mut self, bytes: &mut &[u8]) -> Result<Progress, Fault> {
         while let Some(part) = self.parts.next(bytes)? {
             match part {
                 Part::Session(session, timeout_ms) => {
@@ -65,14 +65,14 @@ impl Loading {
                     self.tree
                         .add(&node.path, node.data, acl.as_deref(), &node.stat)?;
                 }
-                Part::End => return Ok(Progress::Whole),
+                Part::End => return Ok(Progress::Complete),
                 _ => {}
             }
         }
         Ok(Progress::Incomplete)
     }
 
-    /// Applies a transaction that the nodes may already show.
+    /// Applies a transaction that the snapshot may already reflect.
     pub(crate) fn replay(&mut self, header: &TxnHeader, txn: &Txn) -> Result<(), Fault> {
         if let Txn::CreateSession { timeout_ms } = txn {
             self.sessions.open(header.session, *timeout_ms);
@@ -85,7 +85,7 @@ impl Loading {
         Ok(())
     }
 
-    /// The state, once the leader has sent what came while it wrote.
+    /// Call this after replaying the transactions that were committed while the leader wrote the snapshot.
     pub(crate) fn finish(self) -> Result<State, Fault> {
         let Loading {
             tree,

@@ -1,4 +1,4 @@
-//! The observer's machine. `stages.rs` has what the leader may say when.
+//! The observer's state machine. `stages.rs` handles the leader's packets.
 //!
 //! ```text
 //! Waiting --time--> Dialling --link-> Handshake --LEADERINFO--> Planned --DIFF--> Synchronising --+
@@ -8,9 +8,9 @@
 //!                                                              Serving <--UPTODATE-- Acknowledged <+
 //! ```
 //!
-//! What was committed while the leader wrote a snapshot, and may be in it, comes before `NEWLEADER` since release 3.5.5 and
-//! behind it before. So the state is whole at `UPTODATE`. A new leader also sends transactions that no quorum has yet, and
-//! that may be lost with this leader. `UPTODATE` comes once a quorum has them, so nothing is given out before.
+//! Transactions committed during a fuzzy snapshot arrive before `NEWLEADER` since release 3.5.5, and after it in older
+//! releases, so the state is consistent only at `UPTODATE`. A new leader also sends transactions that no quorum has
+//! yet, and that may still be lost. `UPTODATE` confirms them, so none is output before it.
 
 mod stages;
 
@@ -28,26 +28,26 @@ use znode_tree::{Misfit, TreeConfig};
 /// The settings of an observer.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The number it states. No member of the ensemble may have it.
+    /// Its server ID, which must differ from that of every member.
     pub id: i64,
     /// How many addresses there are to try.
     pub servers: usize,
-    /// How long a dial may take.
+    /// The connect timeout.
     pub dial_within: Duration,
-    /// How long the leader may be silent before the observer serves.
+    /// The read timeout until the observer is serving.
     pub begin_within: Duration,
-    /// How long the leader may be silent afterwards.
+    /// The read timeout while it is serving.
     pub silence_max: Duration,
-    /// How trees behave that the leader sends.
+    /// The configuration for the trees that it builds.
     pub tree: TreeConfig,
 }
 
-/// Everything the world can tell an observer.
+/// An event for the observer.
 #[derive(Clone, Copy, Debug)]
 pub enum Input<'a> {
-    /// The server that was dialled last accepted.
+    /// The last dial succeeded.
     Connected,
-    /// Bytes came, cut anywhere.
+    /// Bytes were received. They may be split at any offset.
     Bytes(&'a [u8]),
     /// The connection ended, or the dial failed.
     Disconnected,
@@ -55,38 +55,38 @@ pub enum Input<'a> {
     Timeout,
 }
 
-/// Everything an observer asks of the world, in the order it must happen.
+/// An action or event for the caller, which must handle them in order.
 #[derive(Clone, Debug)]
 #[must_use]
 pub enum Output {
-    /// Dial a server, by its place among the addresses; answered by `Connected` or `Disconnected`.
+    /// Connect to a server, then report `Connected` or `Disconnected`.
     Dial {
-        /// Which.
+        /// The index into the list of addresses.
         server: usize,
     },
     /// Send to the server.
     Send(Vec<u8>),
-    /// Close the connection, or give the dial up. Not answered by `Disconnected`.
+    /// Close the connection or cancel the dial. Do not report `Disconnected`.
     Close,
-    /// This state takes the place of the present one.
+    /// Replace the current state with this one.
     State(Box<State>),
     /// The next committed transaction.
     Transaction(Transaction),
-    /// Everything committed is here: clients may be served.
+    /// The observer is up to date, and clients may be served.
     Serving {
         /// The leader's epoch.
         epoch: Epoch,
     },
-    /// The leader is gone. Open requests will not be answered.
+    /// The connection to the leader is lost. Outstanding requests will not be answered.
     Lost(Option<Fault>),
-    /// Whether a session may go on here.
+    /// The leader's reply to [`Observer::revalidate`].
     Revalidated {
         /// The session.
         session: SessionId,
-        /// Whether it may.
+        /// Whether the session may be resumed.
         is_valid: bool,
     },
-    /// Everything before the oldest open sync has been given out.
+    /// The oldest outstanding sync is complete: all earlier transactions have been output.
     Synced,
 }
 
@@ -98,33 +98,33 @@ pub struct Transaction {
     pub header: TxnHeader,
     /// The transaction; an error for a refused request.
     pub txn: Txn,
-    /// The digest of the tree behind it, if the leader states one.
+    /// The tree's digest after the transaction, if the leader sent one.
     pub digest: Option<u64>,
 }
 
-/// Why the observer left its leader.
+/// Why the observer disconnected from its leader.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Fault {
-    /// Bytes that are no packet.
+    /// A malformed packet.
     #[error("it sent a packet that cannot be understood ({0})")]
     Packet(#[from] DecodeError),
-    /// A snapshot or a transaction that is not one of Apache's.
+    /// A malformed snapshot or transaction.
     #[error("it sent data that cannot be understood ({0})")]
     Data(#[from] apache_files::Fault),
-    /// Nodes and transactions that make no tree.
+    /// The nodes and transactions do not form a valid tree.
     #[error("it sent nodes that make no tree ({0})")]
     Tree(#[from] Misfit),
     /// Transactions are missing.
     #[error("it left transactions out: {0}")]
     Missing(#[from] Gap),
-    /// A packet out of turn.
+    /// A packet that is not valid in the current stage.
     #[error("it sent an unexpected packet of type {}", .0.code())]
     OutOfTurn(Kind),
     /// A release before 3.4.
     #[error("it speaks version {0:#x} of the protocol; version 0x10000 is needed")]
     Version(i32),
-    /// Nothing was heard for too long.
+    /// The read timeout expired.
     #[error("it was silent for too long")]
     Silence,
     /// The leader's history lacks this observer's last transactions.
@@ -132,30 +132,30 @@ pub enum Fault {
     Behind,
 }
 
-/// An observer of an ensemble of Apache's.
+/// An observer of an Apache ZooKeeper ensemble.
 #[derive(Clone, Debug)]
 pub struct Observer {
     settings: Settings,
     stage: Stage,
     /// The server that is dialled next.
     next: usize,
-    /// Connections in a row that came to nothing.
+    /// The number of consecutive failed connections.
     failures: usize,
-    /// When the present stage is over, whatever the leader does.
+    /// The deadline of the current stage.
     until: Instant,
-    /// What came and is not read yet.
+    /// Received bytes that are not parsed yet.
     unread: Vec<u8>,
     /// The epoch of the leader.
     epoch: Epoch,
-    /// Whether the leader knows containers, and nodes with a time to live: release 3.4 does not.
+    /// Whether the leader supports containers and TTL nodes. Release 3.4 does not.
     knows_containers: bool,
-    /// The last transaction of the state that was given out.
+    /// Tracks the last accepted transaction.
     order: Order,
     /// Transactions that are not committed yet.
     proposed: VecDeque<Transaction>,
-    /// Transactions that are given out once the leader certainly leads.
+    /// Transactions that are held back until `UPTODATE`.
     held: Vec<Transaction>,
-    /// Sessions that were heard from since the last ping, with their timeouts.
+    /// The sessions that were active since the last ping, with their timeouts.
     touched: BTreeMap<SessionId, i32>,
     outputs: VecDeque<Output>,
 }
@@ -167,20 +167,20 @@ enum Stage {
     Dialling,
     /// `OBSERVERINFO` was sent.
     Handshake,
-    /// `ACKEPOCH` was sent.
+    /// `ACKEPOCH` was sent. Waits for `DIFF`, `TRUNC` or `SNAP`.
     Planned,
-    /// A snapshot comes.
+    /// Receives a snapshot.
     Loading(Box<Loading>),
-    /// Missing transactions come, behind a snapshot if the leader sent one.
+    /// Receives the missing transactions, after the snapshot if there was one.
     Synchronising(Option<Box<Loading>>),
-    /// `NEWLEADER` is acknowledged. More of what came while the leader wrote the snapshot may follow.
+    /// `NEWLEADER` was acknowledged. More transactions from the time of the snapshot may follow.
     Acknowledged(Option<Box<Loading>>),
     Serving,
 }
 
-/// First and longest pause after no server of the list led. Clients wait for their writes meanwhile, and a server that does
-/// not lead refuses a dial at once.
-const PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(200));
+/// The initial and maximum backoff after a round of dials found no leader. Both are short, because clients wait for
+/// their writes meanwhile, and a non-leader refuses the connection at once.
+const BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(200));
 
 const SYNC: i32 = 9;
 
@@ -205,29 +205,29 @@ impl Observer {
         }
     }
 
-    /// Takes one input. The caller drains [`Observer::poll_output`] before the next.
+    /// Handles one input. Drain [`Observer::poll_output`] before the next.
     pub fn handle(&mut self, now: Instant, input: Input<'_>) {
         match input {
             Input::Connected => self.send_handshake(now),
             Input::Bytes(bytes) => {
-                if let Err(fault) = self.take(now, bytes) {
+                if let Err(fault) = self.on_bytes(now, bytes) {
                     if fault == Fault::Behind {
                         self.order = Order::behind(Zxid::ZERO);
                     }
-                    self.leave(now, Some(fault));
+                    self.disconnect(now, Some(fault));
                 }
             }
-            Input::Disconnected => self.fail(now, None),
+            Input::Disconnected => self.on_disconnected(now, None),
             Input::Timeout if now < self.until => {}
             Input::Timeout => match self.stage {
                 Stage::Waiting => self.dial(now),
-                Stage::Dialling => self.leave(now, None),
+                Stage::Dialling => self.disconnect(now, None),
                 Stage::Handshake
                 | Stage::Planned
                 | Stage::Loading(_)
                 | Stage::Synchronising(_)
                 | Stage::Acknowledged(_)
-                | Stage::Serving => self.leave(now, Some(Fault::Silence)),
+                | Stage::Serving => self.disconnect(now, Some(Fault::Silence)),
             },
         }
     }
@@ -242,27 +242,27 @@ impl Observer {
         self.until
     }
 
-    /// Whether the leader takes requests.
+    /// Whether requests can be forwarded to the leader.
     pub fn is_serving(&self) -> bool {
         matches!(self.stage, Stage::Serving)
     }
 
-    /// Whether the leader knows requests for containers and for nodes with a time to live. Another leader would end the
-    /// connection of an observer that forwards one.
+    /// Whether the leader supports containers and TTL nodes. An older leader closes the connection of an observer that
+    /// forwards such a request.
     pub fn knows_containers(&self) -> bool {
         self.knows_containers
     }
 
-    /// The last transaction that was given out.
+    /// The last transaction that was output.
     pub fn last(&self) -> Zxid {
         self.order.last()
     }
 
-    /// Leaves the leader, and takes a whole state from the next one. Outputs that were not taken are dropped.
+    /// Disconnects, and requests the full state on the next connection. Drops any pending outputs.
     pub fn start_over(&mut self, now: Instant) {
         self.outputs.clear();
         self.order = Order::behind(Zxid::ZERO);
-        self.leave(now, None);
+        self.disconnect(now, None);
     }
 
     /// Forwards a client's request, whose outcome is a transaction with the same session and `cxid`. A request
@@ -280,14 +280,14 @@ impl Observer {
         writer.int(cxid);
         writer.int(opcode);
         writer.raw(body);
-        self.ask(&Packet::new(Kind::Request, NOTHING, Some(&data)).of(identities));
+        self.send_if_serving(&Packet::new(Kind::Request, NO_ZXID, Some(&data)).of(identities));
     }
 
-    /// Asks whether a session may go on here, with this timeout.
+    /// Asks the leader whether a session may be resumed here, with this timeout.
     pub fn revalidate(&mut self, session: SessionId, timeout_ms: i32) {
         let mut data = Vec::new();
         write_session(session, timeout_ms, &mut data);
-        self.ask(&Packet::new(Kind::Revalidate, NOTHING, Some(&data)));
+        self.send_if_serving(&Packet::new(Kind::Revalidate, NO_ZXID, Some(&data)));
     }
 
     /// Asks for [`Output::Synced`].
@@ -297,12 +297,12 @@ impl Observer {
         self.request((SessionId::NONE, 0), SYNC, &path, &[]);
     }
 
-    /// The client of a session was heard from; the leader is told with the next ping.
+    /// Records activity on a session, to be reported in the next ping reply.
     pub fn touch(&mut self, session: SessionId, timeout_ms: i32) {
         self.touched.insert(session, timeout_ms);
     }
 
-    fn ask(&mut self, packet: &Packet<'_>) {
+    fn send_if_serving(&mut self, packet: &Packet<'_>) {
         if self.is_serving() {
             self.send(packet);
         }
@@ -324,21 +324,21 @@ impl Observer {
     }
 
     /// Ends the connection from this side.
-    fn leave(&mut self, now: Instant, why: Option<Fault>) {
+    fn disconnect(&mut self, now: Instant, fault: Option<Fault>) {
         if !matches!(self.stage, Stage::Waiting) {
             self.outputs.push_back(Output::Close);
         }
-        self.fail(now, why);
+        self.on_disconnected(now, fault);
     }
 
-    /// The connection is over: another server may lead.
-    fn fail(&mut self, now: Instant, why: Option<Fault>) {
+    /// Resets the connection's state, and schedules a dial to the next server.
+    fn on_disconnected(&mut self, now: Instant, fault: Option<Fault>) {
         let was_serving = self.is_serving();
         if matches!(
             self.stage,
             Stage::Loading(_) | Stage::Synchronising(Some(_)) | Stage::Acknowledged(Some(_))
         ) {
-            // The snapshot was not given out.
+            // The snapshot is discarded, so the next leader must send the full state.
             self.order = Order::behind(Zxid::ZERO);
         }
         self.stage = Stage::Waiting;
@@ -351,19 +351,19 @@ impl Observer {
         let rounds = self.failures / self.settings.servers;
         let pause = if self.failures.is_multiple_of(self.settings.servers) {
             let doubled = u32::try_from(rounds.saturating_sub(1)).map_or(5, |rounds| rounds.min(5));
-            (PAUSE.0 * (1 << doubled)).min(PAUSE.1)
+            (BACKOFF.0 * (1 << doubled)).min(BACKOFF.1)
         } else {
             Duration::ZERO
         };
         self.until = now + pause;
-        if was_serving || why.is_some() {
-            self.outputs.push_back(Output::Lost(why));
+        if was_serving || fault.is_some() {
+            self.outputs.push_back(Output::Lost(fault));
         }
     }
 }
 
 /// The zxid of packets that concern no transaction.
-const NOTHING: Zxid = Zxid(u64::MAX);
+const NO_ZXID: Zxid = Zxid(u64::MAX);
 
 fn write_session(session: SessionId, timeout_ms: i32, out: &mut Vec<u8>) {
     let mut writer = Writer::new(out);

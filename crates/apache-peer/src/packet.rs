@@ -1,4 +1,4 @@
-//! Packets between a learner and its leader. The stream has no outer length.
+//! Packets between a learner and its leader. They have no length prefix.
 //!
 //! Source: `operations.md` §12.3.
 
@@ -6,10 +6,10 @@ use alloc::vec::Vec;
 use jute::{DecodeError, Reader, Writer};
 use zk_types::{Identity, Zxid};
 
-/// Names and numbers of all packets.
+/// Defines the packet types and their wire codes.
 macro_rules! kinds {
     ($($(#[$doc:meta])* $kind:ident = $code:literal,)*) => {
-        /// What a packet is.
+        /// A packet type. Each variant's description starts with its sender.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Kind {
             $($(#[$doc])* $kind,)*
@@ -33,7 +33,7 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// Learner: a client wants something.
+    /// Learner: a forwarded client request.
     Request = 1,
     /// Leader: a transaction that is not committed yet.
     Proposal = 2,
@@ -41,35 +41,35 @@ kinds! {
     Ack = 3,
     /// Leader: the oldest open proposal is committed.
     Commit = 4,
-    /// Leader: are you there? Learner: yes, and so are these sessions.
+    /// Leader: a heartbeat. Learner: the reply, with its active sessions.
     Ping = 5,
-    /// Learner: may this session go on? Leader: yes or no.
+    /// Learner: a request to resume a session. Leader: the result.
     Revalidate = 6,
     /// Leader: everything before the oldest open sync was sent.
     Sync = 7,
     /// Leader: a committed transaction, to an observer.
     Inform = 8,
-    /// Leader: the oldest open proposal is committed, and changes the members.
+    /// Leader: the oldest open proposal, a reconfiguration, is committed.
     CommitAndActivate = 9,
     /// Leader: the last of the missing transactions was sent.
     NewLeader = 10,
-    /// Learner: a voter introduces itself.
+    /// Learner: a follower's handshake.
     FollowerInfo = 11,
-    /// Leader: serve.
+    /// Leader: the learner may start serving.
     UpToDate = 12,
     /// Leader: the missing transactions follow.
     Diff = 13,
-    /// Leader: cut the log behind this transaction.
+    /// Leader: truncate the log after this transaction.
     Trunc = 14,
     /// Leader: a snapshot follows.
     Snap = 15,
-    /// Learner: an observer introduces itself.
+    /// Learner: an observer's handshake.
     ObserverInfo = 16,
     /// Leader: its epoch.
     LeaderInfo = 17,
     /// Learner: its last transaction.
     AckEpoch = 18,
-    /// Leader: a committed transaction that changes the members, to an observer.
+    /// Leader: a committed reconfiguration, to an observer.
     InformAndActivate = 19,
 }
 
@@ -77,13 +77,13 @@ kinds! {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Packet<'a> {
-    /// What it is.
+    /// Its type.
     pub kind: Kind,
     /// A transaction, an epoch, or nothing, depending on the kind.
     pub zxid: Zxid,
-    /// The rest, depending on the kind.
+    /// The payload, depending on the kind.
     pub data: Option<&'a [u8]>,
-    /// Who the client of a request is.
+    /// For a request, the client's identities.
     pub identities: Vec<Identity>,
 }
 
@@ -98,17 +98,17 @@ impl<'a> Packet<'a> {
         }
     }
 
-    /// The same packet, of a client with these identities.
+    /// Attaches a client's identities.
     #[must_use]
     pub fn of(mut self, identities: &[Identity]) -> Packet<'a> {
         self.identities = identities.to_vec();
         self
     }
 
-    /// Takes the next packet off `bytes`; `None` when it is not whole.
+    /// Consumes the next packet from `bytes`; `None` if it is incomplete.
     ///
     /// # Errors
-    /// When the bytes are no packet.
+    /// When the packet is malformed.
     pub fn read(bytes: &mut &'a [u8]) -> Result<Option<Packet<'a>>, DecodeError> {
         let reader = &mut Reader::new(bytes, DATA_BYTES_MAX);
         match read(reader) {
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn a_type_that_no_packet_has_is_refused_at_once() {
+    fn an_unknown_type_is_rejected_at_once() {
         assert!(Packet::read(&mut &99_i32.to_be_bytes()[..]).is_err());
     }
 }

@@ -1,4 +1,4 @@
-//! An observer and a leader whose lines are written down.
+//! Runs an observer against a scripted leader.
 
 use crate::{Fault, Input, Kind, Observer, Output, Packet, Settings};
 use apache_files::{SnapshotWriter, write_transaction};
@@ -15,17 +15,17 @@ fn at(counter: u32) -> Zxid {
     Zxid::new(Epoch(5), counter)
 }
 
-struct Play {
+struct Harness {
     observer: Observer,
     now: Instant,
-    /// What the observer did since the last look; its packets by kind.
-    done: Vec<Output>,
+    /// The outputs for the last input, except packets, which are in `sent`.
+    outputs: Vec<Output>,
     sent: Vec<(Kind, Zxid, Vec<u8>)>,
 }
 
-impl Play {
-    /// An observer of two servers, of which the first refused.
-    fn begin() -> Play {
+impl Harness {
+    /// An observer that has connected to the second of two servers, after the first refused.
+    fn connected() -> Harness {
         let settings = Settings {
             id: 77,
             servers: 2,
@@ -35,23 +35,23 @@ impl Play {
             tree: TreeConfig::new([1, 2]),
         };
         let now = Instant::from_millis(1_000);
-        let mut play = Play {
+        let mut harness = Harness {
             observer: Observer::new(settings, now),
             now,
-            done: Vec::new(),
+            outputs: Vec::new(),
             sent: Vec::new(),
         };
-        play.tell(Input::Timeout);
-        assert!(matches!(play.done[..], [Output::Dial { server: 0 }]));
-        play.tell(Input::Disconnected);
-        play.tell(Input::Timeout);
-        assert!(matches!(play.done[..], [Output::Dial { server: 1 }]));
-        play.tell(Input::Connected);
-        play
+        harness.handle(Input::Timeout);
+        assert!(matches!(harness.outputs[..], [Output::Dial { server: 0 }]));
+        harness.handle(Input::Disconnected);
+        harness.handle(Input::Timeout);
+        assert!(matches!(harness.outputs[..], [Output::Dial { server: 1 }]));
+        harness.handle(Input::Connected);
+        harness
     }
 
-    fn tell(&mut self, input: Input<'_>) {
-        self.done.clear();
+    fn handle(&mut self, input: Input<'_>) {
+        self.outputs.clear();
         self.sent.clear();
         self.observer.handle(self.now, input);
         while let Some(output) = self.observer.poll_output() {
@@ -62,23 +62,23 @@ impl Play {
                     self.sent.push((packet.kind, packet.zxid, data));
                 }
             } else {
-                self.done.push(output);
+                self.outputs.push(output);
             }
         }
     }
 
-    fn hear(&mut self, packets: &[(Kind, Zxid, &[u8])]) {
+    fn receive(&mut self, packets: &[(Kind, Zxid, &[u8])]) {
         let mut bytes = Vec::new();
         for (kind, zxid, data) in packets {
             Packet::new(*kind, *zxid, Some(data)).write(&mut bytes);
         }
-        self.tell(Input::Bytes(&bytes));
+        self.handle(Input::Bytes(&bytes));
     }
 
-    /// Hears a snapshot that was begun behind the first transaction and already shows the second one.
+    /// Receives a fuzzy snapshot that was begun at the first transaction and already reflects the second.
     fn load(&mut self) {
         let version = 0x1_0000_i32.to_be_bytes();
-        self.hear(&[(Kind::LeaderInfo, EPOCH, &version)]);
+        self.receive(&[(Kind::LeaderInfo, EPOCH, &version)]);
         assert_eq!(self.sent[0].0, Kind::AckEpoch);
         let mut writer = SnapshotWriter::new([(SessionId(7), 4_000)].into_iter(), [].into_iter());
         for path in ["/", "/a"] {
@@ -87,14 +87,14 @@ impl Play {
         let mut bytes = Vec::new();
         Packet::new(Kind::Snap, at(1), None).write(&mut bytes);
         bytes.extend(writer.finish_for_learner());
-        self.tell(Input::Bytes(&bytes));
-        assert!(self.done.is_empty(), "the state is not whole yet");
+        self.handle(Input::Bytes(&bytes));
+        assert!(self.outputs.is_empty(), "the state is not whole yet");
     }
 
     fn serve(&mut self) {
         self.load();
         let second = delete("/gone", 2);
-        self.hear(&[
+        self.receive(&[
             (Kind::Proposal, at(2), &second),
             (Kind::Commit, at(2), b""),
             (Kind::NewLeader, EPOCH, b""),
@@ -118,30 +118,32 @@ fn transaction(txn: &Txn, counter: u32) -> Vec<u8> {
 }
 
 #[test]
-fn a_snapshot_and_what_follows_become_a_state_and_then_transactions() {
-    let mut play = Play::begin();
-    assert_eq!(play.sent[0].0, Kind::ObserverInfo);
-    assert_eq!(play.sent[0].2[..8], 77_i64.to_be_bytes());
-    play.serve();
-    let [Output::State(state), Output::Serving { epoch: Epoch(5) }] = &play.done[..] else {
-        panic!("{:?}", play.done);
+fn a_snapshot_sync_outputs_a_state_and_then_transactions() {
+    let mut harness = Harness::connected();
+    assert_eq!(harness.sent[0].0, Kind::ObserverInfo);
+    assert_eq!(harness.sent[0].2[..8], 77_i64.to_be_bytes());
+    harness.serve();
+    let [Output::State(state), Output::Serving { epoch: Epoch(5) }] = &harness.outputs[..] else {
+        panic!("{:?}", harness.outputs);
     };
     assert_eq!(state.last, at(2));
     assert!(state.tree.stat("/a").is_some() && state.sessions.contains(SessionId(7)));
-    assert_eq!(play.sent.len(), 2, "both are acknowledged");
-    play.hear(&[(Kind::Inform, at(3), &delete("/a", 3))]);
-    assert!(matches!(&play.done[..], [Output::Transaction(third)] if third.header.zxid == at(3)));
+    assert_eq!(harness.sent.len(), 2, "both are acknowledged");
+    harness.receive(&[(Kind::Inform, at(3), &delete("/a", 3))]);
+    assert!(
+        matches!(&harness.outputs[..], [Output::Transaction(third)] if third.header.zxid == at(3))
+    );
 }
 
 #[test]
-fn before_3_5_5_the_end_of_a_snapshot_comes_before_transactions_that_it_shows() {
-    let mut play = Play::begin();
-    play.load();
+fn before_3_5_5_transactions_in_the_snapshot_may_follow_newleader() {
+    let mut harness = Harness::connected();
+    harness.load();
     let mut bytes = Vec::new();
-    // Release 3.4 does not state the members.
+    // Release 3.4 sends no configuration.
     Packet::new(Kind::NewLeader, EPOCH, None).write(&mut bytes);
-    play.tell(Input::Bytes(&bytes));
-    assert!(play.done.is_empty() && !play.observer.knows_containers());
+    harness.handle(Input::Bytes(&bytes));
+    assert!(harness.outputs.is_empty() && !harness.observer.knows_containers());
     let created = Txn::Create(CreateTxn {
         path: "/a".into(),
         data: None,
@@ -150,95 +152,101 @@ fn before_3_5_5_the_end_of_a_snapshot_comes_before_transactions_that_it_shows() 
         parent_cversion: 1,
         with_stat: false,
     });
-    play.hear(&[
+    harness.receive(&[
         (Kind::Inform, at(2), &transaction(&created, 2)),
         (Kind::UpToDate, EPOCH, b""),
     ]);
-    let [Output::State(state), Output::Serving { .. }] = &play.done[..] else {
-        panic!("{:?}", play.done);
+    let [Output::State(state), Output::Serving { .. }] = &harness.outputs[..] else {
+        panic!("{:?}", harness.outputs);
     };
     assert_eq!(state.last, at(2));
 }
 
 #[test]
-fn sessions_that_were_heard_from_are_in_the_answer_to_a_ping() {
-    let mut play = Play::begin();
-    play.serve();
-    play.observer.touch(SessionId(7), 4_000);
-    play.hear(&[(Kind::Ping, at(2), b"")]);
-    assert_eq!(play.sent[0].2, [0, 0, 0, 0, 0, 0, 0, 7, 0, 0, 15, 160]);
-    play.hear(&[(Kind::Ping, at(2), b"")]);
-    assert_eq!(play.sent[0].2, []);
+fn touched_sessions_are_in_the_next_ping_reply() {
+    let mut harness = Harness::connected();
+    harness.serve();
+    harness.observer.touch(SessionId(7), 4_000);
+    harness.receive(&[(Kind::Ping, at(2), b"")]);
+    assert_eq!(harness.sent[0].2, [0, 0, 0, 0, 0, 0, 0, 7, 0, 0, 15, 160]);
+    harness.receive(&[(Kind::Ping, at(2), b"")]);
+    assert_eq!(harness.sent[0].2, []);
 }
 
 #[test]
 fn a_missing_transaction_ends_the_connection() {
-    let mut play = Play::begin();
-    play.serve();
-    play.hear(&[(Kind::Inform, at(4), &delete("/a", 4))]);
-    let [Output::Close, Output::Lost(Some(Fault::Missing(_)))] = &play.done[..] else {
-        panic!("{:?}", play.done);
+    let mut harness = Harness::connected();
+    harness.serve();
+    harness.receive(&[(Kind::Inform, at(4), &delete("/a", 4))]);
+    let [Output::Close, Output::Lost(Some(Fault::Missing(_)))] = &harness.outputs[..] else {
+        panic!("{:?}", harness.outputs);
     };
-    assert_eq!(play.observer.last(), at(2));
+    assert_eq!(harness.observer.last(), at(2));
 }
 
 #[test]
-fn a_state_that_was_not_given_out_is_asked_for_again() {
-    let mut play = Play::begin();
-    play.load();
-    play.tell(Input::Disconnected);
-    assert_eq!(play.observer.last(), Zxid::ZERO);
+fn an_interrupted_snapshot_is_requested_again() {
+    let mut harness = Harness::connected();
+    harness.load();
+    harness.handle(Input::Disconnected);
+    assert_eq!(harness.observer.last(), Zxid::ZERO);
 }
 
 #[test]
-fn a_leader_without_this_history_sends_a_whole_state() {
-    let mut play = Play::begin();
-    play.serve();
-    play.tell(Input::Disconnected);
-    assert!(matches!(&play.done[..], [Output::Lost(None)]));
-    play.now += Duration::from_secs(1);
-    play.tell(Input::Timeout);
-    play.tell(Input::Connected);
-    play.hear(&[(Kind::LeaderInfo, EPOCH, &0x1_0000_i32.to_be_bytes())]);
-    assert_eq!((play.sent[0].0, play.sent[0].1), (Kind::AckEpoch, at(2)));
-    play.hear(&[(Kind::Trunc, at(1), b"")]);
-    assert_eq!(play.observer.last(), Zxid::ZERO);
+fn a_trunc_makes_the_observer_request_the_full_state() {
+    let mut harness = Harness::connected();
+    harness.serve();
+    harness.handle(Input::Disconnected);
+    assert!(matches!(&harness.outputs[..], [Output::Lost(None)]));
+    harness.now += Duration::from_secs(1);
+    harness.handle(Input::Timeout);
+    harness.handle(Input::Connected);
+    harness.receive(&[(Kind::LeaderInfo, EPOCH, &0x1_0000_i32.to_be_bytes())]);
+    assert_eq!(
+        (harness.sent[0].0, harness.sent[0].1),
+        (Kind::AckEpoch, at(2))
+    );
+    harness.receive(&[(Kind::Trunc, at(1), b"")]);
+    assert_eq!(harness.observer.last(), Zxid::ZERO);
 }
 
 #[test]
-fn what_a_new_leader_sends_counts_once_a_quorum_has_it() {
-    let mut play = Play::begin();
-    play.serve();
+fn transactions_from_a_new_leader_are_held_until_uptodate() {
+    let mut harness = Harness::connected();
+    harness.serve();
     // The first leader alone has the third transaction, and fails before any other server has it.
     for _ in 0..2 {
-        play.tell(Input::Disconnected);
-        play.now += Duration::from_secs(1);
-        play.tell(Input::Timeout);
-        play.tell(Input::Connected);
-        play.hear(&[(Kind::LeaderInfo, EPOCH, &0x1_0000_i32.to_be_bytes())]);
-        assert_eq!((play.sent[0].0, play.sent[0].1), (Kind::AckEpoch, at(2)));
-        play.hear(&[
+        harness.handle(Input::Disconnected);
+        harness.now += Duration::from_secs(1);
+        harness.handle(Input::Timeout);
+        harness.handle(Input::Connected);
+        harness.receive(&[(Kind::LeaderInfo, EPOCH, &0x1_0000_i32.to_be_bytes())]);
+        assert_eq!(
+            (harness.sent[0].0, harness.sent[0].1),
+            (Kind::AckEpoch, at(2))
+        );
+        harness.receive(&[
             (Kind::Diff, at(3), b""),
             (Kind::Proposal, at(3), &delete("/a", 3)),
             (Kind::Commit, at(3), b""),
             (Kind::NewLeader, EPOCH, b""),
         ]);
-        assert!(play.done.is_empty(), "{:?}", play.done);
+        assert!(harness.outputs.is_empty(), "{:?}", harness.outputs);
     }
-    play.hear(&[(Kind::UpToDate, EPOCH, b"")]);
-    let [Output::Transaction(third), Output::Serving { .. }] = &play.done[..] else {
-        panic!("{:?}", play.done);
+    harness.receive(&[(Kind::UpToDate, EPOCH, b"")]);
+    let [Output::Transaction(third), Output::Serving { .. }] = &harness.outputs[..] else {
+        panic!("{:?}", harness.outputs);
     };
     assert_eq!(third.header.zxid, at(3));
 }
 
 #[test]
-fn a_silent_leader_is_left() {
-    let mut play = Play::begin();
-    play.serve();
-    play.now = play.observer.next_deadline();
-    play.tell(Input::Timeout);
-    let [Output::Close, Output::Lost(Some(Fault::Silence))] = &play.done[..] else {
-        panic!("{:?}", play.done);
+fn a_silent_leader_times_out() {
+    let mut harness = Harness::connected();
+    harness.serve();
+    harness.now = harness.observer.next_deadline();
+    harness.handle(Input::Timeout);
+    let [Output::Close, Output::Lost(Some(Fault::Silence))] = &harness.outputs[..] else {
+        panic!("{:?}", harness.outputs);
     };
 }

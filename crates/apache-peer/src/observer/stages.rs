@@ -1,4 +1,4 @@
-//! The packets of the leader by stage, and their effects.
+//! Handles the leader's packets in each stage.
 //!
 //! Source: `operations.md` §12.4; Apache `Learner.java` and `LearnerHandler.java`.
 
@@ -16,11 +16,11 @@ use znode_tree::Tree;
 /// The version of the protocol since release 3.4.
 const VERSION: i32 = 0x1_0000;
 
-/// In place of an epoch: the leader does not compare this learner's history.
-const UNCOUNTED: i32 = -1;
+/// Sent in place of an epoch in `ACKEPOCH`, so that the leader does not compare its history with this learner's.
+const NO_EPOCH: i32 = -1;
 
 impl Observer {
-    /// The server accepted: only a leader does.
+    /// Called once connected. Only a leader accepts connections on the quorum port.
     pub(super) fn send_handshake(&mut self, now: Instant) {
         if !matches!(self.stage, Stage::Dialling) {
             return;
@@ -35,8 +35,7 @@ impl Observer {
         self.send(&Packet::new(Kind::ObserverInfo, Zxid::ZERO, Some(&data)));
     }
 
-    /// Takes bytes of the leader.
-    pub(super) fn take(&mut self, now: Instant, bytes: &[u8]) -> Result<(), Fault> {
+    pub(super) fn on_bytes(&mut self, now: Instant, bytes: &[u8]) -> Result<(), Fault> {
         if matches!(self.stage, Stage::Waiting | Stage::Dialling) {
             return Ok(());
         }
@@ -45,7 +44,7 @@ impl Observer {
         let mut rest = &unread[..];
         loop {
             if let Stage::Loading(loading) = &mut self.stage {
-                if loading.take(&mut rest)? == Progress::Incomplete {
+                if loading.consume(&mut rest)? == Progress::Incomplete {
                     break;
                 }
                 let Stage::Loading(loading) = core::mem::replace(&mut self.stage, Stage::Planned)
@@ -87,7 +86,7 @@ impl Observer {
                 Ok(())
             }
             (Kind::NewLeader, Stage::Synchronising(_)) => {
-                // Since release 3.5 it comes with the members.
+                // Since release 3.5, `NEWLEADER` carries the configuration.
                 self.knows_containers = packet.data.is_some();
                 self.on_new_leader(packet.zxid);
                 Ok(())
@@ -149,13 +148,13 @@ impl Observer {
             return Err(Fault::Version(version));
         }
         self.stage = Stage::Planned;
-        let epoch = UNCOUNTED.to_be_bytes();
+        let epoch = NO_EPOCH.to_be_bytes();
         let last = self.order.last();
         self.send(&Packet::new(Kind::AckEpoch, last, Some(&epoch)));
         Ok(())
     }
 
-    /// An observer without a state begins with that of a new ensemble.
+    /// Starts a `DIFF` sync. An observer without a state starts from the empty tree.
     fn begin_without_snapshot(&mut self) {
         if self.order.last() == Zxid::ZERO {
             let state = crate::State {
@@ -177,7 +176,7 @@ impl Observer {
         self.send(&Packet::new(Kind::Ack, zxid, None));
     }
 
-    /// Nothing follows that the snapshot may already show, and a quorum has everything that came.
+    /// The state is now consistent, and a quorum has every transaction received so far.
     fn on_up_to_date(&mut self) -> Result<(), Fault> {
         let stage = core::mem::replace(&mut self.stage, Stage::Acknowledged(None));
         if let Stage::Acknowledged(Some(loading)) = stage {
