@@ -71,6 +71,11 @@ impl ManualLog {
         Some(task.op)
     }
 
+    fn flush_and_run(&mut self) {
+        self.wal.flush();
+        self.run_all();
+    }
+
     fn run_all(&mut self) -> Vec<DiskOp> {
         std::iter::from_fn(|| self.run_one()).collect()
     }
@@ -94,8 +99,7 @@ fn written(tickets: impl IntoIterator<Item = u64>) -> Vec<Settled> {
 fn a_batch_is_one_write_and_one_sync_and_settles_with_the_sync() {
     let mut log = ManualLog::new();
     log.append(1, 0);
-    log.wal.flush();
-    log.run_all();
+    log.flush_and_run();
     log.settled();
     for ticket in 2..8 {
         log.append(ticket, 50);
@@ -122,8 +126,7 @@ fn a_batch_is_one_write_and_one_sync_and_settles_with_the_sync() {
 fn appends_during_a_write_form_the_next_batch() {
     let mut log = ManualLog::new();
     log.append(1, 0);
-    log.wal.flush();
-    log.run_all();
+    log.flush_and_run();
     log.append(2, 10);
     log.wal.flush();
     log.poll_tasks();
@@ -170,8 +173,7 @@ fn a_record_longer_than_a_segment_gets_one_of_its_own_size() {
     log.wal.write_promise(Ticket(0), member(1));
     for (ticket, length) in [(1, 0), (2, 10), (3, 9000), (4, 10), (5, 20_000), (6, 10)] {
         log.append(ticket, length);
-        log.wal.flush();
-        log.run_all();
+        log.flush_and_run();
     }
     assert_eq!(log.settled(), written(0..7));
     let (_, recovered, _) = recover(&config(), &mut log.disk);
@@ -222,9 +224,7 @@ fn segments_are_recycled_once_snapshots_cover_them() {
             harness.append(Epoch(1), txn(300, 1));
         }
         harness.run_all();
-        let tail = harness.model.last().tail().0;
-        harness.take_snapshot(tail);
-        harness.run_all();
+        harness.snapshot_durably();
         let names = harness.disk.files();
         let logs = names.iter().filter(|file| file.directory == Directory::Log);
         assert!(logs.count() <= 3 + 4 + 6, "{names:?}");
@@ -370,8 +370,7 @@ fn a_snapshot_that_does_not_match_its_id_is_not_installed() {
         assert_eq!(log.settled(), [Settled::InstallFailed(Ticket(2))]);
     }
     log.append(3, 5);
-    log.wal.flush();
-    log.run_all();
+    log.flush_and_run();
     assert_eq!(log.settled(), written([3]));
     assert_eq!(log.disk.snapshots(), []);
 }
@@ -402,8 +401,7 @@ fn an_install_replaces_the_log_and_later_appends_follow_it() {
     log.wal.install(Ticket(3), id, &meta);
     (log.zxid, log.chain) = (meta.zxid, meta.chain);
     log.append(4, 10);
-    log.wal.flush();
-    log.run_all();
+    log.flush_and_run();
     let installed = Settled::Installed(Ticket(3));
     let expected = [
         Settled::Written(Ticket(1)),
@@ -426,8 +424,7 @@ fn a_local_snapshot_from_before_an_install_is_discarded() {
     let mut log = ManualLog::new();
     log.append(1, 0);
     log.wal.write_promise(Ticket(2), member(5));
-    log.wal.flush();
-    log.run_all();
+    log.flush_and_run();
     let mut own = State::empty().base;
     own.segments.push(log.zxid);
     (own.zxid, own.chain) = (log.zxid, log.chain);
@@ -435,8 +432,7 @@ fn a_local_snapshot_from_before_an_install_is_discarded() {
     log.wal.install(Ticket(3), id, &meta);
     #[expect(deprecated, reason = "only the adapter accepts this")]
     log.wal.begin_snapshot(own);
-    log.wal.flush();
-    log.run_all();
+    log.flush_and_run();
     log.wal.try_finish_snapshot().unwrap();
     log.run_all();
     assert_eq!(log.wal.newest_snapshot(), Some((id, &meta)));
@@ -464,9 +460,7 @@ fn a_snapshot_reuses_an_obsolete_file_and_truncates_it() {
         harness.run_all();
         let length = |harness: &Harness, file: &File| harness.disk.contents(file).map(<[u8]>::len);
         let before = length(&harness, &recycled_snapshot());
-        let tail = harness.model.last().tail().0;
-        harness.take_snapshot(tail);
-        harness.run_all();
+        harness.snapshot_durably();
         let (id, _) = harness.wal.newest_snapshot().unwrap();
         assert_eq!(
             length(&harness, &snapshot_name(id)).unwrap() as u64,
@@ -488,11 +482,8 @@ fn a_staged_snapshot_reuses_the_recycled_file() {
     harness.crash_every = 3;
     harness.begin_epoch();
     for _ in 0..4 {
-        harness.append(Epoch(1), txn(60, 1));
-        harness.run_all();
-        let tail = harness.model.last().tail().0;
-        harness.take_snapshot(tail);
-        harness.run_all();
+        harness.append_durably(Epoch(1), txn(60, 1));
+        harness.snapshot_durably();
     }
     let is_there = |harness: &Harness, name: &str| {
         let files = harness.disk.files();
@@ -519,17 +510,14 @@ fn retention_tolerates_a_deleted_snapshot() {
     let mut harness = Harness::without_crash_checks(4);
     harness.begin_epoch();
     for round in 0..6 {
-        harness.append(Epoch(1), txn(60, 1));
-        harness.run_all();
+        harness.append_durably(Epoch(1), txn(60, 1));
         if round == 3 {
             let oldest = harness.disk.files().into_iter().find(|file| {
                 file.directory == Directory::Data && file.name.starts_with("snapshot.0")
             });
             harness.disk.lose(&oldest.expect("two are kept"));
         }
-        let tail = harness.model.last().tail().0;
-        harness.take_snapshot(tail);
-        harness.run_all();
+        harness.snapshot_durably();
     }
     harness.restart(Crash::PowerLost);
 }
@@ -609,8 +597,7 @@ fn truncated_frames_are_zeroed_when_the_log_rolls() {
         log.append(2, 100);
         let (zxid, chain) = (log.zxid, log.chain);
         log.append(3, 1000);
-        log.wal.flush();
-        log.run_all();
+        log.flush_and_run();
         if cuts > 0 {
             log.wal.try_truncate(Ticket(4), zxid).unwrap();
             (log.zxid, log.chain) = (zxid, chain);
@@ -631,8 +618,7 @@ fn a_truncation_retires_its_dead_segments() {
     for ticket in 2..9 {
         log.append(ticket, 1000);
     }
-    log.wal.flush();
-    log.run_all();
+    log.flush_and_run();
     log.wal.try_truncate(Ticket(9), zxid).unwrap();
     log.wal.flush();
     let ops = log.run_all();

@@ -24,13 +24,10 @@ fn durable_log(snapshots: usize) -> Harness {
         }
         harness.run_all();
         if usize::try_from(epoch).unwrap() <= snapshots {
-            let tail = harness.model.last().tail().0;
-            harness.take_snapshot(tail);
-            harness.run_all();
+            harness.snapshot_durably();
         }
     }
-    harness.append(Epoch(3), txn(50, 9));
-    harness.run_all();
+    harness.append_durably(Epoch(3), txn(50, 9));
     harness
 }
 
@@ -100,12 +97,9 @@ fn with_records_around_a_snapshot(before: usize, after: usize) -> Harness {
     harness.run_all();
     for at in 0..before + after {
         if at == before {
-            let tail = harness.model.last().tail().0;
-            harness.take_snapshot(tail);
-            harness.run_all();
+            harness.snapshot_durably();
         }
-        harness.append(Epoch(1), txn(at * 23 % 60, at as u8));
-        harness.run_all();
+        harness.append_durably(Epoch(1), txn(at * 23 % 60, at as u8));
     }
     harness
 }
@@ -182,8 +176,7 @@ pub(crate) fn fake_frame_headers_do_not_hide_damage() {
     let long = fake_frame_headers();
     let [before, between, after] = [txn(4096, 0), txn(20, 1), txn(20, 2)];
     for body in [long.clone(), before, between, long, after.clone(), after] {
-        harness.append(Epoch(1), body);
-        harness.run_all();
+        harness.append_durably(Epoch(1), body);
     }
     let is_in = |file: &File| harness.disk.contents(file).unwrap()[5_000..].contains(&255);
     let mut logs = log_files(&harness.disk);
@@ -380,15 +373,11 @@ fn with_a_snapshot_at_the_end_of_a_segment() -> (Harness, File) {
     for before in 1.. {
         let mut harness = durable_log(0);
         for fill in 0..before {
-            harness.append(Epoch(3), txn(100, fill));
-            harness.run_all();
+            harness.append_durably(Epoch(3), txn(100, fill));
         }
-        let tail = harness.model.last().tail().0;
-        harness.take_snapshot(tail);
-        harness.run_all();
+        harness.snapshot_durably();
         let segment = current_segment(&harness).unwrap();
-        harness.append(Epoch(3), txn(100, 99));
-        harness.run_all();
+        harness.append_durably(Epoch(3), txn(100, 99));
         if current_segment(&harness).unwrap() != segment {
             return (harness, segment);
         }
@@ -466,8 +455,7 @@ pub(crate) fn a_promise_older_than_the_log_counts_as_lost() {
         .unwrap()
         .to_vec();
     harness.promise(4);
-    harness.append(Epoch(4), RecordBody::Marker);
-    harness.run_all();
+    harness.append_durably(Epoch(4), RecordBody::Marker);
     harness.disk.replace(&small_file("promise"), promise);
     let (_, recovered, _) = recover(&harness.config, &mut harness.disk);
     assert_eq!(recovered.promise.standing, Standing::Amnesiac);

@@ -97,9 +97,7 @@ pub(crate) fn recovered_directory_entries_survive_a_power_loss() {
             harness.append(Epoch(1), txn(90, fill));
         }
         harness.run_all();
-        let tail = harness.model.last().tail().0;
-        harness.take_snapshot(tail);
-        harness.run_all();
+        harness.snapshot_durably();
     }
     harness.disk.forget_directory_syncs();
     let (_, relied_on, _) = recover(&harness.config, &mut harness.disk);

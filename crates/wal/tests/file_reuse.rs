@@ -78,9 +78,7 @@ fn dead_segments_of_the_configured_size_are_kept_as_spares() {
             harness.append(Epoch(1), txn(1500, 1));
         }
         harness.run_all();
-        let tail = harness.model.last().tail().0;
-        harness.take_snapshot(tail);
-        harness.run_all();
+        harness.snapshot_durably();
         harness.assert_disk_usage();
     };
     append_and_snapshot(&mut harness);

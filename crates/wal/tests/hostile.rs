@@ -12,15 +12,11 @@ fn some_log() -> Harness {
     for epoch in 1..3 {
         harness.begin_epoch();
         for at in 0..10 {
-            harness.append(Epoch(epoch), txn(at * 31 % 300, 3));
-            harness.run_all();
+            harness.append_durably(Epoch(epoch), txn(at * 31 % 300, 3));
         }
-        let tail = harness.model.last().tail().0;
-        harness.take_snapshot(tail);
-        harness.run_all();
+        harness.snapshot_durably();
     }
-    harness.append(Epoch(2), txn(10, 3));
-    harness.run_all();
+    harness.append_durably(Epoch(2), txn(10, 3));
     harness
 }
 

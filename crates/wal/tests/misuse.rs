@@ -27,8 +27,7 @@ fn no_snapshot_begins_at_any_step_of_an_install() {
     }
     let refused = harness.wal.try_begin_snapshot(old);
     assert_eq!(refused, Err(Misuse::NotInLog(z(1, 1))));
-    harness.append(Epoch(2), txn(20, 1));
-    harness.run_all();
+    harness.append_durably(Epoch(2), txn(20, 1));
     harness.take_snapshot(z(2, 3));
     harness.run_all();
     assert_eq!(harness.wal.newest_snapshot().unwrap().0.zxid, z(2, 3));
@@ -83,8 +82,7 @@ fn an_out_of_order_record_or_task_changes_nothing() {
     let early = harness.wal.try_on_done(second, Vec::new());
     assert_eq!(early, Err(Misuse::TaskOutOfOrder(second)));
 
-    harness.append(Epoch(1), txn(20, 9));
-    harness.run_all();
+    harness.append_durably(Epoch(1), txn(20, 9));
     assert_eq!(harness.restart(Crash::PowerLost).records.len(), 6);
 }
 

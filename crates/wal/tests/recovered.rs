@@ -1,5 +1,6 @@
 //! Recovery's commit point, the files that it keeps, and the cases in which it refuses to repair.
 
+use crate::scrub::run;
 use crate::support::disk::{Crash, MemDisk, Stopped};
 use crate::support::harness::{Harness, config, recover, snapshot_name};
 use crate::support::model::{Sink, txn};
@@ -46,10 +47,7 @@ fn a_standalone_server_replaces_a_lost_promise_and_rejects_a_damaged_log() {
     assert!(try_recover(&config, &mut harness.disk.clone()).is_ok());
 
     let mut no_promise = harness.disk.clone();
-    let promise = File {
-        directory: Directory::Log,
-        name: "promise".into(),
-    };
+    let promise = in_log("promise");
     flip_bits(&mut no_promise, &promise, &[8, 4096 + 8]);
     assert_eq!(
         Wal::refound(&mut no_promise.clone(), config.me),
@@ -69,11 +67,7 @@ fn a_standalone_server_replaces_a_lost_promise_and_rejects_a_damaged_log() {
     assert!(try_recover(&config, &mut no_promise).is_ok());
 
     let mut damaged = harness.disk;
-    let log = damaged
-        .files()
-        .into_iter()
-        .find(|file| file.name.starts_with("log."))
-        .unwrap();
+    let log = damaged.files().into_iter().find(is_segment).unwrap();
     flip_bits(&mut damaged, &log, &[4096 / 8]);
     assert!(matches!(
         try_recover(&config, &mut damaged),
@@ -89,11 +83,8 @@ fn the_configured_number_of_snapshots_is_kept() {
         harness.restart(Crash::PowerLost);
         harness.begin_epoch();
         for at in 0..5 {
-            harness.append(Epoch(1), txn(30, at));
-            harness.run_all();
-            let tail = harness.model.last().tail().0;
-            harness.take_snapshot(tail);
-            harness.run_all();
+            harness.append_durably(Epoch(1), txn(30, at));
+            harness.snapshot_durably();
         }
         let is_snapshot = |file: &File| file.name.starts_with("snapshot.0");
         let snapshots = |disk: &MemDisk| disk.files().iter().filter(|f| is_snapshot(f)).count();
@@ -127,13 +118,7 @@ fn recovery_returns_the_highest_logged_commit_point() {
         zxid = zxid.successor().unwrap();
         wal.try_append(Ticket(ticket), record).unwrap();
     }
-    wal.flush();
-    while let Some(task) = wal.poll_task() {
-        let bytes = disk.run(&task.op).unwrap();
-        if let Some(id) = task.id {
-            wal.try_on_done(id, bytes).unwrap();
-        }
-    }
+    run(&mut wal, &mut disk);
     let (_, recovered, _) = recover(&config(), &mut disk);
     assert_eq!(recovered.records.len(), 3);
     assert_eq!(recovered.committed, marker);
@@ -144,9 +129,7 @@ fn bytes_since_the_snapshot_include_queued_and_durable_records() {
     let mut harness = Harness::without_crash_checks(6);
     harness.begin_epoch();
     harness.run_all();
-    let tail = harness.model.last().tail().0;
-    harness.take_snapshot(tail);
-    harness.run_all();
+    harness.snapshot_durably();
     assert_eq!(harness.wal.log_bytes_since_snapshot(), 0);
     harness.append(Epoch(1), txn(100, 1));
     let one = harness.wal.log_bytes_since_snapshot();
@@ -165,13 +148,11 @@ fn a_leftover_obsolete_segment_is_not_damage() {
         let mut harness = Harness::without_crash_checks(11);
         harness.begin_epoch();
         for fill in 0..40 {
-            harness.append(Epoch(1), txn(500, fill));
-            harness.run_all();
+            harness.append_durably(Epoch(1), txn(500, fill));
         }
         let before = harness.disk.clone();
         harness.take_snapshot(Zxid(Zxid::marker(Epoch(1)).0 + last));
         harness.run_all();
-        let is_segment = |file: &File| file.name.starts_with("log.");
         for file in before.files().into_iter().filter(is_segment) {
             if harness.disk.contents(&file).is_some() {
                 continue;
@@ -237,13 +218,7 @@ fn every_voter_state_is_stored_with_the_promise() {
         let accepted = Epoch(77);
         let promise = Promise { accepted, standing };
         harness.wal.write_promise(Ticket(1000), promise);
-        harness.wal.flush();
-        while let Some(task) = harness.wal.poll_task() {
-            let bytes = harness.disk.run(&task.op).unwrap();
-            if let Some(id) = task.id {
-                harness.wal.try_on_done(id, bytes).unwrap();
-            }
-        }
+        run(&mut harness.wal, &mut harness.disk);
         let settled = harness.wal.poll_settled();
         assert_eq!(settled, Some(Settled::Written(Ticket(1000))));
         let (_, recovered, _) = recover(&harness.config, &mut harness.disk);
@@ -336,18 +311,12 @@ enum Newest {
 fn rolled(newest: Newest) -> (Harness, File) {
     for length in 1.. {
         let mut harness = durable_log();
-        let snapshot = |harness: &mut Harness| {
-            let tail = harness.model.last().tail().0;
-            harness.take_snapshot(tail);
-            harness.run_all();
-        };
-        snapshot(&mut harness);
+        harness.snapshot_durably();
         for at in 0..length {
-            harness.append(Epoch(1), txn(300, at));
-            harness.run_all();
+            harness.append_durably(Epoch(1), txn(300, at));
         }
         if newest == Newest::AtStart {
-            snapshot(&mut harness);
+            harness.snapshot_durably();
         }
         let last = harness.disk.files().into_iter().rfind(is_segment).unwrap();
         harness.append(Epoch(1), txn(300, 99));
@@ -378,8 +347,7 @@ fn a_segment_with_only_a_header_is_dropped() {
         assert!(state.matches(&recovered));
         harness.reopen(wal, state, recovered.promise);
         for at in 0..3 {
-            harness.append(Epoch(1), txn(300, at));
-            harness.run_all();
+            harness.append_durably(Epoch(1), txn(300, at));
         }
         harness.restart(Crash::PowerLost);
         // Recovery from the previous snapshot also works.
@@ -416,8 +384,7 @@ fn recovery_keeps_the_log_after_the_older_snapshot() {
         let tail = harness.model.last().tail().0;
         harness.take_snapshot(tail);
         for at in 0..40 {
-            harness.append(Epoch(1), txn(300, at));
-            harness.run_all();
+            harness.append_durably(Epoch(1), txn(300, at));
         }
     }
     harness.restart(Crash::PowerLost);
@@ -489,8 +456,7 @@ impl Disk for CountingDisk {
 fn recovery_does_not_rewrite_records_known_to_be_durable() {
     let mut harness = durable_log();
     for at in 0..30 {
-        harness.append(Epoch(1), txn(100, at));
-        harness.run_all();
+        harness.append_durably(Epoch(1), txn(100, at));
     }
     let mut disk = CountingDisk {
         disk: harness.disk,
@@ -564,15 +530,13 @@ fn an_unmounted_snapshot_disk_leaves_the_log_unchanged() {
     let mut harness = durable_log();
     harness.config.repair = Repair::Peers;
     for at in 0..200 {
-        harness.append(Epoch(1), txn(4_000, at));
-        harness.run_all();
+        harness.append_durably(Epoch(1), txn(4_000, at));
     }
     let (last, _) = harness.model.last().tail();
     harness.take_snapshot(last);
     harness.run_all();
     for at in 0..=255 {
-        harness.append(Epoch(1), txn(4_000, at));
-        harness.run_all();
+        harness.append_durably(Epoch(1), txn(4_000, at));
     }
     let mut unmounted = harness.disk.clone();
     for file in harness.disk.files() {
@@ -581,10 +545,7 @@ fn an_unmounted_snapshot_disk_leaves_the_log_unchanged() {
         }
     }
     let before = unmounted.clone();
-    let found = File {
-        directory: Directory::Log,
-        name: "manifest".into(),
-    };
+    let found = in_log("manifest");
     let missing = RecoveryError::SnapshotsMissing { found };
     assert_eq!(try_recover(&harness.config, &mut unmounted), Err(missing));
     for file in before.files() {
@@ -600,11 +561,7 @@ fn an_unmounted_snapshot_disk_leaves_the_log_unchanged() {
 fn a_damage_error_names_the_file_and_offset() {
     let harness = durable_log();
     let mut disk = harness.disk.clone();
-    let file = disk
-        .files()
-        .into_iter()
-        .find(|file| file.name.starts_with("log."))
-        .unwrap();
+    let file = disk.files().into_iter().find(is_segment).unwrap();
     flip_bits(&mut disk, &file, &[4096 / 8]);
     let refused = try_recover(&without_peers(&harness.config), &mut disk).unwrap_err();
     let RecoveryError::Damaged { findings } = refused else {

@@ -96,17 +96,14 @@ fn appends_continue_after_truncating_to_the_snapshot() {
         let mut harness = Harness::without_crash_checks(9);
         harness.begin_epoch();
         for fill in 0..count {
-            harness.append(Epoch(1), txn(500, fill));
-            harness.run_all();
+            harness.append_durably(Epoch(1), txn(500, fill));
         }
         let last = harness.model.last().tail().0;
         harness.take_snapshot(last);
         harness.run_all();
-        harness.append(Epoch(1), txn(500, 77));
-        harness.run_all();
+        harness.append_durably(Epoch(1), txn(500, 77));
         harness.truncate(last);
-        harness.append(Epoch(1), txn(20, 99));
-        harness.run_all();
+        harness.append_durably(Epoch(1), txn(20, 99));
         let recovered = harness.restart(Crash::PowerLost);
         assert_eq!(recovered.records.len(), 1, "{count} records");
     }

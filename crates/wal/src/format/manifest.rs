@@ -16,7 +16,6 @@ pub(crate) struct Named {
     pub(crate) bytes: u64,
 }
 
-/// The contents of the manifest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Manifest {
     /// Segments of older generations are dead.

@@ -24,7 +24,6 @@ pub(crate) struct SegmentHeader {
     pub(crate) storage_id: u64,
 }
 
-/// The result of reading a header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum HeaderRead {
     /// A header of this file.

@@ -13,7 +13,6 @@ use zk_types::mutant;
 /// The length of one copy, padded to a block.
 pub(crate) const SLOT_BYTES: usize = 4096;
 
-/// Length of the file.
 pub(crate) const FILE_BYTES: u64 = 8192;
 
 const HEAD_BYTES: usize = 24;

@@ -39,7 +39,51 @@ impl Wal {
         meta: &SnapshotMeta,
         body: &mut dyn Iterator<Item = Vec<u8>>,
     ) -> Result<(), FoundError<D::Error>> {
-        bootstrap(disk, identity, accepted, meta, body)
+        let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN)?;
+        let ours = access
+            .files
+            .keys()
+            .find(|file| names::parse(file).is_some());
+        if let Some(found) = ours.cloned() {
+            return Err(FoundError::NotEmpty { found });
+        }
+
+        let file = names::snapshot_unfinished();
+        access.run(&DiskOp::Remove { file: file.clone() })?;
+        let mut end = 0;
+        let id = write_snapshot(meta, body, &mut |bytes| {
+            let (file, offset) = (file.clone(), end);
+            end += as_u64(bytes.len());
+            let op = DiskOp::Write {
+                file,
+                offset,
+                bytes,
+            };
+            access.run(&op).map(drop)
+        })?;
+        access.sync(&file)?;
+        access.run(&DiskOp::Rename {
+            from: file,
+            to: names::snapshot(id),
+        })?;
+        access.run(&DiskOp::SyncDirectory {
+            directory: Directory::Data,
+        })?;
+
+        let manifest = Manifest {
+            cut: (meta.zxid, meta.chain),
+            durable_upto: meta.zxid,
+            snapshots: [id].to_vec(),
+            ..Manifest::first()
+        };
+        let promise = Promise {
+            accepted: accepted.max(meta.zxid.epoch()),
+            standing: Standing::Fresh,
+        };
+        // The identity is written last, because the directories are not valid without it.
+        open::initialize(&mut access, identity, promise, &manifest)?;
+        open::write_log_identity(&mut access, identity)?;
+        Ok(())
     }
 
     /// The server whose data is in the directories, `None` for empty ones. Changes nothing.
@@ -49,78 +93,18 @@ impl Wal {
     pub fn identity<D: Disk>(
         disk: &mut D,
     ) -> Result<Option<DataIdentity>, RecoveryError<D::Error>> {
-        identity_of(disk)
-    }
-}
-
-/// See [`Wal::found`].
-fn bootstrap<D: Disk>(
-    disk: &mut D,
-    identity: DataIdentity,
-    accepted: Epoch,
-    meta: &SnapshotMeta,
-    body: &mut dyn Iterator<Item = Vec<u8>>,
-) -> Result<(), FoundError<D::Error>> {
-    let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN)?;
-    let ours = access
-        .files
-        .keys()
-        .find(|file| names::parse(file).is_some());
-    if let Some(found) = ours.cloned() {
-        return Err(FoundError::NotEmpty { found });
-    }
-
-    let file = names::snapshot_unfinished();
-    access.run(&DiskOp::Remove { file: file.clone() })?;
-    let mut end = 0;
-    let id = write_snapshot(meta, body, &mut |bytes| {
-        let (file, offset) = (file.clone(), end);
-        end += as_u64(bytes.len());
-        let op = DiskOp::Write {
-            file,
-            offset,
-            bytes,
-        };
-        access.run(&op).map(drop)
-    })?;
-    access.sync(&file)?;
-    access.run(&DiskOp::Rename {
-        from: file,
-        to: names::snapshot(id),
-    })?;
-    access.run(&DiskOp::SyncDirectory {
-        directory: Directory::Data,
-    })?;
-
-    let manifest = Manifest {
-        cut: (meta.zxid, meta.chain),
-        durable_upto: meta.zxid,
-        snapshots: [id].to_vec(),
-        ..Manifest::first()
-    };
-    let promise = Promise {
-        accepted: accepted.max(meta.zxid.epoch()),
-        standing: Standing::Fresh,
-    };
-    // The identity is written last, because the directories are not valid without it.
-    open::initialize(&mut access, identity, promise, &manifest)?;
-    open::write_log_identity(&mut access, identity)?;
-    Ok(())
-}
-
-/// See [`Wal::identity`].
-fn identity_of<D: Disk>(disk: &mut D) -> Result<Option<DataIdentity>, RecoveryError<D::Error>> {
-    let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN)?;
-    let file = names::identity();
-    if access.length(&file).is_none() {
-        return Ok(None);
-    }
-    match identity::KIND.read(&access.read(&file, slots::FILE_BYTES)?) {
-        Slots::Value { payload, .. } => match identity::decode(&payload) {
-            Some(identity) => Ok(Some(identity)),
-            None => Err(RecoveryError::IdentityDamaged { file }),
-        },
-        Slots::UnknownVersion(version) => Err(RecoveryError::UnknownVersion { file, version }),
-        Slots::Lost => Err(RecoveryError::IdentityDamaged { file }),
+        let mut access = Access::new(disk, WalConfig::READ_BYTES_MIN)?;
+        let file = names::identity();
+        if access.length(&file).is_none() {
+            return Ok(None);
+        }
+        match identity::KIND.read(&access.read(&file, slots::FILE_BYTES)?) {
+            Slots::Value { payload, .. } => match identity::decode(&payload) {
+                Some(identity) => Ok(Some(identity)),
+                None => Err(RecoveryError::IdentityDamaged { file }),
+            },
+            Slots::UnknownVersion(version) => Err(RecoveryError::UnknownVersion { file, version }),
+            Slots::Lost => Err(RecoveryError::IdentityDamaged { file }),
+        }
     }
 }

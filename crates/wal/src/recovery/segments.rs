@@ -9,7 +9,6 @@ use crate::format::names::{self, Name};
 use crate::format::segment::{HEADER_BYTES, HeaderRead, SegmentHeader};
 use alloc::vec::Vec;
 
-/// A segment file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SegmentFile {
     /// Its generation, and its present length.

@@ -29,7 +29,6 @@ pub(super) struct Walked {
     pub(super) damaged: bool,
 }
 
-/// The log's files.
 #[derive(Clone, Copy)]
 pub(super) struct Log<'w> {
     pub(super) storage_id: u64,

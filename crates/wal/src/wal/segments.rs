@@ -19,7 +19,6 @@ const FIRST_SEGMENT_DIVISOR: u64 = 64;
 /// only slightly faster than records.
 const GROWTH: u64 = 4;
 
-/// A segment of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Segment {
     pub(crate) named: Named,
@@ -69,7 +68,6 @@ impl Next {
     }
 }
 
-/// All segments.
 #[derive(Clone, Debug)]
 pub(crate) struct Segments {
     /// The configured segment size.

@@ -271,6 +271,17 @@ impl Harness {
         }
     }
 
+    pub(crate) fn append_durably(&mut self, epoch: Epoch, body: RecordBody) {
+        self.append(epoch, body);
+        self.run_all();
+    }
+
+    /// Takes a snapshot at the last record, and runs all tasks.
+    pub(crate) fn snapshot_durably(&mut self) {
+        self.take_snapshot(self.model.last().tail().0);
+        self.run_all();
+    }
+
     pub(crate) fn run_all(&mut self) {
         self.wal.flush();
         while self.run_one() {}
