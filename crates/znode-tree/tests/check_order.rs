@@ -4,13 +4,6 @@ use crate::support::*;
 use zk_types::{CreateCall, CreateOp, ErrorCode, Op, Perms, RawAcl, SessionId};
 use znode_tree::{EphemeralRight, Refusal, Requester, TreeConfig};
 
-fn with_ttl() -> Server {
-    Server::with(TreeConfig {
-        extended_types: true,
-        ..TreeConfig::new([1, 1])
-    })
-}
-
 fn no_acl(op: CreateOp<'static>) -> Op<'static> {
     Op::Create(CreateOp {
         acl: Some(Vec::new()),
@@ -97,11 +90,8 @@ fn a_null_path_is_a_marshalling_error_or_bad_arguments() {
 #[test]
 fn create_checks_flags_then_ttl_support_then_ttl_then_session_then_path() {
     let mut server = Server::new();
-    let mut ttl_server = with_ttl();
-    let expired = Requester {
-        session_check: Err(ErrorCode::SessionExpired),
-        ..Requester::new(ME, &[])
-    };
+    let mut ttl_server = Server::with_ttl_nodes();
+    let expired = expired_session(ME);
     for flags in [-1, 7, 99] {
         assert_eq!(server.code(&create("bad", flags)), ErrorCode::BadArguments);
         assert_eq!(
@@ -181,18 +171,8 @@ fn a_local_session_is_denied_ephemerals_before_the_path_check() {
 #[test]
 fn create_checks_acl_then_parent_then_permission_then_path_then_presence() {
     let mut server = Server::new();
-    server
-        .write(&create_acl(
-            "/shut",
-            &[acl(Perms::ADMIN.0, "world", "anyone")],
-        ))
-        .unwrap();
-    server
-        .write(&create_acl(
-            "/readable",
-            &[acl(Perms::READ.0, "world", "anyone")],
-        ))
-        .unwrap();
+    server.make_with_perms("/shut", Perms::ADMIN.0);
+    server.make_with_perms("/readable", Perms::READ.0);
     assert_eq!(
         server.code(&no_acl(create_op("/none/x", 0))),
         ErrorCode::InvalidAcl
@@ -229,22 +209,14 @@ fn a_sequential_path_is_validated_with_its_suffix() {
 #[test]
 fn delete_checks_session_path_parent_permission_node_version_children() {
     let mut server = Server::new();
-    let expired = Requester {
-        session_check: Err(ErrorCode::SessionExpired),
-        ..Requester::new(ME, &[])
-    };
+    let expired = expired_session(ME);
     assert_eq!(
         server.write_as(&expired, &delete("/", -1)),
         Err(Refusal::Error(ErrorCode::SessionExpired))
     );
     server.make("/a");
     server.make("/a/b");
-    server
-        .write(&create_acl(
-            "/shut",
-            &[acl(Perms::CREATE.0, "world", "anyone")],
-        ))
-        .unwrap();
+    server.make_with_perms("/shut", Perms::CREATE.0);
     assert_eq!(server.code(&delete("/none/x", -1)), ErrorCode::NoNode);
     assert_eq!(server.code(&delete("/shut/none", -1)), ErrorCode::NoAuth);
     assert_eq!(server.code(&delete("/none", 5)), ErrorCode::NoNode);
@@ -259,29 +231,20 @@ fn delete_checks_session_path_parent_permission_node_version_children() {
 #[test]
 fn the_permission_to_delete_is_the_parents() {
     let mut server = Server::new();
-    server
-        .write(&create_acl("/all", &[acl(31, "world", "anyone")]))
-        .unwrap();
-    server
-        .write(&create_acl("/all/none", &[acl(0, "world", "anyone")]))
-        .unwrap();
+    server.make_with_perms("/all", 31);
+    server.make_with_perms("/all/none", 0);
     server.write(&delete("/all/none", -1)).unwrap();
 }
 
 #[test]
 fn set_data_checks_session_path_node_permission_version() {
     let mut server = Server::new();
-    let expired = Requester {
-        session_check: Err(ErrorCode::SessionExpired),
-        ..Requester::new(ME, &[])
-    };
+    let expired = expired_session(ME);
     assert_eq!(
         server.write_as(&expired, &set("bad", "", 0)),
         Err(Refusal::Error(ErrorCode::SessionExpired))
     );
-    server
-        .write(&create_acl("/shut", &[acl(29, "world", "anyone")]))
-        .unwrap();
+    server.make_with_perms("/shut", 29);
     server.make("/a");
     assert_eq!(server.code(&set("/a/", "", 0)), ErrorCode::BadArguments);
     assert_eq!(server.code(&set("", "", 0)), ErrorCode::BadArguments);
@@ -294,9 +257,7 @@ fn set_data_checks_session_path_node_permission_version() {
 fn set_acl_checks_path_list_node_permission_version() {
     let mut server = Server::new();
     let read = [acl(1, "world", "anyone")];
-    server
-        .write(&create_acl("/shut", &[acl(15, "world", "anyone")]))
-        .unwrap();
+    server.make_with_perms("/shut", 15);
     server.make("/a");
     assert_eq!(
         server.code(&set_acl("/a/", &[], 0)),
@@ -322,9 +283,7 @@ fn set_acl_checks_path_list_node_permission_version() {
 #[test]
 fn check_needs_the_path_the_node_read_and_the_version() {
     let mut server = Server::new();
-    server
-        .write(&create_acl("/shut", &[acl(30, "world", "anyone")]))
-        .unwrap();
+    server.make_with_perms("/shut", 30);
     server.make("/a");
     for (op, code) in [
         (check("/a/", 0), ErrorCode::BadArguments),
@@ -381,10 +340,7 @@ fn the_server_itself_needs_neither_session_nor_permission_to_reap() {
     server
         .write(&set_acl("/", &[acl(1, "world", "anyone")], -1))
         .unwrap();
-    let reaper = Requester {
-        session_check: Err(ErrorCode::SessionExpired),
-        ..Requester::new(SessionId::NONE, &[])
-    };
+    let reaper = expired_session(SessionId::NONE);
     server.write_as(&reaper, &delete_container("/c")).unwrap();
 }
 
@@ -460,15 +416,9 @@ fn reads_report_an_invalid_path_as_no_node() {
 #[test]
 fn reads_need_their_permission() {
     let mut server = Server::new();
-    server
-        .write(&create_acl("/shut", &[acl(30, "world", "anyone")]))
-        .unwrap();
-    server
-        .write(&create_acl("/admin", &[acl(16, "world", "anyone")]))
-        .unwrap();
-    server
-        .write(&create_acl("/blind", &[acl(14, "world", "anyone")]))
-        .unwrap();
+    server.make_with_perms("/shut", 30);
+    server.make_with_perms("/admin", 16);
+    server.make_with_perms("/blind", 14);
     let tree = &server.tree;
     assert_eq!(tree.exists("/shut", &[]), Err(ErrorCode::NoAuth));
     assert_eq!(tree.get_data("/shut", &[]).err(), Some(ErrorCode::NoAuth));
@@ -508,9 +458,7 @@ fn skip_acl_skips_every_check() {
         skip_acl: true,
         ..TreeConfig::new([1, 2])
     });
-    server
-        .write(&create_acl("/shut", &[acl(0, "world", "anyone")]))
-        .unwrap();
+    server.make_with_perms("/shut", 0);
     server.write(&set("/shut", "x", 0)).unwrap();
     assert!(server.tree.get_data("/shut", &[]).is_ok());
 }

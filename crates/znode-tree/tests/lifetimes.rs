@@ -2,7 +2,7 @@
 
 use crate::support::*;
 use zk_types::{CreateCall, CreateOp, ErrorCode, Op, SessionId, Txn, WallTime, Zxid};
-use znode_tree::{ChangeKind, ReapLimits, Refusal, Requester, Tree, TreeConfig};
+use znode_tree::{ChangeKind, ReapLimits, Refusal, Requester, Tree};
 
 #[test]
 fn closing_a_session_deletes_what_it_owns_and_nothing_else() {
@@ -67,9 +67,7 @@ fn a_closing_session_takes_its_pending_ephemerals_with_it() {
         Some(ErrorCode::RuntimeInconsistency),
     ];
     assert_eq!(failed, Err(Refusal::Multi(codes)));
-    while !server.queue.is_empty() {
-        server.apply();
-    }
+    server.apply_all();
     assert_eq!(server.names("/"), ["brief", "zookeeper"]);
 }
 
@@ -151,10 +149,7 @@ fn due(tree: &Tree, now: i64, never_used_ms: Option<i64>) -> Vec<Box<str>> {
 
 #[test]
 fn containers_and_ttl_nodes_report_no_owner() {
-    let mut server = Server::with(TreeConfig {
-        extended_types: true,
-        ..TreeConfig::new([1, 1])
-    });
+    let mut server = Server::with_ttl_nodes();
     server.write(&create("/c", 4)).unwrap();
     server.write(&create_ttl("/t", 5, 100)).unwrap();
     for path in ["/c", "/t"] {
@@ -224,10 +219,7 @@ fn a_container_is_due_when_its_last_child_is_gone_or_it_never_had_one_for_long()
 
 #[test]
 fn a_childless_ttl_node_is_due_once_unmodified_for_its_ttl() {
-    let mut server = Server::with(TreeConfig {
-        extended_types: true,
-        ..TreeConfig::new([1, 1])
-    });
+    let mut server = Server::with_ttl_nodes();
     server.write(&create_ttl("/t", 5, 100)).unwrap();
     assert_eq!(
         server.write(&create_ttl("/t-", 6, 100)).unwrap().path(),
@@ -244,10 +236,7 @@ fn a_childless_ttl_node_is_due_once_unmodified_for_its_ttl() {
 
 #[test]
 fn a_pending_write_prevents_reaping() {
-    let mut server = Server::with(TreeConfig {
-        extended_types: true,
-        ..TreeConfig::new([1, 1])
-    });
+    let mut server = Server::with_ttl_nodes();
     let me = Requester::new(ME, &[]);
     server.write(&create("/c", 4)).unwrap();
     server.write(&create_ttl("/t", 5, 100)).unwrap();

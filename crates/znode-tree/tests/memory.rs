@@ -30,9 +30,7 @@ fn pending_writes_count_up_to_the_last_byte() {
     server.prepare(&anyone, &delete("/b", -1)).unwrap();
     server.prepare(&anyone, &set("/a", "12", -1)).unwrap();
     assert_eq!(server.pending.take_memory_refusals(), 2);
-    while !server.queue.is_empty() {
-        server.apply();
-    }
+    server.apply_all();
     assert!(server.pending.is_empty());
     assert_eq!(server.tree.memory_bytes(), before + NODE + 2);
 }

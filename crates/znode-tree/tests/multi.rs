@@ -2,7 +2,7 @@
 
 use crate::support::*;
 use zk_types::{CreateCall, CreateOp, ErrorCode, KeeperOp, Op, SessionId, Zxid};
-use znode_tree::{Refusal, Requester, TreeConfig};
+use znode_tree::{Refusal, Requester};
 
 fn multi(ops: Vec<Op<'static>>) -> Op<'static> {
     Op::Multi(ops)
@@ -74,9 +74,7 @@ fn a_failed_multi_leaves_nothing_behind() {
     server.prepare(&me, &create("/p/s", 2)).unwrap();
     server.prepare(&me, &set("/p", "y", 0)).unwrap();
     server.prepare(&me, &Op::CloseSession).unwrap();
-    while !server.queue.is_empty() {
-        server.apply();
-    }
+    server.apply_all();
     assert_eq!(server.names("/p"), ["s0000000000", "s0000000001"]);
     assert_eq!(server.tree.last_zxid(), Zxid(5));
 }
@@ -92,10 +90,7 @@ fn an_ephemeral_created_in_the_same_multi_may_not_have_children() {
 #[test]
 fn an_empty_multi_still_checks_the_session() {
     let mut server = Server::new();
-    let expired = Requester {
-        session_check: Err(ErrorCode::SessionExpired),
-        ..Requester::new(SessionId(9), &[])
-    };
+    let expired = expired_session(SessionId(9));
     assert_eq!(
         server.write_as(&expired, &multi(Vec::new())),
         Err(Refusal::Error(ErrorCode::SessionExpired))
@@ -148,10 +143,7 @@ fn a_session_that_moved_fails_the_whole_and_one_that_expired_fails_its_operation
         server.write_as(&moved, &ops),
         Err(Refusal::Error(ErrorCode::SessionMoved))
     );
-    let expired = Requester {
-        session_check: Err(ErrorCode::SessionExpired),
-        ..Requester::new(ME, &[])
-    };
+    let expired = expired_session(ME);
     let codes = vec![
         Some(ErrorCode::SessionExpired),
         Some(ErrorCode::RuntimeInconsistency),
@@ -161,10 +153,7 @@ fn a_session_that_moved_fails_the_whole_and_one_that_expired_fails_its_operation
 
 #[test]
 fn a_create_ttl_with_other_flags_is_an_ordinary_creation_inside_a_multi() {
-    let mut server = Server::with(TreeConfig {
-        extended_types: true,
-        ..TreeConfig::new([1, 1])
-    });
+    let mut server = Server::with_ttl_nodes();
     let reply = server
         .write(&multi(vec![
             create_ttl("/plain", 0, 77),

@@ -11,7 +11,6 @@ use znode_tree::{Before, Tree, Walk};
 enum Step {
     /// Creates a number of children in one transaction.
     Create(usize),
-    /// Deletes a child.
     Delete(prop::sample::Index),
     /// Reloads the tree from a snapshot, as after a restart or on another server.
     Reload,
@@ -27,7 +26,6 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// A listing under way.
 #[derive(Default)]
 struct Listing {
     /// How often each name was listed.

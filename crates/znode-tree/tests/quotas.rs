@@ -119,9 +119,7 @@ fn pending_writes_count_against_a_hard_limit() {
     assert_eq!(server.prepare(&me, &create_with("/q/c", "")), exceeded);
     server.prepare(&me, &delete("/q/b", -1)).unwrap();
     server.prepare(&me, &create_with("/q/c", "")).unwrap();
-    while !server.queue.is_empty() {
-        server.apply();
-    }
+    server.apply_all();
     assert_eq!(stats(&server), "count=3,bytes=6");
 }
 
@@ -134,9 +132,7 @@ fn pending_usage_may_sum_to_zero_while_partly_settled() {
     server.prepare(&me, &create_with("/q/a", "")).unwrap();
     server.prepare(&me, &create_with("/q/b", "")).unwrap();
     server.prepare(&me, &delete("/q/b", -1)).unwrap();
-    while !server.queue.is_empty() {
-        server.apply();
-    }
+    server.apply_all();
     assert_eq!(stats(&server), "count=2,bytes=0");
 }
 

@@ -243,7 +243,6 @@ impl Preparation<'_> {
             .note_node(self.zxid, or_root(path), state.path_hash, Some(state));
     }
 
-    /// Notes that the transaction deletes the node.
     fn note_deleted(&mut self, path: &str, path_hash: u32) {
         self.pending.note_node(self.zxid, path, path_hash, None);
     }

@@ -68,6 +68,13 @@ impl Server {
         }
     }
 
+    pub fn with_ttl_nodes() -> Self {
+        Server::with(TreeConfig {
+            extended_types: true,
+            ..TreeConfig::new([1, 1])
+        })
+    }
+
     pub fn prepare(&mut self, requester: &Requester<'_>, op: &Op<'_>) -> Result<(), Refusal> {
         let (zxid, time) = (Zxid(self.next), WallTime(self.now));
         let before = tokens(&self.pending);
@@ -111,6 +118,12 @@ impl Server {
         reply
     }
 
+    pub fn apply_all(&mut self) {
+        while !self.queue.is_empty() {
+            self.apply();
+        }
+    }
+
     pub fn write_as(&mut self, requester: &Requester<'_>, op: &Op<'_>) -> Result<Told, Refusal> {
         self.prepare(requester, op)?;
         while self.queue.len() > 1 {
@@ -133,6 +146,11 @@ impl Server {
 
     pub fn make(&mut self, path: &str) -> Told {
         self.write(&create(path, 0)).unwrap()
+    }
+
+    pub fn make_with_perms(&mut self, path: &str, perms: i32) {
+        let list = [acl(perms, "world", "anyone")];
+        self.write(&create_acl(path, &list)).unwrap();
     }
 
     pub fn stat(&self, path: &str) -> Stat {
@@ -167,6 +185,13 @@ fn tokens(pending: &Pending) -> Vec<String> {
     let mut tokens: Vec<String> = tokens.map(String::from).collect();
     tokens.sort();
     tokens
+}
+
+pub fn expired_session(session: SessionId) -> Requester<'static> {
+    Requester {
+        session_check: Err(ErrorCode::SessionExpired),
+        ..Requester::new(session, &[])
+    }
 }
 
 pub fn superuser() -> [Identity; 1] {

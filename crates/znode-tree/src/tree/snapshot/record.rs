@@ -24,7 +24,6 @@ pub(super) const RECORD_BYTES_MAX: usize = 1 << 30;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Record<'a> {
-    /// The header.
     Head {
         format: u32,
         zxid: Zxid,
@@ -38,8 +37,10 @@ pub(super) enum Record<'a> {
         bytes: i64,
     },
     /// An ACL under the number that nodes refer to.
-    Acl { id: u32, entries: Cow<'a, [Acl]> },
-    /// Nothing follows.
+    Acl {
+        id: u32,
+        entries: Cow<'a, [Acl]>,
+    },
     End,
 }
 
