@@ -1,10 +1,10 @@
-//! A cursor over values of ASN.1. The caller knows the type of the next value from its format.
+//! A cursor over ASN.1 values. The caller knows from the format which type comes next.
 
 use der::asn1::{AnyRef, GeneralizedTime, ObjectIdentifier, UtcTime};
 use der::{Error, Reader, SliceReader};
 use std::borrow::Cow;
 
-/// The values that are still to be read of some bytes.
+/// The unread DER values in a byte slice.
 pub(crate) struct Values<'a>(SliceReader<'a>);
 
 impl<'a> Values<'a> {
@@ -21,7 +21,7 @@ impl<'a> Values<'a> {
         self.any().map(AnyRef::value)
     }
 
-    /// The bytes of the next value, which is a string with a tag of its own and may be in pieces.
+    /// The bytes of the next value, an implicitly tagged string that may be split into segments.
     pub(crate) fn string(&mut self) -> Result<Cow<'a, [u8]>, &'static str> {
         let value = self.any()?;
         if !value.header().tag().is_constructed() {
@@ -105,17 +105,17 @@ impl<'a> Values<'a> {
     }
 }
 
-/// The first value of `bytes` with its length in front, and with each string in one piece. Bouncy Castle writes
-/// values of unknown length, and a mark behind them, as BER allows; [`Values`] reads DER alone.
+/// Converts the first value of `bytes` from BER to DER, which [`Values`] requires. Bouncy Castle writes indefinite
+/// lengths and segmented strings.
 pub(crate) fn as_der(bytes: &[u8]) -> Result<Vec<u8>, &'static str> {
-    let (tag, content, _) = first(bytes, DEPTH_MAX)?;
+    let (tag, content, _) = parse_ber(bytes, DEPTH_MAX)?;
     let mut der = Vec::with_capacity(bytes.len());
     put(tag, &content, &mut der);
     Ok(der)
 }
 
-/// The tag and the content of the first value, and what is behind it.
-fn first(bytes: &[u8], depth: u32) -> Result<(u8, Vec<u8>, &[u8]), &'static str> {
+/// Returns the first value's tag, its content as DER, and the remaining bytes.
+fn parse_ber(bytes: &[u8], depth: u32) -> Result<(u8, Vec<u8>, &[u8]), &'static str> {
     let [tag, length, rest @ ..] = bytes else {
         return Err(DAMAGED);
     };
@@ -132,13 +132,13 @@ fn first(bytes: &[u8], depth: u32) -> Result<(u8, Vec<u8>, &[u8]), &'static str>
             (Some(length.ok_or(DAMAGED)?), rest)
         }
     };
-    let (mut inside, behind) = match length {
+    let (mut inside, after) = match length {
         Some(length) => {
-            let (inside, behind) = rest.split_at_checked(length).ok_or(DAMAGED)?;
+            let (inside, after) = rest.split_at_checked(length).ok_or(DAMAGED)?;
             if !is_constructed {
-                return Ok((*tag, inside.to_vec(), behind));
+                return Ok((*tag, inside.to_vec(), after));
             }
-            (inside, Some(behind))
+            (inside, Some(after))
         }
         None if is_constructed => (rest, None),
         None => return Err(DAMAGED),
@@ -147,15 +147,15 @@ fn first(bytes: &[u8], depth: u32) -> Result<(u8, Vec<u8>, &[u8]), &'static str>
     let is_string = *tag == OCTETS | CONSTRUCTED;
     let mut content = Vec::new();
     loop {
-        let end = match behind {
-            Some(behind) => inside.is_empty().then_some(behind),
+        let end = match after {
+            Some(after) => inside.is_empty().then_some(after),
             None => inside.strip_prefix(&END),
         };
-        if let Some(behind) = end {
+        if let Some(after) = end {
             let tag = if is_string { OCTETS } else { *tag };
-            return Ok((tag, content, behind));
+            return Ok((tag, content, after));
         }
-        let (tag, part, rest) = first(inside, depth)?;
+        let (tag, part, rest) = parse_ber(inside, depth)?;
         if is_string {
             content.extend(part);
         } else {
@@ -194,9 +194,9 @@ fn damaged(_: Error) -> &'static str {
 }
 
 pub(crate) const DAMAGED: &str = "it is corrupt, or not in the expected format";
-/// Values within values: stores have some ten.
+/// The nesting limit. Real stores are about ten levels deep.
 const DEPTH_MAX: u32 = 32;
-/// The bit of a tag whose value has values inside.
+/// The tag bit of a value that contains other values.
 const CONSTRUCTED: u8 = 0x20;
 pub(crate) const BOOLEAN: u8 = 0x01;
 pub(crate) const INTEGER: u8 = 0x02;
@@ -205,5 +205,5 @@ pub(crate) const OCTETS: u8 = 0x04;
 pub(crate) const OID: u8 = 0x06;
 pub(crate) const SEQUENCE: u8 = 0x30;
 pub(crate) const SET: u8 = 0x31;
-/// The mark behind a value of unknown length.
+/// The end-of-contents marker after an indefinite-length value.
 const END: [u8; 2] = [0, 0];

@@ -11,7 +11,7 @@ use std::ops::RangeInclusive;
 #[derive(Debug)]
 pub(crate) struct Certificate<'a> {
     pub(crate) der: &'a [u8],
-    /// What the issuer signed.
+    /// The `TBSCertificate`, which the issuer signed.
     pub(crate) signed: &'a [u8],
     /// The content of the signature's `AlgorithmIdentifier`.
     pub(crate) algorithm: &'a [u8],
@@ -33,7 +33,6 @@ pub(crate) struct Extension<'a> {
     pub(crate) value: &'a [u8],
 }
 
-/// What a certificate is used for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
     Server,

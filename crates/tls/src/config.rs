@@ -1,4 +1,4 @@
-//! Both ends of a connection, made from their settings.
+//! Builds the rustls server and client configurations from [`TlsOptions`].
 
 use crate::certificate::Purpose;
 use crate::error::TlsError;
@@ -6,7 +6,7 @@ use crate::hosts::{Expected, HostLookup, Resolver};
 use crate::names::Names;
 use crate::options::{ClientAuth, Store, TlsOptions};
 use crate::own::Own;
-use crate::refusal::sentence;
+use crate::refusal::explain;
 use crate::session::Session;
 use crate::subject::subject_of;
 use crate::trust::{Rules, Trust};
@@ -17,21 +17,21 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::{fmt, io};
 
-/// The side that is connected to.
+/// The server side of TLS connections.
 #[derive(Clone)]
 pub struct Acceptor {
     config: Arc<ServerConfig>,
     loaded: Arc<Loaded>,
 }
 
-/// The side that connects.
+/// The client side of TLS connections.
 #[derive(Clone)]
 pub struct Connector {
     config: Arc<ClientConfig>,
     loaded: Arc<Loaded>,
 }
 
-/// What one side has read from its files.
+/// The keys and trusted certificates that were loaded from the stores.
 #[derive(Clone)]
 struct Loaded {
     options: TlsOptions,
@@ -46,18 +46,18 @@ struct Loaded {
 impl Loaded {
     fn read(options: &TlsOptions, purpose: Purpose, rules: Rules) -> Result<Loaded, TlsError> {
         let own = |store: &Store| Own::read(store, purpose).map(Arc::new);
-        let is_asked = purpose != Purpose::Server || options.client_auth != ClientAuth::None;
+        let verifies_peer = purpose != Purpose::Server || options.client_auth != ClientAuth::None;
         let trust = || Trust::read(options, rules).map(Arc::new);
         Ok(Loaded {
             options: options.clone(),
             purpose,
             rules,
             own: options.key_store.as_ref().map(own).transpose()?,
-            trust: is_asked.then(trust).transpose()?,
+            trust: verifies_peer.then(trust).transpose()?,
         })
     }
 
-    /// Replaces what can be replaced: a bad key store must not hold back a new revocation list.
+    /// Reloads each store independently: a bad key store must not hold back a new revocation list.
     fn reread(&self) -> (Loaded, Result<(), TlsError>) {
         let (mut new, mut outcome) = (self.clone(), Ok(()));
         if let (Some(own), Some(store)) = (&mut new.own, &self.options.key_store) {
@@ -77,7 +77,7 @@ impl Acceptor {
     /// Reads the stores, for a port that clients connect to.
     ///
     /// # Errors
-    /// When a store cannot be used, or there is no certificate to show.
+    /// When a store cannot be used, or no key store is set.
     pub fn new(options: &TlsOptions) -> Result<Acceptor, TlsError> {
         Acceptor::read(options, Purpose::Client, options.check_client_address)
     }
@@ -112,8 +112,7 @@ impl Acceptor {
             ));
         };
         let mut provider = provider(&loaded.options)?;
-        // The library prefers P-384 where a client has it, too, as nearly all do. A handshake over P-384 takes a server
-        // fifteen times as long.
+        // rustls prefers P-384, which nearly all clients offer, but its handshake takes a server 15 times as long.
         provider.kx_groups = vec![ring::kx_group::X25519, ring::kx_group::SECP256R1];
         let builder = ServerConfig::builder_with_provider(Arc::new(provider))
             .with_protocol_versions(&versions(&loaded.options)?)
@@ -141,12 +140,12 @@ impl Acceptor {
         outcome
     }
 
-    /// The settings in the form of rustls, for a runtime with a TLS of its own.
+    /// The rustls configuration, for use with an adapter such as `tokio-rustls`.
     pub fn config(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.config)
     }
 
-    /// A connection that was just accepted.
+    /// Starts a session for a newly accepted connection.
     pub fn session(&self) -> Session {
         let connection = rustls::ServerConnection::new(self.config.clone());
         Session::new(connection.expect("the settings were checked").into())
@@ -164,9 +163,9 @@ impl Acceptor {
     pub fn subject_of_trusted(&self, chain: &[CertificateDer<'_>], from: IpAddr) -> Option<String> {
         let ((leaf, rest), trust) = (chain.split_first()?, self.loaded.trust.as_ref()?);
         let names = Names::of(&trust.check(leaf, rest, UnixTime::now()).ok()?);
-        let is_there = !self.loaded.options.check_client_address
+        let matches_address = !self.loaded.options.check_client_address
             || names.matches(&from.to_canonical().to_string());
-        subject_of(leaf).filter(|_| is_there)
+        subject_of(leaf).filter(|_| matches_address)
     }
 
     /// Whether [`Acceptor::check_host`] matches the certificates of dialling servers with hosts. If the options neither
@@ -302,24 +301,24 @@ impl Connector {
     /// As [`Acceptor::reload`].
     ///
     /// # Errors
-    /// As there.
+    /// As [`Acceptor::reload`].
     pub fn reload(&mut self) -> Result<(), TlsError> {
         let (loaded, outcome) = self.loaded.reread();
         *self = Connector::of(loaded)?;
         outcome
     }
 
-    /// A connection to this host, a name or an address.
+    /// Starts a session with `host`, which is a host name or an IP address.
     ///
     /// # Errors
-    /// When the text is neither.
+    /// When `host` is neither.
     pub fn session(&self, host: &str) -> Result<Session, TlsError> {
         let name = ServerName::try_from(host.to_owned()).map_err(|_| {
             TlsError::Settings(format!("{host} is not a valid host name or address"))
         })?;
         let connection = rustls::ClientConnection::new(self.config.clone(), name);
         let connection =
-            connection.map_err(|error| TlsError::Settings(sentence(&error, "server")))?;
+            connection.map_err(|error| TlsError::Settings(explain(&error, "server")))?;
         Ok(Session::new(connection.into()))
     }
 }
@@ -341,7 +340,7 @@ fn no_suite() -> TlsError {
     TlsError::Settings(why.to_owned())
 }
 
-/// The cryptography, cut down to the suites that are wanted.
+/// The crypto provider, restricted to the configured cipher suites.
 #[expect(
     deprecated,
     reason = "ring builds in seconds with any C compiler; the other provider adds key exchanges that no client \

@@ -24,8 +24,8 @@ pub(crate) fn on_hosts(authority: &Certificate<'_>) -> Result<Option<Vec<u8>>, &
     Ok((!lists.is_empty()).then(|| encode(SEQUENCE, &[&lists])))
 }
 
-/// Whether each certificate of a path, leaf first, keeps the other constraints of all CAs above it.
-pub(crate) fn hold_on(path: &[&Certificate<'_>]) -> Result<bool, &'static str> {
+/// Whether each certificate of a path, leaf first, satisfies the non-host constraints of all CAs above it.
+pub(crate) fn are_satisfied(path: &[&Certificate<'_>]) -> Result<bool, &'static str> {
     for (height, authority) in path.iter().enumerate().skip(1) {
         let (permitted, excluded) = (bases(authority, PERMITTED)?, bases(authority, EXCLUDED)?);
         if permitted.is_empty() && excluded.is_empty() {

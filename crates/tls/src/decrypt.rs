@@ -1,4 +1,4 @@
-//! What a password opens: encrypted keys and certificates, and the hash that proves a whole store.
+//! Password-based decryption of keys and certificates, and MAC verification of PKCS #12 stores.
 //!
 //! Sources: RFC 8018 for PBES2, which today's tools write; RFC 7292, appendix B, for what Java 8 and
 //! OpenSSL 1 wrote.
@@ -16,10 +16,10 @@ use rc4::{Rc4, StreamCipher};
 use ring::{digest, hmac, pbkdf2};
 use std::num::NonZeroU32;
 
-/// Decrypts bytes by the algorithm that stands beside them.
+/// Decrypts bytes with the scheme in an `AlgorithmIdentifier`.
 pub(crate) fn decrypt(
     mut algorithm: Values<'_>,
-    hidden: &[u8],
+    encrypted: &[u8],
     password: &str,
 ) -> Result<Vec<u8>, &'static str> {
     let name = algorithm.oid()?;
@@ -28,13 +28,13 @@ pub(crate) fn decrypt(
         let key = parameters.inner()?;
         let mut cipher = parameters.inner()?;
         let (name, iv) = (cipher.oid()?, cipher.bytes()?);
-        let key = |length| stretch(key, password, length);
+        let key = |length| pbkdf2_key(key, password, length);
         return match name {
-            AES_128 => open::<Aes128>(&key(16)?, iv, hidden),
-            AES_192 => open::<Aes192>(&key(24)?, iv, hidden),
-            AES_256 => open::<Aes256>(&key(32)?, iv, hidden),
-            TRIPLE_DES => open::<TdesEde3>(&key(24)?, iv, hidden),
-            _ => Err(UNKNOWN),
+            AES_128 => decrypt_cbc::<Aes128>(&key(16)?, iv, encrypted),
+            AES_192 => decrypt_cbc::<Aes192>(&key(24)?, iv, encrypted),
+            AES_256 => decrypt_cbc::<Aes256>(&key(32)?, iv, encrypted),
+            TRIPLE_DES => decrypt_cbc::<TdesEde3>(&key(24)?, iv, encrypted),
+            _ => Err(UNSUPPORTED),
         };
     }
     let (salt, rounds) = (parameters.bytes()?, rounds(parameters.number()?)?);
@@ -42,7 +42,7 @@ pub(crate) fn decrypt(
         // PBKDF1.
         let first = Md5::new().chain_update(password).chain_update(salt);
         let hash = (1..rounds.get()).fold(first.finalize(), |hash, _| Md5::digest(hash));
-        return open::<Des>(&hash[..8], &hash[8..], hidden);
+        return decrypt_cbc::<Des>(&hash[..8], &hash[8..], encrypted);
     }
     let derive = |purpose, length| {
         let hash = &digest::SHA1_FOR_LEGACY_USE_ONLY;
@@ -50,58 +50,58 @@ pub(crate) fn decrypt(
     };
     let iv = derive(IV, 8);
     match name {
-        SHA1_AND_TRIPLE_DES => open::<TdesEde3>(&derive(KEY, 24), &iv, hidden),
-        SHA1_AND_RC2_128 => open::<Rc2>(&derive(KEY, 16), &iv, hidden),
-        SHA1_AND_RC2_40 => open::<Rc2>(&derive(KEY, 5), &iv, hidden),
-        SHA1_AND_RC4_128 => open_rc4(&derive(KEY, 16), hidden),
-        SHA1_AND_RC4_40 => open_rc4(&derive(KEY, 5), hidden),
-        _ => Err(UNKNOWN),
+        SHA1_AND_TRIPLE_DES => decrypt_cbc::<TdesEde3>(&derive(KEY, 24), &iv, encrypted),
+        SHA1_AND_RC2_128 => decrypt_cbc::<Rc2>(&derive(KEY, 16), &iv, encrypted),
+        SHA1_AND_RC2_40 => decrypt_cbc::<Rc2>(&derive(KEY, 5), &iv, encrypted),
+        SHA1_AND_RC4_128 => decrypt_rc4(&derive(KEY, 16), encrypted),
+        SHA1_AND_RC4_40 => decrypt_rc4(&derive(KEY, 5), encrypted),
+        _ => Err(UNSUPPORTED),
     }
 }
 
 /// Decrypts a PEM block in OpenSSL's traditional format. `info` is its `DEK-Info` header: `CIPHER,IV`.
 pub(crate) fn decrypt_traditional(
     info: &str,
-    hidden: &[u8],
+    encrypted: &[u8],
     password: &str,
 ) -> Result<Vec<u8>, &'static str> {
-    let (cipher, iv) = info.split_once(',').ok_or(WRONG)?;
+    let (cipher, iv) = info.split_once(',').ok_or(WRONG_PASSWORD)?;
     let byte = |at| u8::from_str_radix(iv.get(at..at + 2)?, 16).ok();
     let iv: Option<Vec<u8>> = (0..iv.len()).step_by(2).map(byte).collect();
-    let iv = iv.ok_or(WRONG)?;
-    let salt = iv.get(..8).ok_or(WRONG)?;
+    let iv = iv.ok_or(WRONG_PASSWORD)?;
+    let salt = iv.get(..8).ok_or(WRONG_PASSWORD)?;
     // `EVP_BytesToKey` with MD5 and one round.
     let first = Md5::digest([password.as_bytes(), salt].concat());
     let second = Md5::digest([&first[..], password.as_bytes(), salt].concat());
     let key = [first, second].concat();
     match cipher {
-        "AES-128-CBC" => open::<Aes128>(&key[..16], &iv, hidden),
-        "AES-192-CBC" => open::<Aes192>(&key[..24], &iv, hidden),
-        "AES-256-CBC" => open::<Aes256>(&key, &iv, hidden),
-        "DES-EDE3-CBC" => open::<TdesEde3>(&key[..24], &iv, hidden),
-        _ => Err(UNKNOWN),
+        "AES-128-CBC" => decrypt_cbc::<Aes128>(&key[..16], &iv, encrypted),
+        "AES-192-CBC" => decrypt_cbc::<Aes192>(&key[..24], &iv, encrypted),
+        "AES-256-CBC" => decrypt_cbc::<Aes256>(&key, &iv, encrypted),
+        "DES-EDE3-CBC" => decrypt_cbc::<TdesEde3>(&key[..24], &iv, encrypted),
+        _ => Err(UNSUPPORTED),
     }
 }
 
-/// Whether the hash behind a PKCS #12 store is that of its content and this password.
-pub(crate) fn is_signed(
-    mut signature: Values<'_>,
+/// Whether a PKCS #12 store's MAC is valid for its content and this password.
+pub(crate) fn verify_mac(
+    mut mac_data: Values<'_>,
     content: &[u8],
     password: &str,
 ) -> Result<bool, &'static str> {
-    let mut hash = signature.inner()?;
+    let mut hash = mac_data.inner()?;
     let algorithm = match hash.inner()?.oid()? {
         SHA1 => hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY,
         SHA256 => hmac::HMAC_SHA256,
         SHA384 => hmac::HMAC_SHA384,
         SHA512 => hmac::HMAC_SHA512,
-        _ => return Err(UNKNOWN),
+        _ => return Err(UNSUPPORTED),
     };
     let expected = hash.bytes()?;
-    let salt = signature.bytes()?;
-    let rounds = match signature.is_empty() {
+    let salt = mac_data.bytes()?;
+    let rounds = match mac_data.is_empty() {
         true => NonZeroU32::MIN,
-        false => rounds(signature.number()?)?,
+        false => rounds(mac_data.number()?)?,
     };
     let hash = algorithm.digest_algorithm();
     let key = derive(hash, MAC, password, salt, rounds, hash.output_len());
@@ -109,43 +109,42 @@ pub(crate) fn is_signed(
     Ok(hmac::verify(&key, content, expected).is_ok())
 }
 
-fn open<C: BlockCipherDecrypt + KeyInit>(
+fn decrypt_cbc<C: BlockCipherDecrypt + KeyInit>(
     key: &[u8],
     iv: &[u8],
-    hidden: &[u8],
+    encrypted: &[u8],
 ) -> Result<Vec<u8>, &'static str> {
-    let cipher = Decryptor::<C>::new_from_slices(key, iv).map_err(|_| WRONG)?;
-    let clear = cipher.decrypt_padded_vec::<Pkcs7>(hidden);
-    one_value(clear.map_err(|_| WRONG)?)
+    let cipher = Decryptor::<C>::new_from_slices(key, iv).map_err(|_| WRONG_PASSWORD)?;
+    let plaintext = cipher.decrypt_padded_vec::<Pkcs7>(encrypted);
+    require_sequence(plaintext.map_err(|_| WRONG_PASSWORD)?)
 }
 
-fn open_rc4(key: &[u8], hidden: &[u8]) -> Result<Vec<u8>, &'static str> {
-    let mut clear = hidden.to_vec();
-    let mut cipher = Rc4::new_from_slice(key).map_err(|_| WRONG)?;
-    cipher.apply_keystream(&mut clear);
-    one_value(clear)
+fn decrypt_rc4(key: &[u8], encrypted: &[u8]) -> Result<Vec<u8>, &'static str> {
+    let mut plaintext = encrypted.to_vec();
+    let mut cipher = Rc4::new_from_slice(key).map_err(|_| WRONG_PASSWORD)?;
+    cipher.apply_keystream(&mut plaintext);
+    require_sequence(plaintext)
 }
 
-/// Padding alone lets one wrong password in 256 pass, and RC4 has none.
-fn one_value(clear: Vec<u8>) -> Result<Vec<u8>, &'static str> {
-    let is_sequence = clear.first() == Some(&SEQUENCE) && as_der(&clear).is_ok();
-    is_sequence.then_some(clear).ok_or(WRONG)
+/// Detects a wrong password. Padding alone lets one in 256 pass, and RC4 has none.
+fn require_sequence(plaintext: Vec<u8>) -> Result<Vec<u8>, &'static str> {
+    let is_sequence = plaintext.first() == Some(&SEQUENCE) && as_der(&plaintext).is_ok();
+    is_sequence.then_some(plaintext).ok_or(WRONG_PASSWORD)
 }
 
-/// A key by PBKDF2.
-fn stretch(
+fn pbkdf2_key(
     mut derivation: Values<'_>,
     password: &str,
     length: usize,
 ) -> Result<Vec<u8>, &'static str> {
     if derivation.oid()? != PBKDF2 {
-        return Err(UNKNOWN);
+        return Err(UNSUPPORTED);
     }
     let mut parameters = derivation.inner()?;
     let (salt, rounds) = (parameters.bytes()?, rounds(parameters.number()?)?);
     let mut algorithm = pbkdf2::PBKDF2_HMAC_SHA1;
     while !parameters.is_empty() {
-        // The length of the key may stand before the hash; the cipher says it, too.
+        // Skip the optional key length, which the cipher implies.
         let Ok(name) = parameters.inner()?.oid() else {
             continue;
         };
@@ -154,7 +153,7 @@ fn stretch(
             HMAC_SHA256 => pbkdf2::PBKDF2_HMAC_SHA256,
             HMAC_SHA384 => pbkdf2::PBKDF2_HMAC_SHA384,
             HMAC_SHA512 => pbkdf2::PBKDF2_HMAC_SHA512,
-            _ => return Err(UNKNOWN),
+            _ => return Err(UNSUPPORTED),
         };
     }
     let mut key = vec![0; length];
@@ -162,7 +161,7 @@ fn stretch(
     Ok(key)
 }
 
-/// Key material by RFC 7292, appendix B.2, whose names the comments have.
+/// Derives key material as in RFC 7292, appendix B.2. The comments use its notation.
 fn derive(
     hash: &'static digest::Algorithm,
     purpose: u8,
@@ -247,6 +246,6 @@ const SHA1_AND_TRIPLE_DES: ObjectIdentifier =
 const SHA1_AND_RC2_128: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.12.1.5");
 const SHA1_AND_RC2_40: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.12.1.6");
 
-const WRONG: &str = "its password is wrong, or the file is damaged";
-const UNKNOWN: &str = "its encryption algorithm is not supported; encrypt it again with AES-CBC and SHA-256, \
+const WRONG_PASSWORD: &str = "its password is wrong, or the file is damaged";
+const UNSUPPORTED: &str = "its encryption algorithm is not supported; encrypt it again with AES-CBC and SHA-256, \
                        the default of `openssl pkcs12 -export` and of keytool";

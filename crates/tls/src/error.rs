@@ -1,4 +1,4 @@
-//! What can be wrong with a store or a certificate, in sentences that an operator can act on.
+//! Errors in stores, certificates and settings.
 
 use std::io;
 use std::path::PathBuf;
@@ -12,10 +12,10 @@ pub enum TlsError {
     Unreadable {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The I/O error.
         source: io::Error,
     },
-    /// A store was read, and does not hold what its setting needs.
+    /// A store is readable, but its content is unusable.
     #[error("{}: {why}", path.display())]
     Store {
         /// The store.
@@ -31,7 +31,7 @@ pub enum TlsError {
         /// The start of its validity period, by RFC 3339.
         from: String,
     },
-    /// Settings that cannot be kept together.
+    /// The settings are invalid or contradict each other.
     #[error("{0}")]
     Settings(String),
 }

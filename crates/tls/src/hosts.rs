@@ -1,7 +1,7 @@
 //! Matches a certificate with a host when one has a name and the other an address.
 //!
-//! Whoever owns a name can point it at any address. So a name from a certificate is only resolved to confirm the address
-//! that its holder connects from, and never to find out whether it belongs to a member.
+//! The owner of a DNS name can point it at any address. So a certificate's name is resolved only to confirm the
+//! connection's source address, and never to decide whether it belongs to a member.
 //!
 //! Source: ZooKeeper `ZKTrustManager`.
 
@@ -33,7 +33,7 @@ impl Dns for Resolver {
 }
 
 /// Whether a certificate names a configured host, an address of that host, or the name of that address.
-pub(crate) fn is_for(names: &Names, host: &str, dns: &impl Dns) -> bool {
+pub(crate) fn matches_host(names: &Names, host: &str, dns: &impl Dns) -> bool {
     names.matches(host)
         || match address_of(host) {
             Some(_) if names.hosts.is_empty() => false,
@@ -56,7 +56,7 @@ pub struct HostLookup {
     pub(crate) resolver: Resolver,
 }
 
-/// Who may be at the other end.
+/// The kind of peer that the port accepts.
 #[derive(Debug)]
 pub(crate) enum Expected {
     Client,
@@ -80,14 +80,15 @@ impl HostLookup {
 
     fn succeeds(&self, dns: &impl Dns) -> bool {
         let HostLookup { names, from, .. } = self;
-        let names_source = || is_for(names, &from.to_string(), dns);
+        let names_source = || matches_host(names, &from.to_string(), dns);
         let resolves_to_source = || {
             let hosts = names.hosts.iter().filter(|host| !host.contains('*'));
             hosts
                 .take(LOOKUPS_MAX)
                 .any(|host| dns.addresses(host).contains(from))
         };
-        let names_member = |members: &[String]| members.iter().any(|host| is_for(names, host, dns));
+        let names_member =
+            |members: &[String]| members.iter().any(|host| matches_host(names, host, dns));
         let is_source = |host: &String| match address_of(host) {
             Some(address) => address == *from,
             None => dns.addresses(host).contains(from),
@@ -166,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dialling_server_is_a_member_by_name_or_address_or_else_is_where_it_says() {
+    fn a_dialling_server_must_match_a_member_or_its_source_address() {
         let members = || vec!["10.0.0.1".to_owned(), "zk2.test".to_owned()];
         for (name, from, is_member, may_join) in [
             ("10.0.0.1", 9, true, true),

@@ -1,5 +1,5 @@
-//! Java's own format of key stores: big-endian records behind a magic number, and behind them a hash
-//! that proves the password. Private keys are hidden by a stream of hashes.
+//! Java's JKS key store format: a magic number, big-endian records, and a password-keyed SHA-1 hash. Private keys are
+//! encrypted with a SHA-1 keystream.
 //!
 //! Source: the class comments of `sun.security.provider.JavaKeyStore` and `KeyProtector`.
 
@@ -7,14 +7,14 @@ use pkcs8::der::asn1::{AnyRef, OctetStringRef};
 use pkcs8::der::{Decode, Error, Reader as _};
 use sha1::{Digest, Sha1};
 
-/// What a store holds, certificates as DER.
+/// The entries of a store. Certificates are DER.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Entries {
     pub(crate) keys: Vec<KeyEntry>,
     pub(crate) trusted: Vec<Vec<u8>>,
 }
 
-/// A private key (PKCS #8), unless it has another password than the store, and its chain, leaf first.
+/// A PKCS #8 private key (`None` if the store's password does not decrypt it) and its chain, leaf first.
 pub(crate) type KeyEntry = (Option<Vec<u8>>, Vec<Vec<u8>>);
 
 pub(crate) fn is_jks(bytes: &[u8]) -> bool {
@@ -25,7 +25,7 @@ pub(crate) fn is_jks(bytes: &[u8]) -> bool {
 pub(crate) fn read(bytes: &[u8], password: Option<&str>) -> Result<Entries, &'static str> {
     let mut rest = Reader(bytes);
     let _magic = rest.u32()?;
-    if password.is_some_and(|password| !is_signed(bytes, password)) {
+    if password.is_some_and(|password| !verify_mac(bytes, password)) {
         return Err("its password is wrong, or the file is damaged");
     }
     let version = rest.u32()?;
@@ -39,13 +39,13 @@ pub(crate) fn read(bytes: &[u8], password: Option<&str>) -> Result<Entries, &'st
         let _made_at = rest.take(8)?;
         match kind {
             PRIVATE_KEY => {
-                let hidden = rest.block()?;
+                let encrypted = rest.block()?;
                 let length = rest.u32()?;
                 let mut chain = Vec::new();
                 for _ in 0..length {
                     chain.push(rest.certificate(version)?);
                 }
-                let key = password.and_then(|password| reveal(hidden, password).ok());
+                let key = password.and_then(|password| decrypt_key(encrypted, password).ok());
                 entries.keys.push((key, chain));
             }
             TRUSTED => entries.trusted.push(rest.certificate(version)?),
@@ -55,22 +55,21 @@ pub(crate) fn read(bytes: &[u8], password: Option<&str>) -> Result<Entries, &'st
     Ok(entries)
 }
 
-/// Whether the hash at the end of a store is that of its bytes and this password.
-fn is_signed(bytes: &[u8], password: &str) -> bool {
-    let Some((signed, signature)) = bytes.split_last_chunk::<HASH_BYTES>() else {
+/// Whether the hash at the end of a store is valid for its content and this password.
+fn verify_mac(bytes: &[u8], password: &str) -> bool {
+    let Some((content, mac)) = bytes.split_last_chunk::<HASH_BYTES>() else {
         return false;
     };
     let hash = Sha1::new()
         .chain_update(utf_16(password))
         .chain_update(SALT)
-        .chain_update(signed);
-    hash.finalize()[..] == signature[..]
+        .chain_update(content);
+    hash.finalize()[..] == mac[..]
 }
 
-/// Takes the private key out of its hiding place: a salt, the key mixed with a chain of hashes, and a
-/// hash that proves the password.
-fn reveal(hidden: &[u8], password: &str) -> Result<Vec<u8>, &'static str> {
-    let outer = AnyRef::from_der(hidden).map_err(|_| DAMAGED)?;
+/// Decrypts a private key, which is stored as a salt, the key XORed with a hash chain, and a checksum.
+fn decrypt_key(encrypted: &[u8], password: &str) -> Result<Vec<u8>, &'static str> {
+    let outer = AnyRef::from_der(encrypted).map_err(|_| DAMAGED)?;
     let data: &OctetStringRef = outer
         .sequence(|reader| {
             let _algorithm: AnyRef<'_> = reader.decode()?;
@@ -82,17 +81,17 @@ fn reveal(hidden: &[u8], password: &str) -> Result<Vec<u8>, &'static str> {
         return Err(DAMAGED);
     }
     let (salt, data) = data.split_at(HASH_BYTES);
-    let (mixed, proof) = data.split_at(data.len() - HASH_BYTES);
+    let (ciphertext, checksum) = data.split_at(data.len() - HASH_BYTES);
     let password = utf_16(password);
-    let mut key = Vec::with_capacity(mixed.len());
+    let mut key = Vec::with_capacity(ciphertext.len());
     let mut last = salt.to_vec();
-    for block in mixed.chunks(HASH_BYTES) {
+    for block in ciphertext.chunks(HASH_BYTES) {
         let hash = Sha1::new().chain_update(&password).chain_update(&last);
         last = hash.finalize().to_vec();
         key.extend(block.iter().zip(&last).map(|(byte, hash)| byte ^ hash));
     }
     let expected = Sha1::new().chain_update(&password).chain_update(&key);
-    if expected.finalize()[..] != *proof {
+    if expected.finalize()[..] != *checksum {
         return Err(DAMAGED);
     }
     Ok(key)
@@ -123,7 +122,7 @@ impl<'a> Reader<'a> {
         self.take(usize::try_from(length).map_err(|_| DAMAGED)?)
     }
 
-    /// A text behind its length in two bytes.
+    /// Reads a string with a two-byte length prefix.
     fn text(&mut self) -> Result<&'a [u8], &'static str> {
         let length = self.take(2)?;
         self.take(usize::from(length[0]) << 8 | usize::from(length[1]))
@@ -159,11 +158,11 @@ mod tests {
         let mut store = [MAGIC.to_vec(), number(2), number(count)].concat();
         for (key, chain) in &entries.keys {
             let chain: Vec<_> = chain.iter().map(certificate).collect();
-            let hidden = match key {
-                Some(key) => hide(key, password),
-                None => hide(b"key", "the password of this key alone"),
+            let encrypted = match key {
+                Some(key) => encrypt_key(key, password),
+                None => encrypt_key(b"key", "the password of this key alone"),
             };
-            store.extend([head(1), block(&hidden)].concat());
+            store.extend([head(1), block(&encrypted)].concat());
             store.extend([number(chain.len()), chain.concat()].concat());
         }
         for trusted in &entries.trusted {
@@ -176,17 +175,17 @@ mod tests {
         [&store[..], &hash.finalize()[..]].concat()
     }
 
-    /// The reverse of [`reveal`].
-    fn hide(key: &[u8], password: &str) -> Vec<u8> {
+    /// The reverse of [`decrypt_key`].
+    fn encrypt_key(key: &[u8], password: &str) -> Vec<u8> {
         let password = utf_16(password);
-        let (mut last, mut mixed) = (vec![7; HASH_BYTES], Vec::new());
+        let (mut last, mut ciphertext) = (vec![7; HASH_BYTES], Vec::new());
         for block in key.chunks(HASH_BYTES) {
             let hash = Sha1::new().chain_update(&password).chain_update(&last);
             last = hash.finalize().to_vec();
-            mixed.extend(block.iter().zip(&last).map(|(byte, hash)| byte ^ hash));
+            ciphertext.extend(block.iter().zip(&last).map(|(byte, hash)| byte ^ hash));
         }
-        let proof = Sha1::new().chain_update(&password).chain_update(key);
-        let data = [&[7; HASH_BYTES][..], &mixed, &proof.finalize()[..]].concat();
+        let checksum = Sha1::new().chain_update(&password).chain_update(key);
+        let data = [&[7; HASH_BYTES][..], &ciphertext, &checksum.finalize()[..]].concat();
         let value = |tag: u8, content: &[u8]| {
             let length = u16::try_from(content.len()).unwrap().to_be_bytes();
             let length = match length {
@@ -224,7 +223,7 @@ mod tests {
             let mut store = store(&entries, "changeit");
             let at = at % store.len();
             store[at] ^= 1 << bit;
-            // The magic number stands for the format, and says nothing of the content.
+            // The magic number only identifies the format.
             prop_assert!(at < MAGIC.len() || read(&store, Some("changeit")).is_err());
             let _ = read(&store, None);
         }

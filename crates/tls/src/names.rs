@@ -97,7 +97,6 @@ impl fmt::Display for Names {
     }
 }
 
-/// The address, if the host is one.
 pub(crate) fn address_of(host: &str) -> Option<IpAddr> {
     host.trim_matches(['[', ']']).parse().ok()
 }

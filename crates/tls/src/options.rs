@@ -1,4 +1,4 @@
-//! The settings of TLS, under the names that Apache gives them.
+//! TLS settings, under Apache's names.
 
 use crate::expiry::Expiry;
 use std::fmt;
@@ -8,18 +8,17 @@ use std::path::{Path, PathBuf};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TlsOptions {
-    /// The certificate that is shown, with its key (`keyStore.*`).
+    /// This side's certificate and private key (`keyStore.*`).
     pub key_store: Option<Store>,
     /// The authorities, and single certificates, that are trusted (`trustStore.*`).
     pub trust_store: Option<Store>,
-    /// Without a trust store, the authorities of the system are trusted, and otherwise nobody is. Those authorities sign
-    /// for whoever has a domain.
+    /// Whether to trust the system's CAs when there is no trust store. They issue certificates to any domain owner.
     pub trusts_system: bool,
-    /// Versions, such as `TLSv1.3` (`enabledProtocols`, or else `protocol`); 1.2 and 1.3 where empty.
+    /// Versions, such as `TLSv1.3` (`enabledProtocols`, or else `protocol`). Empty means 1.2 and 1.3.
     pub protocols: Vec<String>,
-    /// Names of cipher suites by IANA (`ciphersuites`); all that are safe where empty.
+    /// IANA cipher suite names (`ciphersuites`). Empty means all safe suites.
     pub cipher_suites: Vec<String>,
-    /// Whether clients show a certificate (`clientAuth`).
+    /// Whether clients must present a certificate (`clientAuth`).
     pub client_auth: ClientAuth,
     /// A server's certificate has to name the host that was dialled (`hostnameVerification`).
     pub check_server_name: bool,
@@ -56,13 +55,13 @@ pub enum ClientAuth {
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Store {
-    /// Where it is.
+    /// The file's path.
     pub path: PathBuf,
-    /// The private key, where it has a PEM file of its own.
+    /// The private key's PEM file, if it is separate.
     pub key_path: Option<PathBuf>,
-    /// Its format; by the name of the file where it is not set.
+    /// The format. If `None`, the file extension decides.
     pub kind: Option<StoreKind>,
-    /// What it is encrypted with.
+    /// The password that decrypts the store.
     pub password: Password,
 }
 
@@ -72,16 +71,16 @@ pub enum Password {
     /// There is none.
     #[default]
     None,
-    /// It stands in the settings.
+    /// The password is in the settings.
     Given(String),
     /// The password is the content of a file without its line end; read again with the store.
     File(PathBuf),
 }
 
-/// A format of stores.
+/// A store's file format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StoreKind {
-    /// Texts between `BEGIN` and `END`.
+    /// Base64 blocks between `BEGIN` and `END` lines.
     Pem,
     /// `.p12` and `.pfx`.
     Pkcs12,
@@ -89,7 +88,7 @@ pub enum StoreKind {
     Jks,
 }
 
-/// A setting that cannot be kept.
+/// An invalid or unsupported setting.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{key}: {why}")]
 pub struct OptionError {
@@ -100,7 +99,7 @@ pub struct OptionError {
 }
 
 impl Store {
-    /// A store without a password, its format told by its name.
+    /// A store without a password, whose file extension gives its format.
     pub fn new(path: impl Into<PathBuf>) -> Store {
         Store {
             path: path.into(),
@@ -110,7 +109,7 @@ impl Store {
         }
     }
 
-    /// The format that is set, or that the name of the file ends in.
+    /// The configured format, or else the one that the file extension implies.
     pub fn kind(&self) -> Option<StoreKind> {
         self.kind.or_else(|| {
             let extension = self.path.extension()?.to_str()?.to_ascii_lowercase();
@@ -132,7 +131,7 @@ impl fmt::Debug for Store {
     }
 }
 
-/// Without any setting, as [`TlsOptions::read`] has it.
+/// The same as [`TlsOptions::read`] with no settings.
 impl Default for TlsOptions {
     fn default() -> TlsOptions {
         TlsOptions {
@@ -157,7 +156,7 @@ impl TlsOptions {
     /// Reads the settings of one prefix: `get` is asked for names such as `keyStore.location`.
     ///
     /// # Errors
-    /// On the first value that cannot be kept.
+    /// On the first invalid or unsupported value.
     pub fn read(get: impl Fn(&str) -> Option<String>) -> Result<TlsOptions, OptionError> {
         let get = |key: &str| {
             let value = get(key)?;
@@ -269,7 +268,7 @@ fn is_true(value: &str) -> bool {
     value.eq_ignore_ascii_case("true")
 }
 
-/// Settings whose promise would silently not be kept.
+/// Unsupported security settings, which must not be silently ignored.
 const REFUSED: &[(&str, &str)] = &[
     (
         "ocsp",
@@ -288,8 +287,7 @@ pub(crate) fn read_password(path: &Path) -> std::io::Result<String> {
     Ok(text.trim_end_matches(['\r', '\n']).to_owned())
 }
 
-/// The bytes of a file without the mark that Windows puts before text, and UTF-16 as UTF-8. No binary
-/// store begins with such a mark.
+/// Strips a byte-order mark and converts UTF-16 to UTF-8. No binary store begins with such a mark.
 pub(crate) fn as_utf8(bytes: Vec<u8>) -> Vec<u8> {
     let units = |text: &[u8], unit: fn([u8; 2]) -> u16| {
         let pairs = text.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
@@ -323,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_file_goes_before_a_password_and_neither_is_shown() {
+    fn a_password_file_overrides_a_password_and_debug_hides_both() {
         let options = read(&[
             ("keyStore.location", "/a/server.jks"),
             ("keyStore.password", "secret"),
@@ -366,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn a_promise_that_cannot_be_kept_is_refused() {
+    fn unsupported_settings_are_rejected() {
         for (key, value) in [
             ("ocsp", "true"),
             ("crl", "true"),

@@ -126,7 +126,7 @@ impl Candidate {
             .collect();
         let key = keys::load(&entry.key, PublicKey::parse(leaf.public_key)?)?;
         let mut period = leaf.period()?;
-        // The dates of a root do not count, and CAs further up may be cross-certificates that nobody needs.
+        // A root's dates do not count, and CAs further up may be unused cross-certificates.
         let issuers = rest
             .iter()
             .filter(|it| it.subject == leaf.issuer && it.subject != it.issuer);

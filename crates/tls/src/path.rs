@@ -73,7 +73,7 @@ impl Anchors {
                 return Err(webpki::Error::UnsupportedCriticalExtension);
             }
             path.push(&anchor);
-            match constraints::hold_on(&path) {
+            match constraints::are_satisfied(&path) {
                 Ok(true) => Ok(()),
                 Ok(false) => Err(webpki::Error::NameConstraintViolation),
                 Err(_) => Err(webpki::Error::MalformedNameConstraint),

@@ -1,28 +1,27 @@
-//! Stores in PKCS #12: boxes of keys and certificates, most of them encrypted.
+//! Parses PKCS #12 stores, which hold keys and certificates in "bags", most of them encrypted.
 //!
-//! Source: RFC 7292. The mark of trusted certificates is Java's.
+//! Source: RFC 7292. The attribute that marks trusted certificates is a Java extension.
 
 use crate::asn1::{Values, as_der};
-use crate::decrypt::{decrypt, is_signed};
+use crate::decrypt::{decrypt, verify_mac};
 use der::asn1::ObjectIdentifier;
 
-/// What a store holds.
+/// The decrypted contents of a store.
 #[derive(Debug, Default)]
 pub(crate) struct Archive {
-    /// Private keys by PKCS #8.
+    /// PKCS #8 private keys.
     pub(crate) keys: Vec<Entry>,
     pub(crate) certificates: Vec<Entry>,
     /// Why a key was skipped. It may have a password of its own.
     pub(crate) locked_key: Option<&'static str>,
 }
 
-/// A key or a certificate.
 #[derive(Debug, Default)]
 pub(crate) struct Entry {
     pub(crate) der: Vec<u8>,
-    /// The same for a key and its own certificate.
+    /// The `localKeyId`, which pairs a key with its certificate.
     pub(crate) key_id: Option<Vec<u8>>,
-    /// Java marks the certificates that it was told to trust.
+    /// Whether the certificate has Java's trust attribute.
     pub(crate) is_trusted: bool,
 }
 
@@ -32,39 +31,39 @@ pub(crate) fn read(bytes: &[u8], password: &str) -> Result<Archive, &'static str
     let _version = store.number()?;
     let mut content = store.inner()?;
     if content.oid()? != DATA {
-        return Err(FOR_A_KEY);
+        return Err(PUBLIC_KEY_MODE);
     }
     let content = content.inner()?.bytes()?;
-    // Java writes no hash for a store without a password.
-    if !store.is_empty() && !is_signed(store.inner()?, content, password)? {
+    // Java writes no MAC for a store without a password.
+    if !store.is_empty() && !verify_mac(store.inner()?, content, password)? {
         return Err("its password is wrong, or the file is damaged");
     }
     let mut archive = Archive::default();
-    let boxes = as_der(content)?;
-    let mut boxes = Values::of(&boxes)?.inner()?;
-    while !boxes.is_empty() {
-        let mut content = boxes.inner()?;
+    let safes = as_der(content)?;
+    let mut safes = Values::of(&safes)?.inner()?;
+    while !safes.is_empty() {
+        let mut content = safes.inner()?;
         let kind = content.oid()?;
         let mut content = content.inner()?;
         if kind == DATA {
-            archive.take(content.bytes()?, password)?;
+            archive.read_bags(content.bytes()?, password)?;
         } else if kind == ENCRYPTED_DATA {
             let mut content = content.inner()?;
             let _version = content.number()?;
-            let mut hidden = content.inner()?;
-            let _kind = hidden.oid()?;
-            let clear = decrypt(hidden.inner()?, &hidden.string()?, password)?;
-            archive.take(&clear, password)?;
+            let mut encrypted = content.inner()?;
+            let _kind = encrypted.oid()?;
+            let plaintext = decrypt(encrypted.inner()?, &encrypted.string()?, password)?;
+            archive.read_bags(&plaintext, password)?;
         } else {
-            return Err(FOR_A_KEY);
+            return Err(PUBLIC_KEY_MODE);
         }
     }
     Ok(archive)
 }
 
 impl Archive {
-    /// Takes the entries out of a box.
-    fn take(&mut self, content: &[u8], password: &str) -> Result<(), &'static str> {
+    /// Adds the keys and certificates of one `SafeContents`.
+    fn read_bags(&mut self, content: &[u8], password: &str) -> Result<(), &'static str> {
         let content = as_der(content)?;
         let mut bags = Values::of(&content)?.inner()?;
         while !bags.is_empty() {
@@ -73,7 +72,7 @@ impl Archive {
             let mut value = bag.inner()?;
             let mut entry = Entry::default();
             if !bag.is_empty() {
-                entry.take_attributes(bag.inner()?)?;
+                entry.read_attributes(bag.inner()?)?;
             }
             match kind {
                 KEY => {
@@ -95,7 +94,7 @@ impl Archive {
                     entry.der = value.inner()?.bytes()?.to_vec();
                     self.certificates.push(entry);
                 }
-                // Revocation lists, and keys that are no private keys.
+                // Revocation lists and secret keys are ignored.
                 _ => {}
             }
         }
@@ -104,7 +103,7 @@ impl Archive {
 }
 
 impl Entry {
-    fn take_attributes(&mut self, mut attributes: Values<'_>) -> Result<(), &'static str> {
+    fn read_attributes(&mut self, mut attributes: Values<'_>) -> Result<(), &'static str> {
         while !attributes.is_empty() {
             let mut attribute = attributes.inner()?;
             match attribute.oid()? {
@@ -126,7 +125,7 @@ const X509: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.9.
 const KEY_ID: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.9.21");
 const TRUSTED: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.16.840.1.113894.746875.1.1");
 
-const FOR_A_KEY: &str = "it is protected by a public key, not by a password";
+const PUBLIC_KEY_MODE: &str = "it is protected by a public key, not by a password";
 
 #[cfg(test)]
 mod tests {
@@ -135,7 +134,7 @@ mod tests {
 
     const STORE: &[u8] = include_bytes!("../tests/stores/java-8.p12");
 
-    /// Values as Bouncy Castle writes them: a mark ends them, and long strings are in pieces.
+    /// Re-encodes DER as Bouncy Castle writes it: with indefinite lengths, and long strings in segments.
     fn as_ber(der: &[u8]) -> Vec<u8> {
         let (mut rest, mut ber) = (der, Vec::new());
         while let [tag, length, after @ ..] = rest {
@@ -148,8 +147,8 @@ mod tests {
             };
             let (content, after) = after.split_at(length);
             ber.extend(match *tag {
-                tag @ (0x30 | 0x31 | 0xa0) => marked(tag, &as_ber(content)),
-                tag @ (0x04 | 0x80) if length > 100 => marked(tag | 0x20, &pieces(content)),
+                tag @ (0x30 | 0x31 | 0xa0) => indefinite(tag, &as_ber(content)),
+                tag @ (0x04 | 0x80) if length > 100 => indefinite(tag | 0x20, &pieces(content)),
                 _ => rest[..rest.len() - after.len()].to_vec(),
             });
             rest = after;
@@ -157,7 +156,7 @@ mod tests {
         ber
     }
 
-    fn marked(tag: u8, content: &[u8]) -> Vec<u8> {
+    fn indefinite(tag: u8, content: &[u8]) -> Vec<u8> {
         [&[tag, 0x80][..], content, &[0, 0]].concat()
     }
 
@@ -174,10 +173,10 @@ mod tests {
         let mut content = store.inner().unwrap();
         let kind = content.whole().unwrap();
         let content = content.inner().unwrap().bytes().unwrap();
-        // There is no hash behind the content: it would be that of the other bytes.
-        let content = marked(0xa0, &marked(0x24, &pieces(&as_ber(content))));
-        let content = marked(0x30, &[kind, &content[..]].concat());
-        let store = marked(0x30, &[version, &content[..]].concat());
+        // The MAC is omitted, because it covers the original encoding.
+        let content = indefinite(0xa0, &indefinite(0x24, &pieces(&as_ber(content))));
+        let content = indefinite(0x30, &[kind, &content[..]].concat());
+        let store = indefinite(0x30, &[version, &content[..]].concat());
         let expected = read(STORE, "changeit").unwrap();
         assert_eq!(expected.keys.len(), 1);
         let archive = read(&store, "changeit").unwrap();

@@ -25,7 +25,7 @@ pub(crate) enum Fault {
     InChain(&'static str),
 }
 
-/// What follows "the certificate of the client".
+/// Completes a sentence that begins "the certificate of the client".
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -81,12 +81,12 @@ pub(crate) fn rejected(certificate: &[u8], fault: Fault) -> Error {
     })
 }
 
-/// The sentence for an error; `other` is the other side, `client` or `server`.
+/// The message for an error. `other` names the peer: `client` or `server`.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "the others are violations of the protocol, which no setting here can fix"
 )]
-pub(crate) fn sentence(error: &Error, other: &str) -> String {
+pub(crate) fn explain(error: &Error, other: &str) -> String {
     let why = match error {
         Error::InvalidCertificate(error) => {
             let fault = match error {
@@ -101,7 +101,7 @@ pub(crate) fn sentence(error: &Error, other: &str) -> String {
             };
             return format!("the certificate of the {other} {fault}");
         }
-        Error::AlertReceived(alert) => return alert_sentence(*alert, other),
+        Error::AlertReceived(alert) => return explain_alert(*alert, other),
         Error::NoCertificatesPresented => "has no certificate, and clientAuth requires one",
         Error::PeerIncompatible(why) => match why {
             PeerIncompatible::NoKxGroupsInCommon => {
@@ -133,12 +133,12 @@ pub(crate) fn sentence(error: &Error, other: &str) -> String {
     format!("the {other} {why}")
 }
 
-/// What the other side refused.
+/// The message for an alert that the peer sent.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "the others are rare, and are reported by number"
 )]
-fn alert_sentence(alert: AlertDescription, other: &str) -> String {
+fn explain_alert(alert: AlertDescription, other: &str) -> String {
     let why = match alert {
         AlertDescription::UnknownCA => {
             "does not trust the authority that signed the certificate of this side"

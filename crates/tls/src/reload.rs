@@ -5,7 +5,7 @@ use crate::options::{Password, Store, TlsOptions};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-/// Settings whose files are looked at again and again.
+/// Polls the files of a TLS configuration for changes.
 #[derive(Debug)]
 pub struct Stores {
     options: TlsOptions,
@@ -15,9 +15,9 @@ pub struct Stores {
 }
 
 impl Stores {
-    /// Takes note of the files as they are.
+    /// Records the files' current modification times and sizes.
     pub fn new(options: TlsOptions) -> Stores {
-        let seen = look(&options);
+        let seen = stamps(&options);
         Stores {
             options,
             seen,
@@ -25,14 +25,13 @@ impl Stores {
         }
     }
 
-    /// Makes something of the files with `make` if one of them changed since the last call. Whoever
-    /// has something older keeps it on an error; the files are tried again when they change again, and
-    /// a file that could not be read at every call.
+    /// Calls `make` if a file changed since the last call. On an error, keep using the previous value. An unreadable
+    /// file or a certificate that is not valid yet is retried at every call; other errors only after the next change.
     pub fn changed<T>(
         &mut self,
         make: impl FnOnce(&TlsOptions) -> Result<T, TlsError>,
     ) -> Option<Result<T, TlsError>> {
-        let seen = look(&self.options);
+        let seen = stamps(&self.options);
         let is_same = seen == self.seen;
         if is_same && !self.must_retry {
             return None;
@@ -44,13 +43,13 @@ impl Stores {
             made,
             Err(TlsError::Unreadable { .. } | TlsError::NotYetValid { .. })
         );
-        let is_known = is_same && self.must_retry;
-        (!is_known).then_some(made)
+        let is_reported = is_same && self.must_retry;
+        (!is_reported).then_some(made)
     }
 }
 
-/// When each file was written last, and how long it is.
-fn look(options: &TlsOptions) -> Vec<Option<(SystemTime, u64)>> {
+/// Each file's modification time and size.
+fn stamps(options: &TlsOptions) -> Vec<Option<(SystemTime, u64)>> {
     let stores = [&options.key_store, &options.trust_store];
     let stores = stores.into_iter().flatten().flat_map(files_of);
     let files = stores.chain(options.revocation_lists.iter());
@@ -78,7 +77,7 @@ mod tests {
     use std::io::ErrorKind;
 
     #[test]
-    fn a_file_that_may_be_read_at_last_is_taken_into_use_without_a_further_change() {
+    fn an_unreadable_file_is_retried_without_a_further_change() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("own.pem");
         fs::write(&path, "old").unwrap();
@@ -94,7 +93,7 @@ mod tests {
         assert!(stores.changed(refused).is_none());
         fs::write(&path, "newer").unwrap();
         assert!(stores.changed(refused).is_some_and(|made| made.is_err()));
-        assert!(stores.changed(refused).is_none(), "the error was told");
+        assert!(stores.changed(refused).is_none(), "already reported");
         assert!(stores.changed(|_| Ok(())).is_some_and(|made| made.is_ok()));
         assert!(stores.changed(|_| Ok(())).is_none());
     }

@@ -1,13 +1,13 @@
-//! One connection's encryption, between a socket and whoever reads and writes plain bytes.
+//! The TLS layer of one connection, over a caller-supplied socket.
 
 use crate::certificate::Certificate;
 use crate::names::Names;
-use crate::refusal::sentence;
+use crate::refusal::explain;
 use crate::subject::subject_of;
 use rustls::Connection;
 use std::io::{self, Read, Write};
 
-/// The state of one encrypted connection. It owns no socket: each call is lent one.
+/// The state of one encrypted connection. It owns no socket: each call borrows one.
 pub struct Session {
     connection: Box<Connection>,
 }
@@ -19,7 +19,7 @@ impl Session {
         }
     }
 
-    /// Whether the two sides are still agreeing; no plain byte passes before that.
+    /// Whether the handshake is in progress. No application data passes until it ends.
     pub fn is_handshaking(&self) -> bool {
         self.connection.is_handshaking()
     }
@@ -29,20 +29,20 @@ impl Session {
         self.connection.negotiated_cipher_suite().is_some()
     }
 
-    /// Goes on with the handshake as far as the socket has bytes and room.
+    /// Advances the handshake until it completes or the socket would block.
     ///
     /// # Errors
-    /// `WouldBlock` when the other side has to speak first; anything else ends the connection. The
-    /// other side was told why, if the socket took it. The text of the error shows which side can act.
+    /// `WouldBlock` while waiting for the peer. Any other error ends the connection; the peer gets an alert if the
+    /// socket is writable, and the message names the side at fault.
     pub fn shake_hands(&mut self, socket: &mut (impl Read + Write)) -> io::Result<()> {
         while self.is_handshaking() {
-            let went_on = self.flush(socket).and_then(|()| {
+            let result = self.flush(socket).and_then(|()| {
                 if self.is_handshaking() {
-                    self.take(socket)?;
+                    self.read_records(socket)?;
                 }
                 Ok(())
             });
-            went_on.map_err(|error| self.ended(error))?;
+            result.map_err(|error| self.explain_close(error))?;
         }
         self.flush(socket)
     }
@@ -50,7 +50,7 @@ impl Session {
     /// Reads plain bytes, as from a socket: 0 at the end of the stream, `WouldBlock` without new bytes.
     ///
     /// # Errors
-    /// When the connection is broken, or its bytes are no TLS.
+    /// When the connection is broken, or the peer sends invalid TLS.
     pub fn read(
         &mut self,
         socket: &mut (impl Read + Write),
@@ -59,19 +59,18 @@ impl Session {
         loop {
             match self.connection.reader().read(buffer) {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                    if !self.take(socket)? {
+                    if !self.read_records(socket)? {
                         return Ok(0);
                     }
                 }
-                // The socket ended without a farewell, as many clients end.
+                // Many clients close the socket without `close_notify`.
                 Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(0),
                 read => return read,
             }
         }
     }
 
-    /// Encrypts bytes and writes them, as to a socket; returns how many were taken. Some may wait in
-    /// here until [`Session::flush`].
+    /// Encrypts and writes bytes, and returns how many were accepted. Some may stay buffered until [`Session::flush`].
     ///
     /// # Errors
     /// `WouldBlock` when the socket is full, and when the connection is broken.
@@ -84,12 +83,12 @@ impl Session {
         }
     }
 
-    /// Whether encrypted bytes wait for the socket.
+    /// Whether encrypted bytes are buffered.
     pub fn is_unsent(&self) -> bool {
         self.connection.wants_write()
     }
 
-    /// Writes the encrypted bytes that wait.
+    /// Writes the buffered encrypted bytes.
     ///
     /// # Errors
     /// `WouldBlock` when the socket is full, and when the connection is broken.
@@ -102,10 +101,10 @@ impl Session {
         Ok(())
     }
 
-    /// Sends `close_notify`: the peer can tell a complete stream from a cut one.
+    /// Sends `close_notify`, so that the peer can distinguish a complete stream from a truncated one.
     pub fn close(&mut self, socket: &mut impl Write) {
         self.connection.send_close_notify();
-        // Whoever is gone needs no farewell.
+        // The peer may have disconnected already.
         let _ = self.flush(socket);
     }
 
@@ -121,7 +120,7 @@ impl Session {
     }
 
     /// Names the likely cause where the other side closed the connection in the handshake.
-    fn ended(&self, error: io::Error) -> io::Error {
+    fn explain_close(&self, error: io::Error) -> io::Error {
         use io::ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof};
         let is_closed = matches!(
             error.kind(),
@@ -139,8 +138,8 @@ impl Session {
         io::Error::new(error.kind(), why)
     }
 
-    /// Takes encrypted bytes off the socket; `false` at its end.
-    fn take(&mut self, socket: &mut (impl Read + Write)) -> io::Result<bool> {
+    /// Reads and processes TLS records. Returns `false` at the end of the stream.
+    fn read_records(&mut self, socket: &mut (impl Read + Write)) -> io::Result<bool> {
         if self.connection.read_tls(socket)? == 0 {
             if self.is_handshaking() {
                 return Err(io::ErrorKind::UnexpectedEof.into());
@@ -148,13 +147,13 @@ impl Session {
             return Ok(false);
         }
         if let Err(error) = self.connection.process_new_packets() {
-            // The alert that says why.
+            // Send the alert for this error.
             let _ = self.flush(socket);
             let other = match *self.connection {
                 Connection::Client(_) => "server",
                 Connection::Server(_) => "client",
             };
-            let why = sentence(&error, other);
+            let why = explain(&error, other);
             return Err(io::Error::new(io::ErrorKind::InvalidData, why));
         }
         Ok(true)
@@ -167,7 +166,7 @@ pub fn is_tls(first: u8) -> bool {
     first == HANDSHAKE
 }
 
-/// Whether the first bytes from a server refuse plain text, because its port takes nothing but TLS.
+/// Whether a server's first bytes are a TLS alert, which means that its port rejects plain text.
 pub fn wants_tls(first: &[u8]) -> bool {
     first.starts_with(&[ALERT, MAJOR_VERSION])
 }

@@ -34,8 +34,7 @@ fn parse(name: &[u8]) -> Result<Vec<Vec<Attribute<'_>>>, &'static str> {
     outer.is_empty().then_some(parts).ok_or(DAMAGED)
 }
 
-/// The subject of a certificate (DER) by RFC 2253, such as `CN=app,O=Example`; `None` where the bytes
-/// are no certificate.
+/// A DER certificate's subject in RFC 2253 form, such as `CN=app,O=Example`; `None` if it cannot be parsed.
 pub fn subject_of(certificate: &[u8]) -> Option<String> {
     let subject = parse(Certificate::parse(certificate).ok()?.subject).ok()?;
     let mut names: Vec<String> = Vec::new();
@@ -157,7 +156,7 @@ mod tests {
 
     static KEY: LazyLock<KeyPair> = LazyLock::new(|| KeyPair::generate().unwrap());
 
-    /// The names of a subject as whoever writes an access list reads them, the last one first.
+    /// Splits a subject into its unescaped attributes, in reverse order.
     fn names(subject: &str) -> Vec<(String, String)> {
         let mut names = vec![String::new()];
         let mut chars = subject.chars();
@@ -217,7 +216,7 @@ mod tests {
         }
 
         #[test]
-        fn any_bytes_are_a_certificate_or_not(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+        fn arbitrary_bytes_do_not_panic(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
             let _ = subject_of(&bytes);
             let _ = subject_of(&[&[0x30, 0x81, 0x80, 0x30, 0x60][..], &bytes].concat());
         }

@@ -3,7 +3,7 @@
 
 use crate::certificate::{Certificate, Purpose};
 use crate::error::TlsError;
-use crate::hosts::{Resolver, is_for};
+use crate::hosts::{Resolver, matches_host};
 use crate::names::Names;
 use crate::options::{ClientAuth, TlsOptions};
 use crate::path::Anchors;
@@ -21,13 +21,13 @@ use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 pub(crate) struct Trust {
     trusted: Vec<Vec<u8>>,
     anchors: Anchors,
-    /// By these names a client finds the certificate to send.
+    /// Sent as hints, from which a client chooses its certificate.
     subjects: Vec<DistinguishedName>,
     revoked: Revoked,
     rules: Rules,
 }
 
-/// What is asked of the other side.
+/// The requirements on the peer's certificate.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Rules {
     pub(crate) purpose: Purpose,
@@ -64,7 +64,7 @@ impl Trust {
         let (mut anchors, mut subjects) = (Anchors::default(), Vec::new());
         for certificate in trusted.iter().flat_map(|der| Certificate::parse(der)) {
             subjects.push(certificate.subject.to_vec().into());
-            // Any other certificate is trusted for its owner alone, who could otherwise take any name.
+            // A trusted non-CA certificate must not be an anchor: its owner could then issue itself any name.
             if certificate.is_authority(true) && !revoked.contains(&certificate) {
                 anchors.add(&certificate);
             }
@@ -202,7 +202,7 @@ impl ServerCertVerifier for Trust {
         let checked = self.check(leaf, intermediates, now);
         let names = Names::of(&checked.map_err(|fault| rejected(leaf, fault))?);
         let host = host.to_str();
-        let is_resolved = |resolver| is_for(&names, &host, &resolver);
+        let is_resolved = |resolver| matches_host(&names, &host, &resolver);
         if self.rules.checks_host
             && !names.matches(&host)
             && !self.rules.resolver.is_some_and(is_resolved)

@@ -13,7 +13,7 @@ use std::fs;
 use std::net::IpAddr;
 use std::path::Path;
 use std::process::Command;
-use support::meet;
+use support::handshake;
 use tempfile::TempDir;
 use tls::{Acceptor, Connector, HostLookup, Password, Store, Stores, TlsError, TlsOptions};
 
@@ -22,7 +22,7 @@ const LOOPBACK: [u8; 4] = [127, 0, 0, 1];
 /// The error of a handshake, or the client's subject.
 fn connect(client: &Connector, server: &Acceptor) -> Result<String, Box<dyn Error>> {
     let (mut client, mut server) = (client.session("localhost")?, server.session());
-    meet(&mut client, &mut server)?;
+    handshake(&mut client, &mut server)?;
     Ok(server.peer().unwrap_or_default())
 }
 
@@ -35,7 +35,7 @@ fn assert_refused<T>(outcome: Result<T, impl ToString>, expected: &str) {
 
 /// The suite `certificates` of `cargo xtask interop` runs all cases, and checks Apache's verdicts too.
 #[test]
-fn what_openssl_makes_gets_the_expected_verdict() {
+fn openssl_certificates_get_the_expected_verdict() {
     let folder = tempfile::tempdir().unwrap();
     let mut script = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/matrix.sh"));
     let made = script.arg(folder.path()).arg("quick").output().unwrap();
@@ -87,8 +87,7 @@ fn options(own: &Path, trusted: &Path) -> TlsOptions {
     options
 }
 
-/// A certificate and its key.
-struct Holder {
+struct CertAndKey {
     issuer: Issuer<'static, KeyPair>,
     /// The certificate and the intermediates above it.
     chain: String,
@@ -111,15 +110,15 @@ fn authority(serial: u64) -> CertificateParams {
     params
 }
 
-impl Holder {
-    fn new(params: CertificateParams, parent: Option<&Holder>) -> Holder {
+impl CertAndKey {
+    fn new(params: CertificateParams, parent: Option<&CertAndKey>) -> CertAndKey {
         let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let certificate = match parent {
             Some(parent) => params.signed_by(&key, &parent.issuer),
             None => params.self_signed(&key),
         };
         let above = parent.filter(|it| !it.is_root).map_or("", |it| &it.chain);
-        Holder {
+        CertAndKey {
             chain: certificate.expect("a certificate").pem() + above,
             issuer: Issuer::new(params, key),
             is_root: parent.is_none(),
@@ -154,21 +153,21 @@ impl Holder {
 }
 
 /// A root CA, and a directory for stores.
-struct Site {
-    root: Holder,
+struct Pki {
+    root: CertAndKey,
     folder: TempDir,
 }
 
-impl Site {
-    fn new() -> Site {
-        Site {
-            root: Holder::new(authority(1), None),
+impl Pki {
+    fn new() -> Pki {
+        Pki {
+            root: CertAndKey::new(authority(1), None),
             folder: tempfile::tempdir().expect("a directory"),
         }
     }
 
-    fn issue(&self, params: CertificateParams) -> Holder {
-        Holder::new(params, Some(&self.root))
+    fn issue(&self, params: CertificateParams) -> CertAndKey {
+        CertAndKey::new(params, Some(&self.root))
     }
 
     fn write(&self, name: &str, content: impl AsRef<[u8]>) -> std::path::PathBuf {
@@ -178,26 +177,26 @@ impl Site {
     }
 
     /// Options that trust the root, with a key store of this name.
-    fn options(&self, name: &str, own: &Holder) -> TlsOptions {
+    fn options(&self, name: &str, own: &CertAndKey) -> TlsOptions {
         options(
             &self.write(name, own.store()),
             &self.write("root.pem", &self.root.chain),
         )
     }
 
-    fn client(&self, own: &Holder) -> Connector {
+    fn client(&self, own: &CertAndKey) -> Connector {
         Connector::new(&self.options("client.pem", own)).expect("good stores")
     }
 }
 
 #[test]
 fn a_revoked_certificate_is_refused_wherever_it_and_its_list_are() {
-    let site = Site::new();
-    let between = site.issue(authority(2));
+    let site = Pki::new();
+    let intermediate = site.issue(authority(2));
     let [good, revoked] = [3, 4].map(|serial| site.issue(leaf("localhost", serial)));
-    let below = Holder::new(leaf("localhost", 4), Some(&between));
+    let below = CertAndKey::new(leaf("localhost", 4), Some(&intermediate));
     let (root, list) = (&site.root, |serials| site.root.revoke_as_pem(serials));
-    let verdict = |lists: &[u8], also_trusted: &str, client: &Holder| {
+    let verdict = |lists: &[u8], also_trusted: &str, client: &CertAndKey| {
         let mut options = site.options("server.pem", &good);
         let trusted = site.write("more.pem", root.chain.clone() + also_trusted);
         options.trust_store = Some(Store::new(trusted));
@@ -220,7 +219,7 @@ fn a_revoked_certificate_is_refused_wherever_it_and_its_list_are() {
         verdict(list(&[4]).as_bytes(), &revoked.chain, &revoked),
         "revoked",
     );
-    for also_trusted in ["", &between.chain] {
+    for also_trusted in ["", &intermediate.chain] {
         assert_refused(
             verdict(list(&[2]).as_bytes(), also_trusted, &below),
             "revoked",
@@ -232,7 +231,7 @@ fn a_revoked_certificate_is_refused_wherever_it_and_its_list_are() {
 
 #[test]
 fn a_clients_certificate_never_passes_for_a_dialling_server() {
-    let site = Site::new();
+    let site = Pki::new();
     let mut params = leaf("localhost", 2);
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
     let (client, server) = (site.issue(params), site.issue(leaf("localhost", 3)));
@@ -248,8 +247,8 @@ fn a_clients_certificate_never_passes_for_a_dialling_server() {
 }
 
 #[test]
-fn a_dialling_server_must_name_a_host_where_this_one_does_or_the_options_say_so() {
-    let site = Site::new();
+fn peer_hosts_are_checked_if_configured_or_the_own_certificate_names_a_member() {
+    let site = Pki::new();
     let members = ["127.0.0.2".to_owned(), "127.0.0.3".to_owned()];
     let admits = |own, other, change: fn(&mut TlsOptions)| {
         let mut options = site.options("server.pem", &site.issue(leaf(own, 2)));
@@ -263,7 +262,7 @@ fn a_dialling_server_must_name_a_host_where_this_one_does_or_the_options_say_so(
             .session(own)
             .unwrap();
         let mut server = acceptor.session();
-        meet(&mut client, &mut server).unwrap();
+        handshake(&mut client, &mut server).unwrap();
         let lookup = acceptor.check_host(&server, IpAddr::from(LOOPBACK), &members);
         lookup.unwrap().map_or(Ok(()), HostLookup::run)
     };
@@ -286,7 +285,7 @@ fn a_dialling_server_must_name_a_host_where_this_one_does_or_the_options_say_so(
 
 #[test]
 fn a_reload_keeps_a_valid_certificate_and_still_takes_a_new_revocation_list() {
-    let site = Site::new();
+    let site = Pki::new();
     let dated = |serial, from, until| {
         let mut params = leaf("localhost", serial);
         (params.not_before, params.not_after) =
@@ -310,7 +309,7 @@ fn a_reload_keeps_a_valid_certificate_and_still_takes_a_new_revocation_list() {
 
     let mut expired = authority(4);
     expired.not_after = date_time_ymd(2002, 1, 1);
-    let below = Holder::new(leaf("localhost", 5), Some(&site.issue(expired)));
+    let below = CertAndKey::new(leaf("localhost", 5), Some(&site.issue(expired)));
     site.write("server.pem", below.store());
     assert_refused(server.reload(), "expired on 2002");
 
@@ -328,8 +327,8 @@ fn a_reload_keeps_a_valid_certificate_and_still_takes_a_new_revocation_list() {
 }
 
 #[test]
-fn a_server_for_tls_13_refuses_tls_12_in_words() {
-    let site = Site::new();
+fn a_tls_13_server_rejects_tls_12_with_a_clear_message() {
+    let site = Pki::new();
     let mut options = site.options("own.pem", &site.issue(leaf("localhost", 2)));
     options.protocols = vec!["TLSv1.3".to_owned()];
     let server = Acceptor::new(&options).unwrap();
@@ -343,7 +342,7 @@ fn a_server_for_tls_13_refuses_tls_12_in_words() {
 
 #[test]
 fn a_copied_certificate_is_useless_without_its_key() {
-    let site = Site::new();
+    let site = Pki::new();
     let [own, victim] = [2, 3].map(|serial| site.issue(leaf("localhost", serial)));
     let mixed = site.write(
         "mixed.pem",
@@ -375,13 +374,13 @@ fn a_copied_certificate_is_useless_without_its_key() {
             .unwrap();
         let mut impostor = rustls::ServerConnection::new(config.clone()).unwrap();
         let (mut up, mut down) = (support::Wire::default(), support::Wire::default());
-        support::go_on(&mut client, &mut down, &mut up).unwrap();
+        support::advance(&mut client, &mut down, &mut up).unwrap();
         impostor.read_tls(&mut up.bytes).unwrap();
         impostor.process_new_packets().unwrap();
         while impostor.wants_write() {
             impostor.write_tls(&mut down.bytes).unwrap();
         }
-        let refusal = support::go_on(&mut client, &mut down, &mut up);
+        let refusal = support::advance(&mut client, &mut down, &mut up);
         assert_refused(refusal, "the handshake was not signed with its key");
     }
 }

@@ -1,4 +1,4 @@
-//! Two sides that shake hands in memory, with stores that `keytool` and OpenSSL wrote.
+//! In-memory handshakes, with stores written by `keytool` and OpenSSL.
 
 mod support;
 
@@ -10,7 +10,7 @@ use rustls::{ClientConfig, ClientConnection, NamedGroup, RootCertStore};
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use support::{Socket, Wire, go_on, meet};
+use support::{Socket, Wire, advance, handshake};
 use tls::{Acceptor, Connector, Session, TlsOptions, is_tls, subject_of};
 
 fn store(name: &str) -> String {
@@ -27,7 +27,7 @@ fn options(settings: &[(&str, &str)]) -> TlsOptions {
             (*value).to_owned()
         })
     });
-    read.expect("settings that can be kept")
+    read.expect("valid settings")
 }
 
 const SERVER: [(&str, &str); 4] = [
@@ -73,30 +73,30 @@ fn a_client_without_a_key_exchange_in_common_is_refused_with_their_names() {
     let mut client = ClientConnection::new(Arc::new(config), host).unwrap();
     let (mut up, mut down) = (Wire::default(), Wire::default());
     client.write_tls(&mut up.bytes).unwrap();
-    let error = go_on(&mut acceptor.session(), &mut up, &mut down).unwrap_err();
+    let error = advance(&mut acceptor.session(), &mut up, &mut down).unwrap_err();
     let expected = "the client exchanges keys neither over X25519 nor over P-256";
     assert!(error.to_string().contains(expected), "{error}");
 }
 
 #[test]
-fn both_sides_know_each_other_and_understand_every_byte() {
+fn both_sides_authenticate_and_data_arrives_intact() {
     for protocol in ["TLSv1.2", "TLSv1.3"] {
         let client = [&CLIENT[..], &[("enabledProtocols", protocol)]].concat();
         let (mut client, mut server) = sessions(&client, &SERVER, "localhost");
-        let (mut up, mut down) = meet(&mut client, &mut server).unwrap();
+        let (mut up, mut down) = handshake(&mut client, &mut server).unwrap();
         let name = r"CN=app\, one \#1,OU=A\+B,O=Example,C=DE";
         assert_eq!(server.peer().as_deref(), Some(name));
         assert_eq!(client.peer().as_deref(), Some("CN=zk1,O=Vivarium"));
 
-        let said: Vec<u8> = (0..100_000_u32).flat_map(u32::to_be_bytes).collect();
-        let (mut sent, mut heard) = (0, Vec::<u8>::new());
-        while heard.len() < said.len() {
-            if sent < said.len() {
+        let payload: Vec<u8> = (0..100_000_u32).flat_map(u32::to_be_bytes).collect();
+        let (mut sent, mut received) = (0, Vec::<u8>::new());
+        while received.len() < payload.len() {
+            if sent < payload.len() {
                 let mut socket = Socket {
                     from: &mut down,
                     to: &mut up,
                 };
-                sent += client.write(&mut socket, &said[sent..]).unwrap();
+                sent += client.write(&mut socket, &payload[sent..]).unwrap();
             }
             let mut buffer = [0; 10_000];
             let mut socket = Socket {
@@ -104,22 +104,22 @@ fn both_sides_know_each_other_and_understand_every_byte() {
                 to: &mut down,
             };
             match server.read(&mut socket, &mut buffer) {
-                Ok(read) => heard.extend(&buffer[..read]),
+                Ok(read) => received.extend(&buffer[..read]),
                 Err(error) => assert_eq!(error.kind(), io::ErrorKind::WouldBlock),
             }
         }
-        assert!(heard == said);
+        assert!(received == payload);
     }
 }
 
 #[test]
-fn a_server_takes_the_first_greeting_of_a_client() {
+fn the_first_client_hello_is_accepted() {
     let (mut client, mut server) = sessions(&CLIENT, &SERVER, "localhost");
     let (mut up, mut down) = (Wire::default(), Wire::default());
-    go_on(&mut client, &mut down, &mut up).unwrap();
-    go_on(&mut server, &mut up, &mut down).unwrap();
-    go_on(&mut client, &mut down, &mut up).unwrap();
-    assert!(!client.is_handshaking(), "it was asked for another one");
+    advance(&mut client, &mut down, &mut up).unwrap();
+    advance(&mut server, &mut up, &mut down).unwrap();
+    advance(&mut client, &mut down, &mut up).unwrap();
+    assert!(!client.is_handshaking(), "got a HelloRetryRequest");
 }
 
 #[test]
@@ -130,7 +130,7 @@ fn an_encrypted_key_in_a_pem_file_is_read_with_its_password() {
         ("trustStore.location", "authority.pem"),
     ];
     let (mut client, mut server) = sessions(&client, &SERVER, "127.0.0.1");
-    meet(&mut client, &mut server).unwrap();
+    handshake(&mut client, &mut server).unwrap();
     assert!(server.peer().is_some());
 }
 
@@ -149,7 +149,7 @@ fn a_store_is_read_by_its_content_whatever_wrote_and_named_it() {
         ]
         .concat();
         let (mut client, mut server) = sessions(&client, &SERVER, "localhost");
-        meet(&mut client, &mut server).unwrap();
+        handshake(&mut client, &mut server).unwrap();
         assert!(server.peer().is_some(), "{name}");
     }
 }
@@ -158,11 +158,11 @@ fn a_store_is_read_by_its_content_whatever_wrote_and_named_it() {
 fn a_client_without_a_certificate_is_refused_only_where_one_is_needed() {
     let client = &CLIENT[2..];
     let (mut one, mut server) = sessions(client, &SERVER, "localhost");
-    assert!(meet(&mut one, &mut server).is_err());
+    assert!(handshake(&mut one, &mut server).is_err());
     for auth in ["want", "none"] {
         let server = [&SERVER[..], &[("clientAuth", auth)]].concat();
         let (mut one, mut server) = sessions(client, &server, "localhost");
-        meet(&mut one, &mut server).unwrap();
+        handshake(&mut one, &mut server).unwrap();
         assert_eq!(server.peer(), None);
     }
 }
@@ -172,20 +172,24 @@ fn a_server_of_another_name_is_refused_unless_names_are_not_checked() {
     // The common name counts only where there is no alternative name.
     for host in ["zk1", "10.0.0.1"] {
         let (mut client, mut server) = sessions(&CLIENT, &SERVER, host);
-        let error = meet(&mut client, &mut server).err().expect("a refusal");
+        let error = handshake(&mut client, &mut server)
+            .err()
+            .expect("a refusal");
         let expected = format!("is for localhost, 127.0.0.1, not for {host}");
         assert!(error.to_string().contains(&expected), "{error}");
         let unchecked = [&CLIENT[..], &[("hostnameVerification", "false")]].concat();
         let (mut client, mut server) = sessions(&unchecked, &SERVER, host);
-        meet(&mut client, &mut server).unwrap();
+        handshake(&mut client, &mut server).unwrap();
     }
 }
 
 #[test]
-fn whoever_an_unknown_authority_signed_is_refused() {
+fn a_certificate_from_an_unknown_ca_is_rejected() {
     let client = [&CLIENT[..2], &[("trustStore.location", "odd.pem")]].concat();
     let (mut client, mut server) = sessions(&client, &SERVER, "localhost");
-    let error = meet(&mut client, &mut server).err().expect("a refusal");
+    let error = handshake(&mut client, &mut server)
+        .err()
+        .expect("a refusal");
     let expected =
         "the certificate of the server comes from an authority that is not in the trust store";
     assert!(error.to_string().contains(expected), "{error}");
@@ -205,12 +209,12 @@ fn every_authority_of_a_file_is_trusted_wherever_its_lines_end() {
         let trusted = path.display().to_string();
         let server = [SERVER[0], SERVER[1], ("trustStore.location", &*trusted)];
         let (mut client, mut server) = sessions(&CLIENT, &server, "localhost");
-        meet(&mut client, &mut server).unwrap();
+        handshake(&mut client, &mut server).unwrap();
     }
 }
 
 #[test]
-fn a_certificate_that_is_trusted_for_its_owner_signs_no_others() {
+fn a_trusted_leaf_cannot_sign_other_certificates() {
     let folder = tempfile::tempdir().unwrap();
     let file = |name: &str, text: String| {
         let path = folder.path().join(name);
@@ -233,16 +237,16 @@ fn a_certificate_that_is_trusted_for_its_owner_signs_no_others() {
     let forged = file("forged.pem", other_key.serialize_pem() + &forged);
 
     let server = [SERVER[0], SERVER[1], ("trustStore.location", &*trusted)];
-    let meet_with = |certificate: &str| {
+    let connect_with = |certificate: &str| {
         let client = [
             ("keyStore.location", certificate),
             ("trustStore.location", "authority.pem"),
         ];
         let (mut client, mut server) = sessions(&client, &server, "localhost");
-        meet(&mut client, &mut server).map(|_| server.peer())
+        handshake(&mut client, &mut server).map(|_| server.peer())
     };
-    assert_eq!(meet_with(&own).unwrap().as_deref(), Some("CN=app"));
-    let error = meet_with(&forged).unwrap_err().to_string();
+    assert_eq!(connect_with(&own).unwrap().as_deref(), Some("CN=app"));
+    let error = connect_with(&forged).unwrap_err().to_string();
     assert!(
         error.contains("from an authority that is not in the trust store"),
         "{error}"
@@ -250,7 +254,7 @@ fn a_certificate_that_is_trusted_for_its_owner_signs_no_others() {
 }
 
 #[test]
-fn certificates_of_version_1_are_taken_from_a_known_authority_alone() {
+fn version_1_certificates_need_a_trusted_ca() {
     let old = |settings: &[(&'static str, &'static str)]| {
         let stores = [
             ("keyStore.location", "version-1.pem"),
@@ -261,18 +265,20 @@ fn certificates_of_version_1_are_taken_from_a_known_authority_alone() {
     for protocol in ["TLSv1.2", "TLSv1.3"] {
         let client = old(&[("enabledProtocols", protocol)]);
         let (mut client, mut server) = sessions(&client, &old(&[]), "localhost");
-        meet(&mut client, &mut server).unwrap();
+        handshake(&mut client, &mut server).unwrap();
         assert_eq!(server.peer().as_deref(), Some("CN=localhost,O=Vivarium"));
     }
 
     let refused = |server: &[(&str, &str)], expected: &str| {
         let (mut client, mut server) = sessions(&old(&[]), server, "localhost");
-        let error = meet(&mut client, &mut server).err().expect("a refusal");
+        let error = handshake(&mut client, &mut server)
+            .err()
+            .expect("a refusal");
         assert!(error.to_string().contains(expected), "{error}");
     };
-    let stranger = [old(&[])[0], ("trustStore.location", "authority.pem")];
+    let other_authority = [old(&[])[0], ("trustStore.location", "authority.pem")];
     refused(
-        &stranger,
+        &other_authority,
         "from an authority that is not in the trust store",
     );
     refused(
@@ -332,7 +338,7 @@ fn a_damaged_store_is_an_error_wherever_it_is_cut_or_changed() {
             assert!(!read(&whole[..at]), "{name} cut at {at}");
             let mut changed = whole.clone();
             changed[at] ^= 0x55;
-            // A changed byte may be one that means nothing; it must not end the process.
+            // The changed byte may be insignificant, so only check that nothing panics.
             let _ = read(&changed);
         }
     }
@@ -350,7 +356,7 @@ fn a_subject_is_written_as_java_writes_it() {
 #[test]
 fn no_client_or_server_of_zookeeper_begins_like_tls() {
     assert!(is_tls(0x16));
-    // A greeting of 45 bytes, the word `srvr`, and the greeting of an election port.
+    // A 45-byte connect request, the command `srvr`, and the election port's handshake.
     for first in [0, b's', 0xff] {
         assert!(!is_tls(first));
     }

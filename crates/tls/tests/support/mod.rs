@@ -34,12 +34,12 @@ impl Write for Socket<'_> {
     }
 }
 
-/// Lets both sides speak until both are done; the first error of either.
-pub(crate) fn meet(client: &mut Session, server: &mut Session) -> io::Result<(Wire, Wire)> {
+/// Runs the handshake to completion, or to the first error on either side.
+pub(crate) fn handshake(client: &mut Session, server: &mut Session) -> io::Result<(Wire, Wire)> {
     let (mut up, mut down) = (Wire::default(), Wire::default());
     for _ in 0..10 {
-        go_on(client, &mut down, &mut up)?;
-        go_on(server, &mut up, &mut down)?;
+        advance(client, &mut down, &mut up)?;
+        advance(server, &mut up, &mut down)?;
         if !client.is_handshaking() && !server.is_handshaking() {
             return Ok((up, down));
         }
@@ -47,7 +47,7 @@ pub(crate) fn meet(client: &mut Session, server: &mut Session) -> io::Result<(Wi
     panic!("a handshake ends after a few flights");
 }
 
-pub(crate) fn go_on(session: &mut Session, from: &mut Wire, to: &mut Wire) -> io::Result<()> {
+pub(crate) fn advance(session: &mut Session, from: &mut Wire, to: &mut Wire) -> io::Result<()> {
     match session.shake_hands(&mut Socket { from, to }) {
         Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(()),
         done => done,
