@@ -1,4 +1,4 @@
-//! The security context between a client and a service, in the hands of the library.
+//! A GSSAPI security context between a client and a service.
 //!
 //! Source: RFC 2744 §5.1 and §5.19.
 #![allow(
@@ -17,7 +17,7 @@ pub(crate) struct Context {
     handle: Handle,
 }
 
-// SAFETY: a context belongs to no thread, and no two threads have one at a time.
+// SAFETY: a context is not tied to a thread, and only one thread uses it at a time.
 unsafe impl Send for Context {}
 
 impl Context {
@@ -32,8 +32,8 @@ impl Context {
         self.credentials.functions()
     }
 
-    /// Takes a token of the service, empty at first: the answer, and whether it is the last of the mechanism. The first
-    /// answer has the ticket, for which the library may ask the key distribution centre.
+    /// Processes the service's token (empty on the first call). Returns the reply token and whether the context is
+    /// established. The first reply carries the ticket, for which the library may contact the KDC.
     pub(crate) fn initiate(
         &mut self,
         service: &str,
@@ -61,13 +61,13 @@ impl Context {
                 null_mut(),
             )
         };
-        let answer = functions.take(answer);
+        let answer = functions.take_buffer(answer);
         let status =
             functions.check(&format!("cannot get a ticket for {service}"), status, minor)?;
         Ok((answer, status & CONTINUES == 0))
     }
 
-    /// Takes a token: the answer, and the client's principal once it is known.
+    /// Processes the client's token. Returns the reply token, and the client's principal once it is authenticated.
     pub(crate) fn accept(
         &mut self,
         token: &[u8],
@@ -75,7 +75,7 @@ impl Context {
         let functions = Arc::clone(self.credentials.functions());
         let (mut minor, mut answer) = (0, Buffer::empty());
         let token = Buffer::of(token);
-        let mut client = Name::nobody(&functions);
+        let mut client = Name::empty(&functions);
         // SAFETY: all pointers are to live values of the declared types, or null where that is allowed.
         let status = unsafe {
             (functions.gss_accept_sec_context)(
@@ -92,7 +92,7 @@ impl Context {
                 null_mut(),
             )
         };
-        let answer = functions.take(answer);
+        let answer = functions.take_buffer(answer);
         let status = functions.check("the ticket was rejected", status, minor)?;
         if status & CONTINUES != 0 {
             return Ok((answer, None));
@@ -115,13 +115,13 @@ impl Context {
                 &mut wrapped,
             )
         };
-        let wrapped = self.functions().take(wrapped);
+        let wrapped = self.functions().take_buffer(wrapped);
         self.functions()
             .check("cannot sign the SASL message", status, minor)?;
         Ok(wrapped)
     }
 
-    /// Checks what the other side signed.
+    /// Verifies a signed message and returns its content.
     pub(crate) fn unwrap(&mut self, bytes: &[u8]) -> Result<Vec<u8>, KerberosError> {
         let (mut minor, mut clear, bytes) = (0, Buffer::empty(), Buffer::of(bytes));
         // SAFETY: all pointers are to live values of the declared types, or null where that is allowed.
@@ -135,7 +135,7 @@ impl Context {
                 null_mut(),
             )
         };
-        let clear = self.functions().take(clear);
+        let clear = self.functions().take_buffer(clear);
         self.functions()
             .check("cannot verify the SASL message", status, minor)?;
         Ok(clear)
@@ -145,7 +145,7 @@ impl Context {
 impl Drop for Context {
     fn drop(&mut self) {
         let (mut minor, functions) = (0, self.credentials.functions());
-        // SAFETY: the handle is null or the library's own, and nobody uses it again.
+        // SAFETY: the handle is null or from the library, and is not used again.
         unsafe {
             (functions.gss_delete_sec_context)(&mut minor, &mut self.handle, null_mut());
         }
@@ -154,6 +154,6 @@ impl Drop for Context {
 
 /// `GSS_S_CONTINUE_NEEDED`.
 const CONTINUES: u32 = 1;
-/// `GSS_C_INTEG_FLAG`. As Java's learner, a client does not ask the service for a proof of its own: the service signs
-/// the layers that it offers, which takes the key in the ticket.
+/// `GSS_C_INTEG_FLAG`. Like Java's learner, a client does not request mutual authentication: the service signs its
+/// offer of security layers, which already requires the key in the ticket.
 const INTEGRITY: u32 = 32;

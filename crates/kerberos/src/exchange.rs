@@ -1,4 +1,4 @@
-//! The exchange of SASL GSSAPI, from its first token to the name of the client.
+//! The server side of the SASL GSSAPI exchange.
 //!
 //! ```text
 //! client                              server
@@ -22,10 +22,10 @@ use std::sync::Arc;
 pub struct Keytab(Arc<Credentials>);
 
 impl Keytab {
-    /// Finds the library, and the key of `principal` in the file; any key there without a principal.
+    /// Loads the GSSAPI library and the key of `principal` from the keytab. With `None`, any key in it is used.
     ///
     /// # Errors
-    /// When the system has no such library, or the file no such key.
+    /// When the library or the key is missing.
     pub fn open(path: impl AsRef<Path>, principal: Option<&str>) -> Result<Keytab, KerberosError> {
         Keytab::open_with(&Arc::new(Functions::load()?), path.as_ref(), principal)
     }
@@ -71,25 +71,25 @@ enum Stage {
     Ticket,
     /// The client has the last token of the mechanism, and answers with an empty one.
     Pause,
-    /// The client chooses a layer.
+    /// The client chooses a security layer.
     Choice,
     Over,
 }
 
-/// What follows from a token.
+/// The result of processing a client's token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     /// The next token for the client.
     Token(Vec<u8>),
-    /// The exchange is over, and this principal is the client.
+    /// The client is authenticated as this principal.
     Proven(String),
 }
 
 impl Exchange {
-    /// Takes the next token of the client.
+    /// Processes the client's next token.
     ///
     /// # Errors
-    /// When the client has proved nothing. The exchange is over then.
+    /// When authentication fails, which ends the exchange.
     pub fn step(&mut self, token: &[u8]) -> Result<Step, KerberosError> {
         match std::mem::replace(&mut self.stage, Stage::Over) {
             Stage::Ticket => {
@@ -107,7 +107,7 @@ impl Exchange {
             }
             Stage::Pause => self.offer(),
             Stage::Choice => match self.context.unwrap(token)?[..] {
-                // A client may not act for the user whose name follows.
+                // The authorization ID that follows is ignored: a client may not act as another user.
                 [NO_LAYER, _, _, _, ..] => Ok(Step::Proven(std::mem::take(&mut self.client))),
                 _ => Err(KerberosError(
                     "the client asks for Kerberos encryption, which is not supported; use TLS"
@@ -125,11 +125,11 @@ impl Exchange {
     }
 }
 
-/// A path as the library takes it.
+/// Converts a path to a C string.
 pub(crate) fn file_name(path: &Path) -> Result<CString, KerberosError> {
     let name = CString::new(path.as_os_str().as_bytes());
     name.map_err(|_| KerberosError(format!("{} is not a valid file name", path.display())))
 }
 
-/// Requests stay as they are.
+/// The "no security layer" bit: later requests are neither signed nor encrypted.
 pub(crate) const NO_LAYER: u8 = 1;

@@ -8,7 +8,7 @@ mod login;
 pub use exchange::{Exchange, Keytab, Step};
 pub use login::{Login, ServiceExchange, ServiceStep};
 
-/// Why Kerberos cannot be used, or whom it does not know; a sentence.
+/// A Kerberos setup or authentication failure.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct KerberosError(String);

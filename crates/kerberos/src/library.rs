@@ -1,4 +1,4 @@
-//! The functions of the system's GSSAPI library, each behind one that cannot be misused.
+//! Safe wrappers around the system's GSSAPI library, which is loaded at run time.
 //!
 //! Source: RFC 2744; `gssapi.h` and `gssapi_ext.h` of MIT Kerberos.
 #![allow(
@@ -13,7 +13,7 @@ use std::fmt;
 use std::ptr::{null, null_mut};
 use std::sync::Arc;
 
-/// A name, a credential or a context; only the library looks behind it.
+/// An opaque handle to a name, a credential or a context.
 pub(crate) type Handle = *mut c_void;
 
 #[repr(C)]
@@ -51,7 +51,7 @@ macro_rules! functions {
     ($($name:ident: fn($($argument:ty),*),)*) => {
         pub(crate) struct Functions {
             $(pub(crate) $name: unsafe extern "C" fn($($argument),*) -> u32,)*
-            /// The functions are there as long as this is.
+            /// Keeps the function pointers valid.
             _library: Library,
         }
 
@@ -107,7 +107,7 @@ impl Functions {
         )))
     }
 
-    /// The result of a call, or what the library says of its failure.
+    /// Converts a failed status to an error with the library's message.
     pub(crate) fn check(&self, doing: &str, status: u32, minor: u32) -> Result<u32, KerberosError> {
         if status & ERRORS == 0 {
             return Ok(status);
@@ -122,11 +122,11 @@ impl Functions {
         unsafe {
             (self.gss_display_status)(&mut minor, status, kind, null(), &mut more, &mut text);
         }
-        String::from_utf8_lossy(&self.take(text)).into_owned()
+        String::from_utf8_lossy(&self.take_buffer(text)).into_owned()
     }
 
-    /// Copies a buffer that the library made, and gives it back.
-    pub(crate) fn take(&self, mut buffer: Buffer) -> Vec<u8> {
+    /// Copies a buffer that the library allocated, and releases it.
+    pub(crate) fn take_buffer(&self, mut buffer: Buffer) -> Vec<u8> {
         let mut bytes = Vec::new();
         if !buffer.value.is_null() {
             // SAFETY: the library filled as many bytes as it says.
@@ -136,7 +136,7 @@ impl Functions {
             bytes.extend_from_slice(filled);
         }
         let mut minor = 0;
-        // SAFETY: the buffer is the library's own, and nobody uses it again.
+        // SAFETY: the buffer is from the library, and is not used again.
         unsafe {
             (self.gss_release_buffer)(&mut minor, &mut buffer);
         }
@@ -152,7 +152,7 @@ impl Buffer {
         }
     }
 
-    /// For input, which the library does not change; lives no longer than the bytes.
+    /// An input buffer, which the library does not modify. It must not outlive `bytes`.
     pub(crate) fn of(bytes: &[u8]) -> Buffer {
         Buffer {
             length: bytes.len(),
@@ -162,7 +162,6 @@ impl Buffer {
 }
 
 impl Oid {
-    /// Lives no longer than the bytes.
     pub(crate) fn of(bytes: &'static [u8]) -> Oid {
         Oid {
             length: u32::try_from(bytes.len()).expect("it is short"),
@@ -171,7 +170,7 @@ impl Oid {
     }
 }
 
-/// The keys of a server or its tickets, in the hands of the library.
+/// A handle to a server's keys or tickets.
 #[derive(Debug)]
 pub(crate) struct Credentials {
     functions: Arc<Functions>,
@@ -183,18 +182,17 @@ unsafe impl Send for Credentials {}
 // SAFETY: as above.
 unsafe impl Sync for Credentials {}
 
-/// What credentials are for.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Usage {
-    /// To show tickets.
+    /// To present tickets.
     Initiate = 1,
     /// To accept tickets.
     Accept = 2,
 }
 
 impl Credentials {
-    /// The credentials of `principal`, or of any, from the places that `store` names: keys and values of
-    /// `gss_acquire_cred_from`. Without places, those of the system. Errors begin with `missing`.
+    /// Acquires the credentials of `principal`, or of any principal. `store` has the key-value pairs for
+    /// `gss_acquire_cred_from`; if it is empty, the system's defaults apply. Errors begin with `missing`.
     pub(crate) fn acquire(
         functions: &Arc<Functions>,
         usage: Usage,
@@ -204,7 +202,7 @@ impl Credentials {
     ) -> Result<Credentials, KerberosError> {
         let name = match principal {
             Some(principal) => Name::parse(functions, principal)?,
-            None => Name::nobody(functions),
+            None => Name::empty(functions),
         };
         let elements = store.iter().map(|(key, value)| KeyValue {
             key: key.as_ptr(),
@@ -254,28 +252,28 @@ impl Credentials {
 impl Drop for Credentials {
     fn drop(&mut self) {
         let mut minor = 0;
-        // SAFETY: the handle is the library's own, and nobody uses it again.
+        // SAFETY: the handle is from the library, and is not used again.
         unsafe {
             (self.functions.gss_release_cred)(&mut minor, &mut self.handle);
         }
     }
 }
 
-/// A principal, in the hands of the library; null for any.
+/// A handle to a principal's name; null means any principal.
 pub(crate) struct Name<'f> {
     functions: &'f Functions,
     pub(crate) handle: Handle,
 }
 
 impl<'f> Name<'f> {
-    /// For a name that the library tells.
-    pub(crate) fn nobody(functions: &'f Functions) -> Name<'f> {
+    /// `GSS_C_NO_NAME`, which also serves as an output parameter.
+    pub(crate) fn empty(functions: &'f Functions) -> Name<'f> {
         let handle = null_mut();
         Name { functions, handle }
     }
 
     pub(crate) fn parse(functions: &'f Functions, text: &str) -> Result<Name<'f>, KerberosError> {
-        let mut name = Name::nobody(functions);
+        let mut name = Name::empty(functions);
         let (mut minor, buffer) = (0, Buffer::of(text.as_bytes()));
         let form = Oid::of(PRINCIPAL_NAME);
         // SAFETY: all pointers are to live values of the declared types.
@@ -291,7 +289,7 @@ impl<'f> Name<'f> {
         let status = unsafe {
             (self.functions.gss_display_name)(&mut minor, self.handle, &mut text, &mut form)
         };
-        let text = self.functions.take(text);
+        let text = self.functions.take_buffer(text);
         self.functions
             .check("cannot read the client's principal", status, minor)?;
         Ok(String::from_utf8_lossy(&text).into_owned())
@@ -301,7 +299,7 @@ impl<'f> Name<'f> {
 impl Drop for Name<'_> {
     fn drop(&mut self) {
         let mut minor = 0;
-        // SAFETY: the handle is null or the library's own, and nobody uses it again.
+        // SAFETY: the handle is null or from the library, and is not used again.
         unsafe {
             (self.functions.gss_release_name)(&mut minor, &mut self.handle);
         }
@@ -318,7 +316,7 @@ impl fmt::Debug for Functions {
 const LIBRARIES: [&str; 2] = ["libgssapi_krb5.so.2", "libgssapi.so.3"];
 /// The bits of a status that are errors.
 const ERRORS: u32 = 0xffff_0000;
-/// The mechanism Kerberos. Source: RFC 1964 §1.
+/// The OID of the Kerberos mechanism. Source: RFC 1964 §1.
 pub(crate) const KERBEROS: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x12, 0x01, 0x02, 0x02];
 /// `GSS_KRB5_NT_PRINCIPAL_NAME`.
 const PRINCIPAL_NAME: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x12, 0x01, 0x02, 0x02, 0x01];

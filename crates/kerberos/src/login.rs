@@ -1,4 +1,4 @@
-//! The dialling half of SASL GSSAPI: tickets for services, from the key or the ticket cache of a principal.
+//! The client side of the SASL GSSAPI exchange, with tickets from a keytab or a ticket cache.
 //!
 //! Source: RFC 4752 §3.1; `operations.md` §10.3.
 
@@ -10,7 +10,7 @@ use std::ffi::{CStr, CString};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// A principal that shows tickets to services.
+/// A principal that authenticates to services.
 #[derive(Debug)]
 pub struct Login {
     functions: Arc<Functions>,
@@ -22,11 +22,10 @@ pub struct Login {
 }
 
 impl Login {
-    /// Finds the library, and the key of `principal` in the file. Tickets are fetched when they are needed, and kept in
-    /// memory.
+    /// Loads the GSSAPI library and the key of `principal`. Tickets are fetched on demand and cached in memory.
     ///
     /// # Errors
-    /// When the system has no such library, or the file no such key.
+    /// When the library or the key is missing.
     pub fn from_keytab(path: impl AsRef<Path>, principal: &str) -> Result<Login, KerberosError> {
         let path = path.as_ref();
         let cache = CString::new(format!("MEMORY:{principal}"));
@@ -38,10 +37,10 @@ impl Login {
         Ok(login)
     }
 
-    /// Finds the library. Somebody else keeps tickets in the cache: a file, or the default one of the system.
+    /// Uses a ticket cache that another program, such as `kinit`, maintains: `path`, or the system's default.
     ///
     /// # Errors
-    /// When the system has no such library.
+    /// When the GSSAPI library is missing.
     pub fn from_ticket_cache(
         path: Option<&Path>,
         principal: Option<&str>,
@@ -66,7 +65,7 @@ impl Login {
     /// centre.
     ///
     /// # Errors
-    /// When the principal has no ticket, and gets none.
+    /// When no ticket can be obtained.
     pub fn exchange(&self, service: &str) -> Result<ServiceExchange, KerberosError> {
         let store = self.store.iter().map(|(key, value)| (*key, &**value));
         let store: Vec<(&CStr, &CStr)> = store.collect();
@@ -102,27 +101,27 @@ pub struct ServiceExchange {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
-    /// The service wants tokens of the mechanism, the first of which has the ticket.
+    /// The context is being established. The first token carries the ticket.
     Ticket,
-    /// The service offers layers.
+    /// The service offers security layers.
     Offer,
     Over,
 }
 
-/// What follows from a token of the service.
+/// The result of processing a service's token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ServiceStep {
     /// The next token for the service, which answers it.
     Token(Vec<u8>),
-    /// The last token for the service, which has proved that it is the one.
+    /// The last token for the service, which is now authenticated.
     Last(Vec<u8>),
 }
 
 impl ServiceExchange {
-    /// Takes the next token of the service, which is empty at first. May wait for the key distribution centre.
+    /// Processes the service's next token (empty on the first call). May block on the KDC.
     ///
     /// # Errors
-    /// When there is no ticket, or the service is another one. The exchange is over then.
+    /// When there is no ticket, or the service fails to authenticate. This ends the exchange.
     pub fn step(&mut self, token: &[u8]) -> Result<ServiceStep, KerberosError> {
         match std::mem::replace(&mut self.stage, Stage::Over) {
             Stage::Ticket => {
