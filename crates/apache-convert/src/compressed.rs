@@ -1,5 +1,4 @@
-//! Compressed snapshots of Apache ZooKeeper. The first bytes of a file tell the compression, whatever the file is
-//! called.
+//! Decompresses Apache ZooKeeper snapshots. The format is detected from the first bytes, not the file name.
 //!
 //! Source: `operations.md` §5.3.
 
@@ -12,7 +11,7 @@ const SNAPPY: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
 /// The magic and two versions.
 const SNAPPY_HEADER_BYTES: usize = 16;
 
-/// The contents of a file.
+/// Returns the decompressed contents, or the file itself if it is not compressed.
 ///
 /// # Errors
 /// When it is compressed and damaged.
@@ -28,37 +27,36 @@ pub(crate) fn decompress(file: &[u8]) -> io::Result<Cow<'_, [u8]>> {
     Ok(Cow::Borrowed(file))
 }
 
-/// Whether the contents of a file may begin with one of these, as far as the first bytes of the file tell. No more of it
-/// is decompressed.
+/// Whether the decompressed contents may start with one of `magics`, judging only by the file's first bytes.
 pub(crate) fn may_begin_with(beginning: &[u8], magics: &[&[u8]]) -> bool {
-    let is_one = |contents: &[u8]| magics.iter().any(|magic| contents.starts_with(magic));
+    let has_magic = |contents: &[u8]| magics.iter().any(|magic| contents.starts_with(magic));
     if !beginning.starts_with(&GZIP) {
-        return beginning.starts_with(&SNAPPY) || is_one(beginning);
+        return beginning.starts_with(&SNAPPY) || has_magic(beginning);
     }
     // As long as the longest magic, and shorter than any snapshot.
     let mut first = [0; 8];
     let read = MultiGzDecoder::new(beginning).read_exact(&mut first);
-    read.is_ok() && is_one(&first)
+    read.is_ok() && has_magic(&first)
 }
 
 fn decompress_snappy(file: &[u8]) -> io::Result<Vec<u8>> {
-    let mut rest = file.get(SNAPPY_HEADER_BYTES..).ok_or_else(cut)?;
+    let mut rest = file.get(SNAPPY_HEADER_BYTES..).ok_or_else(truncated)?;
     let mut decoder = snap::raw::Decoder::new();
     let mut contents = Vec::new();
     while let Some((length, blocks)) = rest.split_first_chunk() {
-        let length = usize::try_from(u32::from_be_bytes(*length)).map_err(|_| cut())?;
-        let (block, next) = blocks.split_at_checked(length).ok_or_else(cut)?;
+        let length = usize::try_from(u32::from_be_bytes(*length)).map_err(|_| truncated())?;
+        let (block, next) = blocks.split_at_checked(length).ok_or_else(truncated)?;
         contents.extend(decoder.decompress_vec(block)?);
         rest = next;
     }
     if rest.is_empty() {
         Ok(contents)
     } else {
-        Err(cut())
+        Err(truncated())
     }
 }
 
-fn cut() -> io::Error {
+fn truncated() -> io::Error {
     io::Error::new(io::ErrorKind::UnexpectedEof, "the file is cut short")
 }
 
@@ -70,7 +68,7 @@ mod tests {
     use std::io::Write;
 
     #[test]
-    fn the_first_bytes_tell_what_a_compressed_file_holds() {
+    fn the_content_type_is_detected_from_the_first_bytes() {
         let gzip = |magic: &[u8]| {
             let contents: Vec<u8> = (0..100_000_u32).flat_map(u32::to_be_bytes).collect();
             let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
@@ -83,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn all_three_forms_are_read_and_cut_ones_refused() {
+    fn all_three_formats_are_read_unless_truncated() {
         let contents: Vec<u8> = (0..100_000_u32).flat_map(u32::to_be_bytes).collect();
         let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
         gzip.write_all(&contents).unwrap();

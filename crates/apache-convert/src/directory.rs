@@ -1,4 +1,4 @@
-//! The files of a server of Apache's.
+//! Lists an Apache ZooKeeper server's data files.
 
 use super::MoveError;
 use apache_files::{FileName, read_epoch};
@@ -6,10 +6,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use zk_types::{Epoch, Zxid};
 
-/// What lies in `dataDir` and `dataLogDir`.
+/// The files in `dataDir` and `dataLogDir`.
 #[derive(Debug)]
 pub(crate) struct ApacheFiles {
-    /// Where the snapshots are.
     pub(crate) directory: PathBuf,
     /// The snapshots by their zxid, the oldest first.
     pub(crate) snapshots: Vec<(Zxid, PathBuf)>,
@@ -17,7 +16,7 @@ pub(crate) struct ApacheFiles {
     pub(crate) logs: Vec<(Zxid, PathBuf)>,
     /// The highest epoch that the server accepted.
     pub(crate) accepted: Epoch,
-    /// Whether the directory of the snapshots was named as that of the logs, too.
+    /// Whether the user explicitly passed the snapshot directory as the log directory too.
     is_log_dir: bool,
 }
 
@@ -26,7 +25,7 @@ const VERSION_2: &str = "version-2";
 impl ApacheFiles {
     /// Looks for the files. Either directory may be given as `version-2` itself.
     pub(crate) fn list(data_dir: &Path, log_dir: Option<&Path>) -> Result<Self, MoveError> {
-        let directory = inner(data_dir);
+        let directory = version_dir(data_dir);
         let mut files = ApacheFiles {
             directory: directory.clone(),
             snapshots: Vec::new(),
@@ -35,7 +34,7 @@ impl ApacheFiles {
             is_log_dir: false,
         };
         files.add(&directory)?;
-        match log_dir.map(inner) {
+        match log_dir.map(version_dir) {
             Some(log_dir) if log_dir == directory => files.is_log_dir = true,
             Some(log_dir) => files.add(&log_dir)?,
             None => {}
@@ -45,22 +44,22 @@ impl ApacheFiles {
         Ok(files)
     }
 
-    /// Whether the logs must lie in another directory: transactions led from one snapshot to the next, and Apache
-    /// removes no log that is younger than the oldest snapshot.
+    /// Whether the logs must be in another directory: there are several snapshots but no log, although Apache never
+    /// purges a log that is newer than the oldest snapshot.
     pub(crate) fn lacks_logs(&self) -> bool {
         let zxids = || self.snapshots.iter().map(|(zxid, _)| zxid);
         self.logs.is_empty() && !self.is_log_dir && zxids().min() != zxids().max()
     }
 
-    /// The same where logs are here, and end with the transaction `logged`. A server that gets a dataLogDir leaves its
-    /// earlier logs where they are; since releases 3.4.12 and 3.5.4 it does not start before they are moved.
-    pub(crate) fn lacks_logs_behind(&self, logged: Zxid) -> bool {
+    /// Whether the logs after zxid `logged` must be in another directory. A server that is given a `dataLogDir` leaves
+    /// its earlier logs in place; since 3.4.12 and 3.5.4 it refuses to start until they are moved.
+    pub(crate) fn lacks_logs_after(&self, logged: Zxid) -> bool {
         let zxids = self.snapshots.iter().map(|(zxid, _)| *zxid);
         let mut later = zxids.skip_while(|zxid| *zxid < logged);
         let Some(first) = later.next() else {
             return false;
         };
-        // No transaction leads to the snapshot of an epoch that has none yet.
+        // A snapshot at the start of an epoch does not imply a missing transaction.
         !self.is_log_dir && later.any(|zxid| zxid > first && !zxid.is_marker())
     }
 
@@ -83,7 +82,7 @@ impl ApacheFiles {
     }
 }
 
-fn inner(directory: &Path) -> PathBuf {
+fn version_dir(directory: &Path) -> PathBuf {
     let inner = directory.join(VERSION_2);
     if inner.is_dir() {
         inner
@@ -93,7 +92,7 @@ fn inner(directory: &Path) -> PathBuf {
 }
 
 /// The directory with `myid`.
-pub(crate) fn outer(directory: &Path) -> &Path {
+pub(crate) fn data_dir_of(directory: &Path) -> &Path {
     let is_inner = directory.file_name().is_some_and(|name| name == VERSION_2);
     directory.parent().filter(|_| is_inner).unwrap_or(directory)
 }

@@ -1,4 +1,4 @@
-//! `vivarium export`: the data of a server becomes a `dataDir` of Apache ZooKeeper.
+//! `vivarium export`: converts a server's data to an Apache ZooKeeper `dataDir`.
 
 use super::MoveError;
 use super::new_directory::{NewDirectory, create_directory, create_file, sync_directory};
@@ -18,7 +18,7 @@ use znode_tree::{AccessList, Tree, TreeConfig};
 /// Writes a snapshot, from which Apache's servers start without a log.
 ///
 /// # Errors
-/// When the data is not whole, a server runs on it, or the new directory cannot be written.
+/// When the data is incomplete or in use by a server, or the new directory cannot be written.
 pub fn export(arguments: &ExportArguments, log: Log) -> Result<(), MoveError> {
     let log_dir = arguments.log_dir.as_ref().unwrap_or(&arguments.from);
     let directories = DataDirectories::open_read_only(&arguments.from, log_dir)?;
@@ -59,7 +59,7 @@ pub fn export(arguments: &ExportArguments, log: Log) -> Result<(), MoveError> {
     Ok(())
 }
 
-/// Says what Apache's servers need to keep the data, or to start with it.
+/// Warns about settings that Apache needs in order to load or keep this data.
 fn warn_of_settings(tree: &Tree, log: Log) {
     if tree.has_ttl_nodes() {
         log.warn(
@@ -104,16 +104,16 @@ fn write_snapshot(state: &StoredState, last: Zxid, path: &Path) -> io::Result<()
     let mut writer = SnapshotWriter::new(sessions.into_iter(), listed.into_iter());
     let mut file = create_file(path)?;
     let mut outcome = Ok(());
-    let mut waiting = 0;
+    let mut buffered = 0;
     tree.each_stored(&mut |node| {
         if is_quota_of_root(node.path) {
             return;
         }
         writer.node(node.path, node.data, lists[node.acl], &node.stat);
-        waiting += node.path.len() + node.data.map_or(0, <[u8]>::len) + NODE_BYTES;
-        if waiting >= PIECE_BYTES && outcome.is_ok() {
+        buffered += node.path.len() + node.data.map_or(0, <[u8]>::len) + NODE_BYTES;
+        if buffered >= PIECE_BYTES && outcome.is_ok() {
             outcome = file.write_all(&writer.take());
-            waiting = 0;
+            buffered = 0;
         }
     });
     outcome?;
@@ -126,7 +126,7 @@ fn acl_numbers(tree: &Tree) -> BTreeMap<AccessList, i64> {
     let mut lists = BTreeMap::new();
     tree.each_stored(&mut |node| {
         if !lists.contains_key(node.acl) {
-            let number = i64::try_from(lists.len()).expect("a tree is smaller") + 1;
+            let number = i64::try_from(lists.len()).expect("the count fits i64") + 1;
             let is_open = **node.acl == Acl::open();
             lists.insert(node.acl.clone(), if is_open { OPEN_ACCESS } else { number });
         }

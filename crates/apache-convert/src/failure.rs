@@ -1,4 +1,4 @@
-//! Why data cannot be moved.
+//! Import and export errors.
 
 use apache_files::{Damage, Gap};
 use replica::ReadStateError;
@@ -9,7 +9,7 @@ use wal_fs::{DirectoryError, DiskError};
 use zk_types::Zxid;
 use znode_tree::Misfit;
 
-/// Why an import or an export ended. Nothing is left of the new directory then.
+/// Why an import or an export failed. Everything written to the new directory has been removed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum MoveError {
@@ -20,7 +20,7 @@ pub enum MoveError {
         action: &'static str,
         /// The file.
         path: PathBuf,
-        /// What the system said.
+        /// The I/O error.
         source: io::Error,
     },
     /// The old directory has neither a snapshot nor a log.
@@ -41,7 +41,7 @@ pub enum MoveError {
          start vivarium with an empty dataDir instead"
     )]
     NoTransaction(PathBuf),
-    /// Our server has no data yet.
+    /// The Vivarium server has no data yet.
     #[error(
         "{0} holds no transactions, so nothing was written; during a live migration a server keeps its \
          data in memory only; export another server's data"
@@ -55,32 +55,32 @@ pub enum MoveError {
     Unusable {
         /// The file.
         path: PathBuf,
-        /// The defect, and its place.
+        /// The problem and its position.
         why: Unusable,
     },
-    /// The new directory is not new.
+    /// The target directory is not empty.
     #[error("{0} is not empty; choose a new directory")]
     NotEmpty(PathBuf),
-    /// A server's number is no number.
+    /// The `myid` file does not contain a number.
     #[error("{0} does not contain a server id; correct it, or pass --myid")]
     MyId(PathBuf),
-    /// Our directories cannot be used.
+    /// The Vivarium directories cannot be used.
     #[error(transparent)]
     Directory(#[from] DirectoryError),
     /// The new data cannot be written.
     #[error(transparent)]
     Found(#[from] FoundError<DiskError>),
-    /// Our data cannot be read.
+    /// The Vivarium data cannot be read.
     #[error("{path}: {source}", path = path.display())]
     Ours {
         /// The directory.
         path: PathBuf,
-        /// The defect.
+        /// The cause.
         source: ReadStateError<DiskError>,
     },
 }
 
-/// The defect of a file of Apache ZooKeeper.
+/// Why an Apache ZooKeeper file cannot be used.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Unusable {
@@ -101,7 +101,7 @@ pub enum Unusable {
     Misfit {
         /// Where the record begins.
         offset: u64,
-        /// The defect.
+        /// The inconsistency.
         misfit: Misfit,
     },
 }
@@ -117,7 +117,7 @@ impl Unusable {
 }
 
 impl MoveError {
-    /// What `action` on `path` ended in.
+    /// Wraps an I/O error from `action` on `path`.
     pub(crate) fn file(
         action: &'static str,
         path: impl Into<PathBuf>,
@@ -130,7 +130,7 @@ impl MoveError {
         }
     }
 
-    /// The exit code, as `serve` has them.
+    /// The exit code, with the same meanings as for `serve`.
     pub fn exit_code(&self) -> u8 {
         match self {
             MoveError::NotEmpty(_)

@@ -1,4 +1,4 @@
-//! From the files of Apache's to a tree and its sessions.
+//! Rebuilds the tree and its sessions from Apache's snapshots and logs.
 
 use super::compressed::decompress;
 use super::directory::ApacheFiles;
@@ -12,8 +12,8 @@ use vivarium_log::Log;
 use zk_types::{SessionId, Txn, TxnHeader, Zxid};
 use znode_tree::{Adoption, Misfit, TreeConfig};
 
-/// The state while it is read.
-struct Reading {
+/// The state that has been rebuilt so far.
+struct Loader {
     tree: Adoption,
     sessions: Sessions,
     /// The last digest in Apache's files, with its zxid.
@@ -21,21 +21,24 @@ struct Reading {
     /// The last transaction in the logs that were read, whether or not the snapshot has it.
     logged: Zxid,
     /// The last file that was read, and where its last record begins.
-    place: (PathBuf, u64),
+    position: (PathBuf, u64),
 }
 
-/// Reads a snapshot by itself.
-pub(crate) fn read_alone(path: &Path, file: &[u8], log: Log) -> Result<StoredState, MoveError> {
-    let (reading, last) = Reading::begin(path, file).map_err(Unusable::of(path))?;
-    reading.finish(last, log)
+pub(crate) fn read_snapshot_only(
+    path: &Path,
+    file: &[u8],
+    log: Log,
+) -> Result<StoredState, MoveError> {
+    let (loader, last) = Loader::from_snapshot(path, file).map_err(Unusable::of(path))?;
+    loader.finish(last, log)
 }
 
-/// Reads the newest valid snapshot and the log behind it.
+/// Reads the newest valid snapshot and replays the log after it.
 pub(crate) fn read(files: &ApacheFiles, log: Log) -> Result<StoredState, MoveError> {
     let Some((newest, newest_path)) = files.snapshots.last() else {
-        return read_logs_alone(files, log);
+        return read_logs_only(files, log);
     };
-    let (snapshot, mut reading) = newest_valid(files, log)?;
+    let (snapshot, mut loader) = newest_valid(files, log)?;
     if files.logs.is_empty() {
         log.info(
             "there is no log, only a snapshot: if the old server has a dataLogDir, name it with --log-dir",
@@ -45,49 +48,49 @@ pub(crate) fn read(files: &ApacheFiles, log: Log) -> Result<StoredState, MoveErr
     let starts: Vec<Zxid> = files.logs.iter().map(|(first, _)| *first).collect();
     let unneeded = starts.len() - logs_behind(snapshot, &starts).len();
     for (_, path) in &files.logs[unneeded..] {
-        reading.follow(path, &mut order, log)?;
+        loader.replay_file(path, &mut order, log)?;
     }
-    if files.lacks_logs_behind(reading.logged) {
+    if files.lacks_logs_after(loader.logged) {
         return Err(MoveError::NoLog(files.directory.clone()));
     }
     if !order.reaches(*newest) {
         let why = Unusable::NotReached(order.last());
         return Err(Unusable::of(newest_path)(why));
     }
-    reading.finish(order.last(), log)
+    loader.finish(order.last(), log)
 }
 
-/// Reads the logs of a server without a snapshot. Servers of 3.4 write the first one after tens of thousands of
-/// transactions, and remove no log before.
-fn read_logs_alone(files: &ApacheFiles, log: Log) -> Result<StoredState, MoveError> {
-    // A dataLogDir by itself says nothing of epochs, and its oldest logs are often removed. A server that never was in
-    // an ensemble stays in epoch 0: there the number of the first transaction tells whether logs are missing.
+/// Reads the logs of a server without a snapshot. Version 3.4 writes its first snapshot only after tens of thousands of
+/// transactions, and purges no log until then.
+fn read_logs_only(files: &ApacheFiles, log: Log) -> Result<StoredState, MoveError> {
+    // Reject a bare dataLogDir, which has no epoch files and often lacks its oldest logs. A standalone server stays in
+    // epoch 0, where the first zxid shows whether logs are missing.
     let first = files.logs.first().map(|(first, _)| first.epoch());
     if first.is_none_or(|first| first > files.accepted) {
         return Err(MoveError::NoSnapshot(files.directory.clone()));
     }
     log.info("there is no snapshot yet: reads the logs from the first transaction on");
-    let mut reading = Reading {
+    let mut loader = Loader {
         tree: Adoption::without_snapshot(TreeConfig::new(rand::random())),
         sessions: Sessions::new(),
         digest: None,
         logged: Zxid::ZERO,
-        place: (files.directory.clone(), 0),
+        position: (files.directory.clone(), 0),
     };
     let mut order = Order::behind(Zxid::ZERO);
     for (_, path) in &files.logs {
-        reading.follow(path, &mut order, log)?;
+        loader.replay_file(path, &mut order, log)?;
     }
-    reading.finish(order.last(), log)
+    loader.finish(order.last(), log)
 }
 
 /// The newest valid snapshot. Apache writes snapshots in place, so a crash leaves incomplete files.
-fn newest_valid(files: &ApacheFiles, log: Log) -> Result<(Zxid, Reading), MoveError> {
+fn newest_valid(files: &ApacheFiles, log: Log) -> Result<(Zxid, Loader), MoveError> {
     let mut first_failure = None;
     for (zxid, path) in files.snapshots.iter().rev() {
         let file = fs::read(path).map_err(MoveError::file("read", path))?;
-        match Reading::begin(path, &file) {
-            Ok((reading, _)) => return Ok((*zxid, reading)),
+        match Loader::from_snapshot(path, &file) {
+            Ok((loader, _)) => return Ok((*zxid, loader)),
             Err(why) => {
                 let path = path.display();
                 log.warn(format_args!("{path}: {why}; trying an older snapshot"));
@@ -101,9 +104,9 @@ fn newest_valid(files: &ApacheFiles, log: Log) -> Result<(Zxid, Reading), MoveEr
     })
 }
 
-impl Reading {
+impl Loader {
     /// Reads a snapshot, and returns the last transaction in it, too.
-    fn begin(path: &Path, file: &[u8]) -> Result<(Reading, Zxid), Unusable> {
+    fn from_snapshot(path: &Path, file: &[u8]) -> Result<(Loader, Zxid), Unusable> {
         let contents = decompress(file)?;
         let (head, mut nodes) = read_snapshot(&contents)?;
         let mut tree = Adoption::new(TreeConfig::new(rand::random()));
@@ -117,19 +120,19 @@ impl Reading {
             offset = nodes.offset();
         }
         let seals = nodes.finish()?;
-        let reading = Reading {
+        let loader = Loader {
             tree,
             sessions: Sessions::from_entries(head.sessions),
             digest: seals.digest,
             logged: Zxid::ZERO,
-            place: (path.to_path_buf(), offset),
+            position: (path.to_path_buf(), offset),
         };
         // Older releases do not write the last transaction.
-        Ok((reading, seals.last_zxid.unwrap_or(latest)))
+        Ok((loader, seals.last_zxid.unwrap_or(latest)))
     }
 
-    /// Replays the transactions of a log behind the snapshot.
-    fn follow(&mut self, path: &Path, order: &mut Order, log: Log) -> Result<(), MoveError> {
+    /// Replays the transactions of a log file that come after the snapshot.
+    fn replay_file(&mut self, path: &Path, order: &mut Order, log: Log) -> Result<(), MoveError> {
         let file = fs::read(path).map_err(MoveError::file("read", path))?;
         self.replay(path, &file, order, log)
             .map_err(Unusable::of(path))
@@ -150,7 +153,7 @@ impl Reading {
             if order.admit(zxid)? {
                 self.apply(&entry.header, &entry.txn)
                     .map_err(|misfit| Unusable::Misfit { offset, misfit })?;
-                self.place = (path.to_path_buf(), offset);
+                self.position = (path.to_path_buf(), offset);
                 self.digest = entry.digest.map(|digest| (zxid, digest)).or(self.digest);
             }
         }
@@ -184,10 +187,10 @@ impl Reading {
             )),
             Some(_) | None => {}
         }
-        let Reading {
+        let Loader {
             tree,
             sessions,
-            place: (path, offset),
+            position: (path, offset),
             ..
         } = self;
         let is_session = |session: SessionId| sessions.contains(session);

@@ -1,6 +1,6 @@
-//! `vivarium import`: data of Apache ZooKeeper becomes a `dataDir` of this program.
+//! `vivarium import`: converts Apache ZooKeeper data to a Vivarium `dataDir`.
 
-use super::directory::{ApacheFiles, outer};
+use super::directory::{ApacheFiles, data_dir_of};
 use super::new_directory::NewDirectory;
 use super::{MoveError, history};
 use crate::arguments::ImportArguments;
@@ -14,7 +14,7 @@ use zk_types::{ServerId, Zxid};
 /// Reads the old files to the end before it writes the first new file.
 ///
 /// # Errors
-/// When the old data is not whole, or the new directory cannot be written.
+/// When the old data is incomplete, or the new directory cannot be written.
 pub fn import(arguments: &ImportArguments, log: Log) -> Result<(), MoveError> {
     let files = ApacheFiles::list(&arguments.from, arguments.log_dir.as_deref())?;
     if files.lacks_logs() {
@@ -22,7 +22,7 @@ pub fn import(arguments: &ImportArguments, log: Log) -> Result<(), MoveError> {
     }
     let server = match arguments.myid {
         Some(number) => ServerId(number),
-        None => number_in(outer(&arguments.from))?,
+        None => read_myid(data_dir_of(&arguments.from))?,
     };
     let state = history::read(&files, log)?;
     let last = state.tree.last_zxid();
@@ -51,8 +51,8 @@ pub fn import(arguments: &ImportArguments, log: Log) -> Result<(), MoveError> {
     Ok(())
 }
 
-/// The number in `myid`, or 1: a standalone server of Apache's needs no `myid`.
-fn number_in(directory: &Path) -> Result<ServerId, MoveError> {
+/// The ID in `myid`, or 1: a standalone Apache server needs no `myid`.
+fn read_myid(directory: &Path) -> Result<ServerId, MoveError> {
     let path = directory.join("myid");
     let Ok(text) = fs::read_to_string(&path) else {
         return Ok(ServerId(1));

@@ -1,4 +1,4 @@
-//! `vivarium inspect`: what a log or a snapshot holds, Apache's or ours.
+//! `vivarium inspect`: prints an Apache or Vivarium log or snapshot.
 
 mod printer;
 
@@ -26,13 +26,13 @@ pub enum InspectError {
     File {
         /// The file.
         path: PathBuf,
-        /// The defect, and its place.
+        /// The problem and its position.
         why: String,
     },
     /// A data directory cannot be read.
     #[error("{0}")]
     Directory(String),
-    /// Standard output is not to be had.
+    /// Standard output cannot be written.
     #[error("cannot write to standard output: {0}")]
     Output(#[from] io::Error),
 }
@@ -71,7 +71,7 @@ pub fn run_inspect(
     }
 }
 
-/// Printed to the end, or up to a damage that is told in a sentence.
+/// The outer error is a failure to print. The inner one describes a problem with the input file.
 type Shown = io::Result<Result<(), String>>;
 
 fn file(path: &Path, out: &mut Printer<'_>) -> Shown {

@@ -26,28 +26,27 @@ pub use past::read_past;
 
 use std::path::Path;
 
-/// The command that moves the data of the two directories to new directories beside them.
+/// Instructions for importing the two directories into new sibling directories.
 pub fn how_to_import(data_dir: &Path, log_dir: &Path) -> String {
     let beside = |directory: &Path| {
         let name = directory.display().to_string();
-        word(Path::new(&format!(
+        shell_quote(Path::new(&format!(
             "{}-vivarium",
             name.trim_end_matches('/')
         )))
     };
-    let (data, new) = (word(data_dir), beside(data_dir));
+    let (data, new) = (shell_quote(data_dir), beside(data_dir));
     let mut command = format!("vivarium import {data} --to {new}");
     let mut settings = format!("dataDir={new}");
     if log_dir != data_dir {
-        let (log, new) = (word(log_dir), beside(log_dir));
+        let (log, new) = (shell_quote(log_dir), beside(log_dir));
         command += &format!(" --log-dir {log} --to-log-dir {new}");
         settings += &format!(" and dataLogDir={new}");
     }
     format!("to go on with that data, run `{command}`, set {settings}, and start this server again")
 }
 
-/// A path as one word of a shell.
-fn word(path: &Path) -> String {
+fn shell_quote(path: &Path) -> String {
     let path = path.display().to_string();
     let is_plain = |character: char| character.is_alphanumeric() || "/._-+:".contains(character);
     if path.chars().all(is_plain) {

@@ -16,7 +16,7 @@ pub(crate) struct NewDirectory {
 }
 
 impl NewDirectory {
-    /// Makes a directory, or takes an empty one.
+    /// Creates a directory, or uses an existing empty one.
     pub(crate) fn take(path: &Path) -> Result<NewDirectory, MoveError> {
         let is_made = match fs::read_dir(path) {
             Ok(entries) => {
@@ -44,7 +44,6 @@ impl NewDirectory {
         &self.path
     }
 
-    /// Writes a small file, durably.
     pub(crate) fn write(&self, name: &str, text: &str) -> Result<(), MoveError> {
         let path = self.path.join(name);
         create_file(&path)
@@ -96,7 +95,7 @@ impl Drop for NewDirectory {
         if self.is_kept {
             return;
         }
-        // The failure that ends the command is the one to report.
+        // Ignore cleanup errors, so that the original failure is reported.
         for entry in fs::read_dir(&self.path).into_iter().flatten().flatten() {
             if entry.file_name() != "lost+found" {
                 let path = entry.path();

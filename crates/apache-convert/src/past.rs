@@ -28,7 +28,7 @@ pub fn read_past(data_dir: &Path, log_dir: Option<&Path>, log: Log) -> Result<Pa
     Ok(past)
 }
 
-/// The errors' own messages are for a server that starts.
+/// Rewords the error, whose own message is meant for a server that is starting.
 fn explain(error: &DirectoryError) -> String {
     match error {
         DirectoryError::Missing(path) => format!(

@@ -62,14 +62,14 @@ impl Printer<'_> {
             ("cversion", stat.cversion.into()),
             ("aclVersion", stat.aversion.into()),
             ("ephemeralOwner", format!("{:#x}", stat.owner).into()),
-            ("acl", access(acl).into()),
+            ("acl", format_acl(acl).into()),
             ("dataLength", data.map_or(0, <[u8]>::len).into()),
         ];
         if self.json {
             let line = Value::from_iter([("path", path.into())].into_iter().chain(fields));
             return writeln!(self.out, "{line}");
         }
-        write!(self.out, "{}", text(path))?;
+        write!(self.out, "{}", escape_controls(path))?;
         for (name, value) in fields {
             match value.as_str() {
                 Some(text) => write!(self.out, " {name} {text}")?,
@@ -149,27 +149,29 @@ fn operation(txn: &Txn, top: Option<&str>) -> String {
     match txn {
         Txn::CreateSession { timeout_ms } => format!("createSession timeout {timeout_ms}"),
         Txn::CloseSession { paths } if paths.is_empty() => "closeSession".to_owned(),
-        Txn::CloseSession { paths } => format!("closeSession {}", all(paths)),
+        Txn::CloseSession { paths } => format!("closeSession {}", format_paths(paths)),
         Txn::Create(create) => creation(create),
-        Txn::Delete { path } => format!("delete {}", text(path)),
-        Txn::DeleteContainer { path } => format!("deleteContainer {}", text(path)),
+        Txn::Delete { path } => format!("delete {}", escape_controls(path)),
+        Txn::DeleteContainer { path } => format!("deleteContainer {}", escape_controls(path)),
         Txn::SetData {
             path,
             data,
             version,
         } => format!(
             "setData {} version {version} dataLength {}",
-            text(path),
+            escape_controls(path),
             data.as_ref().map_or(0, |data| data.len())
         ),
         Txn::SetAcl { path, acl, version } => {
             format!(
                 "setACL {} version {version} acl {}",
-                text(path),
-                access(acl)
+                escape_controls(path),
+                format_acl(acl)
             )
         }
-        Txn::Check { path, version } => format!("check {} version {version}", text(path)),
+        Txn::Check { path, version } => {
+            format!("check {} version {version}", escape_controls(path))
+        }
         Txn::Multi(parts) => {
             let parts = parts.iter().filter(|part| is_shown(part, top));
             let parts: Vec<String> = parts.map(|part| operation(part, top)).collect();
@@ -189,8 +191,8 @@ fn creation(create: &CreateTxn) -> String {
     };
     format!(
         "create {}{kind} acl {} dataLength {}",
-        text(&create.path),
-        access(&create.acl),
+        escape_controls(&create.path),
+        format_acl(&create.acl),
         create.data.as_ref().map_or(0, |data| data.len())
     )
 }
@@ -198,34 +200,35 @@ fn creation(create: &CreateTxn) -> String {
 /// The writes of ClickHouse Keeper.
 fn extension(txn: &KeeperTxn) -> String {
     match txn {
-        KeeperTxn::CheckNotExists { path, .. } => format!("checkNotExists {}", text(path)),
-        KeeperTxn::CheckStat { path, .. } => format!("checkStat {}", text(path)),
+        KeeperTxn::CheckNotExists { path, .. } => {
+            format!("checkNotExists {}", escape_controls(path))
+        }
+        KeeperTxn::CheckStat { path, .. } => format!("checkStat {}", escape_controls(path)),
         KeeperTxn::Create(create) => creation(create),
-        KeeperTxn::Exists { path } => format!("exists {}", text(path)),
+        KeeperTxn::Exists { path } => format!("exists {}", escape_controls(path)),
         KeeperTxn::TryDelete { path, deletes } => {
             let found = if *deletes { "" } else { " not found" };
-            format!("tryDelete {}{found}", text(path))
+            format!("tryDelete {}{found}", escape_controls(path))
         }
-        KeeperTxn::DeleteRecursive { paths } => format!("deleteRecursive {}", all(paths)),
+        KeeperTxn::DeleteRecursive { paths } => format!("deleteRecursive {}", format_paths(paths)),
     }
 }
 
-fn all(paths: &[Box<str>]) -> String {
-    let paths: Vec<String> = paths.iter().map(|path| text(path)).collect();
+fn format_paths(paths: &[Box<str>]) -> String {
+    let paths: Vec<String> = paths.iter().map(|path| escape_controls(path)).collect();
     paths.join(" ")
 }
 
-fn access(acl: &[Acl]) -> String {
+fn format_acl(acl: &[Acl]) -> String {
     let entry = |acl: &Acl| {
-        let (scheme, id) = (text(&acl.scheme), text(&acl.id));
+        let (scheme, id) = (escape_controls(&acl.scheme), escape_controls(&acl.id));
         format!("{scheme}:{id}:{}", acl.perms.letters())
     };
     let entries: Vec<String> = acl.iter().map(entry).collect();
     entries.join(",")
 }
 
-/// What a client wrote, without what a terminal would take for a command.
-fn text(text: &str) -> String {
+fn escape_controls(text: &str) -> String {
     text.chars()
         .flat_map(|character| {
             let escaped = character.is_control().then(|| character.escape_default());
