@@ -152,10 +152,9 @@ fn answer(status: u16, members: Members) -> Response {
     )
 }
 
-/// The answer to a command that failed.
 fn failed(status: u16, name: &str, why: &str) -> Response {
     answer(status, vec![member("command", name), member("error", why)])
 }
 
-/// Long answers in memory at a time.
+/// The maximum number of large responses in memory at once.
 const LONG_ANSWERS: usize = 4;

@@ -45,7 +45,7 @@ impl Metrics {
     async fn page(&self, request: &Request) -> Result<Response, Response> {
         let query = |replica: &Replica| {
             let (metrics, durations) = (replica.metrics(), replica.durations());
-            // A server without a quorum may still serve readers. Alarms are for those who write.
+            // A read-only server does not count as serving, so that alerts fire when writes fail.
             let takes_writes = replica.is_serving() && !replica.is_read_only();
             (metrics, durations, takes_writes)
         };

@@ -60,7 +60,7 @@ pub(crate) enum Unavailable {
 }
 
 impl ServerHandle {
-    /// A server that will start.
+    /// A handle to a server that has not started yet.
     pub(crate) fn new() -> ServerHandle {
         ServerHandle(Arc::new(Inner {
             inspector: OnceLock::new(),
@@ -72,7 +72,7 @@ impl ServerHandle {
         }))
     }
 
-    /// The server has started.
+    /// Attaches the server once it has started.
     pub fn started(&self, inspector: Inspector) {
         let before = self.0.inspector.set(inspector);
         before.expect("a server starts once");
@@ -166,7 +166,6 @@ impl Inner {
 }
 
 impl Unavailable {
-    /// The error message.
     pub(crate) fn message(self) -> &'static str {
         match self {
             Unavailable::Starting => "the server is loading its data",
@@ -182,8 +181,7 @@ impl From<Unavailable> for Response {
 }
 
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// With these pauses views take a twenty-fifth of the thread's time at most, and probes a hundredth: a twentieth
-/// together.
+/// These pauses limit views to 4% of the server thread's time, and probes to 1%.
 const PAUSE_PER_VIEW: u32 = 24;
 const PAUSE_PER_PROBE: u32 = 99;
 const PAUSE_PER_PRIVILEGED: u32 = 3;
@@ -216,7 +214,7 @@ mod tests {
         server.query(long).await.unwrap();
         let probe = timeout(TIMEOUT, server.query_briefly(|_| ()));
         assert_eq!(probe.await, Ok(Ok(())));
-        // What the super user waits for goes on within a second.
+        // The super user's next query waits for less than a second.
         server.query_privileged(long).await.unwrap();
         let next = timeout(TIMEOUT, server.query_privileged(|_| ()));
         assert_eq!(next.await, Ok(Ok(())));

@@ -3,14 +3,13 @@
 use super::json::{Json, Members, member};
 use zk_types::{Member, Membership, ServerId};
 
-/// The voters by their numbers. `own` is the number of this server, and where clients reach it: the `server.N` lines
-/// need not say that.
-pub(super) fn voters(members: &Membership, own: (ServerId, &str)) -> Members {
+/// The voters by ID. `own_address` is this server's client address, which its `server.N` line may omit.
+pub(super) fn voters(members: &Membership, me: ServerId, own_address: &str) -> Members {
     let describe = |(id, voter): (ServerId, &Member)| {
         let list = |ports| Json::from_iter(all(voter, ports));
         let client = match &voter.client {
             Some(client) => address(&client.host, client.port),
-            None if id == own.0 => own.1.to_owned(),
+            None if id == me => own_address.to_owned(),
             None => String::new(),
         };
         let description = vec![
@@ -24,7 +23,7 @@ pub(super) fn voters(members: &Membership, own: (ServerId, &str)) -> Members {
     members.voters().map(describe).collect()
 }
 
-/// One of the two addresses of a server for other servers.
+/// Describes a server's quorum or election addresses.
 pub(super) fn described(server: &Member, port: Port) -> Members {
     let all = all(server, port);
     let first = all.first().cloned();
@@ -46,7 +45,6 @@ pub(super) fn described(server: &Member, port: Port) -> Members {
     ]
 }
 
-/// Which port of a server is meant.
 #[derive(Clone, Copy)]
 pub(super) enum Port {
     Quorum,
@@ -68,7 +66,7 @@ fn all(member: &Member, port: Port) -> Vec<String> {
     addresses.collect()
 }
 
-/// Host and port as one text.
+/// Formats `host:port`, with brackets around an IPv6 address.
 pub(super) fn address(host: &str, port: u16) -> String {
     if host.contains(':') {
         format!("[{host}]:{port}")

@@ -1,4 +1,4 @@
-//! Apache's admin commands, with its members and types.
+//! Apache's admin commands, with the same JSON fields and types.
 
 use super::addresses::{self, Port, address, described};
 use super::json::{Json, Members, member};
@@ -14,7 +14,6 @@ use std::time::Duration;
 use zab_core::{LearnerState, LearnerSummary, Phase, Role};
 use zk_types::{PeerRole, SessionId};
 
-/// A command.
 pub(super) struct Command {
     pub(super) name: &'static str,
     aliases: &'static [&'static str],
@@ -24,7 +23,6 @@ const fn named(name: &'static str, aliases: &'static [&'static str]) -> Command 
     Command { name, aliases }
 }
 
-/// Every command.
 pub(super) const ALL: [Command; 28] = [
     named("configuration", &["conf", "config"]),
     named("connection_stat_reset", &["crst"]),
@@ -70,10 +68,10 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
         name,
         request,
     };
-    let turn = match name {
+    let permit = match name {
         "connections" | "dump" | "stats" | "watches" | "watches_by_path" => {
-            let turn = Arc::clone(&admin.long_answers).acquire_owned();
-            turn.await.ok()
+            let permit = Arc::clone(&admin.long_answers).acquire_owned();
+            permit.await.ok()
         }
         _ => None,
     };
@@ -157,7 +155,7 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
             let host = admin.process.client_host.clone();
             let voters = move |replica: &Replica| {
                 let own = client_address(replica, host.as_deref());
-                addresses::voters(replica.members(), (replica.config().me, own.as_str()))
+                addresses::voters(replica.members(), replica.config().me, &own)
             };
             let voters = call.query(voters).await;
             voters.map(|voters| vec![member("current_config", voters)])
@@ -197,7 +195,7 @@ pub(super) async fn run(admin: &Admin, name: &str, request: &Request, body: &mut
         Ok(mut members) => {
             members.push(member("command", name));
             members.push(member("error", Json::Null));
-            answer(200, members).holding(turn)
+            answer(200, members).holding(permit)
         }
         Err(refusal) => refusal,
     }
@@ -213,7 +211,7 @@ struct Call<'c> {
 type Answered<T> = Result<T, Response>;
 
 impl Call<'_> {
-    /// Asks a server that serves clients.
+    /// Queries the replica; fails unless it is serving clients.
     async fn query<T: Send + 'static>(
         &self,
         query: impl FnOnce(&Replica) -> T + Send + 'static,
@@ -234,7 +232,7 @@ impl Call<'_> {
         }
     }
 
-    /// Asks a server whether or not it serves clients.
+    /// Queries the replica even if it is not serving clients.
     async fn query_anyway<T: Send + 'static>(
         &self,
         query: impl FnOnce(&Replica) -> T + Send + 'static,
@@ -249,7 +247,7 @@ impl Call<'_> {
         Ok(Members::new())
     }
 
-    /// Rejects everybody but the super user.
+    /// Authenticates the super user, and rejects all other users.
     async fn super_user(&self, name: &'static str) -> Answered<Operation> {
         let rules = self.query(|replica| replica.config().auth.clone()).await?;
         let operation = |user| Operation::new(self.admin, self.request, name, user);
@@ -325,9 +323,11 @@ impl Call<'_> {
             let (metrics, durations) = (replica.metrics(), replica.durations());
             (metrics, durations, replica.disk_bytes())
         });
-        let (metrics, durations, disk_bytes) = figures.await?;
+        let (metrics, durations, (log_bytes, data_bytes)) = figures.await?;
         let slow_syncs = monitor::slow_syncs(&durations);
-        Ok(monitor::server_stats(&metrics, slow_syncs, disk_bytes))
+        Ok(monitor::server_stats(
+            &metrics, slow_syncs, log_bytes, data_bytes,
+        ))
     }
 
     async fn stats(&self) -> Answered<Members> {
@@ -343,7 +343,7 @@ fn configuration(replica: &Replica) -> Members {
     let facts = &config.facts;
     let millis = |duration: Duration| i128::try_from(duration.as_millis()).unwrap_or(i128::MAX);
     // A standalone server has no ID in Apache's view.
-    let is_alone = replica.members().is_empty();
+    let is_standalone = replica.members().is_empty();
     vec![
         member("client_port", facts.client_port),
         member("data_dir", facts.data_dir.as_str()),
@@ -352,7 +352,7 @@ fn configuration(replica: &Replica) -> Members {
         member("max_client_cnxns", config.connections_per_ip_max),
         member("min_session_timeout", millis(config.session_timeout_min)),
         member("max_session_timeout", millis(config.session_timeout_max)),
-        member("server_id", if is_alone { 0 } else { config.me.0 }),
+        member("server_id", if is_standalone { 0 } else { config.me.0 }),
         member("client_port_listen_backlog", -1),
     ]
 }
@@ -377,7 +377,7 @@ fn dump(replica: &Replica) -> Members {
     ]
 }
 
-/// The observers that follow this server and have caught up. Nobody counts their packets.
+/// The observers that follow this server and have caught up. Their packets are not counted.
 fn observers(replica: &Replica) -> Members {
     let members = replica.members();
     let describe = |learner: &LearnerSummary| {
@@ -405,7 +405,7 @@ fn observers(replica: &Replica) -> Members {
     ]
 }
 
-/// The state of a server whose client port is on `host`; on all addresses without one.
+/// The `zabstate` response. `host` is the client port's host, or `None` for all addresses.
 fn zab_state(replica: &Replica, host: Option<&str>) -> Members {
     let summary = replica.summary();
     let Some(own) = replica.members().get(summary.me) else {
@@ -465,7 +465,7 @@ fn by_encryption(
     ]
 }
 
-/// The members of a connection that `stats` has, too.
+/// The connection fields that `stats` and `connections` share.
 fn brief(of: &ClientConnection) -> Members {
     vec![
         member(
@@ -502,7 +502,7 @@ fn ids(sessions: &[SessionId]) -> Json {
     Json::from_iter(sessions.iter().map(|session| session.0))
 }
 
-/// The address of a name, or the name while nobody knows its address.
+/// Resolves a host name, or returns it unchanged if that fails.
 async fn ip_of(host: String) -> String {
     if host.parse::<IpAddr>().is_ok() {
         return host;

@@ -1,8 +1,7 @@
-//! JSON as Apache prints it: members in their order, and spaces where scripts may look for them.
+//! JSON formatted exactly as Apache prints it, because scripts may depend on member order and spacing.
 
 use std::fmt;
 
-/// A value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Json {
     Null,
@@ -18,7 +17,6 @@ pub(super) enum Json {
 /// The members of an object, in their order.
 pub(super) type Members = Vec<(String, Json)>;
 
-/// One member.
 pub(super) fn member(name: &str, value: impl Into<Json>) -> (String, Json) {
     (name.to_owned(), value.into())
 }
@@ -156,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn text_stays_text() {
+    fn strings_are_escaped() {
         let printed = Json::from("a\"b\\c\nd\u{1}<script>").to_string();
         assert_eq!(printed, r#""a\"b\\c\nd\u0001<script>""#);
     }

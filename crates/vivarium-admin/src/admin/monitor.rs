@@ -1,4 +1,4 @@
-//! Metrics as members.
+//! Converts metrics to the JSON of `monitor` and `server_stats`.
 
 use super::json::{Json, Members, member};
 use replica::{Distribution, Metric, MetricValue};
@@ -56,14 +56,18 @@ fn distribution(name: &str, of: &Distribution, put: &mut dyn FnMut(String, Json)
 }
 
 /// The answer to `server_stats`, with which the answer to `stats` begins.
-pub(super) fn server_stats(metrics: &[Metric], slow_syncs: u64, disk_bytes: (u64, u64)) -> Members {
+pub(super) fn server_stats(
+    metrics: &[Metric],
+    slow_syncs: u64,
+    log_bytes: u64,
+    data_bytes: u64,
+) -> Members {
     let find = |name: &str| {
         let known = members(metrics)
             .into_iter()
             .find(|(known, _)| known == name);
         known.map_or(Json::Null, |(_, value)| value)
     };
-    let (log_bytes, data_bytes) = disk_bytes;
     let sizes = |last: &str, min: &str, max: &str| {
         vec![
             member("last_buffer_size", find(last)),
@@ -98,7 +102,7 @@ pub(super) fn server_stats(metrics: &[Metric], slow_syncs: u64, disk_bytes: (u64
         ),
         member("uptime", find("uptime")),
         member("auth_failed_count", find("auth_failed_count")),
-        // Apache's printer takes the name apart this way.
+        // Apache's serializer splits the name this way.
         member(
             "non_mtlsremote_conn_count",
             find("non_mtls_remote_conn_count"),

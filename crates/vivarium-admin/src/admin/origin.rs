@@ -1,7 +1,7 @@
 //! Checks for ports that only this machine may use.
 //!
-//! A web page can give its own host name the address of this machine, and a browser would then let the page read the
-//! answers. The header `Host` still has the page's host name.
+//! They prevent DNS rebinding: a web page can point its own host name at this machine, and a browser would then let it
+//! read the responses. The `Host` header still has the page's host name.
 
 use std::net::IpAddr;
 
@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_of_others_are_not_this_machine() {
+    fn other_host_names_are_rejected() {
         for host in [
             "localhost:8080",
             "LOCALHOST",
@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn a_port_is_of_this_machine_alone_by_its_address() {
+    fn only_loopback_addresses_are_local() {
         for (host, is_local) in [
             (Some("127.0.0.1"), true),
             (Some("::1"), true),

@@ -3,7 +3,7 @@
 use crate::http::Response;
 use crate::server_handle::{ServerHandle, Unavailable};
 
-/// Whether the process should go on: a server that reads its data, or looks for a leader, is alive.
+/// The liveness probe. A server that is loading its data or electing a leader is alive.
 pub(super) async fn live(server: &ServerHandle) -> Response {
     match server.query_briefly(|_| ()).await {
         Ok(()) | Err(Unavailable::Starting) => Response::text(200, "ok"),

@@ -25,7 +25,7 @@ struct Job {
     restoration: Restoration,
     zxid: Zxid,
     is_dry_run: bool,
-    _turn: OwnedMutexGuard<()>,
+    _guard: OwnedMutexGuard<()>,
 }
 
 /// Takes a backup and restores it. The parameters are `path`, `to`, `dry_run` and `progress`. With the last, the status is
@@ -86,8 +86,8 @@ async fn prepare(
     if is_dry_run {
         operation.name = "restoreDryRun";
     }
-    let turn = Arc::clone(&admin.restoring).try_lock_owned();
-    let turn = turn.map_err(|_| (429, "another backup is being restored".to_owned()))?;
+    let guard = Arc::clone(&admin.restoring).try_lock_owned();
+    let guard = guard.map_err(|_| (429, "another backup is being restored".to_owned()))?;
     let file = receive(body).await;
     let file = file.map_err(|why| invalid(&format!("the upload of the backup failed: {why}")))?;
     let file = file.ok_or_else(|| invalid(NO_BACKUP))?;
@@ -107,7 +107,7 @@ async fn prepare(
             restoration,
             zxid,
             is_dry_run,
-            _turn: turn,
+            _guard: guard,
         })
     });
     let read = read
@@ -170,8 +170,8 @@ fn part(members: Members) -> Vec<u8> {
     format!("{}\n", Json::Object(members)).into_bytes()
 }
 
-/// Takes the file into memory, where it is read anyway: the server may need the rest of its volume for the log. `None` if
-/// the file begins as no backup does. Then nothing of it is kept, however long it is.
+/// Buffers the upload in memory, where it is parsed anyway: the server may need its free disk space for the log.
+/// Returns `None`, and discards the rest, if the first bytes are not those of a backup.
 async fn receive(body: &mut Body) -> io::Result<Option<Vec<u8>>> {
     let mut file = Vec::new();
     let mut is_known = false;
@@ -182,7 +182,7 @@ async fn receive(body: &mut Body) -> io::Result<Option<Vec<u8>>> {
         }
         is_known = may_be_backup(&file[..BEGINNING_BYTES]);
         if !is_known {
-            // A client that still sends would lose the answer.
+            // Drain the body: a client that is still sending would lose the response.
             while body.next().await?.is_some() {}
             return Ok(None);
         }
@@ -197,7 +197,7 @@ async fn restore(
     clock: Clock,
     parts: Option<&Parts>,
 ) -> Result<(Progress, RestoreCounts), Failure> {
-    // The server's thread runs the comparisons, so it shares the machine.
+    // The server thread runs the comparisons, so it shares the state machine.
     let shared = Arc::new(Mutex::new(machine));
     let machine = || shared.lock().expect("a restore does not panic");
     loop {
@@ -239,5 +239,5 @@ async fn restore(
     }
 }
 
-/// Enough to tell what a compressed file holds.
+/// Enough to detect the content type of a compressed file.
 const BEGINNING_BYTES: usize = 64 * 1024;

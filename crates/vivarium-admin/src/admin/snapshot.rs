@@ -1,7 +1,7 @@
 //! `snapshot`: the state of the server at one moment, as a file.
 //!
-//! The server writes a snapshot while it goes on, as it does now and then anyway. A second name keeps that
-//! file from being removed or written over until it is sent.
+//! The server writes an ordinary background snapshot. A hard link keeps the file from being purged or recycled until it
+//! has been sent.
 
 use super::json::{Json, member};
 use super::operation::Operation;
@@ -19,22 +19,21 @@ use tokio::time::sleep;
 use zab_core::Role;
 use zk_types::SnapshotId;
 
-/// The snapshots of a server.
 #[derive(Debug)]
 pub(super) struct Snapshots {
     directory: PathBuf,
     /// Whether they may be downloaded (`admin.snapshot.enabled`).
-    is_offered: bool,
+    is_enabled: bool,
     /// Locked while a snapshot is being sent.
-    turn: Arc<Mutex<()>>,
+    download_lock: Arc<Mutex<()>>,
 }
 
 impl Snapshots {
-    pub(super) fn new(directory: PathBuf, is_offered: bool) -> Snapshots {
+    pub(super) fn new(directory: PathBuf, is_enabled: bool) -> Snapshots {
         Snapshots {
             directory,
-            is_offered,
-            turn: Arc::default(),
+            is_enabled,
+            download_lock: Arc::default(),
         }
     }
 
@@ -49,23 +48,23 @@ impl Snapshots {
         self.directory.join(wal::snapshot_file(id).name)
     }
 
-    /// Gives the file a second name for as long as it is read.
-    fn keep(&self, id: SnapshotId) -> io::Result<Kept> {
+    /// Hard-links the file for the duration of the download.
+    fn keep(&self, id: SnapshotId) -> io::Result<HardLink> {
         let kept = self.directory.join(wal::kept_snapshot_file().name);
         match fs::remove_file(&kept) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             _ => fs::hard_link(self.path(id), &kept)?,
         }
-        Ok(Kept(kept))
+        Ok(HardLink(kept))
     }
 }
 
-/// The second name of a snapshot.
-struct Kept(PathBuf);
+/// A hard link to a snapshot, removed on drop.
+struct HardLink(PathBuf);
 
-impl Drop for Kept {
+impl Drop for HardLink {
     fn drop(&mut self) {
-        // A start of the server removes the name, too.
+        // If this fails, the server removes the link at its next start.
         let _ = fs::remove_file(&self.0);
     }
 }
@@ -77,10 +76,10 @@ pub(super) async fn answer(admin: &Admin, operation: Operation, request: &Reques
         failed(status, "snapshot", why)
     };
     let snapshots = &admin.snapshots;
-    if !snapshots.is_offered {
+    if !snapshots.is_enabled {
         return refuse(503, "Snapshot command is disabled");
     }
-    let Ok(turn) = Arc::clone(&snapshots.turn).try_lock_owned() else {
+    let Ok(download_lock) = Arc::clone(&snapshots.download_lock).try_lock_owned() else {
         return refuse(429, "another snapshot download is in progress");
     };
     let id = match fresh(admin).await {
@@ -102,7 +101,7 @@ pub(super) async fn answer(admin: &Admin, operation: Operation, request: &Reques
                 Ok(()) => operation.completed(format_args!("sent {contents}")),
                 Err(why) => operation.failed(why),
             }
-            drop((kept, turn));
+            drop((kept, download_lock));
         });
         Response::stream("application/octet-stream", Some(id.bytes), on_parts)
     } else {
@@ -141,18 +140,18 @@ async fn fresh(admin: &Admin) -> Result<SnapshotId, &'static str> {
         if let Some(newest) = newest.filter(|newest| newest.zxid >= wanted) {
             return Ok(newest);
         }
-        // The server does not take one while another is under way.
+        // Repeated, because the server ignores the command while another snapshot is in progress.
         admin.server.command(Command::TakeSnapshot);
-        sleep(AGAIN).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
-/// Whether a server in this role writes no snapshots: its data is that of an ensemble of Apache's, which it follows.
+/// Whether the server follows an Apache ensemble for a migration, and so writes no snapshots.
 fn is_only_in_memory(role: Role) -> bool {
     matches!(role, Role::Following { leader, .. } if is_old_server(leader))
 }
 
-/// Reads a file to its end, or until nobody takes the parts any more.
+/// Streams a file until it ends or the receiver is dropped.
 fn send(mut file: File, parts: &mpsc::Sender<io::Result<Vec<u8>>>) -> Result<(), String> {
     loop {
         let mut part = vec![0; PART_BYTES];
@@ -171,8 +170,8 @@ fn send(mut file: File, parts: &mpsc::Sender<io::Result<Vec<u8>>>) -> Result<(),
     }
 }
 
-const AGAIN: Duration = Duration::from_millis(20);
-/// Parts that are read before the client has taken the earlier ones.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The number of parts to read ahead of the client.
 const PARTS_AHEAD: usize = 8;
 
 #[cfg(test)]

@@ -44,7 +44,7 @@ impl Port {
                 Ok((stream, from)) => {
                     let (handler, https, idle) = (handler.clone(), https.clone(), self.idle);
                     connections.admit(from.ip(), async move {
-                        // The client notices a failed connection, and nobody else has to.
+                        // The client notices a failed connection, so it is not logged.
                         let _ = serve_client(stream, handler, (*https).as_ref(), idle).await;
                     });
                 }
@@ -54,7 +54,7 @@ impl Port {
         }
     }
 
-    /// The certificates, if the port has TLS. Reads them again and again until they are usable.
+    /// Loads the certificates if the port uses TLS, retrying until they are usable.
     async fn https(&self, log: Log) -> Option<Https> {
         let tls = self.tls.as_ref()?;
         let mut has_warned = false;

@@ -24,7 +24,6 @@ pub(crate) struct Request {
     pub(crate) path: String,
     pub(crate) query: Vec<(String, String)>,
     headers: Vec<(HeaderName, String)>,
-    /// The client's address.
     pub(crate) peer: IpAddr,
     /// The client, if it presented a certificate.
     pub(crate) client: Option<Arc<CertifiedClient>>,

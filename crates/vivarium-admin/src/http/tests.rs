@@ -192,7 +192,7 @@ async fn a_write_times_out_if_the_client_reads_nothing_or_only_a_trickle() {
     }
 }
 
-/// What the client makes of a server that reads the head of a request, sends `reply` and closes.
+/// Runs the client against a server that reads the request head, sends `reply` and closes.
 fn fetch(reply: &'static str, body: Option<&mut dyn Read>) -> io::Result<(u16, String)> {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();

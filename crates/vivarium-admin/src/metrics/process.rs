@@ -1,4 +1,4 @@
-//! Facts of the process, under the names that Prometheus' own clients use.
+//! Process metrics, under the standard names of Prometheus client libraries.
 
 use nix::time::{ClockId, clock_gettime};
 use replica::{Metric, MetricValue};

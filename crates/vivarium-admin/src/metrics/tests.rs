@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use wal_fs::{DataDirectories, FileDisk, WhenMissing};
 use zk_types::ServerId;
 
-/// The pages of a server that has just started.
+/// The metrics page of a server that has just started.
 fn page(format: Format, names: &[&str]) -> String {
     let home = tempfile::tempdir().unwrap();
     let directories = DataDirectories::open(home.path(), home.path(), WhenMissing::Create).unwrap();

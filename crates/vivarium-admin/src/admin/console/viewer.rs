@@ -59,7 +59,7 @@ impl Viewer {
     pub(super) fn check(self, tree: &Tree, path: &str) -> Result<(), ErrorCode> {
         let acl = tree.acl_of(path).ok_or(ErrorCode::NoNode)?;
         let is_open = |entry: &Acl| entry.scheme == "world" && entry.perms.intersects(Perms::READ);
-        // An empty ACL, which old data may have, keeps nobody out.
+        // An empty ACL, which old data may have, allows everything.
         if self == Viewer::SuperUser || acl.is_empty() || acl.iter().any(is_open) {
             Ok(())
         } else {

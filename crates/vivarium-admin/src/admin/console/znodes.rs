@@ -89,7 +89,7 @@ mod tests {
             assert!(is_text(text.as_bytes()), "{text:?}");
         }
         let face = "\u{1f600}".as_bytes();
-        // The first has as many bytes as the sign that takes its place.
+        // The first input is as long as its replacement character.
         for data in [&face[..3], b"\r\r\xff", b"a\r\n", "\u{feff}a".as_bytes()] {
             assert!(!is_text(data), "{data:x?}");
         }
