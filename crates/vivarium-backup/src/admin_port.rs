@@ -24,7 +24,7 @@ pub(crate) fn request(
         "digest {}",
         login(admin, options).map_err(BackupError::Password)?
     );
-    let (server, url) = place(&admin.server);
+    let (server, url) = split_server(&admin.server);
     let target = format!("{url}/{command}");
     let tls = connector(admin, options).map_err(BackupError::Tls)?;
     let timeout = options.admin_timeout.unwrap_or(DEFAULT_TIMEOUT);
@@ -36,7 +36,7 @@ pub(crate) fn request(
         &authorization,
         body,
     );
-    accepted(
+    check_status(
         &server,
         answer.map_err(|source| no_answer(&server, source))?,
     )
@@ -81,8 +81,8 @@ fn connector(
     connector.map_err(|error| error.to_string())
 }
 
-/// The answer, if the server did what it was asked for.
-fn accepted(server: &str, mut answer: Reply) -> Result<Reply, BackupError> {
+/// Turns any status other than 200 into an error.
+fn check_status(server: &str, mut answer: Reply) -> Result<Reply, BackupError> {
     let server = server.to_owned();
     match answer.status {
         200 => Ok(answer),
@@ -112,8 +112,8 @@ fn accepted(server: &str, mut answer: Reply) -> Result<Reply, BackupError> {
     }
 }
 
-/// Host and port of a server, and the path above its commands (`admin.commandURL`).
-pub(crate) fn place(server: &str) -> (String, &str) {
+/// Splits `--server` into `host:port` and the URL prefix of the commands (`admin.commandURL`).
+pub(crate) fn split_server(server: &str) -> (String, &str) {
     let (server, url) = server.split_at(server.find('/').unwrap_or(server.len()));
     let url = match url.trim_end_matches('/') {
         "" => "/commands",
@@ -139,7 +139,7 @@ mod tests {
             ("[::1]/ops", "[::1]:8080", "/ops"),
             ("[::1]:1/a/b/", "[::1]:1", "/a/b"),
         ] {
-            assert_eq!(place(server), (host.to_owned(), url));
+            assert_eq!(split_server(server), (host.to_owned(), url));
         }
     }
 }

@@ -1,6 +1,6 @@
 //! `vivarium backup`: from a running server, or from a stopped server's directories.
 
-use crate::admin_port::{place, request};
+use crate::admin_port::{request, split_server};
 use crate::arguments::{BackupArguments, BackupOptions};
 use crate::error::{BackupError, file_error};
 use crate::moment;
@@ -18,7 +18,7 @@ use vivarium_shell::SessionOptions;
 use wal::{SnapshotReader, Unread};
 use zk_types::SnapshotId;
 
-/// Writes a backup to a file, or to standard output. The file is there only if the backup is whole.
+/// Writes a backup to a file or to standard output. The file appears only once it is complete.
 ///
 /// # Errors
 /// If the server refuses, the snapshot does not arrive whole, or the directory does not have the requested moment.
@@ -41,7 +41,7 @@ pub fn run_backup(
         })?;
         (id, past.committed)
     } else {
-        let (server, _) = place(&arguments.admin.server);
+        let (server, _) = split_server(&arguments.admin.server);
         let waiting = Progress::start("waiting for the server's snapshot", log);
         let mut answer = request(&arguments.admin, session, "snapshot", None)?;
         drop(waiting);
@@ -109,7 +109,7 @@ fn save(
         Ok(id)
     });
     saved.inspect_err(|_| {
-        // The failure that ends the command is the one to report.
+        // Ignore a cleanup error, so that the original failure is reported.
         let _ = fs::remove_file(&unfinished);
     })
 }

@@ -14,7 +14,7 @@ pub enum BackupError {
         action: &'static str,
         /// The file.
         path: PathBuf,
-        /// What the system said.
+        /// The I/O error.
         source: io::Error,
     },
     /// There is no HTTP response.
@@ -25,7 +25,7 @@ pub enum BackupError {
     NoAnswer {
         /// The address.
         server: String,
-        /// What the system said.
+        /// The I/O error.
         source: io::Error,
     },
     /// The connection ended after the whole backup was sent.
@@ -36,10 +36,10 @@ pub enum BackupError {
     Interrupted {
         /// The address.
         server: String,
-        /// What the system said.
+        /// The I/O error.
         source: io::Error,
     },
-    /// The server has the request, and says nothing.
+    /// The server did not respond within the timeout.
     #[error(
         "{server} has not finished within the timeout, and may still be working; check its log for a full disk"
     )]
@@ -53,7 +53,7 @@ pub enum BackupError {
     /// The password file cannot be used.
     #[error("{0}")]
     Password(String),
-    /// The server wants the super user.
+    /// The credentials are not the super user's.
     #[error(
         "{server} allows this command only for the super user: pass its password with \
          --password-file (and its name with --user), or its certificate with --cert and --key"
@@ -62,12 +62,12 @@ pub enum BackupError {
         /// The address.
         server: String,
     },
-    /// The server refuses.
+    /// The server rejected the request.
     #[error("{server}: {why}")]
     Refused {
         /// The address.
         server: String,
-        /// Why, in the server's words.
+        /// The server's error message.
         why: String,
     },
     /// The received snapshot is damaged.
@@ -86,7 +86,7 @@ pub enum BackupError {
     OutOfReach {
         /// The moment.
         moment: String,
-        /// What the directory has, as a sentence.
+        /// A description of the available range.
         available: String,
     },
     /// The server does not know the options.
@@ -105,7 +105,7 @@ pub enum BackupError {
 
 pub(crate) fn no_answer(server: &str, source: io::Error) -> BackupError {
     let server = server.to_owned();
-    // The time for an answer is over. The time for a connection ends in another error.
+    // `WouldBlock` is a response timeout; a connect timeout is `TimedOut`.
     if source.kind() == io::ErrorKind::WouldBlock {
         return BackupError::Late { server };
     }
@@ -129,9 +129,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_that_is_still_at_work_is_not_told_to_open_its_port() {
-        let said = |kind: io::ErrorKind| no_answer("zoo1:8080", kind.into()).to_string();
-        assert!(said(io::ErrorKind::WouldBlock).contains("within the timeout"));
-        assert!(said(io::ErrorKind::TimedOut).contains("admin.enableServer=true"));
+    fn response_and_connect_timeouts_have_different_advice() {
+        let message = |kind: io::ErrorKind| no_answer("zoo1:8080", kind.into()).to_string();
+        assert!(message(io::ErrorKind::WouldBlock).contains("within the timeout"));
+        assert!(message(io::ErrorKind::TimedOut).contains("admin.enableServer=true"));
     }
 }

@@ -66,7 +66,7 @@ pub(crate) fn describe(moment: Moment) -> String {
     }
 }
 
-/// What a data directory has, as a sentence.
+/// Describes the zxids and times that a data directory covers.
 pub(crate) fn available(reaches: &[Reach]) -> String {
     let range = |reach: &Reach| {
         let times = reach.times.map(|(first, last)| {

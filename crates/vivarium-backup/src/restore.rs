@@ -1,6 +1,6 @@
 //! `vivarium restore`: uploads a backup, and follows the server's progress.
 
-use crate::admin_port::{place, request};
+use crate::admin_port::{request, split_server};
 use crate::arguments::{RestoreArguments, RestoreOptions};
 use crate::error::{BackupError, file_error, no_answer};
 use crate::output::{Progress, print};
@@ -12,7 +12,7 @@ use vivarium_admin::client::Reply;
 use vivarium_log::Log;
 use vivarium_shell::SessionOptions;
 
-/// Makes a running ensemble what a backup says.
+/// Restores a backup into a running ensemble.
 ///
 /// # Errors
 /// When the server refuses the backup; nothing was changed then, unless the error says so.
@@ -27,7 +27,7 @@ pub fn run_restore(
         options,
         session,
         log,
-        server: place(&arguments.admin.server).0,
+        server: split_server(&arguments.admin.server).0,
     };
     let path = &arguments.file;
     let is_interactive = io::stdin().is_terminal() && io::stderr().is_terminal();
