@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dates_are_those_of_the_calendar() {
+    fn dates_are_formatted_as_java_formats_them() {
         for (millis, java) in [
             (i64::MAX, "Fri Dec 31 23:59:59 UTC 9999"),
             (0, "Thu Jan 01 00:00:00 UTC 1970"),

@@ -74,9 +74,8 @@ impl Log {
             Format::Text => text_line(&date, level, &text),
             Format::Json => json_line(&date, level, &text.to_string()),
         };
-        // A server must not wait for its log reader, and there is nobody to tell when standard
-        // error is gone.
-        if is_read() {
+        // A server must not block on its log reader, and a failure to write to standard error cannot be reported.
+        if is_stderr_writable() {
             let _ = io::stderr().write_all(line.as_bytes());
         }
     }
@@ -98,7 +97,7 @@ impl Log {
 }
 
 /// Whether a line can be written without blocking. A pipe that is ready has room for a page.
-fn is_read() -> bool {
+fn is_stderr_writable() -> bool {
     let stderr = io::stderr();
     let mut ready = [PollFd::new(stderr.as_fd(), PollFlags::POLLOUT)];
     poll(&mut ready, PollTimeout::ZERO) != Ok(0)
@@ -133,7 +132,7 @@ fn json_line(date: &Date, level: Level, text: &str) -> String {
         if line.len() <= LINE_BYTES_MAX {
             return line;
         }
-        // A line that is cut has to stay an object.
+        // Shorten the message, not the line, which must stay valid JSON.
         message.truncate(message.floor_char_boundary(message.len() * 3 / 4));
     }
 }
@@ -159,7 +158,7 @@ mod tests {
     use zk_types::WallTime;
 
     #[test]
-    fn a_line_of_json_is_one_object_whatever_it_says() {
+    fn a_json_line_is_one_object_for_any_message() {
         let date = Date::of(WallTime(1_795_321_609_007));
         for message in [
             "a \"b\"\n{",
@@ -174,13 +173,13 @@ mod tests {
                 (&object["level"], &object["server"]),
                 (&"WARN".into(), &3.into())
             );
-            let said = object["message"].as_str().unwrap();
-            assert!(message.starts_with(said) && !said.is_empty());
+            let logged = object["message"].as_str().unwrap();
+            assert!(message.starts_with(logged) && !logged.is_empty());
         }
     }
 
     #[test]
-    fn a_line_for_people_has_time_and_level_in_front() {
+    fn a_text_line_starts_with_time_and_level() {
         let date = Date::of(WallTime(1_795_321_609_007));
         let line = text_line(&date, Level::Info, &"server 3: serves");
         assert_eq!(line, "2026-11-22 04:26:49.007 INFO  server 3: serves\n");
