@@ -9,7 +9,7 @@ use vivarium_client::{Acl, Perms};
 )]
 pub struct AclError(String);
 
-/// Reads a list.
+/// Parses a comma-separated ACL.
 ///
 /// # Errors
 /// For an entry without permissions, and for unknown permissions.
@@ -23,7 +23,7 @@ pub fn parse(text: &str) -> Result<Vec<Acl>, AclError> {
         .collect()
 }
 
-/// An entry in the two lines of zkCli.
+/// Formats an entry on two lines, as zkCli does.
 pub fn show(acl: &Acl) -> String {
     format!("'{},'{}\n: {}", acl.scheme, acl.id, acl.perms.letters())
 }
@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_entry_is_refused() {
+    fn malformed_entries_are_rejected() {
         for text in ["world", "world:anyone", "world:anyone:x"] {
             assert!(parse(text).is_err(), "{text}");
         }

@@ -14,10 +14,10 @@ pub fn ask(server: &str, word: &str, timeout: Duration) -> io::Result<String> {
     ask_by(None, server, word, timeout)
 }
 
-/// The same by TLS, if there is a connector.
+/// As [`ask`], over TLS if there is a connector.
 ///
 /// # Errors
-/// As [`ask`], and when the two sides cannot agree on TLS.
+/// As [`ask`], and when the TLS handshake fails.
 pub fn ask_by(
     tls: Option<&Connector>,
     server: &str,
@@ -56,7 +56,7 @@ pub(crate) fn answers(server: &str, timeout: Duration) -> bool {
     answer.is_ok_and(|answer| !answer.is_empty())
 }
 
-/// The servers of a list, without a chroot behind it.
+/// The servers of a connect string, without its chroot.
 pub fn servers(list: &str) -> Vec<String> {
     let list = list.split_once('/').map_or(list, |(servers, _)| servers);
     let servers = list
@@ -95,7 +95,7 @@ fn exchange(
     Ok(answer)
 }
 
-/// Names the failure that systems call a resource that is temporarily unavailable.
+/// Rewords a socket timeout, which the OS reports as "resource temporarily unavailable".
 fn explain_timeout(error: io::Error) -> io::Error {
     use io::ErrorKind::{TimedOut, WouldBlock};
     if [TimedOut, WouldBlock].contains(&error.kind()) {

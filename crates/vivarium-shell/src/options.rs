@@ -44,7 +44,7 @@ impl SessionOptions {
     /// Applies the options to the settings of a client.
     ///
     /// # Errors
-    /// A sentence about a file.
+    /// If a file or a setting cannot be used.
     pub(crate) fn apply(&self, settings: &mut ConnectSettings) -> Result<(), String> {
         if self.read_only {
             settings.read_only_servers = ReadOnlyServers::Accepted;
@@ -58,10 +58,10 @@ impl SessionOptions {
         Ok(())
     }
 
-    /// The settings of TLS, `None` for plain text.
+    /// The TLS settings; `None` for plain text.
     ///
     /// # Errors
-    /// A sentence about a setting that cannot be kept.
+    /// If a setting is invalid or unsupported.
     pub fn tls_options(&self) -> Result<Option<TlsOptions>, String> {
         let properties = self.properties()?;
         self.tls.options(|wanted| last(&properties, wanted))

@@ -21,7 +21,7 @@ pub fn run(arguments: &StatusArguments, options: &SessionOptions) -> ExitCode {
     let (servers, tls) = match targets(arguments, options) {
         Ok(targets) => targets,
         Err(why) => {
-            // Without standard error, the reason has no reader.
+            // A failure to write to standard error cannot be reported.
             let _ = writeln!(io::stderr(), "{why}");
             return ExitCode::FAILURE;
         }
@@ -59,7 +59,7 @@ pub fn run(arguments: &StatusArguments, options: &SessionOptions) -> ExitCode {
     } else {
         as_table(&rows) + &restore_warnings(rows.iter().flat_map(|row| &row.status))
     };
-    // A closed pipe has no reader for the error either.
+    // A closed standard output is not an error.
     let _ = writeln!(io::stdout(), "{text}");
     if passes && !rows.is_empty() {
         ExitCode::SUCCESS
@@ -119,7 +119,7 @@ fn query(
     }
 }
 
-/// What a server says of itself.
+/// A server's response to `srvr`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Status {
     /// The mode, such as `leader`.
@@ -189,7 +189,7 @@ fn restore_warnings<'s>(statuses: impl Iterator<Item = &'s Status>) -> String {
     paths.into_iter().map(warning).collect()
 }
 
-/// Why a server that reports a mode serves nobody. During and after a migration, `srvr` answers in every state.
+/// Why a server that reports a mode rejects sessions. During and after a migration, `srvr` answers in every state.
 fn refuses_sessions(role: &str, migration: Option<&str>) -> Option<&'static str> {
     let stage = migration.and_then(|text| text.split([' ', ',']).next());
     match stage {
@@ -215,7 +215,7 @@ mod tests {
         Zxid: 0x200000007\nMode: follower\nNode count: 5\n";
 
     #[test]
-    fn an_answer_becomes_a_row_and_silence_becomes_one_too() {
+    fn reachable_and_unreachable_servers_each_get_a_row() {
         let answers = [
             Row::of_named("a:2181".to_owned(), read(SRVR), None),
             Row::of_named("b:2181".to_owned(), Err("refused".to_owned()), None),

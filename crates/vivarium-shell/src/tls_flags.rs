@@ -1,9 +1,9 @@
-//! TLS of the commands that connect to servers: from their options, and from the settings of Java's client.
+//! TLS settings of client commands, from command-line flags and Java client properties.
 
 use std::path::PathBuf;
 use vivarium_client::tls::{Store, StoreKind, TlsOptions};
 
-/// The options of TLS. Any of these options turns TLS on.
+/// The TLS flags. Any of them enables TLS.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct TlsFlags {
@@ -18,11 +18,11 @@ pub struct TlsFlags {
 }
 
 impl TlsFlags {
-    /// The settings of TLS, `None` for plain text. `property` gives the settings of Java's client, such as
-    /// `zookeeper.ssl.keyStore.location`; the options go first.
+    /// The TLS settings; `None` for plain text. `property` looks up Java client properties, such as
+    /// `zookeeper.ssl.keyStore.location`. Flags override them.
     ///
     /// # Errors
-    /// A sentence about a setting that cannot be kept.
+    /// If a setting is invalid or unsupported.
     pub fn options<'a>(
         &self,
         property: impl Fn(&str) -> Option<&'a str>,
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn plain_text_is_spoken_until_an_option_or_java_s_setting_asks_for_tls() {
+    fn tls_is_off_unless_a_flag_or_a_java_property_enables_it() {
         let none = TlsFlags::default();
         assert!(options(&none, &JAVA[1..]).is_none());
         let java = options(&none, &JAVA).unwrap();
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn an_option_replaces_the_whole_store_of_java_s_settings() {
+    fn a_flag_overrides_all_java_properties_of_its_store() {
         let flags = TlsFlags {
             cert: Some("tls.crt".into()),
             key: Some("tls.key".into()),

@@ -83,7 +83,7 @@ fn evict(client: &BlockingClient, session: SessionId, as_json: bool) -> Result<(
         true => json!({ "evicted": session.to_string() }).to_string(),
         false => format!("evicted session {session}"),
     };
-    // A closed pipe has no reader for the error either.
+    // A closed standard output is not an error.
     let _ = writeln!(io::stdout(), "{text}");
     Ok(())
 }

@@ -145,14 +145,12 @@ fn help(about: &str) -> Result<Answer, CallError> {
     Ok(Answer::of(text, Value::Array(commands.collect())))
 }
 
-/// How results are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Style {
     Text,
     Json,
 }
 
-/// Shows results and failures.
 #[derive(Clone, Copy, Debug)]
 struct Printer {
     style: Style,
@@ -181,7 +179,7 @@ impl Printer {
     }
 }
 
-/// Prints a result. A reader who closed the pipe has read enough; a file that cannot be written is a failure.
+/// Prints a result. A closed pipe is ignored; any other write error ends the process.
 fn out(text: &str) {
     match writeln!(io::stdout().lock(), "{text}") {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
@@ -192,7 +190,7 @@ fn out(text: &str) {
     }
 }
 
-/// Prints to standard error, the last place for messages.
+/// Prints to standard error, ignoring failures.
 fn err(text: &str) {
     let _ = writeln!(io::stderr().lock(), "{text}");
 }

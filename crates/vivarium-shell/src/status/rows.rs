@@ -7,12 +7,11 @@ use server_metrics::decimal;
 use server_metrics::status::{EnsembleView, MemberRole, MemberView};
 use zk_types::ServerId;
 
-/// One server.
 pub(super) struct Row {
     pub(super) server: String,
     /// Its state, or why it is not serving.
     pub(super) status: Result<Status, String>,
-    /// False if nobody could tell whether it is serving.
+    /// False if it is unknown whether the server is serving.
     pub(super) is_known: bool,
     /// Its ID in an ensemble, and by how many transactions it is behind.
     pub(super) id: Option<ServerId>,
@@ -70,7 +69,7 @@ impl Row {
     }
 }
 
-/// What is not known stays empty.
+/// Unknown fields stay empty.
 fn status_of(member: &MemberView) -> Status {
     let known = Status {
         role: member.role.name().to_owned(),

@@ -1,4 +1,4 @@
-//! The result of a command, for people and for programs.
+//! The result of a command, as text and as JSON.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -14,7 +14,7 @@ pub struct Answer {
     pub out: String,
     /// Lines for standard error, for messages beside the result.
     pub remark: String,
-    /// The same for programs.
+    /// The result for `--json`.
     pub json: Value,
 }
 
@@ -27,7 +27,7 @@ impl Answer {
         }
     }
 
-    /// One text on standard output, and the same for programs.
+    /// An answer whose text goes to standard output.
     pub fn of(out: impl Into<String>, json: Value) -> Answer {
         Answer {
             out: out.into(),
@@ -36,7 +36,7 @@ impl Answer {
         }
     }
 
-    /// One text on standard error, and the same for programs.
+    /// An answer whose text goes to standard error.
     pub fn remark(remark: impl Into<String>, json: Value) -> Answer {
         Answer {
             remark: remark.into(),
@@ -45,7 +45,7 @@ impl Answer {
         }
     }
 
-    /// With the Stat of a node behind it.
+    /// Appends a znode's Stat.
     pub fn with_stat(mut self, stat: &Stat) -> Answer {
         if !self.out.is_empty() {
             self.out.push('\n');
@@ -62,7 +62,7 @@ pub fn stat_text(stat: &Stat) -> String {
     let mut text = String::new();
     let mut line = |name: &str, value: &dyn std::fmt::Display| {
         let end = if name == "numChildren" { "" } else { "\n" };
-        write!(text, "{name} = {value}{end}").expect("a string takes everything");
+        write!(text, "{name} = {value}{end}").expect("writing to a string cannot fail");
     };
     line("cZxid", &stat.czxid);
     line("ctime", &ctime.java());
@@ -78,7 +78,7 @@ pub fn stat_text(stat: &Stat) -> String {
     text
 }
 
-/// A Stat for programs: zxids and sessions as text, because they do not fit into every number.
+/// A Stat as JSON. Zxids and session IDs are strings, because many parsers round 64-bit numbers.
 pub fn stat_json(stat: &Stat) -> Value {
     json!({
         "czxid": stat.czxid.to_string(),
@@ -95,7 +95,7 @@ pub fn stat_json(stat: &Stat) -> Value {
     })
 }
 
-/// Data for programs: text as `data`, other bytes as `data_base64`.
+/// Data as JSON: UTF-8 as `data`, other bytes as `data_base64`.
 pub fn data_json(path: &str, data: &[u8]) -> Value {
     match std::str::from_utf8(data) {
         Ok(text) => json!({ "path": path, "data": text }),
@@ -117,7 +117,7 @@ pub fn list_text(names: &[String]) -> String {
     format!("[{}]", names.join(", "))
 }
 
-/// Bytes in hexadecimal beside their letters, sixteen in a line.
+/// A hex and ASCII dump with 16 bytes per line.
 pub fn hex_dump(data: &[u8]) -> String {
     let printable = |byte: &u8| {
         if (0x20..0x7f).contains(byte) {
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stat_comes_behind_what_it_belongs_to() {
+    fn a_stat_follows_the_data() {
         let answer = Answer::of("data", data_json("/a", b"data")).with_stat(&stat());
         assert!(answer.out.starts_with("data\ncZxid"), "{}", answer.out);
         assert_eq!(answer.json["stat"]["version"], 1);
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn data_that_is_no_text_is_base64_for_programs() {
+    fn binary_data_is_base64_in_json() {
         assert_eq!(data_json("/a", b"\xff")["data_base64"], "/w==");
     }
 

@@ -81,7 +81,7 @@ impl Call {
                 Some(_) | None => call.arguments.push(word.clone()),
             }
         }
-        call.renew(name);
+        call.translate_deprecated(name);
         if spec.arguments.contains(&call.arguments.len()) {
             Ok(Some(call))
         } else {
@@ -90,7 +90,7 @@ impl Call {
     }
 
     /// Translates the forms of older zkCli versions.
-    fn renew(&mut self, name: &str) {
+    fn translate_deprecated(&mut self, name: &str) {
         let is_version = |text: &String| text.parse::<i32>().is_ok();
         let is_watch = |text: &String| !text.starts_with('/');
         let hint = match (self.spec.verb, name, &self.arguments[..]) {
@@ -176,8 +176,8 @@ impl Call {
         self.switches.contains(&switch)
     }
 
-    /// Whether there are requests for each node of a subtree, which may take long together.
-    pub(crate) fn is_of_subtree(&self) -> bool {
+    /// Whether the command visits a whole subtree, which may take long.
+    pub(crate) fn is_recursive(&self) -> bool {
         self.spec.verb == Verb::DeleteAll || self.has("R")
     }
 
@@ -186,7 +186,7 @@ impl Call {
         self.options.get(name).map(String::as_str)
     }
 
-    /// The argument at a place, empty if it was left out.
+    /// The argument at `index`; empty if it was omitted.
     pub fn argument(&self, index: usize) -> &str {
         self.arguments.get(index).map_or("", String::as_str)
     }
@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_may_stand_anywhere_and_together() {
+    fn flags_may_appear_anywhere_and_be_combined() {
         for line in ["create -s -e /a x", "create /a -s x -e", "create -se /a x"] {
             let call = parse(line).unwrap();
             assert!(call.has("s") && call.has("e") && !call.has("c"), "{line}");
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_below_zero_and_what_follows_two_dashes_are_no_flags() {
+    fn negative_numbers_and_words_after_two_dashes_are_not_flags() {
         assert_eq!(parse("set /a -1").unwrap().arguments, ["/a", "-1"]);
         assert_eq!(parse("set -- /a -s").unwrap().arguments, ["/a", "-s"]);
         assert_eq!(parse("set /a -").unwrap().arguments, ["/a", "-"]);
@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_command_is_told_from_misuse() {
+    fn an_unknown_command_gets_a_suggestion() {
         let error = parse("creat /a").unwrap_err();
         assert_eq!(
             error.to_string(),

@@ -7,10 +7,10 @@ use crate::zkcli::handles::Handles;
 use serde_json::json;
 use std::io::{self, IsTerminal, Write};
 
-/// Asks before a command that deletes the whole tree. Scripts say `--yes`.
+/// Asks for confirmation before deleting the whole tree. Scripts pass `--yes`.
 ///
 /// # Errors
-/// Without a yes.
+/// If the deletion is not confirmed.
 pub(crate) fn confirm(servers: &str, call: &Call) -> Result<(), Failure> {
     if call.spec.verb != Verb::DeleteAll || call.argument(0) != "/" || call.has("-yes") {
         return Ok(());

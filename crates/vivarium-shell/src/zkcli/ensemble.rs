@@ -1,4 +1,4 @@
-//! The members of the ensemble.
+//! The `config` and `reconfig` commands.
 
 use crate::zkcli::answer::{self, Answer};
 use crate::zkcli::commands::Call;
@@ -94,8 +94,7 @@ fn joined(text: &str) -> String {
     servers.collect::<Vec<_>>().join(",")
 }
 
-/// The client addresses of a configuration; where a server takes clients on all addresses, its
-/// host is the one its peers know.
+/// The client addresses of a configuration. A wildcard host is replaced with the server's quorum host.
 fn connect_string(config: &str) -> String {
     let client = |line: &str| {
         let (peer, client) = line

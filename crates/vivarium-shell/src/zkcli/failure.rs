@@ -1,4 +1,4 @@
-//! Why a command failed, in zkCli's words where it has some.
+//! Command failures, with zkCli's messages where it has them.
 
 use crate::acl::AclError;
 use crate::zkcli::commands::CallError;
@@ -8,17 +8,17 @@ use vivarium_client::{Error, ErrorCode, MultiError, OpenError, Reason, ServerFau
 /// Why a command failed.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Failure {
-    /// The line is no command.
+    /// The line is not a valid command.
     #[error(transparent)]
     Call(#[from] CallError),
-    /// The access list is malformed.
+    /// The ACL is malformed.
     #[error(transparent)]
     Acl(#[from] AclError),
     /// A request failed.
-    #[error("{}", sentence(.0))]
+    #[error("{}", request_message(.0))]
     Request(Error),
     /// A part of a multi failed.
-    #[error("{}", code_sentence(*code, path))]
+    #[error("{}", code_message(*code, path))]
     Part {
         /// The node.
         path: String,
@@ -38,13 +38,13 @@ pub enum Failure {
 }
 
 impl Failure {
-    /// The same for programs.
+    /// The failure as JSON.
     pub fn json(&self) -> Value {
         let code = self.code().map(ErrorCode::code);
         json!({ "error": self.to_string(), "code": code })
     }
 
-    /// The server's error code, `None` where no server refused.
+    /// The error code, if the failure came from the server.
     pub fn code(&self) -> Option<ErrorCode> {
         match self {
             Failure::Request(error) => error.code(),
@@ -92,19 +92,19 @@ impl From<MultiError> for Failure {
     }
 }
 
-fn sentence(error: &Error) -> String {
+fn request_message(error: &Error) -> String {
     match error.code() {
         Some(ErrorCode::Unimplemented) if error.operation == "create" => format!(
             "{}: TTL nodes need extendedTypesEnabled=true in every server's config file",
             error.path
         ),
-        Some(code) => code_sentence(code, &error.path),
+        Some(code) => code_message(code, &error.path),
         None if error.path.is_empty() => format!("{}: {}", error.operation, error.cause),
         None => format!("{} {}: {}", error.operation, error.path, error.cause),
     }
 }
 
-fn code_sentence(code: ErrorCode, path: &str) -> String {
+fn code_message(code: ErrorCode, path: &str) -> String {
     match code {
         ErrorCode::NoNode => format!("Node does not exist: {path}"),
         ErrorCode::NodeExists => format!("Node already exists: {path}"),

@@ -5,7 +5,7 @@ use vivarium_client::{BlockingClient, Chroot, Client, ErrorCode, ZnodePath};
 
 /// Two handles on one session.
 pub(crate) struct Handles {
-    /// The whole tree, for the nodes that configure servers.
+    /// Ignores the chroot, for the znodes under `/zookeeper`.
     pub(crate) root: BlockingClient,
     /// The tree below the chroot.
     pub(crate) view: Client,

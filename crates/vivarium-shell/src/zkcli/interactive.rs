@@ -24,11 +24,11 @@ use vivarium_client::{KeeperState, WatchedEvent};
 /// Runs commands until the input ends. Returns the exit code of the last failure for commands from a pipe, and
 /// 0 for commands from a terminal.
 pub(crate) fn run(sessions: &Rc<RefCell<Sessions>>, printer: Printer, version: &str) -> u8 {
-    let shown = Arc::new(AtomicBool::new(true));
+    let prints_watches = Arc::new(AtomicBool::new(true));
     let shell = Interactive {
         sessions: Rc::clone(sessions),
         printer,
-        shown,
+        prints_watches,
         entered: Vec::new(),
         version: version.to_owned(),
     };
@@ -42,15 +42,13 @@ pub(crate) fn run(sessions: &Rc<RefCell<Sessions>>, printer: Printer, version: &
 struct Interactive {
     sessions: Rc<RefCell<Sessions>>,
     printer: Printer,
-    /// Whether events are shown.
-    shown: Arc<AtomicBool>,
+    prints_watches: Arc<AtomicBool>,
     entered: Vec<String>,
     version: String,
 }
 
-/// Whether the shell goes on after a command.
 enum Next {
-    GoOn,
+    Continue,
     Quit,
 }
 
@@ -60,7 +58,7 @@ impl Interactive {
     fn run_pipe(mut self) -> u8 {
         let mut code = 0;
         let style = self.printer.style;
-        if let Err(failure) = self.connect(events_of_a_pipe(style)) {
+        if let Err(failure) = self.connect(pipe_sink(style)) {
             self.printer.failure(&failure);
             return failure.exit_code();
         }
@@ -78,8 +76,8 @@ impl Interactive {
                     break;
                 }
             };
-            match self.enter(&line, &mut || events_of_a_pipe(style)) {
-                Ok(Next::GoOn) => {}
+            match self.enter(&line, &mut || pipe_sink(style)) {
+                Ok(Next::Continue) => {}
                 Ok(Next::Quit) => break,
                 Err(failure) => {
                     self.printer.failure(&failure);
@@ -105,7 +103,7 @@ impl Interactive {
         terminal.set_helper(Some(Completion::new(Rc::clone(&self.sessions))));
         let history = history_file();
         if let Some(file) = &history {
-            // The first shell of a user finds no history.
+            // The history file does not exist on first use.
             let _ = terminal.load_history(file);
         }
         out(&format!(
@@ -118,7 +116,7 @@ impl Interactive {
         }
         self.read_lines(&mut terminal);
         if let Some(file) = &history {
-            // A history that cannot be kept is no loss worth a word.
+            // Saving the history is best effort.
             let _ = terminal.save_history(file);
         }
         0
@@ -135,12 +133,12 @@ impl Interactive {
                     return;
                 }
             };
-            if !line.trim().is_empty() && !holds_proof(&line) {
+            if !line.trim().is_empty() && !has_credentials(&line) {
                 // A repeated line is refused.
                 let _ = terminal.add_history_entry(&line);
             }
             match self.enter(&line, &mut || sink(terminal)) {
-                Ok(Next::GoOn) => {}
+                Ok(Next::Continue) => {}
                 Ok(Next::Quit) => return,
                 Err(failure) => self.printer.failure(&failure),
             }
@@ -161,11 +159,11 @@ impl Interactive {
     fn enter(&mut self, line: &str, sink: &mut dyn FnMut() -> Sink) -> Result<Next, Failure> {
         let words = words::split(line);
         if words.is_empty() || words[0].starts_with('#') {
-            return Ok(Next::GoOn);
+            return Ok(Next::Continue);
         }
         self.entered.push(line.to_owned());
         let Some(call) = Call::parse(&words)? else {
-            return Ok(Next::GoOn);
+            return Ok(Next::Continue);
         };
         if let Some(hint) = call.hint() {
             err(hint);
@@ -224,11 +222,10 @@ impl Interactive {
                 self.printer.answer(&answer);
             }
         }
-        Ok(Next::GoOn)
+        Ok(Next::Continue)
     }
 
-    /// Says at once that no server serves: a user at a terminal can look after the server and enter the command
-    /// again.
+    /// At a terminal, fails at once if no server is available: the user can fix that and retry.
     fn run(&self, call: &Call) -> Result<Answer, Failure> {
         let sessions = self.sessions.borrow();
         if io::stdin().is_terminal() {
@@ -252,36 +249,35 @@ impl Interactive {
     fn print_watches(&self, call: &Call) -> Result<(), Failure> {
         match call.argument(0) {
             "" => {
-                let shown = self.shown.load(Ordering::Relaxed);
-                let state = if shown { "on" } else { "off" };
+                let prints_watches = self.prints_watches.load(Ordering::Relaxed);
+                let state = if prints_watches { "on" } else { "off" };
                 self.printer.answer(&Answer {
                     out: format!("printwatches is {state}"),
-                    json: json!({ "printwatches": shown }),
+                    json: json!({ "printwatches": prints_watches }),
                     ..Answer::default()
                 });
             }
-            "on" => self.shown.store(true, Ordering::Relaxed),
-            "off" => self.shown.store(false, Ordering::Relaxed),
+            "on" => self.prints_watches.store(true, Ordering::Relaxed),
+            "off" => self.prints_watches.store(false, Ordering::Relaxed),
             _ => return Err(call.spec.misuse().into()),
         }
         Ok(())
     }
 
-    /// Begins a session and shows its events. The events of a session that no server serves yet tell when a
-    /// server does.
+    /// Opens a session and prints its events. Even if connecting fails, an event reports when it later succeeds.
     fn connect(&mut self, mut sink: Sink) -> Result<(), Failure> {
         let mut sessions = self.sessions.borrow_mut();
         let connected = sessions.connect();
         let Some(mut events) = sessions.events() else {
             return connected;
         };
-        let shown = Arc::clone(&self.shown);
+        let prints_watches = Arc::clone(&self.prints_watches);
         let style = self.printer.style;
         sessions.show(async move {
             while let Some(event) = events.next().await {
-                // The user knows of the end that he asked for.
-                let is_news = event.state != KeeperState::Closed;
-                if is_news && shown.load(Ordering::Relaxed) {
+                // `Closed` only follows the user's own command.
+                let is_relevant = event.state != KeeperState::Closed;
+                if is_relevant && prints_watches.load(Ordering::Relaxed) {
                     sink(show(&event, style));
                 }
             }
@@ -291,14 +287,14 @@ impl Interactive {
 }
 
 /// Whether a line holds a password, which the history file must not keep.
-fn holds_proof(line: &str) -> bool {
+fn has_credentials(line: &str) -> bool {
     words::split(line)
         .first()
         .is_some_and(|word| word == "addauth")
 }
 
-/// Shows events apart from the results that a script reads. JSON values name themselves events.
-fn events_of_a_pipe(style: Style) -> Sink {
+/// Keeps events out of the results that a script reads. JSON events are tagged, so they can share standard output.
+fn pipe_sink(style: Style) -> Sink {
     if style == Style::Json || io::stdout().is_terminal() {
         Box::new(|text| out(&text))
     } else {
@@ -306,7 +302,7 @@ fn events_of_a_pipe(style: Style) -> Sink {
     }
 }
 
-/// Takes the texts of events.
+/// Prints a formatted event.
 type Sink = Box<dyn FnMut(String) + Send>;
 
 /// Shows events above the line that the user is entering.

@@ -1,4 +1,4 @@
-//! Limits on nodes and bytes.
+//! The `setquota`, `listquota` and `delquota` commands.
 //!
 //! Source: `operations.md` §3.10.
 
@@ -37,7 +37,7 @@ pub(crate) async fn set(handles: &Handles, call: &Call) -> Result<Answer, Failur
     let mut wanted = Vec::new();
     for (flag, value) in given {
         let value = value.parse::<i64>().map_err(|_| call.spec.misuse())?;
-        // A limit of no nodes would forbid the node itself.
+        // The znode itself counts, so a count limit must be at least 1.
         let least = i64::from(flag.eq_ignore_ascii_case("n"));
         if value < least {
             let why = format!("the quota -{flag} must be at least {least}");
@@ -125,7 +125,7 @@ pub(crate) async fn delete(handles: &Handles, call: &Call) -> Result<Answer, Fai
     Ok(Answer::done())
 }
 
-/// One quota on each way from the root to a leaf.
+/// Rejects a quota on a znode whose ancestor or descendant has one.
 async fn refuse_nesting(client: &Client, path: &str) -> Result<(), Failure> {
     let mut above = path;
     while let Some(cut) = above.rfind('/').filter(|_| above != "/") {
@@ -234,7 +234,7 @@ impl Limits {
         }
     }
 
-    /// The limits that the usage of a node exceeds already.
+    /// Warns about limits that the current usage already exceeds.
     fn warning(self, usage: Limits) -> String {
         let exceeds = |used: i64, limits: [i64; 2]| {
             let mut limits = limits.into_iter();

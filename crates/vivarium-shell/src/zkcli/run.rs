@@ -128,7 +128,7 @@ async fn get(client: &Client, call: &Call) -> Result<Answer, Failure> {
         if answer.out.is_empty() {
             answer.out.push('\n');
         }
-        return Ok(with_stat_behind_data(answer, &stat));
+        return Ok(with_stat_after_data(answer, &stat));
     }
     // Even empty data has its line.
     if answer.out.is_empty() {
@@ -137,8 +137,8 @@ async fn get(client: &Client, call: &Call) -> Result<Answer, Failure> {
     Ok(answer)
 }
 
-/// The line of empty data is there already.
-fn with_stat_behind_data(mut answer: Answer, stat: &Stat) -> Answer {
+/// Appends the Stat, without a second newline after empty data.
+fn with_stat_after_data(mut answer: Answer, stat: &Stat) -> Answer {
     if answer.out == "\n" {
         answer.out.push_str(&answer::stat_text(stat));
         answer.json["stat"] = answer::stat_json(stat);
@@ -249,7 +249,7 @@ async fn set_acl(client: &Client, call: &Call) -> Result<Answer, Failure> {
             Err(error) => match error.code() {
                 // Another client deleted the node meanwhile.
                 Some(ErrorCode::NoNode) => {}
-                // The other nodes get the list all the same.
+                // Continue with the other znodes, and report the first failure.
                 Some(ErrorCode::NoAuth | ErrorCode::BadVersion) => {
                     refused.get_or_insert(error);
                 }
@@ -267,7 +267,7 @@ async fn add_auth(client: &Client, call: &Call) -> Result<Answer, Failure> {
     client
         .add_auth(call.argument(0), call.argument(1).as_bytes())
         .await;
-    // A refusal ends the session, which the answer to any request tells.
+    // Rejected credentials end the session, which only the next request reveals.
     client.who_am_i().await?;
     Ok(Answer::done())
 }

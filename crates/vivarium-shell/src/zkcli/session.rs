@@ -20,11 +20,10 @@ use vivarium_client::{
 pub(crate) struct Sessions {
     servers: String,
     settings: ConnectSettings,
-    /// Whether to go on trying when no server serves.
+    /// Whether to keep retrying while no server is available.
     waits: bool,
     handles: Option<Handles>,
-    /// The task that shows events.
-    showing: Option<JoinHandle<()>>,
+    event_task: Option<JoinHandle<()>>,
 }
 
 impl Sessions {
@@ -42,7 +41,7 @@ impl Sessions {
             settings,
             waits: options.wait,
             handles: None,
-            showing: None,
+            event_task: None,
         })
     }
 
@@ -67,7 +66,7 @@ impl Sessions {
         self.servers = servers.to_owned();
     }
 
-    /// Ends the session and begins the next. When no server serves, the session looks for one in the background.
+    /// Replaces the session. If no server is available, the new one keeps connecting in the background.
     pub(crate) fn connect(&mut self) -> Result<(), Failure> {
         self.end_session();
         let addresses = Addresses::parse(&self.servers).map_err(OpenError::from)?;
@@ -78,10 +77,10 @@ impl Sessions {
         self.connected()
     }
 
-    /// Waits until a server serves the session.
+    /// Waits until the session is connected.
     ///
     /// # Errors
-    /// When every server was tried in vain, or the session is over.
+    /// When every server failed, or the session has ended.
     pub(crate) fn connected(&self) -> Result<(), Failure> {
         let client = &self.handles()?.root;
         let attempts = async {
@@ -98,7 +97,7 @@ impl Sessions {
                 }
             }
         };
-        client.wait(self.noted(client, attempts))
+        client.wait(self.with_wait_notice(client, attempts))
     }
 
     fn handles(&self) -> Result<&Handles, Failure> {
@@ -115,27 +114,27 @@ impl Sessions {
     /// Runs the task that shows the events of the session.
     #[expect(
         clippy::async_yields_async,
-        reason = "the task goes on when the wait for its start is over"
+        reason = "the task is spawned here and awaited later"
     )]
     pub(crate) fn show(&mut self, task: impl Future<Output = ()> + Send + 'static) {
         let handles = self.handles.as_ref();
-        self.showing = handles.map(|handles| handles.root.wait(async { tokio::spawn(task) }));
+        self.event_task = handles.map(|handles| handles.root.wait(async { tokio::spawn(task) }));
     }
 
     pub(crate) fn run(&self, call: &Call) -> Result<Answer, Failure> {
         let handles = self.handles()?;
         let timeout = self.settings.connect_within;
-        let goes_on = || {
+        let keep_waiting = || {
             let state = handles.root.session().state;
             let is_served = matches!(
                 state,
                 ConnectionState::Connected | ConnectionState::ConnectedReadOnly
             );
-            is_served && call.is_of_subtree()
+            is_served && call.is_recursive()
         };
         handles.root.wait(async {
-            let run = with_renewed_timeout(run::run(handles, call), timeout, goes_on);
-            match self.noted(&handles.root, run).await {
+            let run = with_renewed_timeout(run::run(handles, call), timeout, keep_waiting);
+            match self.with_wait_notice(&handles.root, run).await {
                 Some(Err(failure)) if failure.code() == Some(ErrorCode::NoNode) => {
                     Err(handles.missing_chroot().await.unwrap_or(failure))
                 }
@@ -148,10 +147,10 @@ impl Sessions {
         })
     }
 
-    /// Says why no answer comes while no server serves the session.
-    async fn noted<T>(&self, client: &Client, work: impl Future<Output = T>) -> T {
+    /// Awaits `work`. If it is slow because the session is disconnected, prints the reason.
+    async fn with_wait_notice<T>(&self, client: &Client, work: impl Future<Output = T>) -> T {
         let mut work = std::pin::pin!(work);
-        if let Ok(done) = time::timeout(SILENCE, &mut work).await {
+        if let Ok(done) = time::timeout(NOTICE_DELAY, &mut work).await {
             return done;
         }
         if client.session().state == ConnectionState::Connecting {
@@ -182,13 +181,13 @@ impl Sessions {
         let Some(handles) = self.handles.take() else {
             return;
         };
-        let showing = self.showing.take();
+        let event_task = self.event_task.take();
         handles.root.wait(async {
             // Without an answer the server lets the session expire.
             let end = async {
                 handles.root.close().await;
-                if let Some(showing) = showing {
-                    let _ = showing.await;
+                if let Some(event_task) = event_task {
+                    let _ = event_task.await;
                 }
             };
             let _ = time::timeout(CLOSE_TIMEOUT, end).await;
@@ -196,23 +195,23 @@ impl Sessions {
     }
 }
 
-/// Waits for `work`, restarting the timeout as long as `goes_on` is true. Returns `None` on a timeout.
+/// Waits for `work`, restarting the timeout as long as `keep_waiting` is true. Returns `None` on a timeout.
 async fn with_renewed_timeout<T>(
     work: impl Future<Output = T>,
     timeout: Duration,
-    goes_on: impl Fn() -> bool,
+    keep_waiting: impl Fn() -> bool,
 ) -> Option<T> {
     let mut work = std::pin::pin!(work);
     loop {
         match time::timeout(timeout, &mut work).await {
             Ok(done) => return Some(done),
-            Err(_) if goes_on() => {}
+            Err(_) if keep_waiting() => {}
             Err(_) => return None,
         }
     }
 }
 
-const SILENCE: Duration = Duration::from_millis(500);
+const NOTICE_DELAY: Duration = Duration::from_millis(500);
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 const COMPLETION_TIMEOUT: Duration = Duration::from_secs(1);
@@ -225,12 +224,12 @@ mod tests {
     use tokio::sync::oneshot;
 
     #[tokio::test]
-    async fn long_work_has_time_while_it_goes_on() {
+    async fn the_timeout_restarts_while_the_condition_holds() {
         let (end, on_end) = oneshot::channel();
         let end = Cell::new(Some(end));
-        // The work ends behind its first time.
-        let goes_on = || end.take().is_some_and(|end| end.send(()).is_ok());
-        let worked = with_renewed_timeout(on_end, Duration::ZERO, goes_on).await;
+        // The work finishes after the first timeout.
+        let keep_waiting = || end.take().is_some_and(|end| end.send(()).is_ok());
+        let worked = with_renewed_timeout(on_end, Duration::ZERO, keep_waiting).await;
         assert_eq!(worked, Some(Ok(())));
         let stuck = with_renewed_timeout(future::pending::<()>(), Duration::ZERO, || false);
         assert_eq!(stuck.await, None);

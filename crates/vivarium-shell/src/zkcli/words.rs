@@ -1,5 +1,5 @@
-//! A line of input as words, as Apache's shell reads them: split at white space, with `'…'` and `"…"`
-//! for words that hold some. A quote within a word is a part of it.
+//! Splits a line into words as zkCli does: at white space, except within `'…'` or `"…"`. A quote inside a word is
+//! literal.
 
 /// Splits a line. A quote that is never closed ends with the line.
 pub fn split(line: &str) -> Vec<String> {

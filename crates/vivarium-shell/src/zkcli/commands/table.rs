@@ -15,7 +15,7 @@ pub enum Verb {
     Close,
     /// Shows the members.
     Config,
-    /// Begins a session elsewhere.
+    /// Opens a session on another server.
     Connect,
     /// Creates a node.
     Create,
@@ -23,7 +23,7 @@ pub enum Verb {
     Delete,
     /// Deletes a node and everything below it.
     DeleteAll,
-    /// Removes limits.
+    /// Removes a quota.
     DelQuota,
     /// Reads data.
     Get,
@@ -41,7 +41,7 @@ pub enum Verb {
     ListQuota,
     /// Lists children.
     Ls,
-    /// Shows events, or does not.
+    /// Turns the display of watch events on or off.
     PrintWatches,
     /// Ends the shell.
     Quit,
@@ -55,7 +55,7 @@ pub enum Verb {
     Set,
     /// Sets an ACL.
     SetAcl,
-    /// Sets limits.
+    /// Sets a quota.
     SetQuota,
     /// Shows a Stat.
     Stat,
@@ -89,12 +89,12 @@ pub struct Spec {
 const fn spec(
     verb: Verb,
     name: &'static str,
-    flags: (&'static [&'static str], &'static [&'static str]),
+    switches: &'static [&'static str],
+    options: &'static [&'static str],
     arguments: RangeInclusive<usize>,
     usage: &'static str,
     about: &'static str,
 ) -> Spec {
-    let (switches, options) = flags;
     Spec {
         verb,
         name,
@@ -109,46 +109,46 @@ const fn spec(
 /// The commands, sorted by name.
 #[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    spec(Verb::AddWatch, "addWatch", (&[], &["m"]), 1..=1, "[-m PERSISTENT|PERSISTENT_RECURSIVE] path",
+    spec(Verb::AddWatch, "addWatch", &[], &["m"], 1..=1, "[-m PERSISTENT|PERSISTENT_RECURSIVE] path",
         "set a persistent watch"),
-    spec(Verb::AddAuth, "addauth", (&[], &[]), 1..=2, "scheme auth", "add credentials to the session"),
-    spec(Verb::Close, "close", (&[], &[]), 0..=0, "", "close the session"),
-    spec(Verb::Config, "config", (&["c", "w", "s"], &[]), 0..=0, "[-c] [-w] [-s]",
+    spec(Verb::AddAuth, "addauth", &[], &[], 1..=2, "scheme auth", "add credentials to the session"),
+    spec(Verb::Close, "close", &[], &[], 0..=0, "", "close the session"),
+    spec(Verb::Config, "config", &["c", "w", "s"], &[], 0..=0, "[-c] [-w] [-s]",
         "show the members of the ensemble; -c as a connect string"),
-    spec(Verb::Connect, "connect", (&[], &[]), 0..=1, "host:port", "open a session on another server"),
-    spec(Verb::Create, "create", (&["s", "e", "c"], &["t"]), 1..=3, "[-s] [-e] [-c] [-t ttl] path [data] [acl]",
+    spec(Verb::Connect, "connect", &[], &[], 0..=1, "host:port", "open a session on another server"),
+    spec(Verb::Create, "create", &["s", "e", "c"], &["t"], 1..=3, "[-s] [-e] [-c] [-t ttl] path [data] [acl]",
         "create a node; -s sequential, -e ephemeral, -c container, -t TTL in ms"),
-    spec(Verb::Delete, "delete", (&[], &["v"]), 1..=1, "[-v version] path", "delete a node"),
-    spec(Verb::DeleteAll, "deleteall", (&["-yes"], &["b"]), 1..=1, "path [-b batch size] [--yes]",
+    spec(Verb::Delete, "delete", &[], &["v"], 1..=1, "[-v version] path", "delete a node"),
+    spec(Verb::DeleteAll, "deleteall", &["-yes"], &["b"], 1..=1, "path [-b batch size] [--yes]",
         "delete a subtree; --yes deletes / without confirmation"),
-    spec(Verb::DelQuota, "delquota", (&["n", "b", "N", "B"], &[]), 1..=1, "[-n|-b|-N|-B] path",
+    spec(Verb::DelQuota, "delquota", &["n", "b", "N", "B"], &[], 1..=1, "[-n|-b|-N|-B] path",
         "remove a node's quota"),
-    spec(Verb::Get, "get", (&["s", "w", "b", "x"], &[]), 1..=1, "[-s] [-w] [-b] [-x] path",
+    spec(Verb::Get, "get", &["s", "w", "b", "x"], &[], 1..=1, "[-s] [-w] [-b] [-x] path",
         "show data; -s with Stat, -w set a watch, -b base64, -x hexadecimal"),
-    spec(Verb::GetAcl, "getAcl", (&["s"], &[]), 1..=1, "[-s] path", "show a node's ACL"),
-    spec(Verb::GetAllChildrenNumber, "getAllChildrenNumber", (&[], &[]), 1..=1, "path", "count a node's descendants"),
-    spec(Verb::GetEphemerals, "getEphemerals", (&[], &[]), 0..=1, "path", "list the session's ephemeral nodes"),
-    spec(Verb::Help, "help", (&[], &[]), 0..=1, "[command]", "show this help"),
-    spec(Verb::History, "history", (&[], &[]), 0..=0, "", "list recent commands"),
-    spec(Verb::ListQuota, "listquota", (&[], &[]), 1..=1, "path", "show a node's quota and usage"),
-    spec(Verb::Ls, "ls", (&["s", "w", "R"], &[]), 1..=1, "[-s] [-w] [-R] path", "list children; -R recursively"),
-    spec(Verb::PrintWatches, "printwatches", (&[], &[]), 0..=1, "on|off", "turn the display of watch events on or off"),
-    spec(Verb::Quit, "quit", (&[], &[]), 0..=0, "", "close the session and exit"),
-    spec(Verb::Reconfig, "reconfig", (&["s"], &["v", "file", "members", "add", "remove"]), 0..=0,
+    spec(Verb::GetAcl, "getAcl", &["s"], &[], 1..=1, "[-s] path", "show a node's ACL"),
+    spec(Verb::GetAllChildrenNumber, "getAllChildrenNumber", &[], &[], 1..=1, "path", "count a node's descendants"),
+    spec(Verb::GetEphemerals, "getEphemerals", &[], &[], 0..=1, "path", "list the session's ephemeral nodes"),
+    spec(Verb::Help, "help", &[], &[], 0..=1, "[command]", "show this help"),
+    spec(Verb::History, "history", &[], &[], 0..=0, "", "list recent commands"),
+    spec(Verb::ListQuota, "listquota", &[], &[], 1..=1, "path", "show a node's quota and usage"),
+    spec(Verb::Ls, "ls", &["s", "w", "R"], &[], 1..=1, "[-s] [-w] [-R] path", "list children; -R recursively"),
+    spec(Verb::PrintWatches, "printwatches", &[], &[], 0..=1, "on|off", "turn the display of watch events on or off"),
+    spec(Verb::Quit, "quit", &[], &[], 0..=0, "", "close the session and exit"),
+    spec(Verb::Reconfig, "reconfig", &["s"], &["v", "file", "members", "add", "remove"], 0..=0,
         "[-s] [-v version] [[-file path] | [-members serverID=host:port1:port2;port3[,...]*]] | \
          [-add serverId=host:port1:port2;port3[,...]]* [-remove serverId[,...]*]",
         "reconfigure the ensemble"),
-    spec(Verb::Redo, "redo", (&[], &[]), 1..=1, "number", "run an earlier command again"),
-    spec(Verb::RemoveWatches, "removewatches", (&["c", "d", "p", "r", "a", "l"], &[]), 1..=1, "path [-c|-d|-p|-r|-a] [-l]",
+    spec(Verb::Redo, "redo", &[], &[], 1..=1, "number", "run an earlier command again"),
+    spec(Verb::RemoveWatches, "removewatches", &["c", "d", "p", "r", "a", "l"], &[], 1..=1, "path [-c|-d|-p|-r|-a] [-l]",
         "remove watches from a node"),
-    spec(Verb::Set, "set", (&["s", "b"], &["v"]), 2..=2, "path data [-s] [-v version] [-b]",
+    spec(Verb::Set, "set", &["s", "b"], &["v"], 2..=2, "path data [-s] [-v version] [-b]",
         "set data; -b if the data is base64"),
-    spec(Verb::SetAcl, "setAcl", (&["s", "R"], &["v"]), 2..=2, "[-s] [-v version] [-R] path acl",
+    spec(Verb::SetAcl, "setAcl", &["s", "R"], &["v"], 2..=2, "[-s] [-v version] [-R] path acl",
         "set a node's ACL; -R recursively"),
-    spec(Verb::SetQuota, "setquota", (&[], &["n", "b", "N", "B"]), 1..=1, "-n|-b|-N|-B val path",
+    spec(Verb::SetQuota, "setquota", &[], &["n", "b", "N", "B"], 1..=1, "-n|-b|-N|-B val path",
         "set a quota on nodes (-n, hard -N) or bytes (-b, hard -B)"),
-    spec(Verb::Stat, "stat", (&["w"], &[]), 1..=1, "[-w] path", "show a node's Stat"),
-    spec(Verb::Sync, "sync", (&[], &[]), 1..=1, "path", "wait until this server has caught up with the leader"),
-    spec(Verb::Version, "version", (&[], &[]), 0..=0, "", "show the version of this shell"),
-    spec(Verb::WhoAmI, "whoami", (&[], &[]), 0..=0, "", "list the session's identities"),
+    spec(Verb::Stat, "stat", &["w"], &[], 1..=1, "[-w] path", "show a node's Stat"),
+    spec(Verb::Sync, "sync", &[], &[], 1..=1, "path", "wait until this server has caught up with the leader"),
+    spec(Verb::Version, "version", &[], &[], 0..=0, "", "show the version of this shell"),
+    spec(Verb::WhoAmI, "whoami", &[], &[], 0..=0, "", "list the session's identities"),
 ];
