@@ -4,7 +4,7 @@
 
 use super::encryption::PortTls;
 use super::settings::{ConfigError, Settings, Warning};
-use super::values::{number, rule};
+use super::values::{config_error, number};
 use shell_core::Accepts;
 use std::time::Duration;
 use tls::{ClientAuth, TlsOptions};
@@ -18,11 +18,11 @@ pub struct AdminPort {
     pub host: Option<String>,
     /// The number, 0 for any free port.
     pub port: u16,
-    /// The path above the commands.
+    /// The URL prefix of the commands.
     pub command_url: String,
     /// How long a connection may be silent.
     pub idle: Duration,
-    /// Whether the super user may take snapshots away.
+    /// Whether the super user may download snapshots.
     pub sends_snapshots: bool,
     /// Whether the super user may restore a backup.
     pub restores: bool,
@@ -78,7 +78,7 @@ impl AdminPort {
             return Ok(None);
         }
         let port = AdminPort::read(settings).inspect_err(|error| {
-            warnings.push(Warning::act(format!(
+            warnings.push(Warning::actionable(format!(
                 "the admin port stays closed: {error}"
             )));
         });
@@ -103,12 +103,14 @@ impl AdminPort {
         let port = number(settings, "admin.serverPort", 0..=65_535)?.unwrap_or(8_080);
         let host = settings.get("admin.serverAddress");
         let host = host.map(|(host, _)| host.trim_matches(['[', ']']));
-        // An empty value is no address, and must not open the port to other machines.
+        // An empty value must not open the port to other machines.
         let host = host.filter(|host| !host.is_empty()).unwrap_or("127.0.0.1");
         let url = settings.get("admin.commandURL");
         let url = url.map_or("/commands", |(url, _)| url.trim_end_matches('/'));
         if !url.starts_with('/') {
-            return Err(rule("admin.commandURL must be a path, such as /commands"));
+            return Err(config_error(
+                "admin.commandURL must be a path, such as /commands",
+            ));
         }
         let idle = settings.count("admin.idleTimeout").filter(|ms| *ms > 0);
         Ok(AdminPort {
@@ -124,7 +126,7 @@ impl AdminPort {
     }
 }
 
-/// The port has the certificates of the ports between servers.
+/// The admin port uses the quorum certificates (`ssl.quorum.*`).
 fn tls(settings: &Settings) -> Result<Option<PortTls>, ConfigError> {
     let is_on = |key| settings.is_on(key) == Some(true);
     let accepts = if is_on("admin.forceHttps") {
@@ -151,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn the_port_opens_when_it_is_asked_for_and_for_this_machine_alone() {
+    fn the_port_is_off_by_default_and_binds_to_loopback() {
         for off in ["", "admin.serverPort=9\nadmin.enableServer=false"] {
             assert_eq!(build(off), Ok((None, Vec::new())), "{off}");
         }
@@ -200,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn a_port_that_apache_does_not_read_is_its_default() {
+    fn a_non_numeric_port_falls_back_to_the_default() {
         for line in ["admin.serverPort=http", "admin.serverPort="] {
             let (port, warnings) = build(&format!("admin.enableServer=true\n{line}")).unwrap();
             assert_eq!((port.unwrap().port, warnings.len()), (8_080, 1), "{line}");

@@ -1,4 +1,4 @@
-//! The schemes by which clients authenticate, and whether clients must.
+//! Client authentication: the enabled schemes, and the required ones.
 
 use super::files::{jaas_text, text};
 use super::jaas::{JaasSection, parse_jaas};
@@ -6,7 +6,7 @@ use super::kerberos::KerberosSettings;
 use super::secure_port::has_client_tls;
 use super::settings::{ConfigError, Settings, Warning};
 use super::text::{hint, trim};
-use super::values::{ReadFile, rule};
+use super::values::{ReadFile, config_error};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use replica::auth::{
@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 type Users = BTreeMap<String, Password>;
 
-/// The rules of authentication.
+/// Reads the client authentication settings.
 ///
 /// # Errors
 /// For a file that cannot be read, and for rules that no client could satisfy.
@@ -40,7 +40,7 @@ pub(super) fn auth_rules(
     };
     let enforced_schemes = enforced_schemes(settings, &rules)?;
     if enforced_schemes.iter().any(|scheme| scheme == "ip") {
-        warnings.push(Warning::act(
+        warnings.push(Warning::actionable(
             "enforce.auth.schemes includes `ip`, which every client satisfies, so nobody has to \
              authenticate; remove `ip`",
         ));
@@ -117,7 +117,7 @@ fn super_digest(
             hint(value)
         ),
     };
-    warnings.push(Warning::act(format!(
+    warnings.push(Warning::actionable(format!(
         "{place}: no password can match {key}: {why}"
     )));
     None
@@ -153,14 +153,14 @@ fn sasl_rules(
         return Ok(None);
     }
     if users.is_empty() && !has_kerberos {
-        warnings.push(Warning::act(
+        warnings.push(Warning::actionable(
             "no client can authenticate with SASL because there are no SASL users; list them in the file \
              named by sasl.usersFile or java.security.auth.login.config",
         ));
     }
     for user in users.keys() {
         if Principal::parse(user).is_none() {
-            return Err(rule(format!(
+            return Err(config_error(format!(
                 "the SASL user name `{user}` cannot be used in an ACL: it may contain at most one @, and at \
                  most one / before that"
             )));
@@ -203,19 +203,19 @@ fn jaas_users(
         return Ok(Users::new());
     };
     let sections = parse_jaas(&text)
-        .map_err(|error| rule(format!("{file} is not a valid JAAS file: {error}")))?;
+        .map_err(|error| config_error(format!("{file} is not a valid JAAS file: {error}")))?;
     let wanted = settings.get("sasl.serverconfig").map(|(name, _)| name);
     let name = wanted.unwrap_or("Server");
     let section = sections.iter().find(|section| section.name == name);
     let Some(section) = section else {
         if wanted.is_some() {
-            return Err(rule(format!(
+            return Err(config_error(format!(
                 "{file} has no section `{name}`, which sasl.serverconfig names"
             )));
         }
-        // Servers may have it for themselves.
+        // The file may be for quorum authentication only.
         if settings.is_on("quorum.auth.enableSasl") != Some(true) {
-            warnings.push(Warning::act(format!(
+            warnings.push(Warning::actionable(format!(
                 "{file} has no section `Server`, so no client can authenticate with SASL"
             )));
         }
@@ -223,7 +223,7 @@ fn jaas_users(
     };
     let users = users_of(section);
     for (user, _) in users.iter().filter(|(_, Password(text))| text.is_empty()) {
-        warnings.push(Warning::act(format!(
+        warnings.push(Warning::actionable(format!(
             "{file}: the SASL user `{user}` has an empty password, so anybody can log in as that user"
         )));
     }
@@ -255,7 +255,7 @@ fn plain_users(settings: &Settings, read: ReadFile<'_>) -> Result<Users, ConfigE
                 |(user, password): &(&str, &str)| !user.is_empty() && !password.is_empty();
             let user = line.split_once(':').filter(is_whole);
             let (user, password) = user.ok_or_else(|| {
-                rule(format!(
+                config_error(format!(
                     "{file} line {}: expected `name:password`",
                     index + 1
                 ))
@@ -278,14 +278,14 @@ fn enforced_schemes(settings: &Settings, rules: &AuthRules) -> Result<Vec<String
         return Ok(Vec::new());
     };
     for scheme in &schemes {
-        let can_be_proven = match scheme.as_str() {
+        let is_available = match scheme.as_str() {
             "digest" => rules.digest.is_some(),
             "sasl" => rules.sasl.is_some(),
             "ip" => true,
             "x509" => has_client_tls(settings, settings.get("clientPort").is_some()),
             _ => false,
         };
-        if !can_be_proven {
+        if !is_available {
             // `digest` accepts any name with any password, so it cannot satisfy a requirement for authentication.
             let remedy = match scheme.as_str() {
                 "sasl" => "list users in sasl.usersFile or java.security.auth.login.config",
@@ -293,7 +293,7 @@ fn enforced_schemes(settings: &Settings, rules: &AuthRules) -> Result<Vec<String
                 "digest" => "remove DigestAuthenticationProvider.enabled",
                 _ => "the supported schemes are sasl, x509 and digest",
             };
-            return Err(rule(format!(
+            return Err(config_error(format!(
                 "{key} requires the scheme `{scheme}`, but no client can authenticate with it: {remedy}"
             )));
         }

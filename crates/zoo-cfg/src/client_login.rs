@@ -10,7 +10,7 @@ pub fn lacks_section(text: &str, name: &str) -> bool {
 /// Reads the user and the password of the first module in the section `name`.
 ///
 /// # Errors
-/// A sentence about the file.
+/// If the file is invalid, or the section has no user and password.
 pub fn client_login(text: &str, name: &str) -> Result<(String, String), String> {
     let sections = parse_jaas(text).map_err(|error| error.to_string())?;
     let section = sections.iter().find(|section| section.name == name);

@@ -1,7 +1,7 @@
-//! Settings about authentication and limits of clients.
+//! Tests of the settings for client authentication and limits.
 
 use super::Warning;
-use super::tests::{ALONE, build, build_with, refusal};
+use super::tests::{STANDALONE, build, build_with, refusal};
 use replica::auth::{AfterFailure, AuthRules, DigestAlgorithm, EnsembleNames, Password};
 use replica::{ConnectLimits, LargeRequestLimits, Limits, RandomDrops, WhenStale};
 use std::time::Duration;
@@ -11,16 +11,20 @@ const JAAS: &str = "Server { org.apache.zookeeper.server.auth.DigestLoginModule 
                     user_super=\"s\" user_bob=\"b\"; };\nOther { x.Y required user_o=\"p\"; };";
 
 fn rules(lines: &str, files: &[(&str, &str)]) -> (AuthRules, Vec<Warning>) {
-    let (config, warnings) = build_with(&format!("{ALONE}{lines}"), files).unwrap();
+    let (config, warnings) = build_with(&format!("{STANDALONE}{lines}"), files).unwrap();
     (config.replica.auth, warnings)
 }
 
 fn limits(lines: &str) -> Limits {
-    build(&format!("{ALONE}{lines}")).unwrap().0.replica.limits
+    build(&format!("{STANDALONE}{lines}"))
+        .unwrap()
+        .0
+        .replica
+        .limits
 }
 
 fn refused(lines: &str, files: &[(&str, &str)]) -> String {
-    refusal(&format!("{ALONE}{lines}"), files)
+    refusal(&format!("{STANDALONE}{lines}"), files)
 }
 
 #[test]
@@ -45,8 +49,8 @@ fn every_key_about_sasl_has_its_effect() {
         letAnySaslUserDoX=everybody\nkerberos.removeHostFromPrincipal=true\n\
         kerberos.removeRealmFromPrincipal=true\nsessionRequireClientSASLAuth=true\n";
     let (rules, warnings) = rules(&format!("{SASL}{lines}"), &[("/jaas", JAAS)]);
-    let told: Vec<&Warning> = warnings.iter().filter(|warning| warning.matters).collect();
-    assert!(told.is_empty(), "{told:?}");
+    let warned: Vec<&Warning> = warnings.iter().filter(|warning| warning.matters).collect();
+    assert!(warned.is_empty(), "{warned:?}");
     assert_eq!(rules.enforced_schemes, ["sasl"]);
     let sasl = rules.sasl.expect("users are known");
     assert_eq!(sasl.supers.iter().collect::<Vec<_>>(), ["admin", "root"]);
@@ -57,7 +61,7 @@ fn every_key_about_sasl_has_its_effect() {
 }
 
 #[test]
-fn sasl_without_users_is_said_to_authenticate_nobody() {
+fn sasl_without_users_is_a_warning() {
     let (rules, warnings) = rules(SASL, &[]);
     assert!(rules.sasl.expect("it was asked for").users.is_empty());
     assert!(warnings[0].matters && warnings[0].text.contains("sasl.usersFile"));
@@ -92,7 +96,7 @@ fn files_of_users_that_cannot_be_used_are_refused() {
 }
 
 #[test]
-fn an_empty_password_opens_no_account_without_a_word() {
+fn an_empty_password_is_never_accepted_silently() {
     let jaas = "java.security.auth.login.config=/jaas\n";
     let files = [("/jaas", JAAS)];
     let lines = format!("{jaas}SASLAuthenticationProvider.superPassword=\n");
@@ -120,7 +124,7 @@ fn the_digest_scheme_has_its_hash_or_is_off() {
 }
 
 #[test]
-fn what_is_demanded_must_be_possible_to_prove() {
+fn an_enforced_scheme_must_be_available() {
     let enforce = "enforce.auth.enabled=true\nenforce.auth.schemes=";
     let demanded = rules(&format!("{enforce}digest, ip\n"), &[])
         .0
@@ -142,20 +146,20 @@ fn what_is_demanded_must_be_possible_to_prove() {
 }
 
 #[test]
-fn whoever_demands_a_proof_is_not_sent_to_a_scheme_that_proves_nothing() {
+fn digest_is_not_suggested_and_enforcing_ip_is_a_warning() {
     let why = refused("sessionRequireClientSASLAuth=true\n", &[]);
     assert!(
         why.contains("sasl.usersFile") && !why.contains("digest"),
         "{why}"
     );
     let enforce = "enforce.auth.enabled=true\nenforce.auth.schemes=digest";
-    let told = |lines: &str| {
+    let warned = |lines: &str| {
         rules(lines, &[])
             .1
             .iter()
             .any(|one| one.text.contains("`ip`"))
     };
-    assert!(told(&format!("{enforce},ip\n")) && !told(enforce));
+    assert!(warned(&format!("{enforce},ip\n")) && !warned(enforce));
 }
 
 #[test]
@@ -204,7 +208,7 @@ fn a_provider_that_is_not_known_is_refused() {
 }
 
 #[test]
-fn tokens_for_sessions_are_counted_in_new_sessions() {
+fn the_token_bucket_scales_with_the_global_session_weight() {
     let expected = ConnectLimits {
         tokens_max: 10,
         fill_interval: Duration::from_millis(1),

@@ -5,13 +5,13 @@
 use super::secure_port::{has_client_tls, has_secure_port, secure_address};
 use super::server_config::ServerConfig;
 use super::settings::{ConfigError, Settings, Warning};
-use super::values::{rule, strict_boolean};
+use super::values::{config_error, strict_boolean};
 use replica::{CertificateRules, ServerLine};
 use shell_core::{Accepts, ClientEncryption, Encryption, PeerEncryption};
 use std::net::SocketAddr;
 use tls::{ClientAuth, TlsOptions};
 
-/// What the settings say of TLS. No file has been read.
+/// The TLS settings, before any store is read.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct EncryptionSettings {
@@ -29,7 +29,7 @@ pub struct EncryptionSettings {
 pub struct ClientTls {
     /// Certificates and trust (`ssl.*`).
     pub options: TlsOptions,
-    /// What `clientPort` takes.
+    /// Whether `clientPort` accepts TLS, plain text or both.
     pub client_port: Accepts,
     /// `secureClientPort`, with `secureClientPortAddress` if that is set.
     pub secure_port: Option<(Option<String>, u16)>,
@@ -53,7 +53,7 @@ pub struct PeerTls {
 pub struct PortTls {
     /// Certificates and trust.
     pub options: TlsOptions,
-    /// What the port takes.
+    /// Whether the port accepts TLS, plain text or both.
     pub accepts: Accepts,
 }
 
@@ -72,7 +72,7 @@ impl PortTls {
     ) -> Result<PortTls, ConfigError> {
         let mut options = options(settings, prefix)?;
         if needs_certificates && options.trust_store.is_none() {
-            return Err(rule(format!(
+            return Err(config_error(format!(
                 "client certificates are required, but no trust store is configured; set \
                  {prefix}trustStore.location"
             )));
@@ -90,7 +90,7 @@ impl EncryptionSettings {
     /// Checks the settings of `server`.
     ///
     /// # Errors
-    /// For a value that cannot be kept: no port that should be encrypted ends in plain text.
+    /// For an invalid or unsupported value. A TLS port never falls back to plain text.
     pub fn build(
         settings: &Settings,
         server: &ServerConfig,
@@ -125,7 +125,7 @@ impl EncryptionSettings {
         let options = &self.clients.as_ref()?.options;
         let is_asked = options.client_auth != ClientAuth::None;
         (is_asked && options.trust_store.is_none()).then(|| {
-            Warning::act(
+            Warning::actionable(
                 "no certificate of a client is trusted, because ssl.trustStore.location is not set: name \
                  the authority of your clients there, or set ssl.clientAuth=none",
             )
@@ -143,7 +143,7 @@ impl EncryptionSettings {
         let options = &self.peers.as_ref()?.options;
         let is_wanted = options.check_peer_host && options.client_auth != ClientAuth::None;
         (is_wanted && !loaded.peers.as_ref()?.verifies_hosts(&hosts)).then(|| {
-            Warning::act(
+            Warning::actionable(
                 "any server certificate from a CA in ssl.quorum.trustStore can join this ensemble, because this \
                  server's certificate names no host of a server.N line; use certificates for those hosts and set \
                  ssl.quorum.hostnameVerification=true, or set it to false if that CA signs for this ensemble alone",
@@ -219,8 +219,8 @@ fn peer_tls(settings: &Settings, own: Option<&ServerLine>) -> Result<Option<Peer
         // As in Apache ZooKeeper, whose default mode leaves out this check between servers.
         options.check_server_name = settings.is_on("fips-mode") == Some(false);
     }
-    // Only a reconfiguration brings a server that no line names. Where the check is asked for in this direction alone,
-    // certificates may be for the addresses that servers dial from, and not for the hosts in their lines.
+    // An unlisted server can only join by reconfiguration. If only `clientHostnameVerification` is on, certificates may
+    // name the servers' source addresses instead of the hosts in their `server.N` lines.
     options.admits_new_peers = strict_boolean(settings, "reconfigEnabled")? == Some(true)
         || (options.check_client_address && !options.check_server_name);
     Ok(Some(PeerTls {
@@ -239,9 +239,10 @@ fn options(settings: &Settings, prefix: &str) -> Result<TlsOptions, ConfigError>
         let value = settings.get(&format!("{prefix}{key}"));
         value.map(|(value, _)| value.to_owned())
     };
-    let options = TlsOptions::read(get).map_err(|error| rule(format!("{prefix}{error}")))?;
+    let options =
+        TlsOptions::read(get).map_err(|error| config_error(format!("{prefix}{error}")))?;
     if options.key_store.is_none() {
-        return Err(rule(format!(
+        return Err(config_error(format!(
             "TLS needs a certificate: set {prefix}keyStore.location"
         )));
     }

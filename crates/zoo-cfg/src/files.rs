@@ -3,7 +3,7 @@
 use super::jaas::parse_jaas;
 use super::settings::{ConfigError, Settings};
 use super::text::{decode, hint, trim, visible};
-use super::values::{ReadFile, rule};
+use super::values::{ReadFile, config_error};
 use std::fs;
 use std::path::Path;
 
@@ -37,13 +37,13 @@ fn has_intact_values(jaas: &str) -> bool {
     })
 }
 
-/// A file as text.
 pub(super) fn text(file: &str, read: ReadFile<'_>) -> Result<String, ConfigError> {
     let bytes = read(Path::new(file)).map_err(|error| {
         let name = visible(file);
-        rule(format!("{name} cannot be read: {error}{}", hint(file)))
+        config_error(format!("{name} cannot be read: {error}{}", hint(file)))
     })?;
-    decode(&bytes).ok_or_else(|| rule(format!("{file} is not UTF-8 text; save it as UTF-8")))
+    decode(&bytes)
+        .ok_or_else(|| config_error(format!("{file} is not UTF-8 text; save it as UTF-8")))
 }
 
 /// The password in a password file: its only line that is not blank.

@@ -1,5 +1,5 @@
-//! JAAS login configurations, as far as a server that lists its users needs them, read as the
-//! `ConfigFile` and `StreamTokenizer` of Java read them.
+//! Parses the subset of JAAS login configurations that a server needs, following Java's `ConfigFile` and
+//! `StreamTokenizer`.
 //!
 //! ```text
 //! Server {
@@ -14,9 +14,7 @@ use std::str::Chars;
 /// A named list of modules.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct JaasSection {
-    /// The name before the opening brace.
     pub(super) name: String,
-    /// The login modules, in order.
     pub(super) modules: Vec<JaasModule>,
 }
 
@@ -36,13 +34,11 @@ impl JaasModule {
     }
 }
 
-/// A syntax error.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: expected {expected}")]
 pub(super) struct JaasError {
     /// The line, counted from 1.
     pub(super) line: usize,
-    /// The expected text.
     pub(super) expected: &'static str,
 }
 
@@ -79,7 +75,7 @@ pub(super) fn parse_jaas(text: &str) -> Result<Vec<JaasSection>, JaasError> {
 #[derive(Debug, PartialEq, Eq)]
 enum Token {
     Word(String),
-    Mark(char),
+    Punct(char),
 }
 
 struct Tokens<'a> {
@@ -95,9 +91,9 @@ impl Tokens<'_> {
         }
     }
 
-    fn expect(&mut self, mark: char, expected: &'static str) -> Result<(), JaasError> {
+    fn expect(&mut self, punct: char, expected: &'static str) -> Result<(), JaasError> {
         match self.next()? {
-            Some(Token::Mark(found)) if found == mark => Ok(()),
+            Some(Token::Punct(found)) if found == punct => Ok(()),
             _ => Err(self.expected(expected)),
         }
     }
@@ -113,7 +109,7 @@ impl Tokens<'_> {
     fn module(&mut self) -> Result<Option<JaasModule>, JaasError> {
         let class = match self.next()? {
             Some(Token::Word(class)) => class,
-            Some(Token::Mark('}')) => return Ok(None),
+            Some(Token::Punct('}')) => return Ok(None),
             _ => return Err(self.expected("a login module")),
         };
         let flag = self.word("required, requisite, sufficient or optional")?;
@@ -124,7 +120,7 @@ impl Tokens<'_> {
         let mut options = Vec::new();
         loop {
             match self.next()? {
-                Some(Token::Mark(';')) => return Ok(Some(JaasModule { class, options })),
+                Some(Token::Punct(';')) => return Ok(Some(JaasModule { class, options })),
                 Some(Token::Word(key)) => {
                     self.expect('=', "an equals sign")?;
                     options.push((key, self.word("a value")?));
@@ -146,7 +142,7 @@ impl Tokens<'_> {
                     }
                 }
                 '/' if self.characters.peek() == Some(&'*') => self.skip_comment()?,
-                '{' | '}' | ';' | '=' => return Ok(Some(Token::Mark(character))),
+                '{' | '}' | ';' | '=' => return Ok(Some(Token::Punct(character))),
                 '"' => return self.quoted().map(|word| Some(Token::Word(word))),
                 '\'' => return Err(self.expected("a value in double quotes")),
                 white if white.is_whitespace() => {}
@@ -190,7 +186,7 @@ impl Tokens<'_> {
         }
     }
 
-    /// The character that a backslash and the next character mean.
+    /// Decodes the escape sequence after a backslash.
     fn escaped(&mut self) -> Result<char, JaasError> {
         let character = match self.step() {
             None | Some('\n') => return Err(self.expected("a closing quote")),
@@ -252,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn a_backslash_has_the_meaning_of_java() {
+    fn escapes_are_decoded_as_in_java() {
         let password = |text: &str| {
             let file = format!("S {{ a.B required p=\"{text}\"; }};");
             parse_jaas(&file).unwrap()[0].modules[0].options[0]
@@ -266,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_out_of_place_names_its_line() {
+    fn a_syntax_error_names_its_line() {
         for (text, line) in [
             ("Server", 1),
             ("Server {\n a.B\n};", 3),

@@ -5,24 +5,24 @@
 use super::files::jaas_text;
 use super::jaas::{JaasModule, JaasSection, parse_jaas};
 use super::settings::{ConfigError, Settings};
-use super::values::{ReadFile, rule};
+use super::values::{ReadFile, config_error};
 use std::path::PathBuf;
 
-/// Where the key of the server is.
+/// The server's keytab and principal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct KerberosSettings {
-    /// The key table.
+    /// The keytab file.
     pub keytab: PathBuf,
     /// The server's principal in the keytab, such as `zookeeper/zk1.example.org@EXAMPLE.ORG`.
     pub principal: String,
 }
 
 impl KerberosSettings {
-    /// `None` if the section of clients has no `Krb5LoginModule`.
+    /// `None` if the JAAS section that authenticates clients has no `Krb5LoginModule`.
     ///
     /// # Errors
-    /// For a module without a key table or a principal, and for one whose users could be those of any realm.
+    /// If the keytab or the principal is missing, or if removing realms would merge users of different realms.
     pub(crate) fn build(
         settings: &Settings,
         read: ReadFile<'_>,
@@ -41,7 +41,7 @@ impl KerberosSettings {
             && !principal.contains('@')
             && settings.is_on("kerberos.removeRealmFromPrincipal") == Some(true)
         {
-            return Err(rule(format!(
+            return Err(config_error(format!(
                 "{file}: the `principal` of the section `{wanted}` has no realm, and with \
                  kerberos.removeRealmFromPrincipal=true a user of any realm would be the user of that name here: \
                  write {principal}@REALM"
@@ -60,7 +60,7 @@ impl KerberosSettings {
         };
         let option = |wanted: &str| {
             let missing = || {
-                rule(format!(
+                config_error(format!(
                     "{file}: the module Krb5LoginModule of the section `{}` has no `{wanted}`",
                     section.name
                 ))
@@ -85,7 +85,7 @@ pub(super) fn kerberos_module(section: &JaasSection) -> Option<&JaasModule> {
     modules.find(|module| module.class.ends_with("Krb5LoginModule"))
 }
 
-/// A file as Java's module names it.
+/// Strips the optional `file:` prefix that Java accepts.
 pub(super) fn path(text: &str) -> PathBuf {
     text.strip_prefix("file:").unwrap_or(text).into()
 }
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn the_module_of_java_names_key_table_and_principal() {
+    fn the_login_module_gives_keytab_and_principal() {
         let built = build(
             "Server { com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true \
              keyTab=\"/etc/zk.keytab\" storeKey=true principal=\"zookeeper/zk1@EXAMPLE.ORG\"; };",
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn names_lose_their_realm_only_where_there_is_one_realm() {
+    fn removing_realms_requires_a_principal_with_a_realm() {
         let without_realm = [("kerberos.removeRealmFromPrincipal", "true")];
         let whole = "Server { a.Krb5LoginModule required keyTab=\"/k\" principal=\"zk/h@R\"; };";
         let short = "Server { a.Krb5LoginModule required keyTab=\"/k\" principal=\"zk/h\"; };";

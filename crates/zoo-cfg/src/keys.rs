@@ -60,11 +60,11 @@ pub struct KeyGroup {
 /// Where a key may be set beside `zoo.cfg`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// Only there.
+    /// Only in `zoo.cfg`.
     File,
     /// As `-Dzookeeper.<name>=`.
     Property,
-    /// As `-D<name>=`. Apache ignores such a key in `zoo.cfg` without a word.
+    /// As `-D<name>=`. Apache silently ignores such a key in `zoo.cfg`.
     BareProperty,
 }
 
@@ -75,20 +75,20 @@ pub enum Class {
     Works,
     /// The key has no effect and needs none, for this reason.
     NoEffect(&'static str),
-    /// The key asks for something that the server does not have.
+    /// The key enables a feature that this server lacks.
     Missing {
         /// The behaviour of the server instead.
         instead: &'static str,
-        /// Values, in lower case, that ask for nothing.
+        /// Lower-case values that leave the feature off.
         off: &'static [&'static str],
     },
     /// The value is a name, and the server does not start with an unknown one.
     OneOf {
-        /// What the server does without a name of `known`.
+        /// The server's behaviour instead of the features in `known`.
         instead: &'static str,
-        /// Names, in lower case, that ask for nothing.
+        /// Lower-case names that need no warning.
         off: &'static [&'static str],
-        /// Names, in lower case, of something that the server does not have.
+        /// Lower-case names of features that this server lacks.
         known: &'static [&'static str],
     },
     /// The server does not start with the key, for this reason.
@@ -99,7 +99,7 @@ pub enum Class {
 
 /// Every known key.
 pub const KEYS: &[KeyGroup] = &{
-    let mut groups = [table::WITHOUT_EFFECT[0]; working() + table::WITHOUT_EFFECT.len()];
+    let mut groups = [table::WITHOUT_EFFECT[0]; working_key_count() + table::WITHOUT_EFFECT.len()];
     let mut filled = 0;
     let mut topic = 0;
     while topic < TOPICS.len() {
@@ -124,8 +124,7 @@ pub const KEYS: &[KeyGroup] = &{
     groups
 };
 
-/// How many keys have an effect.
-const fn working() -> usize {
+const fn working_key_count() -> usize {
     let mut keys = 0;
     let mut topic = 0;
     while topic < TOPICS.len() {
@@ -153,7 +152,6 @@ pub fn find_key(name: &str) -> Option<&'static KeyGroup> {
     exact.or(closest.map(|(group, _)| group))
 }
 
-/// The names of all entries.
 pub(crate) fn all_names() -> impl Iterator<Item = &'static str> {
     KEYS.iter().flat_map(|group| group.names).copied()
 }
@@ -177,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn an_exact_name_goes_before_a_pattern() {
+    fn an_exact_name_takes_precedence_over_a_pattern() {
         let class = |name| find_key(name).unwrap().class;
         assert_eq!(
             class("DigestAuthenticationProvider.superDigest"),
@@ -192,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pattern_needs_something_in_its_place() {
+    fn a_wildcard_does_not_match_an_empty_suffix() {
         assert!(find_key("server.").is_none());
         assert!(find_key("ssl").is_none());
     }

@@ -4,18 +4,18 @@ use super::settings::{ConfigError, Settings};
 use super::values::millis;
 use replica::{ConnectLimits, LargeRequestLimits, Limits, RandomDrops, WhenStale};
 
-/// The limits of the settings.
+/// Reads the limits from the settings.
 ///
 /// # Errors
 /// For a fraction that is not a number.
 pub(super) fn limits(settings: &Settings) -> Result<Limits, ConfigError> {
-    let greeting_ms = settings.number("nio.sessionlessCnxnTimeout");
+    let handshake_ms = settings.number("nio.sessionlessCnxnTimeout");
     let stale = settings.is_on("request_stale_latency_check") == Some(true)
         && settings.is_on("request_throttle_drop_stale") != Some(false);
     let requests_max = settings.count("request_throttle_max_requests").unwrap_or(0);
     let wait_max = settings.count("throttled_op_wait_time").unwrap_or(0);
     Ok(Limits {
-        greeting: millis(greeting_ms.filter(|ms| *ms > 0).unwrap_or(10_000)),
+        greeting: millis(handshake_ms.filter(|ms| *ms > 0).unwrap_or(10_000)),
         connects: connect_limits(settings)?,
         requests_max: usize::try_from(requests_max).expect("a count fits"),
         throttled_wait_max: millis(wait_max.into()),
@@ -79,9 +79,9 @@ impl Weights {
 
 fn random_drops(settings: &Settings) -> Result<Option<RandomDrops>, ConfigError> {
     let freeze = settings.number("connection_throttle_freeze_time");
-    let increase_ppm = share(settings, "connection_throttle_drop_increase")?;
-    let decrease_ppm = share(settings, "connection_throttle_drop_decrease")?;
-    let full_enough_ppm = share(settings, "connection_throttle_decrease_ratio")?;
+    let increase_ppm = fraction_ppm(settings, "connection_throttle_drop_increase")?;
+    let decrease_ppm = fraction_ppm(settings, "connection_throttle_drop_decrease")?;
+    let full_enough_ppm = fraction_ppm(settings, "connection_throttle_decrease_ratio")?;
     let freeze = freeze.filter(|ms| *ms >= 0).map(millis);
     Ok(freeze.map(|freeze| RandomDrops {
         freeze,
@@ -102,8 +102,8 @@ fn large_request_limits(settings: &Settings) -> Option<LargeRequestLimits> {
     })
 }
 
-/// A share, in millionths.
-fn share(settings: &Settings, key: &str) -> Result<Option<u32>, ConfigError> {
+/// Parses a fraction into parts per million.
+fn fraction_ppm(settings: &Settings, key: &str) -> Result<Option<u32>, ConfigError> {
     settings.parsed(key, "a fraction, such as 0.02", |value| {
         let part = value.parse::<f64>().ok().filter(|part| !part.is_nan())?;
         #[expect(

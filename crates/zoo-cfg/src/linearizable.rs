@@ -6,7 +6,6 @@ use crate::{ConfigError, Settings};
 const KEY: &str = "vivarium.linearizableReads";
 const READ_ONLY: &str = "readonlymode.enabled";
 
-/// Whether reads are linearizable.
 pub(crate) fn linearizable_reads(settings: &Settings) -> Result<bool, ConfigError> {
     let is_on = strict_boolean(settings, KEY)? == Some(true);
     if is_on && settings.is_on(READ_ONLY) == Some(true) {

@@ -4,7 +4,7 @@ use super::members::{my_id, server_lines};
 use super::secure_port::secure_address;
 use super::server_config::client_address;
 use super::settings::{ConfigError, Settings};
-use super::values::{ReadFile, rule};
+use super::values::{ReadFile, config_error};
 use std::path::Path;
 use tls::TlsOptions;
 use zk_types::is_wildcard_host;
@@ -44,7 +44,7 @@ pub(crate) fn local_client(
         return Ok((server, None));
     }
     let get = |key: &str| Some(settings.get(&format!("ssl.{key}"))?.0.to_owned());
-    let mut tls = TlsOptions::read(get).map_err(|error| rule(format!("ssl.{error}")))?;
+    let mut tls = TlsOptions::read(get).map_err(|error| config_error(format!("ssl.{error}")))?;
     // The certificate names the host as other machines know it.
     tls.check_server_name = false;
     if tls.trust_store.is_none() {

@@ -1,10 +1,10 @@
-//! The servers of the ensemble, and the number of this server.
+//! The ensemble's members, and this server's ID.
 
 use super::keys::find_key;
 use super::properties::{Property, parse_properties};
 use super::settings::{ConfigError, Place, Settings, Warning};
 use super::text::{decode, hint, misunderstanding, trim, visible};
-use super::values::{ReadFile, rule};
+use super::values::{ReadFile, config_error};
 use replica::{PeerRole, ServerLine, ServerLineError};
 use std::collections::BTreeMap;
 use std::io;
@@ -64,20 +64,21 @@ pub(super) fn server_lines(
     };
     for prefix in ["server.", "group.", "weight."] {
         if let Some((number, _, line)) = settings.with_prefix(prefix).next() {
-            return Err(rule(format!(
+            return Err(config_error(format!(
                 "{line}: {prefix}{number} is not allowed in this file because {place} sets \
                  dynamicConfigFile; move it to that file"
             )));
         }
     }
     let bytes = read(Path::new(file)).map_err(|error| {
-        rule(format!(
+        config_error(format!(
             "{place}: the dynamicConfigFile {} cannot be read: {error}{}",
             visible(file),
             hint(file)
         ))
     })?;
-    let properties = parse_properties(&bytes).map_err(|error| rule(format!("{file}: {error}")))?;
+    let properties =
+        parse_properties(&bytes).map_err(|error| config_error(format!("{file}: {error}")))?;
     let mut latest = BTreeMap::new();
     for Property { line, key, value } in properties {
         let key = trim(&key);
@@ -85,7 +86,7 @@ pub(super) fn server_lines(
             continue;
         }
         let Some(number) = key.strip_prefix("server.") else {
-            return Err(rule(format!(
+            return Err(config_error(format!(
                 "{file} line {line}: `{}` is not allowed in a dynamic config file, which may contain only \
                  server.N, group.N and weight.N",
                 visible(key)
@@ -94,14 +95,14 @@ pub(super) fn server_lines(
         latest.insert(number.to_owned(), (trim(&value).to_owned(), line));
     }
     if latest.is_empty() {
-        return Err(rule(format!(
+        return Err(config_error(format!(
             "the dynamicConfigFile {} lists no servers; copy the file from another server, or add the server.N lines",
             visible(file)
         )));
     }
     let parse = |(number, (value, line)): (String, (String, usize))| {
         Listed::parse(&number, &value)
-            .map_err(|error| rule(format!("{file} line {line}: server.{number}: {error}")))
+            .map_err(|error| config_error(format!("{file} line {line}: server.{number}: {error}")))
     };
     let mut listed = latest
         .into_iter()
@@ -119,7 +120,7 @@ pub(super) fn server_lines(
 fn non_members(settings: &Settings) -> Result<Vec<Listed>, ConfigError> {
     let parse = |(number, value, place): (&str, &str, Place)| {
         Listed::parse(number, value)
-            .map_err(|error| rule(format!("{place}: vivarium.nonMember.{number}: {error}")))
+            .map_err(|error| config_error(format!("{place}: vivarium.nonMember.{number}: {error}")))
     };
     let lines = settings.with_prefix("vivarium.nonMember.");
     let has_file = settings.get("dynamicConfigFile").is_some();
@@ -134,9 +135,10 @@ pub(crate) fn listed_members(
 ) -> Result<Membership, ConfigError> {
     let mut entries = Vec::new();
     if let Some((file, _)) = settings.get("dynamicConfigFile") {
-        let bytes = read(Path::new(file)).map_err(|error| rule(format!("{file}: {error}")))?;
+        let bytes =
+            read(Path::new(file)).map_err(|error| config_error(format!("{file}: {error}")))?;
         let properties =
-            parse_properties(&bytes).map_err(|error| rule(format!("{file}: {error}")))?;
+            parse_properties(&bytes).map_err(|error| config_error(format!("{file}: {error}")))?;
         entries.extend(properties.into_iter().map(|line| (line.key, line.value)));
         if let Some(version) = version_of(file) {
             entries.push(("version".to_owned(), version.to_owned()));
@@ -155,13 +157,14 @@ pub(crate) fn listed_members(
     let has = |prefix| entries.iter().any(|(key, _)| trim(key).starts_with(prefix));
     let has_groups = has("group.");
     if !has_groups && has("weight.") {
-        warnings.push(Warning::act(
+        warnings.push(Warning::actionable(
             "weight.N has no effect without group.N lines: every server has one vote",
         ));
         entries.retain(|(key, _)| !trim(key).starts_with("weight."));
     }
     let entries = entries.iter().map(|(key, value)| (&**key, &**value));
-    let mut members = Membership::of_entries(entries).map_err(|error| rule(error.to_string()))?;
+    let mut members =
+        Membership::of_entries(entries).map_err(|error| config_error(error.to_string()))?;
     for Listed { line, member } in non_members(settings)? {
         if members.get(line.id).is_none() {
             let own = Membership::parse(&format!("server.{}={member}", line.id));
@@ -188,7 +191,8 @@ fn version_of(file: &str) -> Option<&str> {
 /// by others later.
 pub(super) fn ensemble_or_none(
     mut listed: Vec<ServerLine>,
-    (standalone, reconfigures): (Option<bool>, bool),
+    standalone: Option<bool>,
+    reconfigures: bool,
     warnings: &mut Vec<Warning>,
 ) -> Result<Vec<ServerLine>, ConfigError> {
     listed.sort_by_key(|line| line.id);
@@ -196,13 +200,13 @@ pub(super) fn ensemble_or_none(
         for other in &listed[..index] {
             let (one, two) = (other.id, line.id);
             if one == two {
-                return Err(rule(format!(
+                return Err(config_error(format!(
                     "server {one} is listed twice; remove one of the lines"
                 )));
             }
             if other.host == line.host && ports(other).iter().any(|port| ports(line).contains(port))
             {
-                warnings.push(Warning::act(format!(
+                warnings.push(Warning::actionable(format!(
                     "server.{one} and server.{two} have the same address and port, so only one of them can \
                      run; give each its own"
                 )));
@@ -216,16 +220,16 @@ pub(super) fn ensemble_or_none(
     let voters = listed.iter().filter(votes).count();
     let observers = listed.len() - voters;
     match voters {
-        0 => Err(rule(
+        0 => Err(config_error(
             "all servers are observers; at least one must be a participant",
         )),
-        1 if observers > 0 && standalone != Some(false) => Err(rule(
+        1 if observers > 0 && standalone != Some(false) => Err(config_error(
             "a standalone server cannot have observers; list more participants, or set \
              standaloneEnabled=false",
         )),
         1 if observers == 0 && !(standalone == Some(false) && reconfigures) => {
             warnings.push(if standalone == Some(false) {
-                Warning::act(
+                Warning::actionable(
                     "running standalone despite standaloneEnabled=false, because only one server is listed; \
                      set reconfigEnabled=true to let others join",
                 )
@@ -238,7 +242,7 @@ pub(super) fn ensemble_or_none(
             let large = listed.iter().filter(votes);
             let large = large.filter(|line| line.id.0 > 255).count();
             if large > ServerSet::LARGE_IDS_MAX {
-                return Err(rule(format!(
+                return Err(config_error(format!(
                     "{large} participants have IDs above 255, but at most {} may; give the others lower IDs",
                     ServerSet::LARGE_IDS_MAX
                 )));
@@ -270,23 +274,23 @@ pub(super) fn my_id(
     let name = file.display();
     let bytes = read(&file).map_err(|error| {
         if error.kind() == io::ErrorKind::NotFound {
-            rule(format!(
+            config_error(format!(
                 "{name} is missing; create it with this server's ID (one of {ids})"
             ))
         } else {
-            rule(format!("{name} cannot be read: {error}"))
+            config_error(format!("{name} cannot be read: {error}"))
         }
     })?;
     let text = decode(&bytes).unwrap_or_else(|| String::from_utf8_lossy(&bytes).into_owned());
     let text = trim(text.lines().next().unwrap_or(""));
     let id = text.parse::<u64>().map_err(|_| {
-        rule(format!(
+        config_error(format!(
             "{name} contains `{}` on its first line; write this server's ID there (one of {ids})",
             visible(text)
         ))
     })?;
     if servers.iter().all(|line| line.id.0 != id) {
-        return Err(rule(format!(
+        return Err(config_error(format!(
             "{name} contains {id}, but the listed servers are {ids}; correct the file, or add a server.{id} line"
         )));
     }

@@ -35,7 +35,7 @@ pub(crate) fn memory_limit(
     let text = format!("the memory limit is {} MiB, from {source}", bytes >> 20);
     warnings.push(if bytes < ADVISED_BYTES_MIN {
         let advised = ADVISED_BYTES_MIN >> 20;
-        Warning::act(format!(
+        Warning::actionable(format!(
             "{text}; allow at least {advised} MiB, or the process may exceed it"
         ))
     } else {

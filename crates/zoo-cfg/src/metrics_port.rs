@@ -16,7 +16,7 @@ pub struct MetricsPort {
     pub host: Option<String>,
     /// The number, 0 for any free port.
     pub port: u16,
-    /// Whether facts of the process are among the metrics.
+    /// Whether to export the `process_*` metrics.
     pub with_process: bool,
     /// Certificates; `None` for plain text.
     pub tls: Option<PortTls>,
@@ -37,7 +37,7 @@ impl MetricsPort {
             PROMETHEUS => {}
             "" | DEFAULT | NULL => {
                 if settings.get("metricsProvider.httpPort").is_some() {
-                    warnings.push(Warning::act(format!(
+                    warnings.push(Warning::actionable(format!(
                         "metricsProvider.httpPort has no effect without \
                          metricsProvider.className={PROMETHEUS}"
                     )));
@@ -45,7 +45,7 @@ impl MetricsPort {
                 return Ok(Vec::new());
             }
             class => {
-                warnings.push(Warning::act(format!(
+                warnings.push(Warning::actionable(format!(
                     "metricsProvider.className={class} has no effect: this server cannot load Java classes; \
                      for Prometheus, use {PROMETHEUS}"
                 )));
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn the_port_is_there_for_whoever_names_the_provider() {
+    fn the_prometheus_provider_opens_the_port() {
         let class = format!("metricsProvider.className={PROMETHEUS}\n");
         let port = |host: Option<&str>, port, with_process| {
             let host = host.map(str::to_owned);
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn no_port_in_plain_text_takes_the_place_of_one_with_tls() {
+    fn an_https_port_never_falls_back_to_plain_text() {
         let file =
             format!("metricsProvider.className={PROMETHEUS}\nmetricsProvider.httpsPort=7443\n");
         let error = build(&file).unwrap_err().to_string();

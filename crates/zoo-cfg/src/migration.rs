@@ -1,12 +1,12 @@
-//! The running ensemble of Apache's that this server takes the data of: `migrate.from`.
+//! `migrate.from`: the running Apache ensemble to migrate from.
 
 use super::settings::{ConfigError, Settings};
-use super::values::{rule, strict_boolean};
+use super::values::{config_error, strict_boolean};
 
-/// The quorum addresses of its servers; none without the key.
+/// The quorum addresses of its servers; empty if the key is not set.
 ///
 /// # Errors
-/// For text that is no list of addresses, and for settings that cannot be kept meanwhile.
+/// For an invalid address list, and for settings that conflict with a migration.
 pub(crate) fn migrate_from(settings: &Settings) -> Result<Vec<(String, u16)>, ConfigError> {
     let expected = "a comma-separated list with host:quorumPort of each server in the old ensemble";
     let servers = settings.parsed("migrate.from", expected, |value| {
@@ -15,7 +15,7 @@ pub(crate) fn migrate_from(settings: &Settings) -> Result<Vec<(String, u16)>, Co
     })?;
     let servers = servers.unwrap_or_default();
     if !servers.is_empty() && strict_boolean(settings, "localSessionsEnabled")? == Some(true) {
-        return Err(rule(
+        return Err(config_error(
             "migrate.from and localSessionsEnabled=true cannot be combined, because the Apache leader would \
              not know about local sessions; enable them after the migration",
         ));

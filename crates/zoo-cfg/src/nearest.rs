@@ -1,6 +1,6 @@
 //! Suggestions for misspelt names.
 
-/// The candidate with the fewest edits from `name`: a third of its length, and 5, at most.
+/// The candidate closest to `name`, within an edit distance of a third of its length (at least 1, at most 5).
 pub fn nearest<'a>(name: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     within((name.chars().count() / 3).clamp(1, 5), name, candidates)
 }
@@ -30,14 +30,14 @@ mod tests {
     const KEYS: [&str; 4] = ["dataDir", "dataLogDir", "tickTime", "maxClientCnxns"];
 
     #[test]
-    fn slips_find_what_was_meant() {
-        for (slip, meant) in [
+    fn a_typo_finds_the_intended_name() {
+        for (typo, meant) in [
             ("datadir", "dataDir"),
             ("tickTiem", "tickTime"),
             ("maxClientConns", "maxClientCnxns"),
             ("dataLogsDir", "dataLogDir"),
         ] {
-            assert_eq!(nearest(slip, KEYS.into_iter()), Some(meant));
+            assert_eq!(nearest(typo, KEYS.into_iter()), Some(meant));
         }
     }
 

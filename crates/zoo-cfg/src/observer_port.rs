@@ -1,12 +1,12 @@
-//! `observerMasterPort`: followers feed observers.
+//! `observerMasterPort`: lets observers replicate from followers.
 
 use super::settings::{ConfigError, Settings};
 use super::values::number;
 
-/// The further port that takes observers; `None` where observers follow the leader itself.
+/// The extra port for observers; `None` if they follow the leader directly.
 ///
 /// # Errors
-/// For text that is no port.
+/// For an invalid port.
 pub(crate) fn observer_port(settings: &Settings) -> Result<Option<u16>, ConfigError> {
     let port = number(settings, "observerMasterPort", i64::from(i32::MIN)..=65_535)?;
     let port = port.filter(|port| *port > 0);

@@ -139,7 +139,7 @@ fn the_configuration_page_is_that_of_the_table() {
 }
 
 #[test]
-fn the_example_of_the_page_starts_a_server_without_a_word() {
+fn the_example_loads_without_warnings() {
     let (config, warnings) = build_with(EXAMPLE, &[("/var/lib/vivarium/myid", "1")]).unwrap();
     assert_eq!(config.servers.len(), 3);
     assert_eq!(warnings, []);

@@ -9,13 +9,13 @@ use super::jaas::parse_jaas;
 use super::kerberos::KerberosSettings;
 use super::peer_kerberos::{PeerKerberosSettings, TicketSource, realm_of};
 use super::settings::{ConfigError, Settings};
-use super::values::{ReadFile, rule, strict_boolean};
+use super::values::{ReadFile, config_error, strict_boolean};
 use replica::auth::{Password, PeerAuthRules};
 
-/// Reads the passwords, and the places of Kerberos keys, out of the JAAS file.
+/// Reads the passwords and keytab locations from the JAAS file.
 ///
 /// # Errors
-/// For rules that no server could keep.
+/// For incomplete or contradictory settings.
 pub(crate) fn peer_auth_rules(
     settings: &Settings,
     read: ReadFile<'_>,
@@ -28,7 +28,7 @@ pub(crate) fn peer_auth_rules(
     let mut kerberos = PeerKerberosSettings::default();
     if !enabled {
         return match logs_in || demands {
-            true => Err(rule(
+            true => Err(config_error(
                 "quorum.auth.learnerRequireSasl and quorum.auth.serverRequireSasl require \
                  quorum.auth.enableSasl=true",
             )),
@@ -36,29 +36,29 @@ pub(crate) fn peer_auth_rules(
         };
     }
     if demands && !logs_in {
-        return Err(rule(
+        return Err(config_error(
             "quorum.auth.serverRequireSasl=true requires quorum.auth.learnerRequireSasl=true; otherwise no \
              server would authenticate",
         ));
     }
     let Some((file, text)) = jaas_text(settings, read)? else {
-        return Err(rule(
+        return Err(config_error(
             "quorum.auth.enableSasl=true needs a JAAS file with passwords or Kerberos keys; set \
              java.security.auth.login.config",
         ));
     };
     let sections = parse_jaas(&text)
-        .map_err(|error| rule(format!("{file} is not a valid JAAS file: {error}")))?;
+        .map_err(|error| config_error(format!("{file} is not a valid JAAS file: {error}")))?;
     let name = |key, default| settings.get(key).map_or(default, |(name, _)| name);
     let server = name("quorum.auth.server.saslLoginContext", "QuorumServer");
     let learner = name("quorum.auth.learner.saslLoginContext", "QuorumLearner");
     let section = |name| sections.iter().find(|section| section.name == name);
     let accepted =
-        section(server).ok_or_else(|| rule(format!("{file} has no section `{server}`")))?;
+        section(server).ok_or_else(|| config_error(format!("{file} has no section `{server}`")))?;
     rules.users = users_of(accepted);
     let mut users = rules.users.iter();
     if let Some((user, _)) = users.find(|(_, Password(password))| password.is_empty()) {
-        return Err(rule(format!(
+        return Err(config_error(format!(
             "{file}: the password of `{user}` in the section `{server}` is empty, so anybody could join the \
              ensemble as that user; set a password"
         )));
@@ -66,7 +66,7 @@ pub(crate) fn peer_auth_rules(
     rules.required = demands;
     if let Some(own) = KerberosSettings::of_section(accepted, &file)? {
         let realm = realm_of(&own.principal).ok_or_else(|| {
-            rule(format!(
+            config_error(format!(
                 "{file}: the `principal` of the section `{server}` has no realm; write {}@REALM",
                 own.principal
             ))
@@ -81,7 +81,7 @@ pub(crate) fn peer_auth_rules(
             kerberos.learner = Some(tickets);
         } else {
             let login = client_login(&text, learner);
-            let (user, password) = login.map_err(|why| rule(format!("{file}: {why}")))?;
+            let (user, password) = login.map_err(|why| config_error(format!("{file}: {why}")))?;
             rules.login = Some((user, Password(password)));
         }
     }
@@ -100,7 +100,7 @@ mod tests {
         Keys { com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true \
         useTicketCache=false keyTab=\"/zk.keytab\" principal=\"zkquorum/zk1@R\"; };\n\
         Cache { a.Krb5LoginModule required useTicketCache=true ticketCache=\"/tickets\"; };\n\
-        Homeless { a.Krb5LoginModule required keyTab=\"/zk.keytab\" principal=\"zkquorum/zk1\"; };\n\
+        NoRealm { a.Krb5LoginModule required keyTab=\"/zk.keytab\" principal=\"zkquorum/zk1\"; };\n\
         Open { a.DigestLoginModule required user_zk=\"s1\" user_old=\"\"; };";
 
     fn build_all(lines: &[(&str, &str)]) -> Result<(PeerAuthRules, PeerKerberosSettings), String> {
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn each_of_the_three_keys_goes_a_step_further() {
+    fn the_three_keys_enable_then_use_then_require_sasl() {
         assert!(build(&[]).unwrap().users.is_empty());
         let enabled = build(&[FILE, ENABLED]).unwrap();
         assert_eq!(enabled.users["zk"], Password("s1".to_owned()));
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn rules_that_no_server_could_keep_are_refused() {
+    fn incomplete_or_contradictory_settings_are_rejected() {
         for (lines, why) in [
             (&[FILE, LOGS_IN][..], "quorum.auth.enableSasl=true"),
             (
@@ -195,10 +195,10 @@ mod tests {
             ),
             (&[ENABLED], "needs a JAAS file"),
             (&[FILE, ENABLED, server("None")], "no section `None`"),
-            (&[FILE, ENABLED, server("Homeless")], "has no realm"),
+            (&[FILE, ENABLED, server("NoRealm")], "has no realm"),
             (&[FILE, ENABLED, server("Open")], "`old` in the section"),
             (
-                &[FILE, ENABLED, LOGS_IN, learner("Homeless")],
+                &[FILE, ENABLED, LOGS_IN, learner("NoRealm")],
                 "zkquorum/localhost@REALM",
             ),
             (&[FILE, ENABLED, LOGS_IN, learner("None")], "is missing"),

@@ -5,27 +5,27 @@
 use super::jaas::JaasSection;
 use super::kerberos::{KerberosSettings, kerberos_module, path};
 use super::settings::{ConfigError, Settings};
-use super::values::rule;
+use super::values::config_error;
 use std::path::PathBuf;
 
 /// How a server presents tickets to other servers, and accepts theirs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PeerKerberosSettings {
-    /// The key for which other servers show tickets; `None` if this server accepts none.
+    /// The key that verifies other servers' tickets; `None` if this server accepts none.
     pub server: Option<KerberosSettings>,
     /// Where this server gets the Kerberos ticket with which it logs in to other servers; `None` if it logs in without
     /// Kerberos.
     pub learner: Option<TicketSource>,
 }
 
-/// Where a server has the tickets that it shows.
+/// Where a server gets its tickets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum TicketSource {
     /// It fetches them with a key.
     Keytab(KerberosSettings),
-    /// Somebody else keeps them in a cache (`useTicketCache=true` without `keyTab`).
+    /// Another program keeps them in a cache (`useTicketCache=true` without `keyTab`).
     Cache {
         /// The file; `None` for the default cache of the system.
         file: Option<PathBuf>,
@@ -60,7 +60,7 @@ impl TicketSource {
         }
     }
 
-    /// The service for which other servers have the key. Without a realm it has the realm of this server's principal.
+    /// The other servers' service principal. Its realm defaults to that of this server's principal.
     pub(super) fn service(&self, settings: &Settings) -> Result<String, ConfigError> {
         let key = "quorum.auth.kerberos.servicePrincipal";
         let service = settings.get(key).map_or(SERVICE, |(service, _)| service);
@@ -69,7 +69,7 @@ impl TicketSource {
         }
         let realm = self.principal().and_then(realm_of);
         let realm = realm.ok_or_else(|| {
-            rule(format!(
+            config_error(format!(
                 "{key}={service} has no realm; write {service}@REALM, or add a realm to the `principal` in \
                  the learner's JAAS section"
             ))
@@ -78,7 +78,6 @@ impl TicketSource {
     }
 }
 
-/// The realm behind a principal.
 pub(super) fn realm_of(principal: &str) -> Option<&str> {
     principal.split_once('@').map(|(_, realm)| realm)
 }

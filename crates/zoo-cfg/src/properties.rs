@@ -24,7 +24,7 @@ pub struct PropertiesError {
 /// Reads a whole file, in order and with duplicates: UTF-8 or UTF-16, or else ISO-8859-1.
 ///
 /// # Errors
-/// When a `\u` escape is cut short or is no number.
+/// When a `\u` escape is truncated or not hexadecimal.
 pub fn parse_properties(bytes: &[u8]) -> Result<Vec<Property>, PropertiesError> {
     let text = decode(bytes).unwrap_or_else(|| bytes.iter().copied().map(char::from).collect());
     let mut properties = Vec::new();
@@ -50,8 +50,8 @@ fn logical_lines(text: &str) -> Vec<(usize, String)> {
             continue;
         }
         let slashes = content.len() - content.trim_end_matches('\\').len();
-        let goes_on = slashes % 2 == 1;
-        let content = if goes_on {
+        let has_continuation = slashes % 2 == 1;
+        let content = if has_continuation {
             &content[..content.len() - 1]
         } else {
             content
@@ -60,7 +60,7 @@ fn logical_lines(text: &str) -> Vec<(usize, String)> {
             Some((_, line)) if continues => line.push_str(content),
             _ => logical.push((index + 1, content.to_owned())),
         }
-        continues = goes_on;
+        continues = has_continuation;
     }
     logical.retain(|(_, line)| !line.is_empty());
     logical
@@ -120,7 +120,7 @@ fn unescape(text: &str) -> Option<String> {
     Some(String::from_utf16_lossy(&units))
 }
 
-/// The four digits behind a `\u`.
+/// Parses the four digits after `\u`.
 fn unit(characters: &mut std::str::Chars<'_>) -> Option<u16> {
     let mut value = 0;
     for _ in 0..4 {
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn the_bytes_of_a_letter_are_of_any_encoding() {
+    fn latin_1_utf_8_and_utf_16_are_decoded() {
         for bytes in [&b"a=\xe9"[..], b"a=\xc3\xa9", b"\xff\xfea\0=\0\xe9\0"] {
             assert_eq!(parse_properties(bytes).unwrap()[0].value, "\u{e9}");
         }

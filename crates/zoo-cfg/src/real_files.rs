@@ -1,16 +1,16 @@
-//! Configuration files as charts, operators and distributions write them. Each starts a server, or the
-//! error names the cause.
+//! Tests with config files from Helm charts, Kubernetes operators and distributions. Each is accepted, or the error
+//! names the cause.
 
 use super::tests::build_with;
 use super::{ConfigError, EncryptionSettings, ServerConfig, Settings, Warning, parse_properties};
 use shell_core::Accepts;
 use zk_types::ServerId;
 
-/// The server, and the warnings.
+/// Returns the configuration, and the warnings that need the operator's attention.
 fn run(file: &str, files: &[(&str, &str)]) -> (ServerConfig, Vec<String>) {
     let (config, warnings) = build_with(file, files).unwrap();
-    let asking = warnings.into_iter().filter(|warning| warning.matters);
-    (config, asking.map(|Warning { text, .. }| text).collect())
+    let warnings = warnings.into_iter().filter(|warning| warning.matters);
+    (config, warnings.map(|Warning { text, .. }| text).collect())
 }
 
 const MEMBERS: &str = "server.1=zk-0.zk:2888:3888;2181\nserver.2=zk-1.zk:2888:3888;2181\n\
@@ -31,10 +31,10 @@ const ENCRYPTED: &str = "dataDir=/data\n4lw.commands.whitelist=*\nstandaloneEnab
     server.3=zk-2:2888:3888:participant;127.0.0.1:12181\n";
 
 #[test]
-fn an_encrypted_ensemble_asks_for_nothing_and_speaks_tls_on_its_ports() {
-    let (config, asking) = run(ENCRYPTED, &[("/data/myid", "1")]);
+fn an_encrypted_ensemble_uses_tls_without_warnings() {
+    let (config, warnings) = run(ENCRYPTED, &[("/data/myid", "1")]);
     assert_eq!(config.client_port, 12_181);
-    assert_eq!(asking, [""; 0]);
+    assert_eq!(warnings, [""; 0]);
     let encryption = encryption(ENCRYPTED, &config).unwrap();
     let (clients, peers) = (encryption.clients.unwrap(), encryption.peers.unwrap());
     assert_eq!(clients.client_port, Accepts::Plain);
@@ -44,7 +44,7 @@ fn an_encrypted_ensemble_asks_for_nothing_and_speaks_tls_on_its_ports() {
 }
 
 #[test]
-fn servers_check_the_names_of_others_where_that_is_said_and_not_for_an_empty_value() {
+fn quorum_hostname_verification_needs_an_explicit_true() {
     let checks = |value: &str| {
         let file = format!("{ENCRYPTED}ssl.quorum.hostnameVerification={value}\n");
         let (config, _) = run(&file, &[("/data/myid", "1")]);
@@ -68,7 +68,7 @@ fn a_server_only_for_encrypted_clients_has_one_port() {
 
 /// Apache's container image names the client port in the only `server.N` line.
 #[test]
-fn a_lone_server_has_the_port_of_its_line_beside_the_one_for_tls() {
+fn a_standalone_server_opens_its_listed_port_and_the_secure_port() {
     let file = "dataDir=/data\nsecureClientPort=2281\nssl.keyStore.location=/k.jks\n\
         ssl.trustStore.location=/t.jks\nserver.1=localhost:2888:3888;2181\n";
     let (config, _) = run(file, &[("/data/myid", "1")]);
@@ -97,7 +97,7 @@ fn a_line_with_the_port_for_tls_opens_none_for_plain_text() {
 }
 
 #[test]
-fn a_public_authority_proves_no_client_unless_it_is_named() {
+fn system_cas_are_not_trusted_for_clients() {
     let file =
         "dataDir=/data\nclientPort=2181\nsecureClientPort=2281\nssl.keyStore.location=/k.jks\n";
     let (config, _) = run(file, &[]);
@@ -149,8 +149,11 @@ fn tls_without_a_certificate_never_becomes_plain_text() {
 #[test]
 fn an_ensemble_that_asks_for_tls_without_a_certificate_does_not_start() {
     let file = ENCRYPTED.replace("ssl.quorum.keyStore.location=/k.p12\n", "");
-    let (config, asking) = run(&file, &[("/data/myid", "1")]);
-    assert!(asking[0].contains("sslQuorum has no effect"), "{asking:?}");
+    let (config, warnings) = run(&file, &[("/data/myid", "1")]);
+    assert!(
+        warnings[0].contains("sslQuorum has no effect"),
+        "{warnings:?}"
+    );
     let error = encryption(&file, &config).unwrap_err().to_string();
     assert!(
         error.contains("set ssl.quorum.keyStore.location"),
@@ -165,7 +168,7 @@ fn encryption(file: &str, config: &ServerConfig) -> Result<EncryptionSettings, C
 }
 
 #[test]
-fn a_chart_with_every_number_filled_in_asks_for_nothing() {
+fn a_chart_with_explicit_defaults_has_no_warnings() {
     let file = format!(
         "tickTime=2000\ninitLimit=10\nsyncLimit=5\npreAllocSize=65536\nsnapCount=100000\n\
          dataDir=/data\nclientPort=2181\nmaxCnxns=0\nmaxClientCnxns=60\nreconfigEnabled=false\n\
@@ -173,27 +176,30 @@ fn a_chart_with_every_number_filled_in_asks_for_nothing() {
          4lw.commands.whitelist=srvr, mntr, ruok\nmaxSessionTimeout=40000\nadmin.serverPort=8080\n\
          admin.enableServer=true\npeerType=participant\n{MEMBERS}"
     );
-    let (config, asking) = run(&file, &[("/data/myid", "3\n")]);
+    let (config, warnings) = run(&file, &[("/data/myid", "3\n")]);
     assert_eq!(config.replica.me, ServerId(3));
-    assert_eq!(asking, Vec::<String>::new());
+    assert_eq!(warnings, Vec::<String>::new());
 }
 
 #[test]
-fn a_chart_with_passwords_for_clients_names_the_key_that_no_server_reads() {
+fn a_sasl_chart_gets_a_warning_about_its_nonexistent_key() {
     let file = "dataDir=/data\nclientPort=2181\n\
         authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider\n\
         requireClientAuthScheme=sasl\njaasLoginRenew=3600000\n\
         java.security.auth.login.config=/jaas.conf\n";
     let jaas = "Server {\n    org.apache.zookeeper.server.auth.DigestLoginModule required\n\
         \x20   user_kafka=\"secret\";\n};\nQuorumServer {\n    a.B required\n    user_q=\"x\";\n};\n";
-    let (config, asking) = run(file, &[("/jaas.conf", jaas)]);
+    let (config, warnings) = run(file, &[("/jaas.conf", jaas)]);
     assert_eq!(config.replica.auth.sasl.unwrap().users.len(), 1);
-    assert_eq!(asking.len(), 1, "{asking:?}");
-    assert!(asking[0].contains("requireClientAuthScheme"), "{asking:?}");
+    assert_eq!(warnings.len(), 1, "{warnings:?}");
+    assert!(
+        warnings[0].contains("requireClientAuthScheme"),
+        "{warnings:?}"
+    );
 }
 
 #[test]
-fn an_operator_that_keeps_the_members_in_a_file_of_their_own_can_start_the_first() {
+fn the_first_server_starts_from_a_dynamic_config_file() {
     let file = "dataDir=/data\nstandaloneEnabled=false\nreconfigEnabled=true\nskipACL=yes\n\
         metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider\n\
         metricsProvider.httpPort=7000\nmetricsProvider.exportJvmInfo=true\ninitLimit=10\nsyncLimit=2\n\
@@ -202,29 +208,29 @@ fn an_operator_that_keeps_the_members_in_a_file_of_their_own_can_start_the_first
         minSessionTimeout=4000\nmaxSessionTimeout=40000\nquorumListenOnAllIPs=false\n\
         dynamicConfigFile=/data/zoo.cfg.dynamic\n";
     let first = "server.1=zk-0.zk-headless.default.svc:2888:3888:participant;2181\n";
-    let (config, asking) = run(file, &[("/data/zoo.cfg.dynamic", first)]);
+    let (config, warnings) = run(file, &[("/data/zoo.cfg.dynamic", first)]);
     assert_eq!(config.servers.len(), 1, "others will join it");
     assert!(config.replica.skip_acl);
-    let about = |what: &str| asking.iter().filter(|line| line.contains(what)).count();
+    let about = |what: &str| warnings.iter().filter(|line| line.contains(what)).count();
     assert_eq!(
         (about("standaloneEnabled"), about("reconfigEnabled")),
         (0, 0)
     );
-    assert_eq!(asking.len(), 0, "{asking:#?}");
+    assert_eq!(warnings.len(), 0, "{warnings:#?}");
 }
 
 #[test]
-fn a_manifest_that_writes_true_for_yes_keeps_its_access_lists() {
+fn skip_acl_true_instead_of_yes_keeps_acls_enforced() {
     let file = "clientPort=2181\ninitLimit=300\nsyncLimit=10\nmaxTimeToWaitForEpoch=2000\n\
         maxSessionTimeout=60000000\ndataDir=/data\ndataLogDir=/log\npreAllocSize=131072\n\
         leaderServes=yes\nstandaloneEnabled=true\nskipACL=true\n\
         fastleader.maxNotificationInterval=10000\nserver.1=zk-0:2888:3888\n";
-    let (config, asking) = run(file, &[("/data/myid", "1")]);
+    let (config, warnings) = run(file, &[("/data/myid", "1")]);
     assert!(!config.replica.skip_acl);
-    assert_eq!(asking.len(), 1, "{asking:?}");
+    assert_eq!(warnings.len(), 1, "{warnings:?}");
     assert!(
-        asking[0].contains("skipACL=true is treated as `no`"),
-        "{asking:?}"
+        warnings[0].contains("skipACL=true is treated as `no`"),
+        "{warnings:?}"
     );
 }
 
@@ -235,16 +241,16 @@ fn members_are_counted_from_zero_or_from_a_thousand() {
             .map(|id| format!("server.{id}=zk-{id}:2888:3888:participant;0.0.0.0:2181\n"));
         let members: String = members.collect();
         let file = format!("tickTime=2000\ninitLimit=10\nsyncLimit=30\ndataDir=/d\n{members}");
-        let (config, asking) = run(&file, &[("/d/myid", &format!("{first}\n"))]);
+        let (config, warnings) = run(&file, &[("/d/myid", &format!("{first}\n"))]);
         assert_eq!(config.replica.me, ServerId(first));
         assert_eq!(config.servers.len(), 3);
-        assert_eq!(asking, Vec::<String>::new());
+        assert_eq!(warnings, Vec::<String>::new());
     }
 }
 
 /// HBase, Kafka and the scripts of Hadoop distributions.
 #[test]
-fn files_of_systems_that_bring_their_own_server_ask_for_nothing() {
+fn configs_of_bundled_servers_have_no_warnings() {
     for file in [
         "dataDir=/tmp/hbase-root/zookeeper\nclientPort=2181\ninitLimit=10\nsyncLimit=5\n\
          maxClientCnxns=300\nserver.0=localhost:2888:3888\n",
@@ -259,14 +265,14 @@ fn files_of_systems_that_bring_their_own_server_ask_for_nothing() {
          autopurge.snapRetainCount=5\nquorum.auth.enableSasl=false\nquorum.cnxn.threads.size=20\n\
          admin.enableServer=false\nleaderServes=yes\n",
     ] {
-        let (config, asking) = run(file, &[]);
+        let (config, warnings) = run(file, &[]);
         assert!(config.servers.is_empty());
-        assert_eq!(asking, Vec::<String>::new());
+        assert_eq!(warnings, Vec::<String>::new());
     }
 }
 
 #[test]
-fn a_jaas_file_of_java_with_a_key_table_is_taken_as_it_is() {
+fn a_jaas_file_with_a_keytab_is_accepted() {
     let file = "dataDir=/d\nclientPort=2181\njaasLoginRenew=3600000\n\
         kerberos.removeHostFromPrincipal=true\nkerberos.removeRealmFromPrincipal=true\n\
         authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider\n\
@@ -276,18 +282,18 @@ fn a_jaas_file_of_java_with_a_key_table_is_taken_as_it_is() {
     assert_eq!(run(file, &[("/jaas", jaas)]).1, Vec::<String>::new());
 }
 
-/// Keys of old versions, of guides, and of nobody.
+/// Obsolete keys, keys found only in guides, and unknown keys.
 #[test]
-fn what_apache_zookeeper_ignores_does_not_end_a_start() {
+fn keys_that_apache_ignores_are_not_errors() {
     let file = "dataDir=/d\nclientPort=2181\nipReachableTimeout=5\ntraceFile=/t\n\
         leader.maxConcurrentSnapshots=5\nleader.maxConcurrentSnapshotTimeout=5\n\
         serverCnxnSocket=x.Y\nfips-mode=true\nmultiAddress.enabled=true\n";
     assert_eq!(run(file, &[]).1, Vec::<String>::new());
     let odd = "dataDir=/d\nclientPort=2181\nzookeeper.datadir.autocreate=true\nheapSize=1G\n\
         authProvider=org.apache.zookeeper.server.auth.SASLAuthenticationProvider\n";
-    let (_, asking) = run(odd, &[]);
-    assert!(asking[0].contains("write datadir.autocreate"));
-    assert!(asking[1].contains("heapSize has no effect"));
-    assert!(asking[2].contains("authProvider has no effect"));
-    assert_eq!(asking.len(), 3);
+    let (_, warnings) = run(odd, &[]);
+    assert!(warnings[0].contains("write datadir.autocreate"));
+    assert!(warnings[1].contains("heapSize has no effect"));
+    assert!(warnings[2].contains("authProvider has no effect"));
+    assert_eq!(warnings.len(), 3);
 }

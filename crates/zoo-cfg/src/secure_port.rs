@@ -1,7 +1,7 @@
-//! Whether clients come by TLS, and where.
+//! The settings of `secureClientPort`.
 
 use super::settings::{ConfigError, Settings};
-use super::values::rule;
+use super::values::config_error;
 use zk_types::is_wildcard_host;
 
 /// The address of `secureClientPort`: the host, if one is set, and the port.
@@ -15,7 +15,7 @@ pub(super) fn secure_address(
     let host = host.map(|(host, _)| host.trim_matches(['[', ']']).to_owned());
     let host = host.filter(|host| !host.is_empty() && !is_wildcard_host(host));
     if port.is_none() && host.is_some() {
-        return Err(rule(
+        return Err(config_error(
             "secureClientPortAddress is set but secureClientPort is not; set both or neither",
         ));
     }
@@ -28,7 +28,7 @@ pub(super) fn has_client_tls(settings: &Settings, has_plain_port: bool) -> bool 
         || settings.is_on("client.portUnification") == Some(true)
 }
 
-/// Whether a port takes TLS alone. As in Apache ZooKeeper, 0 beside a plain port is none.
+/// Whether there is a TLS-only port. As in Apache ZooKeeper, 0 disables it if there is a plaintext port.
 pub(super) fn has_secure_port(settings: &Settings, has_plain_port: bool) -> bool {
     let port = settings.get("secureClientPort");
     port.is_some_and(|(port, _)| !has_plain_port || port != "0")

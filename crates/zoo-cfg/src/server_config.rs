@@ -6,7 +6,7 @@ use crate::members::{ensemble_or_none, my_id, server_lines};
 use crate::secure_port::secure_address;
 use crate::settings::{ConfigError, Settings, Warning};
 use crate::storage::{segment_bytes, snapshot_log_bytes, snapshots_kept};
-use crate::values::{INT, ReadFile, bound, millis, number, rule, strict_boolean};
+use crate::values::{INT, ReadFile, bound, config_error, millis, number, strict_boolean};
 use replica::{
     Config, FourLetterWords, LocalSessions, PeerRole, ReadOnlyMode, ReaperRules, ReconfigRules,
     ServerLine, SessionRules,
@@ -54,7 +54,7 @@ impl ServerConfig {
     /// Checks the settings and adds the defaults.
     ///
     /// # Errors
-    /// For the first broken rule, as a sentence with the remedy.
+    /// For the first invalid setting. The message includes the remedy.
     pub fn build(
         settings: &Settings,
         read: ReadFile<'_>,
@@ -66,7 +66,7 @@ impl ServerConfig {
         let data_dir = data_dir
             .filter(|path| !path.as_os_str().is_empty())
             .ok_or_else(|| {
-                rule("dataDir is not set; set it to the directory for this server's data")
+                config_error("dataDir is not set; set it to the directory for this server's data")
             })?;
         let data_log_dir = settings
             .get("dataLogDir")
@@ -77,16 +77,15 @@ impl ServerConfig {
         let listed: Vec<ServerLine> = whole.iter().map(|listed| listed.line.clone()).collect();
         let standalone = strict_boolean(settings, "standaloneEnabled")?;
         let reconfigures = strict_boolean(settings, "reconfigEnabled")? == Some(true);
-        let grows = (standalone, reconfigures);
-        let servers = ensemble_or_none(listed.clone(), grows, &mut warnings)?;
-        let has_number = || match read(&data_dir.join("myid")) {
+        let servers = ensemble_or_none(listed.clone(), standalone, reconfigures, &mut warnings)?;
+        let has_myid = || match read(&data_dir.join("myid")) {
             Ok(_) => true,
             Err(error) => error.kind() != io::ErrorKind::NotFound,
         };
-        // Where others may join the only server that is listed, one with another number would begin an ensemble of its
-        // own in the name of that server, and serve clients.
-        let me = if listed.len() < 2 && (servers.is_empty() || !has_number()) {
-            // The data of a standalone server carries its number, too.
+        // A single-member ensemble that can grow must check `myid`. Otherwise a server with another ID would bootstrap
+        // a second ensemble as the listed server, and serve clients.
+        let me = if listed.len() < 2 && (servers.is_empty() || !has_myid()) {
+            // A standalone server's data also records its ID.
             listed.first().map_or(ServerId(1), |line| line.id)
         } else {
             my_id(&data_dir, &listed, read)?
@@ -144,12 +143,13 @@ pub(super) fn client_address(
     let host = host.filter(|host| !is_any(host)).map(str::to_owned);
     let from_line = own.and_then(|line| line.client.as_ref());
     match (port, from_line) {
-        (None, _) if host.is_some() => Err(rule(
+        (None, _) if host.is_some() => Err(config_error(
             "clientPortAddress is set but clientPort is not; set both or neither",
         )),
-        (None, None) => secure_address(settings)?
-            .ok_or_else(|| rule("clientPort is not set; set it to the client port, usually 2181")),
-        // A member that joins needs a port in its line, also where TLS has the only one: no second port may open for it.
+        (None, None) => secure_address(settings)?.ok_or_else(|| {
+            config_error("clientPort is not set; set it to the client port, usually 2181")
+        }),
+        // A joining member needs a client port in its line. If that is the TLS port, no plaintext port may open.
         (None, Some(line)) => Ok(secure_address(settings)?
             .filter(|(_, port)| *port == line.port)
             .unwrap_or_else(|| (Some(line.host.clone()), line.port))),
@@ -162,7 +162,7 @@ pub(super) fn client_address(
             if agrees {
                 Ok((Some(line.host.clone()), port))
             } else {
-                Err(rule(format!(
+                Err(config_error(format!(
                     "the client address is {} in clientPort but {}:{} in this server's server.N line; \
                      remove one of them",
                     host.map_or_else(|| port.to_string(), |host| format!("{host}:{port}")),
@@ -196,13 +196,13 @@ fn replica_config(
     let tick_ms = number(settings, "tickTime", 1..=3_600_000)?.unwrap_or(3_000);
     let (session_timeout_min, session_timeout_max) = session_timeouts(settings, tick_ms)?;
     if number(settings, "electionAlg", 0..=3)?.is_some_and(|algorithm| algorithm != 3) {
-        return Err(rule(
+        return Err(config_error(
             "electionAlg must be 3, the only supported algorithm; remove the line",
         ));
     }
     let is_listed_here = servers.len() > 1 && settings.get("dynamicConfigFile").is_none();
     let limit = |key: &str| match (number(settings, key, INT)?, is_listed_here) {
-        (Some(..=0) | None, true) => Err(rule(format!(
+        (Some(..=0) | None, true) => Err(config_error(format!(
             "{key} is not set to a positive number, which an ensemble requires; 10 is a typical value"
         ))),
         (ticks, _) => {
@@ -213,12 +213,12 @@ fn replica_config(
     let snap_count = settings.count("snapCount");
     let extended_types = settings.is_on("extendedTypesEnabled") == Some(true);
     if extended_types && me.0 > 254 {
-        return Err(rule(format!(
+        return Err(config_error(format!(
             "extendedTypesEnabled=true requires a server ID of at most 254, but this server's is {me}; \
              change the ID, or remove the line"
         )));
     }
-    let usual = Config::new(me);
+    let defaults = Config::new(me);
     Ok(Config {
         tick: millis(tick_ms),
         init_limit: limit("initLimit")?,
@@ -226,18 +226,20 @@ fn replica_config(
         session_timeout_min,
         session_timeout_max,
         connections_per_ip_max: bound(settings, "maxClientCnxns")?
-            .unwrap_or(usual.connections_per_ip_max),
-        connections_max: settings.count("maxCnxns").unwrap_or(usual.connections_max),
+            .unwrap_or(defaults.connections_per_ip_max),
+        connections_max: settings
+            .count("maxCnxns")
+            .unwrap_or(defaults.connections_max),
         outstanding_max: settings
             .count("globalOutstandingLimit")
-            .unwrap_or(usual.outstanding_max)
+            .unwrap_or(defaults.outstanding_max)
             .max(1),
         frame_bytes_max: frame_bytes_max(settings, warnings),
-        snapshot_txns: snap_count.unwrap_or(usual.snapshot_txns).max(2),
+        snapshot_txns: snap_count.unwrap_or(defaults.snapshot_txns).max(2),
         snapshot_nodes_per_txn: if snap_count.is_some() {
             0
         } else {
-            usual.snapshot_nodes_per_txn
+            defaults.snapshot_nodes_per_txn
         },
         snapshot_log_bytes: snapshot_log_bytes(settings, warnings),
         snapshots_kept: snapshots_kept(settings, warnings)?,
@@ -251,7 +253,7 @@ fn replica_config(
         reconfig: reconfig_rules(settings)?,
         auth: auth_rules(settings, read, warnings)?,
         limits: limits(settings)?,
-        ..usual
+        ..defaults
     })
 }
 
@@ -263,7 +265,7 @@ fn session_timeouts(
     let max = number(settings, "maxSessionTimeout", INT)?.filter(|ms| *ms >= 0);
     let (min, max) = (min.unwrap_or(tick_ms * 2), max.unwrap_or(tick_ms * 20));
     if min > max {
-        return Err(rule(format!(
+        return Err(config_error(format!(
             "minSessionTimeout ({min} ms) must not be larger than maxSessionTimeout ({max} ms)"
         )));
     }
@@ -290,14 +292,14 @@ fn session_rules(settings: &Settings) -> Result<SessionRules, ConfigError> {
 
 fn reaper_rules(settings: &Settings) -> ReaperRules {
     let positive = |key| settings.number(key).filter(|number| *number > 0);
-    let usual = ReaperRules::default();
+    let defaults = ReaperRules::default();
     let interval = positive("znode.container.checkIntervalMs");
     let per_minute = positive("znode.container.maxPerMinute");
     ReaperRules {
-        interval: interval.map_or(usual.interval, millis),
+        interval: interval.map_or(defaults.interval, millis),
         per_minute_max: per_minute
             .and_then(|nodes| u32::try_from(nodes).ok())
-            .unwrap_or(usual.per_minute_max),
+            .unwrap_or(defaults.per_minute_max),
         never_used: positive("znode.container.maxNeverUsedIntervalMs").map(millis),
     }
 }
@@ -323,7 +325,7 @@ fn frame_bytes_max(settings: &Settings, warnings: &mut Vec<Warning>) -> usize {
         0xf_ffff
     };
     if bytes != asked {
-        warnings.push(Warning::act(format!(
+        warnings.push(Warning::actionable(format!(
             "jute.maxbuffer={asked} is out of range; using {bytes} (the request size limit must be from 1 \
              to {FRAME_BYTES_MAX} bytes)"
         )));

@@ -29,25 +29,25 @@ pub enum Place {
     Define,
 }
 
-/// A line of the log about settings.
+/// A log message about the settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Warning {
     /// Whether the operator should change something.
     pub matters: bool,
-    /// The line.
+    /// The message.
     pub text: String,
 }
 
 impl Warning {
-    /// A line about something that the operator should change.
-    pub(crate) fn act(text: impl Into<String>) -> Warning {
+    /// A warning about something that the operator should change.
+    pub(crate) fn actionable(text: impl Into<String>) -> Warning {
         Warning {
             matters: true,
             text: text.into(),
         }
     }
 
-    /// A line for the record.
+    /// An informational message.
     pub(crate) fn note(text: impl Into<String>) -> Warning {
         Warning {
             matters: false,
@@ -65,7 +65,7 @@ impl Warning {
     }
 }
 
-/// The reason why no server starts with the settings.
+/// Why the server refuses to start with these settings.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
     /// A misspelt key.
@@ -102,7 +102,7 @@ pub enum ConfigError {
         /// The form of a readable value.
         expected: String,
     },
-    /// A sentence about contradictory settings.
+    /// Missing or contradictory settings.
     #[error("{0}")]
     Rule(String),
 }
@@ -157,12 +157,12 @@ impl Settings {
         Ok((settings, warnings))
     }
 
-    /// An ensemble does not start with such settings; a standalone server has nobody to encrypt for.
+    /// An ensemble refuses to start with such settings. A standalone server has no peers, so it only warns.
     fn tls_without_certificate(&self) -> Option<Warning> {
         let (value, place) = self.get("sslQuorum")?;
         let is_missing = self.get("ssl.quorum.keyStore.location").is_none();
         (value.eq_ignore_ascii_case("true") && is_missing).then(|| {
-            Warning::act(format!(
+            Warning::actionable(format!(
                 "{place}: sslQuorum has no effect: quorum TLS needs a certificate; set ssl.quorum.keyStore.location"
             ))
         })
@@ -180,7 +180,7 @@ impl Settings {
             .map(|(value, place)| (value.as_str(), *place))
     }
 
-    /// The value of a key, read by `parse`; `expected` describes a readable value.
+    /// Parses the value of a key with `parse`; `expected` describes a valid value.
     ///
     /// # Errors
     /// When `parse` returns `None`.
@@ -212,7 +212,7 @@ impl Settings {
         self.get(key)?.0.parse().ok()
     }
 
-    /// The same for a key for which a negative number means 0.
+    /// As [`Settings::number`], clamped to `0..=i32::MAX`.
     pub(crate) fn count(&self, key: &str) -> Option<u32> {
         let number = self.number(key)?.clamp(0, i64::from(i32::MAX));
         Some(u32::try_from(number).expect("it is in range"))
@@ -303,7 +303,7 @@ impl Ignored {
                 self.subject
             )));
         }
-        Ok(Warning::act(format!(
+        Ok(Warning::actionable(format!(
             "{} has no effect: {text}",
             self.subject
         )))
@@ -401,7 +401,7 @@ mod tests {
     }
 
     #[test]
-    fn the_file_goes_before_defines_and_the_last_line_before_earlier_ones() {
+    fn the_file_overrides_defines_and_later_lines_override_earlier_ones() {
         let file = "snapCount=1\nsnapCount= 2 \n";
         let (settings, _) = resolve(file, &[("zookeeper.snapCount", "3")]).unwrap();
         assert_eq!(settings.get("snapCount"), Some(("2", Place::Line(2))));
@@ -414,7 +414,7 @@ mod tests {
         let (settings, warnings) = resolve("dataDir=/x\n\ntickTiem=2000", &[]).unwrap();
         assert_eq!(settings.get("tickTime"), None);
         let text = "line 3: tickTiem has no effect: unknown key; did you mean `tickTime`?";
-        assert_eq!(warnings, [Warning::act(text)]);
+        assert_eq!(warnings, [Warning::actionable(text)]);
     }
 
     #[test]
@@ -477,7 +477,7 @@ mod tests {
     }
 
     #[test]
-    fn a_property_of_clients_is_no_member() {
+    fn server_principal_is_not_a_member_line() {
         let (_, warnings) = resolve("", &[("zookeeper.server.principal", "zk/h")]).unwrap();
         assert!(!warnings[0].matters, "{warnings:?}");
     }
@@ -527,14 +527,14 @@ mod tests {
     }
 
     #[test]
-    fn a_key_of_the_file_does_nothing_as_a_define_and_that_is_said() {
+    fn a_file_only_key_as_a_define_is_ignored_with_a_warning() {
         let (settings, warnings) = resolve("", &[("zookeeper.tickTime", "5")]).unwrap();
         assert_eq!(settings.get("tickTime"), None);
         assert_eq!(warnings.len(), 1);
     }
 
     #[test]
-    fn a_bare_property_in_the_file_works_and_that_is_said() {
+    fn a_bare_property_in_the_file_works_and_is_logged() {
         let (settings, warnings) = resolve("jute.maxbuffer=2000000", &[]).unwrap();
         assert!(settings.get("jute.maxbuffer").is_some());
         assert!(warnings[0].text.contains("takes effect here"));

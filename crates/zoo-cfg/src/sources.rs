@@ -27,23 +27,23 @@ use tls::TlsOptions;
 use wal_fs::DataDirectories;
 use zk_types::Membership;
 
-/// A server as its arguments, its environment and its files describe it.
+/// A server's complete configuration, from its arguments, environment and files.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Configured {
-    /// The settings of the first release.
+    /// The core settings: directories, addresses and the replica's configuration.
     pub server: ServerConfig,
     /// The members with their roles, groups and weights; empty if a majority of them all decides.
     pub members: Membership,
     /// Which ports speak TLS.
     pub encryption: EncryptionSettings,
-    /// Tries to bind the election port; `None` for as many as it takes (`electionPortBindRetry`).
+    /// Attempts to bind the election port; `None` retries forever (`electionPortBindRetry`).
     pub election_port_tries: Option<u32>,
     /// Passwords and Kerberos tickets between servers (`quorum.auth.*`).
     pub peer_auth: PeerAuthRules,
     /// The keys for such tickets.
     pub peer_kerberos: PeerKerberosSettings,
-    /// Where the servers of the ensemble take learners whose data this server begins with (`migrate.from`).
+    /// The quorum addresses of the Apache ensemble to migrate from (`migrate.from`).
     pub migrate_from: Vec<(String, u16)>,
     /// The port at which observers may follow this server; `None` if only leaders have observers (`observerMasterPort`).
     pub observer_port: Option<u16>,
@@ -63,7 +63,7 @@ pub struct Configured {
     pub kerberos: Option<KerberosSettings>,
     /// Where the audit log goes; `None` without one.
     pub audit: Option<AuditSettings>,
-    /// Threads for the connections of clients; `None` for what suits the machine (`vivarium.ioThreads`).
+    /// Client I/O threads; `None` to choose by CPU count (`vivarium.ioThreads`).
     pub io_threads: Option<u32>,
     /// Memory for replaying events to persistent watches; `None` for the default (`vivarium.watchHistorySizeInKb`).
     pub watch_history_kib: Option<u32>,
@@ -100,40 +100,41 @@ pub enum LoadError {
     Arguments(String),
 }
 
-/// The server that the arguments and the environment describe, and the log lines about its settings.
+/// Loads the configuration from the arguments of `serve`, the `-D` flags in `given`, and the environment.
 ///
 /// # Errors
-/// For a file that cannot be read, and for settings with which no server starts.
+/// For an unreadable file, and for invalid settings.
 pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadError> {
     let (defines, mut warnings) = defines(given)?;
     let (name, properties) = properties(arguments)?;
     if let [file] = arguments {
         warnings.extend(unread_scripts(Path::new(file), &defines));
     }
-    let wrong = |source| LoadError::Config(name.clone(), source);
-    let (mut settings, more) = Settings::resolve(&properties, &defines).map_err(wrong)?;
+    let invalid = |source| LoadError::Config(name.clone(), source);
+    let (mut settings, more) = Settings::resolve(&properties, &defines).map_err(invalid)?;
     warnings.extend(more);
     warnings.extend(check_directories(&mut settings, &holds_data));
     let read = |path: &Path| fs::read(path);
     let built = ServerConfig::build(&settings, &read);
-    let (server, more) = built.map_err(|error| wrong(with_misspellings(error, &warnings)))?;
+    let (server, more) = built.map_err(|error| invalid(with_misspellings(error, &warnings)))?;
     warnings.extend(more);
     let members = if server.servers.is_empty() {
         Membership::default()
     } else {
-        listed_members(&settings, &read, &mut warnings).map_err(wrong)?
+        listed_members(&settings, &read, &mut warnings).map_err(invalid)?
     };
-    let encryption = EncryptionSettings::build(&settings, &server).map_err(wrong)?;
+    let encryption = EncryptionSettings::build(&settings, &server).map_err(invalid)?;
     warnings.extend(encryption.trusts_no_client());
-    let (peer_auth, peer_kerberos) = peer_auth_rules(&settings, &read).map_err(wrong)?;
-    let migrate_from = migrate_from(&settings).map_err(wrong)?;
-    let observer_port = observer_port(&settings).map_err(wrong)?;
-    let kerberos = KerberosSettings::build(&settings, &read).map_err(wrong)?;
-    let audit = AuditSettings::build(&settings).map_err(wrong)?;
-    let holds_connections = strict_boolean(&settings, "vivarium.holdConnections").map_err(wrong)?;
+    let (peer_auth, peer_kerberos) = peer_auth_rules(&settings, &read).map_err(invalid)?;
+    let migrate_from = migrate_from(&settings).map_err(invalid)?;
+    let observer_port = observer_port(&settings).map_err(invalid)?;
+    let kerberos = KerberosSettings::build(&settings, &read).map_err(invalid)?;
+    let audit = AuditSettings::build(&settings).map_err(invalid)?;
+    let holds_connections =
+        strict_boolean(&settings, "vivarium.holdConnections").map_err(invalid)?;
     let tries = settings.count("electionPortBindRetry");
-    let metrics = MetricsPort::build(&settings, &mut warnings).map_err(wrong)?;
-    let admin = AdminPort::build(&settings, &mut warnings).map_err(wrong)?;
+    let metrics = MetricsPort::build(&settings, &mut warnings).map_err(invalid)?;
+    let admin = AdminPort::build(&settings, &mut warnings).map_err(invalid)?;
     let file = properties.into_iter().map(|Property { key, value, .. }| {
         let value = shown(&key, &value);
         (key, value)
@@ -147,9 +148,9 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
         migrate_from,
         observer_port,
         observer_snapshots_max: settings.count("leader.maxConcurrentSnapSyncs"),
-        failover_timeout: failover_timeout(&settings).map_err(wrong)?,
+        failover_timeout: failover_timeout(&settings).map_err(invalid)?,
         holds_connections: holds_connections != Some(false),
-        linearizable_reads: linearizable_reads(&settings).map_err(wrong)?,
+        linearizable_reads: linearizable_reads(&settings).map_err(invalid)?,
         compares_digests: settings.is_on("digest.enabled") != Some(false),
         scrub_interval_seconds: settings.count("vivarium.scrubInterval"),
         watch_history_kib: settings.count("vivarium.watchHistorySizeInKb"),
@@ -161,7 +162,7 @@ pub fn load(arguments: &[String], given: &[String]) -> Result<Configured, LoadEr
         },
         election_port_tries: Some(tries.unwrap_or(3)).filter(|tries| *tries > 0),
         io_threads: settings.count("vivarium.ioThreads"),
-        memory_limit: memory_limit(&settings, &read, &mut warnings).map_err(wrong)?,
+        memory_limit: memory_limit(&settings, &read, &mut warnings).map_err(invalid)?,
         metrics,
         admin,
         file: file.collect(),
@@ -214,12 +215,12 @@ fn check_directories(settings: &mut Settings, holds_data: &dyn Fn(&Path) -> bool
         let path = Path::new(&value);
         let name = shown(key, &value);
         if let Some(why) = misunderstood_path(&value) {
-            warnings.push(Warning::act(format!(
+            warnings.push(Warning::actionable(format!(
                 "{place}: {key} is read literally as the directory `{name}`: {why}"
             )));
         } else if path.is_relative() && !value.is_empty() && !value.starts_with('.') {
             let whole = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-            warnings.push(Warning::act(format!(
+            warnings.push(Warning::actionable(format!(
                 "{place}: {key}={name} is relative to the working directory and resolves to {}; use an absolute path",
                 whole.display()
             )));
@@ -227,7 +228,7 @@ fn check_directories(settings: &mut Settings, holds_data: &dyn Fn(&Path) -> bool
         let as_latin_1 = value.bytes().map(char::from).collect::<String>();
         if as_latin_1 != value && !holds_data(path) && holds_data(Path::new(&as_latin_1)) {
             // Version 0.1 read every file as ISO-8859-1.
-            warnings.push(Warning::act(format!(
+            warnings.push(Warning::actionable(format!(
                 "{place}: the data is still in {as_latin_1}; stop the server and rename that directory \
                  to {value}"
             )));
@@ -307,7 +308,7 @@ fn unread_scripts(configuration: &Path, defines: &[Define]) -> Vec<Warning> {
         let text = String::from_utf8_lossy(&text);
         let flags: Vec<&str> = unread_flags(&text, defines).into_iter().collect();
         if !flags.is_empty() {
-            warnings.push(Warning::act(format!(
+            warnings.push(Warning::actionable(format!(
                 "{} is only read by zkServer.sh, so its flags {} have no effect; set the keys in {}, or put \
                  the flags in the SERVER_JVMFLAGS environment variable",
                 script.display(),
@@ -360,7 +361,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_name_that_was_meant_otherwise_is_a_warning() {
+    fn a_suspicious_directory_name_is_a_warning() {
         for value in [
             "/x/data # the disk",
             "\"/x/data\"",

@@ -52,7 +52,7 @@ const RESTRICTING_SWITCHES: &[&str] = &[
     "audit.enable",
 ];
 
-/// The beginnings of the other keys that decide who gets in.
+/// The prefixes of the other keys that control access.
 const SECURITY_PREFIXES: &[&str] = &[
     "ssl.",
     "quorum.auth.",
@@ -107,7 +107,7 @@ pub(super) fn misspelling(key: &str) -> Option<Misspelling> {
     })
 }
 
-/// Whether the setting keeps somebody out, so that ignoring it would let them in.
+/// Whether the setting restricts access, so that ignoring it would be unsafe.
 pub(super) fn restricts(key: &str, value: &str) -> bool {
     let enables_tls = key == "secureClientPort" && value != "0";
     (enables_tls || is_restricting_switch(key)) && !means_off(value)

@@ -61,5 +61,5 @@ fn interval(value: &str) -> Option<i32> {
     number.unwrap_or(&lower).parse().ok()
 }
 
-/// Bytes of log between two snapshots at most, because a start reads them into memory.
+/// The maximum log size between two snapshots, because startup reads it into memory.
 const LOG_BYTES_MAX: u64 = 1 << 30;

@@ -1,4 +1,4 @@
-//! Whole configurations, and the sentences about broken ones.
+//! Tests of complete configurations and their error messages.
 
 use super::members::listed_members;
 use super::spelling::is_restricting_switch;
@@ -11,7 +11,7 @@ use std::path::Path;
 use std::time::Duration;
 use zk_types::ServerId;
 
-pub(super) const ALONE: &str = "dataDir=/d\nclientPort=2181\n";
+pub(super) const STANDALONE: &str = "dataDir=/d\nclientPort=2181\n";
 const THREE: &str = "dataDir=/d\nclientPort=2181\ninitLimit=10\nsyncLimit=5\n\
     server.1=a:2888:3888\nserver.2=b:2888:3888\nserver.3=c:2888:3888\n";
 
@@ -48,7 +48,7 @@ pub(super) fn refusal(file: &str, files: &[(&str, &str)]) -> String {
 
 #[test]
 fn a_minimal_file_has_the_defaults_of_apache() {
-    let (config, warnings) = build(ALONE).unwrap();
+    let (config, warnings) = build(STANDALONE).unwrap();
     assert_eq!(warnings, []);
     assert!(config.servers.is_empty() && config.replica.members.is_empty());
     assert_eq!(config.data_log_dir, Path::new("/d"));
@@ -100,7 +100,7 @@ fn every_key_that_works_has_its_effect() {
     );
     assert_eq!(
         replica.snapshot_nodes_per_txn, 0,
-        "what is asked for counts"
+        "an explicit snapCount is exact"
     );
     assert_eq!(
         (replica.segment_bytes, replica.snapshots_kept),
@@ -127,16 +127,16 @@ fn local_sessions_reaping_and_reconfiguration_are_settings() {
     assert_eq!(replica.reaper.never_used, None);
     let checked = ReconfigRules::Checked { voters_min: 2 };
     assert_eq!(replica.reconfig, checked);
-    let (usual, _) = build(ALONE).unwrap();
-    assert_eq!(usual.replica.sessions.local, LocalSessions::Never);
-    assert_eq!(usual.replica.sessions.read_only, ReadOnlyMode::Off);
-    assert_eq!(usual.replica.reaper, ReaperRules::default());
-    assert_eq!(usual.replica.reconfig, ReconfigRules::Disabled);
+    let (defaults, _) = build(STANDALONE).unwrap();
+    assert_eq!(defaults.replica.sessions.local, LocalSessions::Never);
+    assert_eq!(defaults.replica.sessions.read_only, ReadOnlyMode::Off);
+    assert_eq!(defaults.replica.reaper, ReaperRules::default());
+    assert_eq!(defaults.replica.reconfig, ReconfigRules::Disabled);
 }
 
 #[test]
-fn values_that_switch_something_off_do() {
-    let replica = |lines: &str| build(&format!("{ALONE}{lines}")).unwrap().0.replica;
+fn sentinel_values_have_their_special_meaning() {
+    let replica = |lines: &str| build(&format!("{STANDALONE}{lines}")).unwrap().0.replica;
     assert_eq!(replica("snapSizeLimitInKb=-1").snapshot_log_bytes, 1 << 30);
     assert_eq!(
         replica("autopurge.purgeInterval=0").snapshots_kept,
@@ -155,8 +155,8 @@ fn values_that_switch_something_off_do() {
 }
 
 #[test]
-fn what_apache_cannot_read_is_the_default_with_a_warning() {
-    let usual = build(ALONE).unwrap().0.replica;
+fn an_unparsable_value_is_the_default_with_a_warning() {
+    let defaults = build(STANDALONE).unwrap().0.replica;
     let mut lenient = 0;
     for key in TOPICS.iter().flat_map(|topic| topic.keys) {
         let values = match key.reads {
@@ -167,7 +167,7 @@ fn what_apache_cannot_read_is_the_default_with_a_warning() {
         };
         lenient += 1;
         for value in values {
-            let (config, warnings) = build(&format!("{ALONE}{}={value}", key.name)).unwrap();
+            let (config, warnings) = build(&format!("{STANDALONE}{}={value}", key.name)).unwrap();
             let about = |warning: &&Warning| warning.matters && warning.text.contains(key.name);
             assert_eq!(
                 warnings.iter().filter(about).count(),
@@ -178,7 +178,7 @@ fn what_apache_cannot_read_is_the_default_with_a_warning() {
             if key.default != "true" {
                 assert_eq!(
                     format!("{:?}", config.replica),
-                    format!("{usual:?}"),
+                    format!("{defaults:?}"),
                     "{}",
                     key.name
                 );
@@ -189,8 +189,8 @@ fn what_apache_cannot_read_is_the_default_with_a_warning() {
 }
 
 #[test]
-fn numbers_that_make_no_sense_are_the_nearest_that_do() {
-    let replica = |lines: &str| build(&format!("{ALONE}{lines}")).unwrap().0.replica;
+fn out_of_range_numbers_are_clamped_or_defaulted() {
+    let replica = |lines: &str| build(&format!("{STANDALONE}{lines}")).unwrap().0.replica;
     assert_eq!(replica("snapCount=-1").snapshot_txns, 2);
     assert_eq!(replica("maxCnxns=-1").connections_max, 0);
     assert_eq!(replica("globalOutstandingLimit=0").outstanding_max, 1);
@@ -211,7 +211,7 @@ fn numbers_that_make_no_sense_are_the_nearest_that_do() {
 #[test]
 fn an_interval_may_have_a_unit() {
     let kept = |interval: &str| {
-        let file = format!("{ALONE}autopurge.purgeInterval={interval}");
+        let file = format!("{STANDALONE}autopurge.purgeInterval={interval}");
         build(&file).map(|(config, _)| config.replica.snapshots_kept)
     };
     for interval in ["1", "12h", "30m", "500ms", "1D", "7s"] {
@@ -279,15 +279,15 @@ fn an_ensemble_finds_itself_by_its_myid() {
 }
 
 #[test]
-fn one_server_line_stands_alone_and_needs_no_myid() {
-    let (config, warnings) = build(&format!("{ALONE}server.7=a:1:2")).unwrap();
+fn one_server_line_is_standalone_and_needs_no_myid() {
+    let (config, warnings) = build(&format!("{STANDALONE}server.7=a:1:2")).unwrap();
     assert!(config.servers.is_empty());
     assert_eq!(warnings.len(), 1);
 }
 
 #[test]
-fn no_server_begins_an_ensemble_in_the_name_of_another() {
-    let file = format!("{ALONE}server.1=a:1:2\n");
+fn a_growable_single_member_ensemble_checks_myid() {
+    let file = format!("{STANDALONE}server.1=a:1:2\n");
     let grows = format!("{file}standaloneEnabled=false\nreconfigEnabled=true\n");
     let me = |file: &str, files| build_with(file, files).unwrap().0.replica.me;
     assert_eq!(me(&grows, &[]), ServerId(1));
@@ -344,7 +344,7 @@ fn the_client_port_may_come_from_the_servers_own_line() {
 }
 
 #[test]
-fn a_wildcard_beside_the_address_of_the_own_line_says_nothing() {
+fn a_wildcard_client_address_does_not_override_the_server_line() {
     for any in ["0.0.0.0", "[::]"] {
         let file = format!(
             "dataDir=/d\ninitLimit=1\nsyncLimit=1\nclientPort=9\nclientPortAddress={any}\n\
@@ -356,8 +356,8 @@ fn a_wildcard_beside_the_address_of_the_own_line_says_nothing() {
 }
 
 #[test]
-fn who_stands_alone_needs_no_limits_and_may_write_zero() {
-    let (config, _) = build(&format!("{ALONE}initLimit=0\nsyncLimit=0\n")).unwrap();
+fn a_standalone_server_accepts_zero_init_and_sync_limits() {
+    let (config, _) = build(&format!("{STANDALONE}initLimit=0\nsyncLimit=0\n")).unwrap();
     assert_eq!(
         (config.replica.init_limit, config.replica.sync_limit),
         (10, 10)
@@ -366,7 +366,7 @@ fn who_stands_alone_needs_no_limits_and_may_write_zero() {
 
 /// The file that the official container image of Apache writes for a server on its own.
 #[test]
-fn the_file_of_apaches_container_image_is_taken() {
+fn the_config_of_apaches_container_image_is_accepted() {
     let file = "dataDir=/data\ndataLogDir=/datalog\ntickTime=2000\ninitLimit=5\nsyncLimit=2\n\
         autopurge.snapRetainCount=3\nautopurge.purgeInterval=0\nmaxClientCnxns=60\n\
         standaloneEnabled=true\nadmin.enableServer=true\nserver.1=localhost:2888:3888;2181\n";
@@ -382,14 +382,14 @@ fn the_file_of_apaches_container_image_is_taken() {
 #[test]
 fn no_password_is_written_to_the_log() {
     let secret = "ssl.old.password=hunter2\nssl.keyStore.password=hunter2 # mine\n";
-    let (_, warnings) = build(&format!("{ALONE}{secret}")).unwrap();
+    let (_, warnings) = build(&format!("{STANDALONE}{secret}")).unwrap();
     let text: String = warnings.into_iter().map(|warning| warning.text).collect();
     assert!(
         text.contains("ssl.old.password") && !text.contains("hunter2"),
         "{text}"
     );
     let wrong = "DigestAuthenticationProvider.superDigest=hunter2\n";
-    let (_, warnings) = build(&format!("{ALONE}{wrong}")).unwrap();
+    let (_, warnings) = build(&format!("{STANDALONE}{wrong}")).unwrap();
     assert!(warnings[0].matters && !warnings[0].text.contains("hunter2"));
 }
 
@@ -482,7 +482,8 @@ fn a_super_digest_that_no_password_matches_is_reported() {
         (sha_1, "enabled=false", "enabled is false"),
     ] {
         let key = "DigestAuthenticationProvider";
-        let file = format!("{ALONE}{key}.superDigest={value}\n{key}.digestAlg=SHA1\n{key}.{more}");
+        let file =
+            format!("{STANDALONE}{key}.superDigest={value}\n{key}.digestAlg=SHA1\n{key}.{more}");
         let (config, warnings) = build(&file).unwrap();
         assert_eq!(config.replica.auth.super_digest, None);
         let reported = |warning: &Warning| warning.matters && warning.text.contains(why);
@@ -529,11 +530,11 @@ fn groups_and_weights_reach_the_server() {
 }
 
 #[test]
-fn every_broken_rule_has_its_sentence() {
-    let alone = |lines: &str| format!("{ALONE}{lines}");
+fn every_invalid_config_has_its_message() {
+    let alone = |lines: &str| format!("{STANDALONE}{lines}");
     let three = |lines: &str| format!("{THREE}{lines}");
     let myid: &[(&str, &str)] = &[("/d/myid", "1")];
-    for (file, files, sentence) in [
+    for (file, files, message) in [
         ("clientPort=1".to_owned(), myid, "dataDir is not set"),
         ("dataDir=/d".to_owned(), myid, "clientPort is not set"),
         (
@@ -614,20 +615,17 @@ fn every_broken_rule_has_its_sentence() {
         ),
     ] {
         let error = refusal(&file, files);
-        assert!(
-            error.contains(sentence),
-            "{error:?} should say {sentence:?}"
-        );
+        assert!(error.contains(message), "{error:?} should say {message:?}");
     }
 }
 
 #[test]
-fn a_define_is_the_same_as_a_line_where_apache_has_it_so() {
+fn a_system_property_can_be_set_by_a_define() {
     let define = Define {
         name: "zookeeper.maxCnxns".to_owned(),
         value: "4".to_owned(),
     };
-    let properties = parse_properties(ALONE.as_bytes()).unwrap();
+    let properties = parse_properties(STANDALONE.as_bytes()).unwrap();
     let (settings, _) = Settings::resolve(&properties, &[define]).unwrap();
     let none = |_: &Path| Err(io::ErrorKind::NotFound.into());
     let (config, _) = ServerConfig::build(&settings, &none).unwrap();

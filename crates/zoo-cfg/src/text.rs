@@ -1,9 +1,9 @@
-//! Text as people save it: encodings, invisible characters and common misunderstandings.
+//! Handles hand-edited text: encodings, invisible characters and common mistakes.
 
 use std::fmt::Write;
 
-/// The text of a small file: UTF-8 or UTF-16, with or without a byte-order mark, and lines that end as
-/// on any system. `None` for any other encoding.
+/// Decodes UTF-8 or UTF-16, with or without a byte-order mark, and normalises line endings. Returns `None` for any
+/// other encoding.
 pub fn decode(bytes: &[u8]) -> Option<String> {
     let text = decode_letters(bytes)?;
     Some(text.replace("\r\n", "\n").replace('\r', "\n"))
@@ -37,7 +37,8 @@ pub(super) fn visible(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     for character in text.chars() {
         if is_invisible(character) || character == '\u{a0}' {
-            write!(shown, "{}", character.escape_unicode()).expect("a string takes all");
+            write!(shown, "{}", character.escape_unicode())
+                .expect("writing to a string cannot fail");
         } else {
             shown.push(character);
         }
@@ -53,8 +54,7 @@ fn is_invisible(character: char) -> bool {
     character.is_control() || is_format
 }
 
-/// The misunderstanding behind a value, or `None` for a plausible value. Properties files have no
-/// comments behind values, no quotes and no variables.
+/// A hint if the value uses syntax that properties files lack: trailing comments, quotes or variables.
 pub(super) fn misunderstanding(value: &str) -> Option<&'static str> {
     let is_quoted =
         |quote: char| value.len() > 1 && value.starts_with(quote) && value.ends_with(quote);
@@ -69,7 +69,7 @@ pub(super) fn misunderstanding(value: &str) -> Option<&'static str> {
     }
 }
 
-/// The misunderstanding behind a value, in brackets, for the end of a sentence.
+/// The hint of [`misunderstanding`] in parentheses, to append to a message.
 pub(super) fn hint(value: &str) -> String {
     let hint = misunderstanding(value);
     hint.map_or_else(String::new, |hint| format!(" ({hint})"))
@@ -89,7 +89,7 @@ pub(crate) fn misunderstood_path(path: &str) -> Option<&'static str> {
     }
 }
 
-/// Whether a path has the mark of a template, or a variable of Windows.
+/// Whether a path contains a template placeholder or a Windows variable.
 fn is_placeholder(path: &str) -> bool {
     let is_within = |before: char, after: char| {
         let rest = path.split_once(before).map(|(_, rest)| rest);
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_sees_is_trimmed_and_named() {
+    fn invisible_characters_are_trimmed_or_escaped() {
         assert_eq!(trim("\u{feff}\u{200b} 2\u{a0}\0\r\n"), "2");
         assert_eq!(visible("data\u{200b}Dir\u{a0}"), "data\\u{200b}Dir\\u{a0}");
     }

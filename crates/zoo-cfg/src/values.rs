@@ -1,4 +1,4 @@
-//! Values as the parts of a configuration read them, and errors as sentences.
+//! Helpers that parse setting values.
 
 use super::settings::{ConfigError, Settings};
 use std::io;
@@ -9,9 +9,8 @@ use std::time::Duration;
 /// Reads a small file beside the configuration: `myid`, or a dynamic configuration.
 pub type ReadFile<'a> = &'a dyn Fn(&Path) -> io::Result<Vec<u8>>;
 
-/// An error that is a whole sentence.
-pub(super) fn rule(sentence: impl Into<String>) -> ConfigError {
-    ConfigError::Rule(sentence.into())
+pub(super) fn config_error(message: impl Into<String>) -> ConfigError {
+    ConfigError::Rule(message.into())
 }
 
 /// The range of Java's `int`.

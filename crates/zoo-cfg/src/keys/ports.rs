@@ -3,7 +3,6 @@
 use super::topic::{Topic, file, property};
 use super::{Key, Reads};
 
-/// The admin port.
 pub(super) const ADMIN: Topic = Topic {
     title: "Admin port",
     keys: &[
@@ -72,7 +71,6 @@ pub(super) const ADMIN: Topic = Topic {
     ],
 };
 
-/// The metrics port.
 pub(super) const METRICS: Topic = Topic {
     title: "Metrics",
     keys: &[

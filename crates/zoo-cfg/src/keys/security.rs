@@ -3,7 +3,6 @@
 use super::Reads;
 use super::topic::{Topic, bare, file, property};
 
-/// Authentication and access of clients.
 pub(super) const SECURITY: Topic = Topic {
     title: "Security",
     keys: &[
@@ -163,7 +162,6 @@ pub(super) const PASSWORDS: Topic = Topic {
     ],
 };
 
-/// Encryption of all ports.
 pub(super) const TLS: Topic = Topic {
     title: "TLS",
     keys: &[
@@ -289,7 +287,6 @@ pub(super) const TLS: Topic = Topic {
     ],
 };
 
-/// The audit log.
 pub(super) const AUDIT: Topic = Topic {
     title: "Audit log",
     keys: &[

@@ -21,7 +21,7 @@ struct Reason {
 }
 
 impl Validator {
-    /// The value of a key, in its plainest form; `None` where the default applies.
+    /// The normalised value of a key; `None` if the default applies.
     ///
     /// # Errors
     /// For a value with which the server does not start.
@@ -68,7 +68,7 @@ impl Validator {
         Ok(Some(value))
     }
 
-    /// The value of a key with an effect, as Java reads it, in its plainest form.
+    /// Normalises the value of a supported key, reading it as Java does.
     fn read(&mut self, entry: &Key, key: &str, value: String, place: Place) -> Option<String> {
         if entry.origin == Origin::BareProperty && place != Place::Define {
             self.warnings.push(Warning::note(format!(
@@ -86,7 +86,7 @@ impl Validator {
                 if let Some(hint) = hint {
                     let shown = shown(key, &value);
                     let text = format!("{place}: {key} is read literally as `{shown}`: {hint}");
-                    self.warnings.push(Warning::act(text));
+                    self.warnings.push(Warning::actionable(text));
                 }
                 return Some(value);
             }
@@ -96,7 +96,7 @@ impl Validator {
         };
         if number.is_none() {
             let fault = decode(&value).map_or("not an integer", |_| "out of range");
-            self.warnings.push(Warning::act(format!(
+            self.warnings.push(Warning::actionable(format!(
                 "{place}: {key}={} is {fault}; using the default, as Apache ZooKeeper does: {}{}",
                 shown(key, &value),
                 entry.default,
@@ -116,7 +116,7 @@ impl Validator {
         let is_plain = is_on || value.eq_ignore_ascii_case(off);
         let is_default = means_off(value) && entry.default == off;
         if !is_plain && !is_default {
-            self.warnings.push(Warning::act(format!(
+            self.warnings.push(Warning::actionable(format!(
                 "{place}: {key}={} is treated as `{off}`, as in Apache ZooKeeper; write `{on}` or `{off}`",
                 shown(key, value)
             )));
@@ -134,7 +134,7 @@ impl Validator {
         }
     }
 
-    /// The warnings, sorted: a request for a change comes first.
+    /// The warnings, with those that need action first.
     pub(super) fn into_warnings(self) -> Vec<Warning> {
         let mut warnings = self.warnings;
         for (Reason { matters, why }, keys) in self.without_effect {
