@@ -1,4 +1,4 @@
-//! Gives the program the time it was built, which Apache's version text carries.
+//! Embeds the build time, which Apache's version string includes.
 
 use std::env;
 use std::time::{SystemTime, UNIX_EPOCH};

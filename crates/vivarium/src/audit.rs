@@ -1,5 +1,5 @@
-//! The audit log. A separate thread writes the lines, so that a slow disk does not hold up the server. Lines that the
-//! thread cannot take are counted, and the log states the number of missing lines.
+//! The audit log. A separate thread writes it, so that a slow disk does not block the server. When the queue is full,
+//! entries are dropped, and the log records how many.
 
 mod file;
 mod line;
@@ -34,7 +34,7 @@ pub(crate) fn audit_log(
             return false;
         };
         if let Notice::Audit(entry) = notice {
-            audit.write(What::Change(entry.clone()));
+            audit.write(Event::Change(entry.clone()));
             return true;
         }
         if let Notice::AuditLost { entries } = notice {
@@ -43,7 +43,7 @@ pub(crate) fn audit_log(
         }
         if matches!(notice, Notice::Role(_)) && !audit.is_running {
             audit.is_running = true;
-            audit.write(What::Server("serverStart", "success"));
+            audit.write(Event::Server("serverStart", "success"));
         }
         false
     })
@@ -52,10 +52,10 @@ pub(crate) fn audit_log(
 /// Something to write, and when it happened.
 struct Entry {
     at: WallTime,
-    what: What,
+    event: Event,
 }
 
-enum What {
+enum Event {
     Change(AuditEntry),
     /// A start or a stop of the server: Apache's names of the operation and the result.
     Server(&'static str, &'static str),
@@ -98,30 +98,30 @@ impl AuditLog {
         })
     }
 
-    /// Never waits.
-    fn write(&self, what: What) {
+    /// Queues an entry without blocking.
+    fn write(&self, event: Event) {
         let at = self.clock.wall();
-        let sender = self.entries.as_ref().expect("it is there until the end");
-        if sender.try_send(Entry { at, what }).is_err() {
+        let sender = self.entries.as_ref().expect("only `drop` takes it");
+        if sender.try_send(Entry { at, event }).is_err() {
             self.lost.fetch_add(1, Ordering::Relaxed);
         }
     }
 }
 
-/// The server has ended.
+/// Records the server's stop, or its failure to start.
 impl Drop for AuditLog {
     fn drop(&mut self) {
         self.write(match self.is_running {
-            true => What::Server("serverStop", "invoked"),
-            false => What::Server("serverStart", "failure"),
+            true => Event::Server("serverStop", "invoked"),
+            false => Event::Server("serverStart", "failure"),
         });
         drop(self.entries.take());
-        // The writer writes the last lines and ends. The server does not wait longer for a slow disk.
-        let _ = self.written.recv_timeout(LAST_LINES_WITHIN);
+        // Wait briefly for the writer to drain the queue. A slow disk must not delay shutdown.
+        let _ = self.written.recv_timeout(DRAIN_TIMEOUT);
     }
 }
 
-/// The thread that writes.
+/// The state of the writer thread.
 struct Writer {
     entries: Receiver<Entry>,
     formatter: Formatter,
@@ -141,7 +141,9 @@ impl Writer {
             if missing > 0 {
                 self.formatter.lost(first.at, missing, &mut text);
             }
-            for entry in std::iter::once(first).chain(self.entries.try_iter().take(AT_ONCE_MAX)) {
+            for entry in
+                std::iter::once(first).chain(self.entries.try_iter().take(BATCH_ENTRIES_MAX))
+            {
                 self.formatter.entry(&entry, &mut text);
                 lines += 1;
             }
@@ -161,9 +163,8 @@ impl Writer {
     }
 }
 
-/// Entries that wait to be written.
+/// The capacity of the queue.
 const ENTRIES_MAX: usize = 50_000;
-/// Lines that are written together.
-const AT_ONCE_MAX: usize = 500;
-/// How long the end of a server waits for the last lines.
-const LAST_LINES_WITHIN: Duration = Duration::from_millis(500);
+const BATCH_ENTRIES_MAX: usize = 500;
+/// How long shutdown waits for the writer.
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);

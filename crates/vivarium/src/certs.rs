@@ -1,4 +1,4 @@
-//! `vivarium certs`: a small authority, and the certificates that it signs for servers and clients.
+//! `vivarium certs`: creates a CA and issues certificates for servers and clients.
 
 use crate::cli::CertsArguments;
 use rcgen::{
@@ -21,10 +21,10 @@ pub enum CertsError {
     File {
         /// The file.
         path: PathBuf,
-        /// What the system said.
+        /// The I/O error.
         source: io::Error,
     },
-    /// The key of the authority is no key.
+    /// The CA's private key cannot be parsed.
     #[error("{}: {source}", path.display())]
     Authority {
         /// The file.
@@ -32,7 +32,7 @@ pub enum CertsError {
         /// The cause.
         source: rcgen::Error,
     },
-    /// A name that no certificate can have.
+    /// An invalid host name or address.
     #[error("`{0}` is not a valid host name or address")]
     Name(String),
     /// Two certificates would have the same file.
@@ -76,7 +76,7 @@ pub fn certs(arguments: &CertsArguments) -> Result<(), CertsError> {
     }
     let server = made.first().expect("there is a server at least");
     let text = next_steps(&made, server, &client, &authority.certificate_path());
-    // Without standard output, the text has no reader.
+    // The certificates exist even if this cannot be printed.
     let _ = io::stdout().write_all(text.as_bytes());
     Ok(())
 }
@@ -221,7 +221,7 @@ fn params(name: &str, days: u32) -> CertificateParams {
     params.distinguished_name.push(DnType::CommonName, name);
     let now = Clock::start().wall().0 / 1_000;
     let now = OffsetDateTime::from_unix_timestamp(now).expect("the clock shows a date");
-    // Clocks differ.
+    // Allow for clock skew.
     params.not_before = now - Duration::DAY;
     params.not_after = now + Duration::days(days.into());
     params

@@ -24,7 +24,7 @@ pub fn dev(arguments: &DevArguments, log: Log) -> Result<(), ServeError> {
     dev_with(arguments, false, log)
 }
 
-/// The same, with TLS alone if `has_tls` is set: for clients, and between servers.
+/// As [`dev`]. With `has_tls`, client and quorum connections require TLS.
 ///
 /// # Errors
 /// As [`dev`], and when no certificates can be made.
@@ -71,7 +71,7 @@ pub fn dev_with(arguments: &DevArguments, has_tls: bool, log: Log) -> Result<(),
     })
 }
 
-/// The connect string, and the next steps of somebody new.
+/// The startup banner: the connect string and the next steps.
 fn welcome(connect_string: &str, directory: &Path, tls: Option<&Certificates>) -> String {
     let program = env::args().next();
     let options = tls.map(|tls| {
@@ -107,7 +107,7 @@ impl Certificates {
         let mut options = TlsOptions::default();
         options.key_store = Some(Store::new(server));
         options.trust_store = Some(Store::new(authority.certificate_path()));
-        // From here on, the files are known to be good.
+        // Validate the files now, so that `encrypt` cannot fail.
         PeerEncryption::new(options.clone())?;
         Ok(Certificates {
             authority: authority.certificate_path(),

@@ -8,10 +8,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use vivarium_log::Log;
 use zoo_cfg::{KerberosSettings, PeerKerberosSettings, TicketSource};
 
-/// Opens the key table, and answers clients with it.
+/// Opens the keytab, and returns the handler that authenticates clients.
 ///
 /// # Errors
-/// When the system has no library of Kerberos, or the file no such key.
+/// When the GSSAPI library or the key is missing.
 pub fn desk(settings: &KerberosSettings, log: Log) -> Result<KerberosHandler, KerberosError> {
     let keytab = Keytab::open(&settings.keytab, Some(&settings.principal))?;
     let mut exchanges: BTreeMap<ConnId, Exchange> = BTreeMap::new();
@@ -34,7 +34,7 @@ pub fn desk(settings: &KerberosSettings, log: Log) -> Result<KerberosHandler, Ke
     }))
 }
 
-/// Opens the keys, and answers other servers with them.
+/// Opens the keytabs or the ticket cache, and returns the handler for authentication between servers.
 ///
 /// # Errors
 /// As [`desk`].
@@ -51,14 +51,14 @@ pub fn peer_desk(settings: &PeerKerberosSettings) -> Result<PeerKerberosHandler,
     });
     let login = login.transpose()?;
     let exchanges = Mutex::new(BTreeMap::new());
-    Ok(Arc::new(move |asked: &PeerKerberosToken| {
-        let open = lock(&exchanges).remove(&asked.link);
-        let begin = || PeerExchange::begin(keytab.as_ref(), login.as_ref(), asked);
+    Ok(Arc::new(move |request: &PeerKerberosToken| {
+        let open = lock(&exchanges).remove(&request.link);
+        let begin = || PeerExchange::begin(keytab.as_ref(), login.as_ref(), request);
         let begun = open.map_or_else(begin, Ok);
         let stepped = begun.and_then(|mut exchange| {
-            let answer = exchange.step(&asked.token)?;
+            let answer = exchange.step(&request.token)?;
             if let PeerKerberosAnswer::Token(_) = answer {
-                keep(&mut lock(&exchanges), asked.link, exchange);
+                keep(&mut lock(&exchanges), request.link, exchange);
             }
             Ok(answer)
         });
@@ -78,9 +78,9 @@ impl PeerExchange {
     fn begin(
         keytab: Option<&Keytab>,
         login: Option<&Login>,
-        asked: &PeerKerberosToken,
+        request: &PeerKerberosToken,
     ) -> Result<PeerExchange, KerberosError> {
-        match &asked.service {
+        match &request.service {
             Some(service) => {
                 let login = login.expect("rules with a service have a login");
                 login.exchange(service).map(PeerExchange::Dialled)
@@ -106,13 +106,13 @@ impl PeerExchange {
     }
 }
 
-/// A thread that panicked held the lock for whole changes alone.
+/// Ignores poisoning: no update leaves the map inconsistent.
 fn lock<T>(exchanges: &Mutex<T>) -> MutexGuard<'_, T> {
     exchanges.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Keeps an exchange until its next token. It takes milliseconds: where many are open, the other side of the oldest
-/// is gone.
+/// Stores an exchange until its next token. Exchanges take milliseconds, so at the limit the oldest is assumed to be
+/// abandoned.
 fn keep<K: Ord, E>(exchanges: &mut BTreeMap<K, E>, key: K, exchange: E) {
     exchanges.insert(key, exchange);
     if exchanges.len() > EXCHANGES_MAX {

@@ -1,4 +1,4 @@
-//! The program: runs the subcommand of the command line and returns its exit code.
+//! The `vivarium` binary: runs a subcommand and returns its exit code.
 
 mod allocator;
 
@@ -18,7 +18,7 @@ use vivarium_shell::{SessionOptions, status, top, zkcli};
 fn main() -> ExitCode {
     allocator::configure();
     let (cli, session) = parse(env::args_os().collect()).unwrap_or_else(|error| error.exit());
-    // Elections among the servers of `dev` are no news to somebody who wants a connect string.
+    // `dev` is quiet by default, so that election messages do not bury the connect string.
     let is_quiet = cli.quiet || matches!(cli.command, AnyCommand::First(Command::Dev(_)));
     let level = match cli.verbose {
         0 if is_quiet => Level::Warn,
@@ -69,7 +69,7 @@ fn run(command: Command, session: &SessionOptions, log: Log) -> ExitCode {
         Command::Version => {
             let version = version::VERSION;
             let apache = version::apache_form();
-            // Without standard output, an error has no reader.
+            // A closed standard output is not an error.
             let _ = writeln!(
                 io::stdout(),
                 "vivarium {version} (Apache ZooKeeper {apache})"

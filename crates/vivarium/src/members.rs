@@ -92,7 +92,7 @@ fn run(arguments: &MembersArguments, options: &SessionOptions, log: Log) -> Resu
                     }
                     None => result.clone().unwrap_or_default(),
                 };
-                // A closed pipe has no reader for the error either.
+                // A closed standard output is not an error.
                 let _ = write!(io::stdout(), "{text}");
                 return result.map(drop);
             }

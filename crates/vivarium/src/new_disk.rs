@@ -1,6 +1,6 @@
-//! The file `initialize` in `dataDir`: the operator's word that a disk is new. A majority of servers with this file
-//! founds an ensemble; without it all servers must come. `vivarium init` writes it, as Apache's
-//! `zkServer-initialize.sh` does, and it is gone once the server serves.
+//! The `initialize` file in `dataDir`, which declares a disk to be new. A majority of servers with this file can
+//! bootstrap an ensemble; without it, all servers are needed. `vivarium init` creates it, like Apache's
+//! `zkServer-initialize.sh`, and the server removes it once it serves clients.
 
 use crate::cli::InitArguments;
 use crate::outcome::ServeError;
@@ -12,17 +12,17 @@ use vivarium_log::Log;
 use wal::{RefoundError, Wal};
 use zoo_cfg::dynamic_config::sync_directory_of;
 
-/// The mark of one data directory.
+/// The path of a data directory's `initialize` file.
 #[derive(Clone, Debug)]
 pub struct Mark(PathBuf);
 
 impl Mark {
-    /// The mark of `data_dir`, whether it is there or not.
+    /// The `initialize` file of `data_dir`, which need not exist.
     pub fn of(data_dir: &Path) -> Mark {
         Mark(data_dir.join("initialize"))
     }
 
-    /// Whether the directory is marked as new.
+    /// Whether the file exists.
     pub fn is_there(&self) -> bool {
         self.0.exists()
     }

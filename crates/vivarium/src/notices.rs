@@ -5,10 +5,10 @@ mod messages;
 mod repeats;
 
 use messages::{
-    UNDESCRIBED, counted, expired_sentence, expired_sentences, finding_level, need_sentence,
-    note_sentence, quota_sentence, role_sentence, servers, unproven_sentence, unserved_sentence,
+    UNDESCRIBED, auth_failure_message, close_reason, counted, expired_message, expired_messages,
+    finding_level, need_message, note_message, quota_message, role_message, servers,
 };
-use repeats::{Kinds, seldom};
+use repeats::{RepeatCounts, throttled_level};
 use replica::{FileUpdate, Migration, Notice, PeerPort, is_old_server};
 use shell_std::{EventSink, ServerEvent, serves};
 use std::collections::BTreeMap;
@@ -25,17 +25,17 @@ pub fn log_events(log: Log, name: String) -> EventSink {
     let mut history = History::default();
     Box::new(move |event| {
         if let ServerEvent::Replica(Notice::SessionsExpired { first, count }) = event {
-            for text in expired_sentences(first, *count) {
+            for text in expired_messages(first, *count) {
                 log.info(format_args!("{name}: {text}"));
             }
             return;
         }
-        let (level, text) = history.sentence(event);
+        let (level, text) = history.message(event);
         log.line(level, format_args!("{name}: {text}"));
     })
 }
 
-/// How often each report came, so that repeated ones do not fill the log.
+/// Counts repeated events, so that they do not fill the log.
 #[derive(Default)]
 struct History {
     /// Why each server could not be reached the last time.
@@ -44,22 +44,22 @@ struct History {
     disk_full: u64,
     slow_syncs: u64,
     ports_in_use: u64,
-    left_behind: u64,
-    /// By what was sent.
-    nonsense: Kinds,
+    unmigrated_writes: u64,
+    /// By reason.
+    peers_rejected: RepeatCounts,
     /// By path.
-    quotas_passed: Kinds,
+    quotas_exceeded: RepeatCounts,
     /// By address and failure.
-    unproven: Kinds,
+    auth_failures: RepeatCounts,
     /// By address.
-    connections_refused: Kinds,
+    connections_refused: RepeatCounts,
     /// By address and reason.
-    unserved: Kinds,
+    clients_closed: RepeatCounts,
     /// By path.
-    long_answers: Kinds,
+    long_answers: RepeatCounts,
     watch_gaps: u64,
     /// By error.
-    handshakes: Kinds,
+    handshakes: RepeatCounts,
     /// The server was removed from the ensemble: it may follow a leader, and serves no client.
     is_removed: bool,
     /// The server gave up its log itself, so its disk is not to blame.
@@ -67,14 +67,14 @@ struct History {
 }
 
 impl History {
-    fn replica_sentence(&mut self, notice: &Notice) -> (Level, String) {
+    fn replica_message(&mut self, notice: &Notice) -> (Level, String) {
         match notice {
             Notice::Waiting {
                 waited,
                 unreachable,
                 need,
             } => {
-                let (waited, need) = (waited.as_secs(), need_sentence(need, unreachable));
+                let (waited, need) = (waited.as_secs(), need_message(need, unreachable));
                 let text = format!("has not served clients for {waited} s: {need}");
                 (Level::Warn, text)
             }
@@ -93,11 +93,11 @@ impl History {
                 (self.connections_refused.level(ip), text)
             }
             Notice::ClientClosed { ip, why } => {
-                let why = unserved_sentence(*why);
-                // Up to its first number a sentence is the same for each client of a kind.
+                let why = close_reason(*why);
+                // Group by the text before the first digit, which is the same for all clients with this problem.
                 let kind = why.split(|letter: char| letter.is_ascii_digit()).next();
                 let level = self
-                    .unserved
+                    .clients_closed
                     .level(&format!("{ip} {}", kind.unwrap_or_default()));
                 let text = format!("closed the connection from client {ip}: {why}");
                 (level, text)
@@ -107,7 +107,7 @@ impl History {
                     "sent {ip} a reply of {bytes} bytes for {path}; a Java client with a smaller jute.maxbuffer will \
                      disconnect and retry, so raise its limit or store less in this znode"
                 );
-                // Other clients take it.
+                // Not a warning: non-Java clients accept such replies.
                 (self.long_answers.level(path).min(Level::Info), text)
             }
             Notice::WatchGap { session, since } => {
@@ -115,10 +115,10 @@ impl History {
                     "the persistent watches of session {session} may have missed events: its client last saw zxid \
                      {since}, which is older than the watch history (vivarium.watchHistorySizeInKb)"
                 );
-                (seldom(&mut self.watch_gaps), text)
+                (throttled_level(&mut self.watch_gaps), text)
             }
             Notice::SessionsExpired { first, count } => {
-                (Level::Info, expired_sentence(first, *count))
+                (Level::Info, expired_message(first, *count))
             }
             Notice::SessionEvicted { session } => (
                 Level::Info,
@@ -210,13 +210,13 @@ impl History {
                         .to_owned();
                     return (Level::Debug, text);
                 }
-                (Level::Info, role_sentence(*role))
+                (Level::Info, role_message(*role))
             }
             Notice::Note(Note::Standing(Standing::Damaged)) if self.has_diverged => {
                 let text = "cannot vote until it has synchronised with a leader";
                 (Level::Info, text.to_owned())
             }
-            Notice::Note(note) => note_sentence(note),
+            Notice::Note(note) => note_message(note),
             Notice::Diverged { zxid } => {
                 self.has_diverged = true;
                 let text = format!(
@@ -260,35 +260,35 @@ impl History {
                 (Level::Info, format!("took a snapshot at zxid {zxid}"))
             }
             Notice::SlowSync { took } => (
-                seldom(&mut self.slow_syncs),
+                throttled_level(&mut self.slow_syncs),
                 format!(
                     "an fsync of the transaction log took {} ms and delayed writes; check the disk's load and health",
                     took.as_millis()
                 ),
             ),
             Notice::QuotaPassed(passed) => {
-                let level = self.quotas_passed.level(&passed.path);
-                (level, quota_sentence(passed))
+                let level = self.quotas_exceeded.level(&passed.path);
+                (level, quota_message(passed))
             }
             Notice::Memory(pressure) => memory::message(*pressure),
             Notice::ClientAuthFailed { ip, what } => {
-                let what = unproven_sentence(*what);
+                let what = auth_failure_message(*what);
                 let text = format!("closed the connection from client {ip}: {what}");
-                (self.unproven.level(&text), text)
+                (self.auth_failures.level(&text), text)
             }
             Notice::PeerRejected { link, why } => (
-                self.nonsense.level(why),
+                self.peers_rejected.level(why),
                 format!(
                     "closed connection {} on the quorum or election port: {why}",
                     link.0
                 ),
             ),
-            Notice::Migration(what) => self.migration_sentence(what),
+            Notice::Migration(what) => self.migration_message(what),
             _ => (Level::Info, UNDESCRIBED.to_owned()),
         }
     }
 
-    fn migration_sentence(&mut self, what: &Migration) -> (Level, String) {
+    fn migration_message(&mut self, what: &Migration) -> (Level, String) {
         match what {
             Migration::Following { server } => (
                 Level::Info,
@@ -331,7 +331,7 @@ impl History {
                 session,
                 zxid,
             } => (
-                seldom(&mut self.left_behind),
+                throttled_level(&mut self.unmigrated_writes),
                 format!(
                     "session {session} wrote {path} on the old ensemble (zxid {zxid}) after the cutover; this write \
                      was not migrated, so stop the old servers"
@@ -347,10 +347,10 @@ impl History {
         }
     }
 
-    fn sentence(&mut self, event: &ServerEvent) -> (Level, String) {
+    fn message(&mut self, event: &ServerEvent) -> (Level, String) {
         match event {
-            ServerEvent::Replica(notice) => self.replica_sentence(notice),
-            // Only the leader of the old ensemble takes learners.
+            ServerEvent::Replica(notice) => self.replica_message(notice),
+            // Expected: only the old ensemble's leader accepts learners.
             ServerEvent::DialFailed { peer, error, .. } if is_old_server(*peer) => (
                 Level::Debug,
                 format!("cannot connect to a quorum port of the old ensemble: {error}"),
@@ -372,11 +372,14 @@ impl History {
                 )
             }
             ServerEvent::Finding(finding) => (finding_level(finding), finding.to_string()),
-            ServerEvent::AcceptFailed(_) => (seldom(&mut self.accept_failures), event.to_string()),
-            ServerEvent::DiskFull(_) => (seldom(&mut self.disk_full), event.to_string()),
+            ServerEvent::AcceptFailed(_) => (
+                throttled_level(&mut self.accept_failures),
+                event.to_string(),
+            ),
+            ServerEvent::DiskFull(_) => (throttled_level(&mut self.disk_full), event.to_string()),
             ServerEvent::PortInUse(_) => {
                 let text = format!("{event}; retrying every second");
-                (seldom(&mut self.ports_in_use), text)
+                (throttled_level(&mut self.ports_in_use), text)
             }
             ServerEvent::NoHandshake { error, .. } => {
                 (self.handshakes.level(error), event.to_string())

@@ -1,4 +1,4 @@
-//! `vivarium refound`: the data of one server becomes the beginning of a new ensemble.
+//! `vivarium refound`: bootstraps a new ensemble from one server's data.
 
 use crate::cli::RefoundArguments;
 use crate::outcome::ServeError;

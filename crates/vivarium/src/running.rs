@@ -1,4 +1,4 @@
-//! A configured server as something a shell can run, and the signals that end it.
+//! Turns a loaded configuration into `ServerSettings`, and handles signals and descriptor limits.
 
 use crate::apache;
 use crate::audit::audit_log;
@@ -64,7 +64,7 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
     let files = MemberFiles::new(path, &server.data_dir, server.replica.me);
     let more_peer_listen = more_peer_listen(&members, &server, log);
     await_own_name(&server, election_port_tries, log);
-    if let Some(warning) = reached_by_nobody(&server) {
+    if let Some(warning) = loopback_warning(&server) {
         log.warn(warning);
     }
     let mut settings = basic_settings(server, log)?;
@@ -126,10 +126,7 @@ pub fn server_settings(configured: Configured, log: Log) -> Result<ServerSetting
 
 /// Waits until the host in the server's own line resolves to a local address, for as long as it would wait for a port.
 /// Containers start before DNS knows them, or while it still has their old address. If the host stays wrong, binding fails.
-#[expect(
-    clippy::disallowed_methods,
-    reason = "no event tells that a name is known"
-)]
+#[expect(clippy::disallowed_methods, reason = "DNS can only be polled")]
 fn await_own_name(config: &ServerConfig, tries: Option<u32>, log: Log) {
     let PeerListenOn::OwnAddress = config.peer_listen else {
         return;
@@ -157,14 +154,14 @@ fn check_local(host: &str) -> Result<(), String> {
                 "{host} resolves to {ip}, which is not a local address"
             ))
         }
-        // Whatever else is wrong is said when the ports are taken.
+        // Other errors are reported when the ports are bound.
         Ok(_) | Err(_) => Ok(()),
     }
 }
 
 /// A warning if the host in the server's own line resolves to a loopback address, and another server's does not. Many
 /// systems have such an entry for their own name in `/etc/hosts`.
-fn reached_by_nobody(config: &ServerConfig) -> Option<String> {
+fn loopback_warning(config: &ServerConfig) -> Option<String> {
     let PeerListenOn::OwnAddress = config.peer_listen else {
         return None;
     };
@@ -182,7 +179,7 @@ fn reached_by_nobody(config: &ServerConfig) -> Option<String> {
     })
 }
 
-/// More threads than this cannot help: together they would give the server more than it can answer.
+/// More I/O threads cannot help, because the server thread is then the bottleneck.
 const IO_THREADS_MAX: usize = 64;
 
 /// Where to listen for the second and later addresses in this server's own line.
@@ -279,18 +276,18 @@ pub fn start_line(arguments: &[String], config: &ServerConfig) -> String {
     )
 }
 
-/// The signals that ask a process to stop, heard from the moment this is made.
+/// Listeners for `SIGTERM` and `SIGINT`.
 pub struct StopSignals {
     terminate: Signal,
     interrupt: Signal,
 }
 
 impl StopSignals {
-    /// Hears them from now on. A server listens before it says that it takes clients, so that
-    /// whoever reads that line may ask it to stop at once.
+    /// Installs the handlers. Call this before logging that the server is ready, because a script may then stop it at
+    /// once.
     ///
     /// # Errors
-    /// When the system refuses to tell.
+    /// When a signal handler cannot be installed.
     pub fn listen() -> io::Result<Self> {
         Ok(StopSignals {
             terminate: signal(SignalKind::terminate())?,
@@ -298,7 +295,7 @@ impl StopSignals {
         })
     }
 
-    /// Comes back when the process was asked to stop.
+    /// Waits for either signal.
     pub async fn asked(&mut self) {
         tokio::select! {
             _ = self.terminate.recv() => {}
@@ -307,10 +304,10 @@ impl StopSignals {
     }
 }
 
-/// Has the process outlive `SIGQUIT`. Tools for Java ask a server for the stacks of its threads by this signal.
+/// Keeps `SIGQUIT` from ending the process. Java tools send it to request a thread dump.
 ///
 /// # Errors
-/// When the system refuses to tell of the signal.
+/// When the signal handler cannot be installed.
 pub fn outlive_quit(log: Log) -> io::Result<()> {
     let mut quit = signal(SignalKind::quit())?;
     tokio::spawn(async move {
@@ -321,17 +318,16 @@ pub fn outlive_quit(log: Log) -> io::Result<()> {
     Ok(())
 }
 
-/// How many connections there may be at most, so that the log and its snapshots can always open
-/// their files; `asked` is 0 where nobody said.
+/// Caps the connection limit so that descriptors remain for the log and snapshots. `asked` is 0 for no limit.
 pub(crate) fn connections_max(asked: u32) -> u32 {
     let descriptors = rlimit::Resource::NOFILE.get();
     let descriptors = descriptors.map_or(u64::MAX, |(limit, _)| limit);
-    let room = descriptors.saturating_sub(DESCRIPTORS_KEPT).max(1);
+    let room = descriptors.saturating_sub(DESCRIPTORS_RESERVED).max(1);
     let room = u32::try_from(room).unwrap_or(u32::MAX);
     if asked == 0 { room } else { asked.min(room) }
 }
 
-/// Lets the process have as many descriptors as it may.
+/// Raises the soft limit on file descriptors to the hard limit.
 pub fn raise_limits(log: Log) {
     match rlimit::increase_nofile_limit(u64::MAX) {
         Ok(limit) if limit < DESCRIPTORS_WANTED => log.warn(format_args!(
@@ -379,11 +375,11 @@ fn resolve(host: &str, port: u16) -> Result<SocketAddr, ServeError> {
     address.ok_or_else(|| unknown("it has no address".to_owned()))
 }
 
-/// A server that was killed ends once the system has taken its memory back.
+/// A killed server holds its lock until the kernel has freed its memory.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 const DESCRIPTORS_WANTED: u64 = 4_096;
-/// What is left for files and other servers.
-const DESCRIPTORS_KEPT: u64 = 200;
+/// Reserved for files and connections to other servers.
+const DESCRIPTORS_RESERVED: u64 = 200;
 
 #[cfg(test)]
 mod tests {
@@ -398,7 +394,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_that_another_machine_has_by_now_is_noticed() {
+    fn a_non_local_address_is_detected() {
         assert_eq!(check_local("127.0.0.1"), Ok(()));
         // An address for documentation, which no machine has.
         let why = check_local("192.0.2.1").unwrap_err();
@@ -417,10 +413,13 @@ mod tests {
             let (settings, _) = Settings::resolve(&properties, &[]).unwrap();
             let my_id = |_: &Path| Ok(b"1".to_vec());
             let (config, _) = ServerConfig::build(&settings, &my_id).unwrap();
-            reached_by_nobody(&config)
+            loopback_warning(&config)
         };
-        let said = warning(["127.0.1.1", "192.0.2.1"], "").unwrap();
-        assert!(said.contains("server.1, resolves to 127.0.1.1"), "{said}");
+        let message = warning(["127.0.1.1", "192.0.2.1"], "").unwrap();
+        assert!(
+            message.contains("server.1, resolves to 127.0.1.1"),
+            "{message}"
+        );
         let all = "quorumListenOnAllIPs=true";
         assert_eq!(warning(["127.0.1.1", "192.0.2.1"], all), None);
         assert_eq!(warning(["127.0.0.1", "127.0.0.2"], ""), None);

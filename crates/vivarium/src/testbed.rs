@@ -33,31 +33,31 @@ pub fn testbed(arguments: &TestbedArguments, log: Log) -> Result<(), ServeError>
             started = Ensemble::start(arguments.servers) => started?,
             () = signals.asked() => return Ok(()),
         };
-        say(&format!("connect string: {}", ensemble.connect_string()))?;
+        print_line(&format!("connect string: {}", ensemble.connect_string()))?;
         loop {
             let command = tokio::select! {
                 command = commands.recv() => command,
                 () = signals.asked() => None,
             };
             let Some(command) = command else {
-                // The directory of the data goes with the ensemble.
+                // This deletes the data directory.
                 drop(ensemble);
                 return Ok(());
             };
-            let answer = obey(&mut ensemble, arguments.servers, &command).await;
-            say(&answer.unwrap_or_else(|error| format!("error: {error}")))?;
+            let answer = execute(&mut ensemble, arguments.servers, &command).await;
+            print_line(&answer.unwrap_or_else(|error| format!("error: {error}")))?;
         }
     })
 }
 
-/// Whoever reads the answers has gone if they cannot be written.
-fn say(line: &str) -> io::Result<()> {
+/// An error means that the controlling program has exited.
+fn print_line(line: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
     writeln!(out, "{line}")?;
     out.flush()
 }
 
-async fn obey(
+async fn execute(
     ensemble: &mut Ensemble,
     servers: u16,
     command: &str,

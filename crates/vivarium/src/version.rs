@@ -1,9 +1,9 @@
-//! What this program calls itself.
+//! Version strings.
 
 use vivarium_log::Date;
 use zk_types::WallTime;
 
-/// Our own version.
+/// Vivarium's version.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// The release of Apache ZooKeeper whose behaviour Vivarium follows.
@@ -24,7 +24,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clients_that_read_the_version_can() {
+    fn kazoo_and_go_zookeeper_can_parse_the_version() {
         let text = apache_form();
         let (version, date) = text.split_once(", built on ").unwrap();
         let plain = |character: char| character.is_ascii_alphanumeric() || ".-".contains(character);

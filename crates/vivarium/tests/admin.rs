@@ -1,6 +1,6 @@
 //! The admin port: the answers of Apache 3.9.5 to the same commands are in `data/apache-admin.json`.
 
-use crate::support::http::{converse, get};
+use crate::support::http::{get, send_raw};
 use crate::support::{Home, Running, free_ports, shell};
 use serde_json::{Map, Value};
 use std::fs;
@@ -16,7 +16,7 @@ fn port_of(server: &mut Running) -> String {
     port.trim_end_matches("/commands").to_owned()
 }
 
-/// The port of a server that serves clients by now.
+/// Waits until the server is ready, and returns its admin port.
 fn serving(server: &mut Running) -> String {
     let port = port_of(server);
     while get(&port, "/readyz", "").0 != 200 {}
@@ -32,7 +32,7 @@ fn ask(port: &str, command: &str) -> Value {
     serde_json::from_str(&body).unwrap()
 }
 
-/// Members whose names are data: sessions, paths and times.
+/// JSON objects whose keys are data: sessions, paths and times.
 const NAMED_BY_DATA: [&str; 4] = [
     "expiry_time_to_session_ids",
     "session_id_to_ephemeral_paths",
@@ -40,7 +40,7 @@ const NAMED_BY_DATA: [&str; 4] = [
     "path_to_session_ids",
 ];
 
-/// Compares names and types, in their order where the members of Apache have one.
+/// Checks recursively that both values have the same field names and types.
 fn compare(place: &str, apache: &Value, ours: &Value) {
     match (apache, ours) {
         (Value::Object(apache), Value::Object(ours)) => {
@@ -64,7 +64,7 @@ fn compare(place: &str, apache: &Value, ours: &Value) {
                 compare(place, apache, ours);
             }
         }
-        // A server of an ensemble tells its configuration, too.
+        // Unlike Apache, an ensemble member also reports its configuration.
         (Value::Null, Value::String(_)) if place.ends_with("initial_configuration") => {}
         _ => {
             let kinds = [apache, ours].map(std::mem::discriminant);
@@ -103,7 +103,7 @@ fn every_command_has_the_members_and_types_of_apache() {
     server.stop();
 }
 
-/// Starts an ensemble. The roles stand at the end of the servers' lines.
+/// Starts an ensemble. `roles` are appended to the `server.N` lines.
 fn ensemble(home: &Home, roles: [&str; 3]) -> Vec<Running> {
     let ports: [u16; 6] = free_ports();
     (1..=3)
@@ -139,7 +139,7 @@ fn an_observer_is_shown_as_one() {
     let leads = |port: &&String| ask(port, "leader")["is_leader"] == true;
     let leader = ports.iter().find(leads).unwrap();
     assert_eq!(ask(leader, "zabstate")["voting"], true);
-    // The observer may serve before the leader has heard that it caught up.
+    // The observer may serve before the leader counts it as synced.
     while ask(leader, "observers")["synced_observers"] != 1 {}
     assert_eq!(ask(leader, "observers")["observers"][0]["sid"], 3);
     for server in &mut servers {
@@ -172,7 +172,7 @@ fn servers_of_an_ensemble_describe_it_as_apaches_do() {
 }
 
 #[test]
-fn commands_change_what_they_say() {
+fn stat_reset_and_set_trace_mask_take_effect() {
     let home = Home::new();
     let mut server = Running::serve(&home.standalone(PORT));
     let port = serving(&mut server);
@@ -231,7 +231,7 @@ fn a_snapshot_is_for_the_super_user() {
     server.stop();
 }
 
-/// A server whose only companion never comes, and its admin port.
+/// Starts only one server of two, and returns it with its admin port.
 fn without_quorum(home: &Home) -> (Running, String) {
     let [quorum, election, a, b] = free_ports();
     fs::create_dir_all(home.data()).unwrap();
@@ -249,7 +249,7 @@ fn without_quorum(home: &Home) -> (Running, String) {
 }
 
 #[test]
-fn what_apache_tells_without_a_quorum_is_told_without_one() {
+fn trace_mask_and_zabstate_work_without_a_quorum() {
     let home = Home::new();
     let (mut server, port) = without_quorum(&home);
     assert_eq!(ask(&port, "stmk?traceMask=5")["tracemask"], 5);
@@ -276,12 +276,12 @@ fn probes_say_whether_a_server_serves() {
 }
 
 #[test]
-fn a_page_of_another_site_gets_nothing() {
+fn a_foreign_host_header_is_rejected() {
     let home = Home::new();
     let mut server = Running::serve(&home.standalone(PORT));
     let port = serving(&mut server);
     let request = b"GET /commands/dump HTTP/1.1\r\nHost: evil.example\r\nConnection: close\r\n\r\n";
-    let answer = converse(&port, request);
+    let answer = send_raw(&port, request);
     assert!(answer.starts_with("HTTP/1.1 403 "), "{answer}");
     server.stop();
 }

@@ -1,4 +1,4 @@
-//! Data of Apache ZooKeeper: taken over, given back, and shown.
+//! `import`, `export` and `inspect` with Apache ZooKeeper data.
 
 use crate::support::{Home, Running, run, shell};
 use apache_files::{LogWriter, OPEN_ACCESS, SnapshotWriter};
@@ -14,7 +14,7 @@ use zk_types::{
 
 const SESSION: SessionId = SessionId(0x0100_0000_0000_0007);
 
-/// The `dataDir` of a server of Apache's: a snapshot, and three transactions behind it.
+/// Creates an Apache `dataDir` with a snapshot and three later transactions.
 fn apache_data(home: &Home) -> PathBuf {
     let version_2 = home.path().join("old/version-2");
     fs::create_dir_all(&version_2).unwrap();
@@ -85,7 +85,7 @@ fn text(path: &Path) -> &str {
 }
 
 #[test]
-fn a_server_goes_on_with_data_of_apache_and_apache_with_its() {
+fn apache_data_survives_import_and_export() {
     let home = Home::new();
     let old = apache_data(&home);
     let (code, _, error) = run(&["import", text(&old), "--to", text(&home.data())]);
@@ -187,7 +187,7 @@ fn a_log_from_the_first_transaction_on_is_enough() {
     assert_eq!(code, Some(10), "{error}");
     assert!(error.contains("are missing"), "{error}");
     fs::remove_file(later).unwrap();
-    // The log of an ensemble's server, in a directory that has no epochs: a dataLogDir.
+    // An ensemble member's log without epoch files looks like a dataLogDir.
     let of_ensemble = write(0x5_0000_0001);
     let (code, _, error) = run(&import);
     assert_eq!(code, Some(3), "{error}");
@@ -202,7 +202,7 @@ fn a_log_from_the_first_transaction_on_is_enough() {
 }
 
 #[test]
-fn logs_in_a_directory_of_their_own_are_missed() {
+fn an_import_detects_a_missing_log_dir() {
     let home = Home::new();
     let old = apache_data(&home);
     let (snapshots, logs) = (old.join("version-2"), home.path().join("logs"));
@@ -217,7 +217,7 @@ fn logs_in_a_directory_of_their_own_are_missed() {
         assert!(error.contains("--log-dir") && !new.exists(), "{error}");
     };
     refused();
-    // A log of the time before the server had the other directory.
+    // A log from before the server had a dataLogDir.
     let mut earlier = LogWriter::new();
     let header = TxnHeader {
         session: SESSION,
@@ -231,7 +231,7 @@ fn logs_in_a_directory_of_their_own_are_missed() {
     let (code, _, error) = run(&[&import[..], &["--log-dir", text(&logs)]].concat());
     assert_eq!(code, Some(0), "{error}");
     assert!(error.contains("up to zxid 0x67"), "{error}");
-    // Whoever says that there is no other directory takes the last snapshot.
+    // Passing the dataDir as --log-dir imports the last snapshot.
     let third = home.path().join("third");
     let import = ["import", text(&old), "--to", text(&third)];
     let (code, _, error) = run(&[&import[..], &["--log-dir", text(&old)]].concat());
@@ -240,7 +240,7 @@ fn logs_in_a_directory_of_their_own_are_missed() {
 }
 
 #[test]
-fn a_damaged_log_ends_an_import_with_its_place_and_nothing_is_made() {
+fn a_corrupt_log_fails_the_import_with_its_offset() {
     let home = Home::new();
     let old = apache_data(&home);
     let log = old.join("version-2/log.65");
@@ -268,7 +268,7 @@ fn a_damaged_log_ends_an_import_with_its_place_and_nothing_is_made() {
 }
 
 #[test]
-fn a_server_without_data_gives_nothing_back() {
+fn exporting_an_empty_server_fails() {
     let home = Home::new();
     let data = home.data();
     {

@@ -5,7 +5,7 @@ use serde_json::Value;
 use std::fs;
 
 #[test]
-fn changes_are_lines_of_a_file_between_start_and_stop() {
+fn the_audit_file_records_start_changes_and_stop() {
     let home = Home::new();
     let file = home.path().join("audit.log");
     let settings = format!("audit.enable=true\naudit.file={}\n", file.display());
@@ -25,7 +25,7 @@ fn changes_are_lines_of_a_file_between_start_and_stop() {
 }
 
 #[test]
-fn standard_error_takes_json_and_a_file_that_cannot_be_opened_ends_the_start() {
+fn json_goes_to_stderr_and_an_unwritable_file_prevents_startup() {
     let home = Home::new();
     let mut server = Running::serve(&home.standalone("audit.enable=true\naudit.format=json\n"));
     shell(&server.address(), &["delete", "/none"]);

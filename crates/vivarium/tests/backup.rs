@@ -1,4 +1,4 @@
-//! Backups of running servers, and the way back.
+//! `backup` and `restore` against running servers.
 
 use crate::support::http::get;
 use crate::support::{Home, Running, run, shell};
@@ -14,18 +14,18 @@ use vivarium_client::{Acl, Client, ConnectSettings, CreateMode};
 const SETTINGS: &str = "admin.enableServer=true\nadmin.serverPort=0\n\
     DigestAuthenticationProvider.superDigest=super:lK75jTNcA+U9vtVEw5vB51mj/w4=\n";
 
-/// A server, its admin port, and the arguments that prove the super user.
-pub(crate) struct Administered {
+/// A server, and the arguments that reach its admin port as the super user.
+pub(crate) struct AdminServer {
     pub(crate) server: Running,
     admin: Vec<String>,
 }
 
-impl Administered {
-    fn start(home: &Home) -> Administered {
-        Administered::start_with(home, "")
+impl AdminServer {
+    fn start(home: &Home) -> AdminServer {
+        AdminServer::start_with(home, "")
     }
 
-    pub(crate) fn start_with(home: &Home, more: &str) -> Administered {
+    pub(crate) fn start_with(home: &Home, more: &str) -> AdminServer {
         let password = home.path().join("password");
         fs::write(&password, "secret\n\n").unwrap();
         let mut server = Running::serve(&home.standalone(&format!("{SETTINGS}{more}")));
@@ -35,14 +35,14 @@ impl Administered {
         while get(number, "/readyz", "").0 != 200 {}
         let password = password.display().to_string();
         let admin = ["-s", &port, "--password-file", &password];
-        Administered {
+        AdminServer {
             server,
             admin: admin.map(str::to_owned).to_vec(),
         }
     }
 
     /// Runs `backup` or `restore`.
-    pub(crate) fn ask(&self, command: &str, more: &[&str]) -> (Option<i32>, String) {
+    pub(crate) fn run_admin(&self, command: &str, more: &[&str]) -> (Option<i32>, String) {
         let mut arguments = vec![command];
         arguments.extend(self.admin.iter().map(String::as_str));
         arguments.extend(more);
@@ -62,46 +62,45 @@ pub(crate) fn text(path: &Path) -> String {
 }
 
 #[test]
-fn what_was_deleted_and_changed_comes_back() {
+fn a_restore_undoes_deletions_and_changes() {
     let home = Home::new();
-    let mut one = Administered::start(&home);
+    let mut one = AdminServer::start(&home);
     one.shell(&["create", "/app", "one"]);
     one.shell(&["create", "/app/<b>", "text"]);
     one.shell(&["set", "/app", "two"]);
     let file = text(&home.path().join("backup.viv"));
-    let (code, said) = one.ask("backup", &[&file]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = one.run_admin("backup", &[&file]);
+    assert_eq!(code, Some(0), "{output}");
     one.shell(&["deleteall", "/app"]);
     one.shell(&["create", "/new", "later"]);
-    let (code, said) = one.ask("restore", &["--path", "/app", &file]);
-    assert_eq!(code, Some(0), "{said}");
-    assert!(said.contains("2 changes in 1 transactions"), "{said}");
+    let (code, output) = one.run_admin("restore", &["--path", "/app", &file]);
+    assert_eq!(code, Some(0), "{output}");
+    assert!(output.contains("2 changes in 1 transactions"), "{output}");
     assert_eq!(one.shell(&["get", "/app"]), "two\n");
     assert!(one.shell(&["stat", "/app"]).contains("dataVersion = 1\n"));
     assert_eq!(one.shell(&["get", "/app/<b>"]), "text\n");
     assert_eq!(one.shell(&["get", "/new"]), "later\n");
     // Restoring replaces the whole contents of another ensemble.
     let other_home = Home::new();
-    let mut other = Administered::start(&other_home);
+    let mut other = AdminServer::start(&other_home);
     other.shell(&["create", "/old", ""]);
-    let (code, said) = other.ask("restore", &[&file]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = other.run_admin("restore", &[&file]);
+    assert_eq!(code, Some(0), "{output}");
     assert_eq!(other.shell(&["ls", "/"]), "[app, zookeeper]\n");
     one.server.stop();
     other.server.stop();
 }
 
-/// A writer counts on, and writes each number to the next of ten znodes. At any moment the znodes have ten numbers in a
-/// row.
+/// A writer stores an increasing counter in ten znodes in turn, so a consistent backup has ten consecutive numbers.
 #[tokio::test]
-async fn a_backup_under_writes_is_exactly_one_moment() {
+async fn a_backup_during_writes_is_consistent() {
     let home = Home::new();
-    let mut one = Administered::start(&home);
+    let mut one = AdminServer::start(&home);
     let (address, acl) = (one.server.address(), Acl::open());
     let client = Client::open(&address, ConnectSettings::default());
     let client = client.await.unwrap();
-    for place in 0..10 {
-        let (path, data) = (format!("/{place}"), place.to_string());
+    for index in 0..10 {
+        let (path, data) = (format!("/{index}"), index.to_string());
         let made = client.create(&path, data.as_bytes(), CreateMode::Persistent, &acl);
         made.await.unwrap();
     }
@@ -132,12 +131,12 @@ async fn a_backup_under_writes_is_exactly_one_moment() {
     assert_eq!(backup.await.unwrap().0, Some(0));
 
     let other_home = Home::new();
-    let mut other = Administered::start(&other_home);
-    let (code, said) = other.ask("restore", &[&file]);
-    assert_eq!(code, Some(0), "{said}");
-    let read = |place: u64| other.shell(&["get", &format!("/{place}")]);
+    let mut other = AdminServer::start(&other_home);
+    let (code, output) = other.run_admin("restore", &[&file]);
+    assert_eq!(code, Some(0), "{output}");
+    let read = |index: u64| other.shell(&["get", &format!("/{index}")]);
     let mut numbers: Vec<u64> = (0..10)
-        .map(|place| read(place).trim().parse().unwrap())
+        .map(|index| read(index).trim().parse().unwrap())
         .collect();
     numbers.sort_unstable();
     let first = numbers[0];
@@ -148,12 +147,12 @@ async fn a_backup_under_writes_is_exactly_one_moment() {
 }
 
 #[test]
-fn a_file_that_is_no_whole_backup_changes_nothing() {
+fn an_invalid_backup_changes_nothing() {
     let home = Home::new();
-    let mut server = Administered::start(&home);
+    let mut server = AdminServer::start(&home);
     server.shell(&["create", "/a", "one"]);
     let file = home.path().join("backup.viv");
-    assert_eq!(server.ask("backup", &[&text(&file)]).0, Some(0));
+    assert_eq!(server.run_admin("backup", &[&text(&file)]).0, Some(0));
     server.shell(&["set", "/a", "two"]);
     let whole = fs::read(&file).unwrap();
     let mut damaged = whole.clone();
@@ -168,17 +167,17 @@ fn a_file_that_is_no_whole_backup_changes_nothing() {
         (&foreign[..], "no backup"),
     ] {
         fs::write(&file, bytes).unwrap();
-        let (code, said) = server.ask("restore", &[&text(&file)]);
-        assert_eq!(code, Some(1), "{said}");
+        let (code, output) = server.run_admin("restore", &[&text(&file)]);
+        assert_eq!(code, Some(1), "{output}");
         assert!(
-            said.contains("nothing was changed") && said.contains(why),
-            "{said}"
+            output.contains("nothing was changed") && output.contains(why),
+            "{output}"
         );
     }
     fs::write(&file, &whole).unwrap();
-    let (code, said) = server.ask("restore", &["--path", "/none", &text(&file)]);
+    let (code, output) = server.run_admin("restore", &["--path", "/none", &text(&file)]);
     assert_eq!(code, Some(1));
-    assert!(said.contains("the backup has no znode /none"), "{said}");
+    assert!(output.contains("the backup has no znode /none"), "{output}");
     assert_eq!(server.shell(&["get", "/a"]), "two\n");
     server.server.stop();
 }
@@ -196,12 +195,12 @@ fn a_server_that_dies_after_the_upload_may_have_restored_a_part() {
         let mut lines = BufReader::new(stream).lines().map(Result::unwrap);
         assert!(lines.any(|line| line == "0"), "the last chunk arrives");
     });
-    let (code, _, said) = run(&["restore", "-s", &address, &text(&file)]);
+    let (code, _, output) = run(&["restore", "-s", &address, &text(&file)]);
     server.join().unwrap();
     assert_eq!(code, Some(1));
     assert!(
-        said.contains("partly restored, so run the restore again"),
-        "{said}"
+        output.contains("partly restored, so run the restore again"),
+        "{output}"
     );
 }
 
@@ -210,12 +209,12 @@ fn a_dry_run_and_a_copy_leave_the_live_data_alone_and_everything_is_audited() {
     let home = Home::new();
     let audit = home.path().join("audit.log");
     let settings = format!("audit.enable=true\naudit.file={}\n", audit.display());
-    let mut one = Administered::start_with(&home, &settings);
+    let mut one = AdminServer::start_with(&home, &settings);
     for path in ["/app", "/app/a", "/app/b"] {
         one.shell(&["create", path, "old"]);
     }
     let file = text(&home.path().join("backup.viv"));
-    assert_eq!(one.ask("backup", &[&file]).0, Some(0));
+    assert_eq!(one.run_admin("backup", &[&file]).0, Some(0));
     one.shell(&["deleteall", "/app"]);
     one.shell(&["create", "/app", "new"]);
     for path in ["/app/x", "/app/y", "/z"] {
@@ -226,30 +225,30 @@ fn a_dry_run_and_a_copy_leave_the_live_data_alone_and_everything_is_audited() {
         serde_json::from_str::<Value>(&status).unwrap()[0]["zxid"].to_string()
     };
     let before = zxid();
-    let (code, said) = one.ask("restore", &[&file, "--dry-run"]);
+    let (code, output) = one.run_admin("restore", &[&file, "--dry-run"]);
     let counts = "2 znodes would be created, 1 changed and 3 deleted\n";
-    assert_eq!((code, &*said), (Some(0), counts));
-    let said = one
-        .ask("restore", &[&file, "--dry-run", "--json", "--path", "/app"])
+    assert_eq!((code, &*output), (Some(0), counts));
+    let output = one
+        .run_admin("restore", &[&file, "--dry-run", "--json", "--path", "/app"])
         .1;
-    let counts: Value = serde_json::from_str(&said).unwrap();
+    let counts: Value = serde_json::from_str(&output).unwrap();
     assert_eq!(
         (&counts["deleted"], &counts["changes"]),
         (&2.into(), &0.into())
     );
     assert_eq!(zxid(), before);
 
-    let (code, said) = one.ask("restore", &[&file, "--path", "/app", "--to", "/copy"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = one.run_admin("restore", &[&file, "--path", "/app", "--to", "/copy"]);
+    assert_eq!(code, Some(0), "{output}");
     assert_eq!(one.shell(&["ls", "/copy"]), "[a, b]\n");
     assert_eq!(one.shell(&["ls", "/app"]), "[x, y]\n");
-    let (code, said) = one.ask("restore", &[&file, "--path", "/app", "--to", "/"]);
+    let (code, output) = one.run_admin("restore", &[&file, "--path", "/app", "--to", "/"]);
     assert!(
-        code == Some(1) && said.contains("cannot restore to /"),
-        "{said}"
+        code == Some(1) && output.contains("cannot restore to /"),
+        "{output}"
     );
     fs::write(home.path().join("password"), "wrong").unwrap();
-    assert_eq!(one.ask("backup", &[&file]).0, Some(1));
+    assert_eq!(one.run_admin("backup", &[&file]).0, Some(1));
 
     one.server.stop();
     let log = one.server.standard_error();
@@ -276,9 +275,9 @@ fn a_terminal_is_asked_before_deletions_and_sees_progress() {
     use std::process::{Command, Stdio};
 
     let home = Home::new();
-    let mut one = Administered::start(&home);
+    let mut one = AdminServer::start(&home);
     let file = text(&home.path().join("backup.viv"));
-    assert_eq!(one.ask("backup", &[&file]).0, Some(0));
+    assert_eq!(one.run_admin("backup", &[&file]).0, Some(0));
     let restore = format!(
         "{} restore {} {file}",
         env!("CARGO_BIN_EXE_vivarium"),
@@ -319,7 +318,7 @@ fn a_terminal_is_asked_before_deletions_and_sees_progress() {
 #[tokio::test]
 async fn an_incomplete_restore_shows_in_status_until_it_is_repeated() {
     let home = Home::new();
-    let mut one = Administered::start(&home);
+    let mut one = AdminServer::start(&home);
     let (address, acl) = (one.server.address(), Acl::open());
     let client = Client::open(&address, ConnectSettings::default());
     let client = client.await.unwrap();
@@ -334,7 +333,7 @@ async fn an_incomplete_restore_shows_in_status_until_it_is_repeated() {
             .unwrap();
     }
     let file = text(&home.path().join("backup.viv"));
-    assert_eq!(one.ask("backup", &[&file]).0, Some(0));
+    assert_eq!(one.run_admin("backup", &[&file]).0, Some(0));
     for (path, _) in znodes.iter().rev() {
         client.delete(path, None).await.unwrap();
     }
@@ -342,20 +341,23 @@ async fn an_incomplete_restore_shows_in_status_until_it_is_repeated() {
         .create("/lock", b"", CreateMode::Ephemeral, &acl)
         .await
         .unwrap();
-    let (code, said) = one.ask("restore", &[&file]);
+    let (code, output) = one.run_admin("restore", &[&file]);
     assert!(
-        code == Some(1) && said.contains("partly restored; run the restore again"),
-        "{said}"
+        code == Some(1) && output.contains("partly restored; run the restore again"),
+        "{output}"
     );
 
     one.shell(&["delete", "/lock"]);
     one.server.kill();
-    let mut one = Administered::start(&home);
+    let mut one = AdminServer::start(&home);
     let status = |more: &[&str]| run(&[&["status", "-s", &one.server.address()], more].concat()).1;
     assert!(status(&[]).contains("incomplete restore: / is partly restored"));
-    assert_eq!(one.ask("restore", &[&file, "--path", "/lock"]).0, Some(0));
+    assert_eq!(
+        one.run_admin("restore", &[&file, "--path", "/lock"]).0,
+        Some(0)
+    );
     assert!(status(&["--json"]).contains(r#""incomplete_restores":["/"]"#));
-    assert_eq!(one.ask("restore", &[&file]).0, Some(0));
+    assert_eq!(one.run_admin("restore", &[&file]).0, Some(0));
     assert!(!status(&[]).contains("restore"));
     assert_eq!(one.shell(&["ls", "/zookeeper"]), "[config, quota]\n");
     one.server.stop();
@@ -382,40 +384,43 @@ fn an_older_server_is_never_sent_options_that_it_would_ignore() {
             )
             .unwrap();
         });
-        let (code, _, said) = run(&["restore", "-s", &address, option, &file]);
+        let (code, _, output) = run(&["restore", "-s", &address, option, &file]);
         server.join().unwrap();
-        assert!(code == Some(1) && said.contains("older version"), "{said}");
+        assert!(
+            code == Some(1) && output.contains("older version"),
+            "{output}"
+        );
     }
 }
 
 #[test]
 fn a_snapshot_of_apaches_is_a_backup_too() {
     let home = Home::new();
-    let mut server = Administered::start(&home);
+    let mut server = AdminServer::start(&home);
     let file = home.path().join("snapshot.3");
     fs::write(&file, include_bytes!("data/apache-snapshot.3")).unwrap();
-    let (code, said) = server.ask("restore", &[&text(&file)]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = server.run_admin("restore", &[&text(&file)]);
+    assert_eq!(code, Some(0), "{output}");
     assert_eq!(server.shell(&["get", "/a"]), "one\n");
-    // The session that owned the only child is no session here.
+    // The only child was ephemeral, so it is skipped.
     assert_eq!(server.shell(&["ls", "/a"]), "[]\n");
     server.server.stop();
 }
 
 #[test]
-fn nobody_but_the_super_user_gets_a_backup() {
+fn only_the_super_user_gets_a_backup() {
     let home = Home::new();
-    let mut server = Administered::start(&home);
+    let mut server = AdminServer::start(&home);
     let file = home.path().join("backup.viv");
     fs::write(home.path().join("password"), "wrong").unwrap();
-    let (code, said) = server.ask("backup", &[&text(&file)]);
+    let (code, output) = server.run_admin("backup", &[&text(&file)]);
     assert_eq!(code, Some(1));
-    assert!(said.contains("only for the super user"), "{said}");
+    assert!(output.contains("only for the super user"), "{output}");
     assert!(!file.exists());
-    // The port for clients speaks no HTTP.
-    let (code, _, said) = run(&["backup", "-s", &server.server.address(), &text(&file)]);
+    // The client port does not speak HTTP.
+    let (code, _, output) = run(&["backup", "-s", &server.server.address(), &text(&file)]);
     assert_eq!(code, Some(1));
-    assert!(said.contains("admin.enableServer=true"), "{said}");
+    assert!(output.contains("admin.enableServer=true"), "{output}");
     server.server.stop();
 }
 
@@ -432,18 +437,18 @@ fn the_commands_may_be_below_another_path() {
     while get(number, "/readyz", "").0 != 200 {}
     let (password, file) = (text(&password), text(&file));
     for command in ["backup", "restore"] {
-        let ask = |at: &str| run(&[command, "-s", at, "--password-file", &password, &file]);
-        let (code, _, said) = ask(&whole);
-        assert_eq!(code, Some(0), "{said}");
-        let (code, _, said) = ask(short);
+        let run_admin = |at: &str| run(&[command, "-s", at, "--password-file", &password, &file]);
+        let (code, _, output) = run_admin(&whole);
+        assert_eq!(code, Some(0), "{output}");
+        let (code, _, output) = run_admin(short);
         assert_eq!(code, Some(1));
-        assert!(said.contains("admin.commandURL"), "{said}");
+        assert!(output.contains("admin.commandURL"), "{output}");
     }
     server.stop();
 }
 
 #[test]
-fn a_port_with_tls_takes_no_password_in_plain_text() {
+fn an_https_port_rejects_plain_text() {
     let home = Home::new();
     let store = |name: &str| {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
@@ -457,8 +462,8 @@ fn a_port_with_tls_takes_no_password_in_plain_text() {
     let mut server = Running::serve(&home.standalone(&settings));
     let port = server.logged("admin server: https://127.0.0.1:");
     let port = port.trim_end_matches("/commands");
-    let (status, _, sentence) = get(port, "/readyz", "");
-    assert_eq!((status, &*sentence), (400, "this port requires HTTPS\n"));
+    let (status, _, message) = get(port, "/readyz", "");
+    assert_eq!((status, &*message), (400, "this port requires HTTPS\n"));
 
     let (code, _, error) = shell(&server.address(), &["create", "/app", "one"]);
     assert_eq!(code, Some(0), "{error}");
@@ -467,8 +472,8 @@ fn a_port_with_tls_takes_no_password_in_plain_text() {
     fs::write(&password, "\u{feff}secret\r\n").unwrap();
     let address = format!("127.0.0.1:{port}");
     let file = text(&home.path().join("backup"));
-    let (_, _, said) = run(&["backup", "-s", &address, &file]);
-    assert!(said.contains("requires HTTPS; pass --ca"), "{said}");
+    let (_, _, output) = run(&["backup", "-s", &address, &file]);
+    assert!(output.contains("requires HTTPS; pass --ca"), "{output}");
     let backup = |authority: &str| {
         let (password, authority) = (text(&password), store(authority));
         let tls = ["--password-file", &password, "--ca", &authority, &file];

@@ -1,6 +1,6 @@
-//! The console: its page, and the requests of the page.
+//! The web console's files and JSON routes.
 
-use crate::support::http::{converse, get};
+use crate::support::http::{get, send_raw};
 use crate::support::{Home, Running, shell};
 use serde_json::Value;
 
@@ -30,7 +30,7 @@ fn post(port: &str, path: &str, headers: &str, body: &str) -> u16 {
     let length = body.len();
     let head = format!("POST {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n");
     let request = format!("{head}{headers}Content-Length: {length}\r\n\r\n{body}");
-    let answer = converse(port, request.as_bytes());
+    let answer = send_raw(port, request.as_bytes());
     answer.split(' ').nth(1).unwrap().parse().unwrap()
 }
 
@@ -70,7 +70,7 @@ fn the_page_finds_the_commands_below_another_path() {
 }
 
 #[test]
-fn whoever_looks_sees_what_everybody_may_read() {
+fn anonymous_users_see_only_world_readable_znodes() {
     let home = Home::new();
     let (mut server, port) = serving(&home);
     let own = ["create", "/a", "<b>", "world:anyone:cdrwa"];

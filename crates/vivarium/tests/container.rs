@@ -191,10 +191,10 @@ impl Container {
         )
     }
 
-    /// What the server makes of the files that the entry point writes, which must give no warning.
+    /// Runs the entry point and loads the files that it wrote, which must give no warning.
     fn configure(&self, variables: &[(&str, &str)]) -> Configured {
-        let (code, _, said) = self.run(&["serve"], variables);
-        assert_eq!((code, &*said), (0, ""));
+        let (code, _, stderr) = self.run(&["serve"], variables);
+        assert_eq!((code, &*stderr), (0, ""));
         let configured = configure_all(&[self.path("conf/zoo.cfg")], &[]).unwrap();
         let warning = configured.warnings.iter().find(|warning| warning.matters);
         assert_eq!(warning, None);
@@ -388,10 +388,10 @@ fn a_request_for_security_that_cannot_be_honoured_stops_the_start() {
         if is_mounted {
             container.configure(&[]);
         }
-        let (code, out, said) = container.run(&["serve"], &variables(set));
+        let (code, out, stderr) = container.run(&["serve"], &variables(set));
         assert!(
-            code == 2 && out.is_empty() && said.contains(why),
-            "{set}: {code} {said}"
+            code == 2 && out.is_empty() && stderr.contains(why),
+            "{set}: {code} {stderr}"
         );
     }
 }
@@ -415,8 +415,8 @@ fn the_users_apply_to_a_mounted_file_and_zk_cli_logs_in() {
     ];
     assert_eq!(script("bin/zkCli.sh", &command, &set).0, 1);
     set.extend(variables("ZOO_CLIENT_USER=app ZOO_CLIENT_PASSWORD=secret"));
-    let (code, _, said) = script("bin/zkCli.sh", &command, &set);
-    assert_eq!((code, &*said), (0, "Created /a\n"));
+    let (code, _, stderr) = script("bin/zkCli.sh", &command, &set);
+    assert_eq!((code, &*stderr), (0, "Created /a\n"));
     server.stop();
 }
 
@@ -459,16 +459,16 @@ fn the_command_keeps_its_arguments() {
         (&[], "ZOO_LOG_LEVEL=debug", &format!("{usual} --verbose")),
         (&["echo", "a"], "", "a"),
     ] {
-        let (code, out, said) = container.run(command, &variables(set));
-        assert_eq!((code, out.trim_end()), (0, expected), "{said}");
+        let (code, out, stderr) = container.run(command, &variables(set));
+        assert_eq!((code, out.trim_end()), (0, expected), "{stderr}");
     }
 }
 
 #[test]
 fn a_variable_without_an_effect_is_named() {
-    let (code, _, said) = Container::new().run(&["serve"], &[("ZOO_HEAP_SIZE", "1024")]);
+    let (code, _, stderr) = Container::new().run(&["serve"], &[("ZOO_HEAP_SIZE", "1024")]);
     assert_eq!(
-        (code, &*said),
+        (code, &*stderr),
         (0, "ZOO_HEAP_SIZE has no effect in this image\n")
     );
 }
@@ -490,8 +490,8 @@ fn the_image_keeps_its_data_where_bitnamis_has_a_volume() {
             ("VIVARIUM_MOUNTS", mounts.as_str()),
             ("VIVARIUM", "true"),
         ];
-        let (code, _, said) = script("container/entrypoint.sh", &["serve"], &variables);
-        assert_eq!(code, 0, "{said}");
+        let (code, _, stderr) = script("container/entrypoint.sh", &["serve"], &variables);
+        assert_eq!(code, 0, "{stderr}");
         let data = home.path().join("bitnami/zookeeper/data");
         let written = fs::read_to_string(home.path().join("conf/zoo.cfg")).unwrap();
         let line = format!("dataDir={}\n", data.display());
@@ -500,9 +500,9 @@ fn the_image_keeps_its_data_where_bitnamis_has_a_volume() {
     }
 }
 
-/// A program in the place of the server. Its ensemble serves from the second question on, and it notes the commands that
-/// were given then. It refuses the first of them for want of a leader, and whatever was closed before.
-const LATE: &str = r#"#!/bin/sh
+/// A fake `vivarium`. `status` succeeds from its second call, after which `shell` commands are recorded. The first
+/// fails for lack of a leader, and the one for the quota znode fails as if its ACL were already set.
+const SLOW_SERVER: &str = r#"#!/bin/sh
 cd "$(dirname "$0")"
 case $1 in
 status) [ -e asked ] && : >serves; : >asked; [ -e serves ] ;;
@@ -515,10 +515,10 @@ esac
 "#;
 
 #[test]
-fn the_image_closes_the_root_however_late_the_ensemble_serves() {
+fn the_image_sets_the_root_acl_however_late_the_ensemble_serves() {
     let home = Home::new();
     let program = home.path().join("program");
-    fs::write(&program, LATE).unwrap();
+    fs::write(&program, SLOW_SERVER).unwrap();
     fs::set_permissions(&program, Permissions::from_mode(0o755)).unwrap();
     let conf = home.path().join("conf");
     let variables = [
@@ -529,8 +529,8 @@ fn the_image_closes_the_root_however_late_the_ensemble_serves() {
         ("ZOO_SERVER_USERS", "kafka,hbase"),
         ("ZOO_SERVER_PASSWORDS", "one,two"),
     ];
-    let (code, _, said) = script("container/entrypoint.sh", &["serve"], &variables);
-    assert_eq!(code, 0, "{said}");
+    let (code, _, stderr) = script("container/entrypoint.sh", &["serve"], &variables);
+    assert_eq!(code, 0, "{stderr}");
     let commands = fs::read_to_string(home.path().join("commands")).unwrap();
     let last = "shell -s 127.0.0.1:2181 --wait setAcl / sasl:kafka:crdwa,sasl:hbase:crdwa";
     assert_eq!(commands.lines().last(), Some(last));
@@ -538,9 +538,8 @@ fn the_image_closes_the_root_however_late_the_ensemble_serves() {
     assert!(!home.path().join("root-is-open").exists());
 }
 
-/// A program in the place of a server with `sessionRequireClientSASLAuth=true`. It notes the users that came, and their
-/// passwords.
-const USERS_ALONE: &str = r#"#!/bin/sh
+/// A fake `vivarium` with `sessionRequireClientSASLAuth=true`. It records each command's user, password and path.
+const SASL_ONLY_SERVER: &str = r#"#!/bin/sh
 cd "$(dirname "$0")"
 [ "$1" = shell ] || exit 0
 while [ $# -gt 0 ] && [ "$1" != --user ]; do shift; done
@@ -552,10 +551,10 @@ printf '%s\n' "$2 $(cat "$4") $6" >>closed
 "#;
 
 #[test]
-fn the_image_closes_the_root_where_users_alone_are_served() {
+fn the_image_sets_the_root_acl_when_sasl_is_required() {
     let home = Home::new();
     let program = home.path().join("program");
-    fs::write(&program, USERS_ALONE).unwrap();
+    fs::write(&program, SASL_ONLY_SERVER).unwrap();
     fs::set_permissions(&program, Permissions::from_mode(0o755)).unwrap();
     let conf = home.path().join("conf");
     let variables = [
@@ -567,8 +566,8 @@ fn the_image_closes_the_root_where_users_alone_are_served() {
         ("ZOO_SERVER_PASSWORDS", r"o:n\e,two"),
         ("ZOO_CFG_sessionRequireClientSASLAuth", "true"),
     ];
-    let (code, _, said) = script("container/entrypoint.sh", &["serve"], &variables);
-    assert_eq!(code, 0, "{said}");
+    let (code, _, stderr) = script("container/entrypoint.sh", &["serve"], &variables);
+    assert_eq!(code, 0, "{stderr}");
     let closed = fs::read_to_string(home.path().join("closed")).unwrap();
     let paths = ["/zookeeper/quota", "/zookeeper", "/"];
     let expected = paths.map(|path| format!(r"kafka o:n\e {path}"));

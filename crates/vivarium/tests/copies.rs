@@ -47,8 +47,8 @@ fn copy(original: &Home) -> Home {
 }
 
 fn ask(server: &Running, command: &[&str]) -> String {
-    let (code, out, said) = shell(&server.address(), &[&["--wait"], command].concat());
-    assert_eq!(code, Some(0), "{said}");
+    let (code, out, stderr) = shell(&server.address(), &[&["--wait"], command].concat());
+    assert_eq!(code, Some(0), "{stderr}");
     out
 }
 
@@ -86,7 +86,7 @@ fn copies_at_corrected_addresses_never_join_the_original() {
 
     let alone = [lines[0].clone(), lines[1].clone(), three_lines().remove(2)];
     let copy = start(&one, 3, &alone);
-    originals[0].wait_for_error("server 3 has moved");
+    originals[0].wait_for_log("server 3 has moved");
     assert_eq!(shell(&copy.address(), &["ls", "/"]).0, Some(1));
     ask(&originals[2], &["create", "/still-a-member"]);
 }
@@ -97,7 +97,7 @@ fn a_removed_server_starts_again_although_its_dynamic_file_does_not_list_it() {
     let mut servers = start_all(&homes, &lines);
     ask(&servers[2], &["ls", "/"]);
     ask(&servers[0], &["reconfig", "-remove", "3"]);
-    servers[2].wait_for_error(REMOVED);
+    servers[2].wait_for_log(REMOVED);
     servers[2].stop();
     let config = homes[2].path().join("zoo.cfg").display().to_string();
     let text = fs::read_to_string(&config).unwrap();
@@ -109,7 +109,7 @@ fn a_removed_server_starts_again_although_its_dynamic_file_does_not_list_it() {
     );
 
     let mut removed = restart(&config);
-    removed.wait_for_error(REMOVED);
+    removed.wait_for_log(REMOVED);
     ask(&servers[0], &["reconfig", "-add", &lines[2]]);
     ask(&removed, &["create", "/back"]);
 }

@@ -1,4 +1,4 @@
-//! A development ensemble, the shell on the ensemble, and the ensemble's status.
+//! `vivarium dev`, with `shell` and `status` against it.
 
 use crate::support::{Home, Running, run, shell};
 use serde_json::Value;
@@ -82,7 +82,7 @@ fn an_ensemble_keeps_its_size() {
 }
 
 #[test]
-fn with_tls_the_shell_connects_as_dev_says_and_in_plain_text_it_does_not() {
+fn dev_with_tls_prints_a_working_shell_command_and_rejects_plain_text() {
     let home = Home::new();
     let data = home.path().display().to_string();
     let mut dev = Running::start(&[

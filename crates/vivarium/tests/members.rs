@@ -1,16 +1,16 @@
-//! Founding an ensemble, and changes of its members, with processes.
+//! Bootstrap and reconfiguration, with real processes.
 
 use crate::support::{Home, Running, free_ports, run, shell};
 use std::fs;
 
 /// The `server.N` lines of three servers.
-fn three(ports: [u16; 6]) -> String {
+fn server_lines(ports: [u16; 6]) -> String {
     let line =
         |(id, ports): (usize, &[u16])| format!("server.{id}=127.0.0.1:{}:{}\n", ports[0], ports[1]);
     (1..).zip(ports.chunks(2)).map(line).collect()
 }
 
-/// The configuration of a server in a home of its own.
+/// Writes a server's `myid` and config file, and returns the config file's path.
 fn member(home: &Home, id: usize, more: &str) -> String {
     fs::create_dir_all(home.data()).unwrap();
     fs::write(home.data().join("myid"), id.to_string()).unwrap();
@@ -21,9 +21,9 @@ fn member(home: &Home, id: usize, more: &str) -> String {
 }
 
 #[test]
-fn a_majority_of_marked_servers_begins_an_ensemble_and_the_last_one_joins() {
+fn an_initialised_majority_bootstraps_and_the_last_server_joins() {
     let homes = [Home::new(), Home::new(), Home::new()];
-    let lines = three(free_ports());
+    let lines = server_lines(free_ports());
     let mut ids = 1..;
     let files = homes
         .each_ref()
@@ -31,28 +31,28 @@ fn a_majority_of_marked_servers_begins_an_ensemble_and_the_last_one_joins() {
     // A server that waits for the others has files, but no data.
     Running::serve(&files[0]).stop();
     for (file, home) in files.iter().zip(&homes).take(2) {
-        let (code, _, said) = run(&["init", file]);
-        assert_eq!(code, Some(0), "{said}");
+        let (code, _, stderr) = run(&["init", file]);
+        assert_eq!(code, Some(0), "{stderr}");
         assert!(home.data().join("initialize").exists());
     }
     let mut first = Running::serve(&files[0]);
     let mut second = Running::serve(&files[1]);
-    let (code, _, said) = shell(&first.address(), &["--wait", "create", "/a", "1"]);
-    assert_eq!(code, Some(0), "{said}");
-    second.wait_for_error("serves clients");
+    let (code, _, stderr) = shell(&first.address(), &["--wait", "create", "/a", "1"]);
+    assert_eq!(code, Some(0), "{stderr}");
+    second.wait_for_log("serves clients");
     for home in &homes[..2] {
         assert!(!home.data().join("initialize").exists());
     }
     let mut last = Running::serve(&files[2]);
     assert_eq!(shell(&last.address(), &["--wait", "get", "/a"]).1, "1\n");
-    // Its vote counts: two of three go on without the first.
-    last.wait_for_error("its vote now counts");
+    // Once its vote counts, the ensemble keeps its quorum without the first server.
+    last.wait_for_log("its vote now counts");
     first.stop();
-    let (code, _, said) = run(&["init", &files[0]]);
-    assert_eq!(code, Some(2), "{said}");
-    assert!(said.contains("is not new"), "{said}");
-    let (code, _, said) = shell(&last.address(), &["--wait", "set", "/a", "2"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, _, stderr) = run(&["init", &files[0]]);
+    assert_eq!(code, Some(2), "{stderr}");
+    assert!(stderr.contains("is not new"), "{stderr}");
+    let (code, _, stderr) = shell(&last.address(), &["--wait", "set", "/a", "2"]);
+    assert_eq!(code, Some(0), "{stderr}");
     second.stop();
     last.stop();
 }
@@ -60,14 +60,14 @@ fn a_majority_of_marked_servers_begins_an_ensemble_and_the_last_one_joins() {
 #[test]
 fn a_server_joins_from_a_new_address_although_the_others_have_its_old_one() {
     let homes = [Home::new(), Home::new(), Home::new()];
-    let lines = three(free_ports());
-    // Nobody listens there.
+    let lines = server_lines(free_ports());
+    // Nothing listens at the old address.
     let old = lines.replace("server.1=127.0.0.1", "server.1=127.0.0.2");
     let mut moved = Running::serve(&member(&homes[0], 1, &lines));
     let others = [2, 3].map(|id| member(&homes[id - 1], id, &old));
     let mut others = others.each_ref().map(|file| Running::serve(file));
-    let (code, _, said) = shell(&moved.address(), &["--wait", "create", "/a", "1"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, _, stderr) = shell(&moved.address(), &["--wait", "create", "/a", "1"]);
+    assert_eq!(code, Some(0), "{stderr}");
     moved.stop();
     for other in &mut others {
         other.stop();
@@ -75,7 +75,7 @@ fn a_server_joins_from_a_new_address_although_the_others_have_its_old_one() {
 }
 
 #[test]
-fn a_server_takes_clients_at_another_port_when_its_line_says_so() {
+fn a_reconfiguration_moves_the_client_port() {
     let home = Home::new();
     let [quorum, election, next] = free_ports();
     let line = format!("server.1=127.0.0.1:{quorum}:{election}");
@@ -86,19 +86,19 @@ fn a_server_takes_clients_at_another_port_when_its_line_says_so() {
     let before = server.address();
     assert_eq!(shell(&before, &["--wait", "create", "/a", "1"]).0, Some(0));
     let line = format!("{line};127.0.0.1:{next}");
-    let (code, _, said) = shell(&before, &["reconfig", "-add", &line]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, _, stderr) = shell(&before, &["reconfig", "-add", &line]);
+    assert_eq!(code, Some(0), "{stderr}");
     let after = format!("127.0.0.1:{next}");
     assert_eq!(shell(&after, &["--wait", "get", "/a"]).1, "1\n");
     assert_eq!(shell(&before, &["get", "/a"]).0, Some(1));
-    server.wait_for_error_again("the members are now");
+    server.wait_for_next_log("the members are now");
     // The first snapshot may have been begun before the change.
     for data in ["2", "3"] {
         assert_eq!(shell(&after, &["set", "/a", data]).0, Some(0));
-        server.wait_for_error_again("took a snapshot");
+        server.wait_for_next_log("took a snapshot");
     }
     server.stop();
-    // Containers write the file again at each start, and some systems let no server write there.
+    // Restart from the original config file: containers regenerate it, and it may be read-only.
     let mut server = Running::serve(&member(&home, 1, &more));
     assert_eq!(server.address(), after);
     assert_eq!(shell(&after, &["--wait", "get", "/a"]).1, "3\n");

@@ -21,8 +21,8 @@ fn the_only_server_that_the_command_knows_may_leave() {
     // The leader closes its connections at once.
     let leader = machines[0].leader();
     let number = (leader + 1).to_string();
-    let (code, _, said) = machines[leader].members(&["remove", &number]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, _, stderr) = machines[leader].members(&["remove", &number]);
+    assert_eq!(code, Some(0), "{stderr}");
     machines.remove(leader);
     assert_eq!(machines[0].list().len(), 2);
 }
@@ -32,16 +32,16 @@ fn the_only_server_that_the_command_knows_may_be_replaced() {
     let lines = lines::<2>();
     let old = ensemble(&lines[..1]);
     let new = Machine::start(2, &lines);
-    let (code, _, said) = old[0].members(&["replace", "1", &lines[1]]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, _, stderr) = old[0].members(&["replace", "1", &lines[1]]);
+    assert_eq!(code, Some(0), "{stderr}");
     assert_eq!(roles(&new), ["2 participant"]);
 }
 
 #[test]
-fn a_command_that_loses_its_only_server_goes_on_with_the_other_members() {
+fn a_command_fails_over_to_other_members() {
     let lines = lines::<4>();
     let machines = ensemble(&lines[..3]);
-    let (new, (code, _, said)) = thread::scope(|scope| {
+    let (new, (code, _, stderr)) = thread::scope(|scope| {
         let adding = scope.spawn(|| machines[0].members(&["add", &lines[3]]));
         while !adding.is_finished() && machines[1].list().len() < 4 {
             thread::yield_now();
@@ -49,34 +49,34 @@ fn a_command_that_loses_its_only_server_goes_on_with_the_other_members() {
         machines[0].running.signal("KILL");
         (Machine::start(4, &lines), adding.join().unwrap())
     });
-    assert_eq!(code, Some(0), "{said}");
+    assert_eq!(code, Some(0), "{stderr}");
     assert_eq!(roles(&new)[3], "4 participant");
 }
 
 #[test]
-fn the_successor_of_an_observer_observes() {
+fn an_observers_replacement_is_an_observer() {
     let [voter, old, new] = lines();
     let machines = ensemble(&[voter.clone(), observing(&old)]);
     let _new = Machine::start(3, &[voter, new.clone()]);
     for _ in 0..2 {
-        let (code, _, said) = machines[0].members(&["replace", "2", &new]);
-        assert_eq!(code, Some(0), "{said}");
+        let (code, _, stderr) = machines[0].members(&["replace", "2", &new]);
+        assert_eq!(code, Some(0), "{stderr}");
         assert_eq!(roles(&machines[0]), ["1 participant", "3 observer"]);
     }
 }
 
 #[test]
-fn an_observer_with_another_port_for_clients_still_observes() {
+fn an_observer_keeps_its_role_when_its_client_port_changes() {
     let [a, b, c, quorum, election, before, after] = free_ports();
     let observer = observing(&line(2, [quorum, election, before]));
     let machines = ensemble(&[line(1, [a, b, c]), observer]);
-    let (code, _, said) = machines[0].members(&["add", &line(2, [quorum, election, after])]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, _, stderr) = machines[0].members(&["add", &line(2, [quorum, election, after])]);
+    assert_eq!(code, Some(0), "{stderr}");
     assert_eq!(roles(&machines[0]), ["1 participant", "2 observer"]);
 }
 
 #[test]
-fn a_server_that_serves_reads_alone_has_not_caught_up() {
+fn a_read_only_server_has_not_caught_up() {
     let read_only = TcpListener::bind("127.0.0.1:0").unwrap();
     let [a, b, c, quorum, election] = free_ports();
     let port = read_only.local_addr().unwrap().port();
@@ -88,22 +88,22 @@ fn a_server_that_serves_reads_alone_has_not_caught_up() {
     });
     let machines = ensemble(&[line(1, [a, b, c])]);
     let (new, server) = (line(2, [quorum, election, port]), machines[0].address());
-    let (code, _, said) = run(&["members", "add", &new, "--patience", "0", "-s", &server]);
-    assert_eq!(code, Some(1), "{said}");
-    assert!(said.contains("has to catch up"), "{said}");
-    assert!(said.contains("read-only"), "{said}");
+    let (code, _, stderr) = run(&["members", "add", &new, "--patience", "0", "-s", &server]);
+    assert_eq!(code, Some(1), "{stderr}");
+    assert!(stderr.contains("has to catch up"), "{stderr}");
+    assert!(stderr.contains("read-only"), "{stderr}");
 }
 
 #[test]
 fn a_refusal_names_its_one_reason() {
     let [quorum, election, client, a, b] = free_ports();
     let machines = ensemble(&[line(1, [quorum, election, client])]);
-    let (code, _, said) = machines[0].members(&["remove", "1"]);
-    assert_eq!(code, Some(1), "{said}");
-    assert!(said.contains("server 1 is the last voter"), "{said}");
-    assert!(!said.contains("standaloneEnabled"), "{said}");
-    let (code, _, said) = machines[0].members(&["add", &line(2, [a, election, b])]);
-    assert_eq!(code, Some(1), "{said}");
+    let (code, _, stderr) = machines[0].members(&["remove", "1"]);
+    assert_eq!(code, Some(1), "{stderr}");
+    assert!(stderr.contains("server 1 is the last voter"), "{stderr}");
+    assert!(!stderr.contains("standaloneEnabled"), "{stderr}");
+    let (code, _, stderr) = machines[0].members(&["add", &line(2, [a, election, b])]);
+    assert_eq!(code, Some(1), "{stderr}");
     let taken = format!("server 1 already uses port {election} on 127.0.0.1");
-    assert!(said.contains(&taken), "{said}");
+    assert!(stderr.contains(&taken), "{stderr}");
 }

@@ -1,4 +1,4 @@
-//! New members name other quorum and election ports for servers that run.
+//! Reconfigurations that change the quorum and election ports of running servers.
 
 use crate::support::members::{ensemble, line};
 use crate::support::{free_ports, shell};
@@ -10,7 +10,7 @@ fn listens(port: u16) -> bool {
 }
 
 #[test]
-fn servers_elect_and_follow_at_the_ports_that_new_members_name() {
+fn servers_elect_and_follow_on_reconfigured_ports() {
     let ports: [u16; 15] = free_ports();
     let ports: &[[u16; 5]] = ports.as_chunks().0;
     let (mut before, mut after) = (Vec::new(), Vec::new());
@@ -20,10 +20,10 @@ fn servers_elect_and_follow_at_the_ports_that_new_members_name() {
     }
     let mut machines = ensemble(&before);
     let change = ["reconfig", "-members", &after.join(",")];
-    let (code, _, said) = shell(&machines[0].address(), &change);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, _, stderr) = shell(&machines[0].address(), &change);
+    assert_eq!(code, Some(0), "{stderr}");
     for (machine, ports) in machines.iter().zip(ports) {
-        // The server applies the members before it answers a later write.
+        // The server applies the reconfiguration before it answers a later write.
         let write = ["--wait", "create", "-s", "/a"];
         assert_eq!(shell(&machine.address(), &write).0, Some(0));
         assert_eq!(ports.map(listens), [false, false, true, true, true]);
@@ -31,20 +31,20 @@ fn servers_elect_and_follow_at_the_ports_that_new_members_name() {
     let leader = machines[0].leader();
     machines.remove(leader).running.stop();
     for machine in &mut machines {
-        let (code, _, said) = shell(&machine.address(), &["--wait", "ls", "/"]);
-        assert_eq!(code, Some(0), "{said}");
+        let (code, _, stderr) = shell(&machine.address(), &["--wait", "ls", "/"]);
+        assert_eq!(code, Some(0), "{stderr}");
     }
 }
 
 #[test]
-fn a_server_listens_at_both_places_while_the_members_are_only_proposed() {
+fn old_and_new_ports_are_open_while_a_reconfiguration_is_pending() {
     let ports: [u16; 8] = free_ports();
     let (before, [quorum, election]) = (ports.as_chunks().0, [ports[6], ports[7]]);
     let machines = ensemble(&[line(1, before[0]), line(2, before[1])]);
     let leader = machines[0].leader();
     let [old_quorum, old_election, client] = before[leader];
     let moved = line(leader + 1, [quorum, election, client]);
-    // A session needs the follower, and the change must not get its word.
+    // Open the session first, which needs the follower. Then pause the follower so that the change cannot commit.
     let address = machines[leader].address();
     let settings = vivarium_client::ConnectSettings::default();
     let client = vivarium_client::BlockingClient::open(&address, settings).unwrap();

@@ -1,6 +1,6 @@
-//! The port for Prometheus, as scrapers and strangers meet it.
+//! The metrics port, with scrapers and misbehaving clients.
 
-use crate::support::http::{connect, converse, get};
+use crate::support::http::{connect, get, send_raw};
 use crate::support::{Home, Running, free_ports, shell};
 use std::fs;
 use std::io::{Read, Write};
@@ -56,7 +56,7 @@ fn a_scrape_shows_what_clients_did() {
 }
 
 #[test]
-fn a_server_that_takes_readers_alone_does_not_count_as_serving() {
+fn a_read_only_server_does_not_count_as_serving() {
     let homes = [Home::new(), Home::new()];
     let [a, b, c, d] = free_ports();
     let mut ids = 1..;
@@ -73,7 +73,7 @@ fn a_server_that_takes_readers_alone_does_not_count_as_serving() {
     let mut server = Running::serve(&files[0]);
     let mut other = Running::serve(&files[1]);
     let port = port_of(&mut server);
-    server.wait_for_error("serves clients");
+    server.wait_for_log("serves clients");
     let (_, _, page) = get(&port, "/metrics", "");
     assert!(page.contains("\nvivarium_serving 1\n"), "{page}");
     other.stop();
@@ -88,7 +88,7 @@ fn a_server_that_takes_readers_alone_does_not_count_as_serving() {
 }
 
 #[test]
-fn other_paths_and_methods_are_refused_with_a_sentence() {
+fn other_paths_and_methods_are_rejected() {
     let home = Home::new();
     let (mut server, port) = start(&home);
     assert_eq!(get(&port, "/", "").0, 404);
@@ -104,7 +104,7 @@ fn other_paths_and_methods_are_refused_with_a_sentence() {
         (b"\x16\x03\x01\x00\xa5\x01\x00\x00\xa1\x03\x03", "400"),
         (b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "400"),
     ] {
-        let answer = converse(&port, request);
+        let answer = send_raw(&port, request);
         assert!(
             answer.starts_with(&format!("HTTP/1.1 {status} ")),
             "{answer}"
@@ -114,7 +114,7 @@ fn other_paths_and_methods_are_refused_with_a_sentence() {
 }
 
 #[test]
-fn a_connection_takes_one_request_after_the_other() {
+fn pipelined_requests_are_answered_in_order() {
     let home = Home::new();
     let (mut server, port) = start(&home);
     let mut stream = connect(&port);
@@ -136,7 +136,7 @@ fn a_connection_takes_one_request_after_the_other() {
 }
 
 #[test]
-fn connections_that_say_nothing_or_little_do_not_keep_a_scraper_out() {
+fn stalled_connections_do_not_block_a_scraper() {
     let home = Home::new();
     let (mut server, port) = start(&home);
     let silent: Vec<_> = (0..200)
@@ -162,13 +162,13 @@ fn a_port_that_is_taken_is_logged_and_the_server_serves() {
          metricsProvider.httpHost=127.0.0.1\nmetricsProvider.httpPort={port}"
     ));
     let mut server = Running::serve(&file);
-    server.wait_for_error(&format!("metrics: cannot listen on port {port}"));
+    server.wait_for_log(&format!("metrics: cannot listen on port {port}"));
     assert_eq!(
         shell(&server.address(), &["create", "/a", "one"]).0,
         Some(0)
     );
     drop(taken);
-    server.wait_for_error("metrics: http://127.0.0.1:");
+    server.wait_for_log("metrics: http://127.0.0.1:");
     assert_eq!(get(&port, "/metrics", "").0, 200);
     server.stop();
 }
@@ -195,9 +195,9 @@ fn the_expiry_of_a_certificate_follows_reloads_but_never_to_an_expired_one() {
         "/../tls/tests/stores/expired.pem"
     );
     fs::copy(expired, &own).unwrap();
-    server.wait_for_error("its certificate expired on");
+    server.wait_for_log("its certificate expired on");
     assert_eq!(expiry(), first);
     authority.issue(&["localhost"], 20).unwrap();
-    server.wait_for_error("new connections use them");
+    server.wait_for_log("new connections use them");
     assert_eq!((expiry() - first) / 86_400, 10);
 }

@@ -1,4 +1,4 @@
-//! The scripts of the packages, with the program as it was built.
+//! The packaging scripts, run with the built binary.
 
 use crate::support::{Home, Running, free_ports};
 use std::fs::{self, Permissions};
@@ -36,17 +36,17 @@ fn zk_server_starts_shows_and_stops_a_server() {
     ));
     let directory = home.path().display().to_string();
     let zk_server = |command| script("bin/zkServer.sh", &["--config", &directory, command], &[]);
-    let (code, _, said) = zk_server("status");
+    let (code, _, stderr) = zk_server("status");
     assert_eq!(code, 1);
     assert!(
-        said.contains("Error contacting service. It is probably not running."),
-        "{said}"
+        stderr.contains("Error contacting service. It is probably not running."),
+        "{stderr}"
     );
-    let (code, out, said) = zk_server("start");
+    let (code, out, stderr) = zk_server("start");
     assert_eq!(
         (code, &*out),
         (0, "Starting zookeeper ... STARTED\n"),
-        "{said}"
+        "{stderr}"
     );
     let (code, out, _) = zk_server("start");
     assert_eq!(code, 1);
@@ -58,17 +58,17 @@ fn zk_server_starts_shows_and_stops_a_server() {
         &[],
     );
     assert_eq!(cli.1, "[zookeeper]\n", "{}", cli.2);
-    let (code, out, said) = zk_server("status");
-    assert_eq!((code, &*out), (0, "Mode: standalone\n"), "{said}");
+    let (code, out, stderr) = zk_server("status");
+    assert_eq!((code, &*out), (0, "Mode: standalone\n"), "{stderr}");
     let found = format!("Client port found: {port}. Client address: 127.0.0.1. Client SSL: false.");
-    assert!(said.contains(&found), "{said}");
+    assert!(stderr.contains(&found), "{stderr}");
     let (code, out, _) = zk_server("stop");
     assert_eq!((code, &*out), (0, "Stopping zookeeper ... STOPPED\n"));
 }
 
 /// The certificate names neither this machine nor its address.
 #[test]
-fn zk_server_shows_a_server_that_takes_tls_alone() {
+fn zk_server_shows_a_tls_only_server() {
     let home = Home::new();
     let store = concat!(env!("CARGO_MANIFEST_DIR"), "/../tls/tests/stores/zk9.pem");
     let [port] = free_ports();
@@ -77,20 +77,20 @@ fn zk_server_shows_a_server_that_takes_tls_alone() {
          ssl.clientAuth=none\nssl.keyStore.location={store}\n"
     );
     let mut server = Running::start(&["serve", &home.config(&settings)]);
-    server.wait_for_error("serves clients");
+    server.wait_for_log("serves clients");
     fs::write(home.data().join("myid"), "1").unwrap();
     let directory = home.path().display().to_string();
     let trusted = format!("-Dzookeeper.ssl.trustStore.location={store}");
     let member = format!("server.1=127.0.0.1\\:1\\:2;0.0.0.0\\:{port}\n");
     for line in ["", member.as_str()] {
         home.config(&format!("{settings}{line}"));
-        let (code, out, said) = script(
+        let (code, out, stderr) = script(
             "bin/zkServer.sh",
             &["--config", &directory, "status"],
             &[("CLIENT_JVMFLAGS", trusted.as_str())],
         );
-        assert_eq!((code, &*out), (0, "Mode: standalone\n"), "{said}");
-        assert!(said.contains("Client SSL: true."), "{said}");
+        assert_eq!((code, &*out), (0, "Mode: standalone\n"), "{stderr}");
+        assert!(stderr.contains("Client SSL: true."), "{stderr}");
     }
     // A certificate that is not trusted is reported as such, and does not make the server count as dead.
     let other = store.replace("zk9", "version-1-authority");
@@ -100,8 +100,8 @@ fn zk_server_shows_a_server_that_takes_tls_alone() {
         ("ZOO_CONF_DIR", &*directory),
         ("CLIENT_JVMFLAGS", &untrusted),
     ];
-    let (code, _, said) = script("bin/zkServer.sh", &["status"], &variables);
-    assert!(code == 1 && said.contains("certificate"), "{said}");
+    let (code, _, stderr) = script("bin/zkServer.sh", &["status"], &variables);
+    assert!(code == 1 && stderr.contains("certificate"), "{stderr}");
     assert_eq!(script("container/healthcheck.sh", &[], &variables).0, 0);
     server.stop();
 }
@@ -124,12 +124,12 @@ fn a_server_without_a_quorum_is_live_and_not_ready() {
     ];
     let live = |variables: &[_]| script("container/healthcheck.sh", &[], variables).0;
     let mut server = Running::start(&["serve", &config]);
-    server.wait_for_error(&format!("port {port}"));
+    server.wait_for_log(&format!("port {port}"));
     assert_eq!([live(&by_file), live(&by_port)], [0, 0]);
-    let (code, _, said) = script("bin/zkServer.sh", &["status"], &by_file);
+    let (code, _, stderr) = script("bin/zkServer.sh", &["status"], &by_file);
     assert!(
-        code == 1 && said.contains("not currently serving"),
-        "{said}"
+        code == 1 && stderr.contains("not currently serving"),
+        "{stderr}"
     );
     server.stop();
     assert_eq!([live(&by_file), live(&by_port)], [1, 1]);
@@ -148,11 +148,11 @@ fn the_manifest_uses_the_image_that_the_dockerfile_says_to_build() {
 }
 
 #[test]
-fn zk_server_does_not_wait_for_whoever_started_the_server() {
+fn zk_server_stop_does_not_wait_for_a_zombie() {
     let home = Home::new();
     home.config("dataDir=DATA\n");
     fs::create_dir_all(home.data()).unwrap();
-    // This test takes no note of the end of its child until the script has.
+    // The child stays a zombie until the script has finished.
     let mut server = Command::new("sleep").arg("600").spawn().unwrap();
     let pid_file = home.data().join("zookeeper_server.pid");
     fs::write(&pid_file, server.id().to_string()).unwrap();
@@ -170,15 +170,15 @@ fn zk_server_finds_the_configuration_of_the_image() {
         .lines()
         .find_map(|line| line.strip_prefix("ENV ZOO_CONF_DIR="));
     let variables = [("ZOO_CONF_DIR", directory.unwrap())];
-    let (code, out, said) = script("bin/zkServer.sh", &["print-cmd"], &variables);
+    let (code, out, stderr) = script("bin/zkServer.sh", &["print-cmd"], &variables);
     assert_eq!(
         (code, out),
         (0, format!("{PROGRAM} serve /conf/zoo.cfg\n")),
-        "{said}"
+        "{stderr}"
     );
 }
 
-/// Apache's server takes the name of its JAAS file as a flag alone, and bash runs the scripts that have it.
+/// Apache's server accepts its JAAS file only as a flag, and the scripts that set it may use bash syntax.
 #[test]
 fn flags_in_the_scripts_beside_the_configuration_reach_the_server() {
     let home = Home::new();
@@ -196,9 +196,9 @@ fn flags_in_the_scripts_beside_the_configuration_reach_the_server() {
             ("bin/zkServer.sh", "start-foreground"),
             ("container/entrypoint.sh", "serve"),
         ] {
-            let (code, _, said) = script(script_name, &[command], &variables);
+            let (code, _, stderr) = script(script_name, &[command], &variables);
             let expected = format!("/missing/{name} cannot be read");
-            assert!(code == 2 && said.contains(&expected), "{code}: {said}");
+            assert!(code == 2 && stderr.contains(&expected), "{code}: {stderr}");
         }
         fs::remove_file(home.path().join(name)).unwrap();
     }
@@ -227,8 +227,8 @@ fn the_debian_package_starts_only_a_server_that_the_operator_enabled() {
             ("preinst", [action, before]),
             ("postinst", ["configure", before]),
         ] {
-            let (code, _, said) = script(&format!("deb/{name}"), &arguments, &variables);
-            assert_eq!(code, 0, "{name}: {said}");
+            let (code, _, stderr) = script(&format!("deb/{name}"), &arguments, &variables);
+            assert_eq!(code, 0, "{name}: {stderr}");
         }
         let asked = fs::read_to_string(run.join("systemctl")).unwrap();
         asked.lines().last().unwrap().to_owned()

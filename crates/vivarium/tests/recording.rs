@@ -1,4 +1,4 @@
-//! What `serve --record` keeps, run again.
+//! Replays the recordings of `serve --record`.
 
 use crate::support::{Home, Running, free_ports, shell};
 use recording::{Ending, ReadError, ReplayError, Replayed, replay, runs};
@@ -69,7 +69,7 @@ async fn a_flipped_byte_in_a_recording_is_found_wherever_it_is() {
 }
 
 #[tokio::test]
-async fn a_recording_has_no_password_and_replays_what_was_proved() {
+async fn authentication_replays_without_recorded_passwords() {
     let home = Home::new();
     let users = home.path().join("users");
     fs::write(&users, "bob:first-secret\n").unwrap();
@@ -115,8 +115,12 @@ fn a_server_that_cannot_record_says_so_and_serves() {
     let address = format!("127.0.0.1:{port}");
     assert_eq!(shell(&address, &["create", "/a", "x"]).0, Some(0));
     server.stop();
-    let said = server.standard_error();
-    assert_eq!(said.matches("recording has stopped: ").count(), 1, "{said}");
+    let stderr = server.standard_error();
+    assert_eq!(
+        stderr.matches("recording has stopped: ").count(),
+        1,
+        "{stderr}"
+    );
 }
 
 #[tokio::test]
@@ -136,14 +140,14 @@ async fn a_recording_that_is_full_ends_and_the_server_goes_on() {
         .await
         .unwrap();
     let large = vec![7; 200_000];
-    let says_so = "recording has stopped: ";
-    while !server.standard_error().contains(says_so) {
+    let stopped_message = "recording has stopped: ";
+    while !server.standard_error().contains(stopped_message) {
         client.set_data("/a", &large, None).await.unwrap();
     }
     client.close().await;
     server.stop();
-    let said = server.standard_error();
-    assert_eq!(said.matches(says_so).count(), 1, "{said}");
+    let stderr = server.standard_error();
+    assert_eq!(stderr.matches(stopped_message).count(), 1, "{stderr}");
     let [run] = replayed(&home).try_into().unwrap();
     assert_eq!(run.ending, Ending::Full);
 }
@@ -170,7 +174,7 @@ fn replayed(home: &Home) -> Vec<Replayed> {
     runs.iter().map(replay_one).collect()
 }
 
-/// Waits until the `run`th run of a server is recorded so far that something is to be replayed.
+/// Waits until the recording of run number `run` is long enough to replay.
 fn wait_for_bytes(home: &Home, run: u32) {
     let part = recordings(home).join(format!("run-{run:06}/part-000001"));
     while length(&part) < 16 * 1024 {
@@ -196,7 +200,7 @@ fn member(home: &Home, id: usize, ports: [u16; 6]) -> String {
     ))
 }
 
-/// Some of everything.
+/// Sends a mix of creates, reads, watches and writes.
 async fn traffic(client: &Client, root: &str) {
     let open = [Acl::world(Perms::ALL)];
     client

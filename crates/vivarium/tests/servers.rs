@@ -1,4 +1,4 @@
-//! The program from outside: processes, configurations, exit codes, signals.
+//! `vivarium serve` as a process: configuration errors, exit codes and signals.
 
 use crate::support::{Home, Running, free_ports, run, shell};
 use std::fs;
@@ -6,11 +6,11 @@ use std::net::TcpListener;
 use std::time::Duration;
 
 #[test]
-fn what_is_wrong_with_a_configuration_is_one_sentence_and_exit_code_2() {
+fn a_config_error_is_one_line_and_exit_code_2() {
     let home = Home::new();
     let three = "dataDir=DATA\nclientPort=0\ninitLimit=5\nsyncLimit=5\n\
         server.1=127.0.0.1:1:2\nserver.2=127.0.0.1:3:4\nserver.3=127.0.0.1:5:6\n";
-    for (file, sentence) in [
+    for (file, message) in [
         ("clientPort=0\n", "dataDir is not set"),
         ("datadir=DATA\nclientPort=0\n", "did you mean `dataDir`?"),
         (
@@ -29,7 +29,7 @@ fn what_is_wrong_with_a_configuration_is_one_sentence_and_exit_code_2() {
     ] {
         let (code, _, error) = run(&["serve", &home.config(file)]);
         assert_eq!(code, Some(2), "{error}");
-        assert!(error.contains(sentence), "{error} should say {sentence}");
+        assert!(error.contains(message), "{error} should say {message}");
         assert_eq!(error.lines().count(), 1, "{error}");
     }
     let (code, _, error) = run(&["serve", "/no/such/zoo.cfg"]);
@@ -95,7 +95,7 @@ fn a_server_waits_for_the_directory_of_one_that_is_ending() {
     let home = Home::new();
     let mut first = Running::serve(&home.standalone(""));
     let mut second = Running::start(&["serve", &home.standalone("")]);
-    second.wait_for_error("another server uses");
+    second.wait_for_log("another server uses");
     first.stop();
     second.wait_for("client port: ");
     second.stop();
@@ -137,7 +137,7 @@ fn every_key_without_effect_is_one_line_on_standard_error() {
 }
 
 #[test]
-fn what_was_acknowledged_is_there_after_a_stop_and_after_a_kill() {
+fn acknowledged_writes_survive_a_stop_and_a_kill() {
     let home = Home::new();
     let mut server = Running::serve(&home.standalone(""));
     assert_eq!(
@@ -155,11 +155,11 @@ fn what_was_acknowledged_is_there_after_a_stop_and_after_a_kill() {
 }
 
 #[test]
-fn a_tool_that_takes_the_server_for_java_does_not_end_it() {
+fn sigquit_does_not_stop_the_server() {
     let home = Home::new();
     let mut server = Running::serve(&home.standalone(""));
     server.signal("QUIT");
-    server.wait_for_error("goes on after SIGQUIT");
+    server.wait_for_log("goes on after SIGQUIT");
     assert_eq!(shell(&server.address(), &["create", "/a", "1"]).0, Some(0));
     server.stop();
 }
@@ -182,7 +182,7 @@ fn apaches_form_with_a_port_and_a_directory_works_and_defines_too() {
     let conf = loop {
         let answer = vivarium::four_letter::ask(&server_name, "conf", Duration::from_secs(5));
         match answer.unwrap() {
-            // It has to lead itself first.
+            // The server is still electing itself.
             waiting if waiting.contains("not currently serving") => {}
             conf => break conf,
         }
@@ -226,7 +226,7 @@ fn a_damaged_log_is_refused_with_the_file_and_exit_code_10() {
 }
 
 #[test]
-fn a_server_that_ran_alone_begins_an_ensemble_with_what_it_has() {
+fn refound_turns_a_standalone_server_into_an_ensemble() {
     let homes = [Home::new(), Home::new(), Home::new()];
     let mut alone = Running::serve(&homes[0].standalone(""));
     assert_eq!(shell(&alone.address(), &["create", "/a", "1"]).0, Some(0));
@@ -259,9 +259,9 @@ fn a_server_that_ran_alone_begins_an_ensemble_with_what_it_has() {
     assert_eq!(code, Some(2), "{error}");
     assert!(error.contains("make it a voter"), "{error}");
     fs::write(&files[0], voter).unwrap();
-    let (code, _, said) = run(&["refound", &files[0]]);
-    assert_eq!(code, Some(0), "{said}");
-    assert!(said.contains("of the servers 2, 3"), "{said}");
+    let (code, _, stderr) = run(&["refound", &files[0]]);
+    assert_eq!(code, Some(0), "{stderr}");
+    assert!(stderr.contains("of the servers 2, 3"), "{stderr}");
     let mut servers = files.each_ref().map(|file| Running::serve(file));
     for server in &servers {
         assert_eq!(shell(&server.address(), &["get", "/a"]).1, "1\n");
@@ -272,7 +272,7 @@ fn a_server_that_ran_alone_begins_an_ensemble_with_what_it_has() {
 }
 
 #[test]
-fn a_log_for_programs_is_a_json_object_in_each_line() {
+fn the_json_log_has_one_object_per_line() {
     let home = Home::new();
     let mut server = Running::serve_with(&home.standalone(""), &["--log-format", "json"]);
     server.stop();

@@ -1,25 +1,25 @@
-//! The commands of the shell against a server that stands alone.
+//! Shell commands against a standalone server.
 
 use crate::support::{Home, Running, shell};
 use serde_json::Value;
 use std::io::Write;
 use std::process::{Command, Stdio};
 
-struct World {
+struct Fixture {
     _home: Home,
     server: Running,
 }
 
-impl World {
-    fn new() -> World {
-        World::with("extendedTypesEnabled=true")
+impl Fixture {
+    fn new() -> Fixture {
+        Fixture::with("extendedTypesEnabled=true")
     }
 
     /// A server with more lines in its configuration.
-    fn with(more: &str) -> World {
+    fn with(more: &str) -> Fixture {
         let home = Home::new();
         let server = Running::serve(&home.standalone(more));
-        World {
+        Fixture {
             _home: home,
             server,
         }
@@ -69,14 +69,14 @@ impl World {
 
 #[test]
 fn nodes_are_created_read_changed_and_deleted() {
-    let world = World::new();
-    world.ok(&["create", "/a", "one two"]);
-    world.ok(&["create /a/quoted 'three four'"]);
-    assert_eq!(world.ok(&["get", "/a/quoted"]), "three four\n");
-    assert_eq!(world.ok(&["ls", "/"]), "[a, zookeeper]\n");
-    assert_eq!(world.ok(&["set", "/a", "-5"]), "");
-    assert_eq!(world.ok(&["get", "/a"]), "-5\n");
-    let stat = world.ok(&["stat", "/a"]);
+    let zk = Fixture::new();
+    zk.ok(&["create", "/a", "one two"]);
+    zk.ok(&["create /a/quoted 'three four'"]);
+    assert_eq!(zk.ok(&["get", "/a/quoted"]), "three four\n");
+    assert_eq!(zk.ok(&["ls", "/"]), "[a, zookeeper]\n");
+    assert_eq!(zk.ok(&["set", "/a", "-5"]), "");
+    assert_eq!(zk.ok(&["get", "/a"]), "-5\n");
+    let stat = zk.ok(&["stat", "/a"]);
     let names: Vec<&str> = stat
         .lines()
         .map(|line| line.split(" = ").next().unwrap())
@@ -97,25 +97,25 @@ fn nodes_are_created_read_changed_and_deleted() {
             "numChildren",
         ]
     );
-    world.ok(&["create", "/a/b/", "x"].map(|word| word.trim_end_matches('/')));
-    world.ok(&["create", "/a/b/c"]);
-    world.ok(&["create", "/a/b-d"]);
+    zk.ok(&["create", "/a/b/", "x"].map(|word| word.trim_end_matches('/')));
+    zk.ok(&["create", "/a/b/c"]);
+    zk.ok(&["create", "/a/b-d"]);
     assert_eq!(
-        world.ok(&["ls", "-R", "/a"]),
+        zk.ok(&["ls", "-R", "/a"]),
         "/a\n/a/b\n/a/b/c\n/a/b-d\n/a/quoted\n"
     );
-    assert_eq!(world.ok(&["getAllChildrenNumber", "/a"]), "4\n");
-    world.ok(&["delete", "/a/quoted"]);
-    world.ok(&["deleteall", "/a", "-b", "2"]);
-    assert_eq!(world.ok(&["ls", "/"]), "[zookeeper]\n");
+    assert_eq!(zk.ok(&["getAllChildrenNumber", "/a"]), "4\n");
+    zk.ok(&["delete", "/a/quoted"]);
+    zk.ok(&["deleteall", "/a", "-b", "2"]);
+    assert_eq!(zk.ok(&["ls", "/"]), "[zookeeper]\n");
 }
 
 #[test]
 fn failures_are_those_of_zk_cli() {
-    let world = World::new();
-    world.ok(&["create", "/a"]);
-    world.ok(&["create", "/a/b"]);
-    for (command, code, sentence) in [
+    let zk = Fixture::new();
+    zk.ok(&["create", "/a"]);
+    zk.ok(&["create", "/a/b"]);
+    for (command, code, message) in [
         (&["get", "/none"][..], 1, "Node does not exist: /none"),
         (&["create", "/a"], 1, "Node already exists: /a"),
         (&["delete", "/a"], 1, "Node not empty: /a"),
@@ -132,20 +132,16 @@ fn failures_are_those_of_zk_cli() {
             "Command not found: creat; did you mean create?",
         ),
     ] {
-        assert_eq!(
-            world.fails(command),
-            (code, sentence.to_owned()),
-            "{command:?}"
-        );
+        assert_eq!(zk.fails(command), (code, message.to_owned()), "{command:?}");
     }
-    let (code, usage) = world.fails(&["ls"]);
+    let (code, usage) = zk.fails(&["ls"]);
     assert_eq!((code, usage.as_str()), (1, "usage: ls [-s] [-w] [-R] path"));
 }
 
 #[test]
 fn kinds_of_nodes_and_their_flags() {
-    let world = World::new();
-    let created = |command: &[&str]| shell(&world.server.address(), command).2;
+    let zk = Fixture::new();
+    let created = |command: &[&str]| shell(&zk.server.address(), command).2;
     assert_eq!(
         created(&["create", "-s", "/s-", "x"]),
         "Created /s-0000000000\n"
@@ -156,27 +152,27 @@ fn kinds_of_nodes_and_their_flags() {
     );
     assert_eq!(created(&["create", "-c", "/c"]), "Created /c\n");
     assert_eq!(created(&["create", "-t", "100000", "/t"]), "Created /t\n");
-    assert_eq!(world.ok(&["ls", "/"]), "[c, s-0000000000, t, zookeeper]\n");
-    assert_eq!(world.fails(&["create", "-c", "-e", "/x"]).0, 1);
+    assert_eq!(zk.ok(&["ls", "/"]), "[c, s-0000000000, t, zookeeper]\n");
+    assert_eq!(zk.fails(&["create", "-c", "-e", "/x"]).0, 1);
 }
 
 #[test]
-fn access_lists_and_quotas() {
-    let world = World::new();
-    world.ok(&["create", "/a", "x", "world:anyone:cdrwa,ip:127.0.0.1:r"]);
+fn acls_and_quotas() {
+    let zk = Fixture::new();
+    zk.ok(&["create", "/a", "x", "world:anyone:cdrwa,ip:127.0.0.1:r"]);
     assert_eq!(
-        world.ok(&["getAcl", "/a"]),
+        zk.ok(&["getAcl", "/a"]),
         "'world,'anyone\n: cdrwa\n'ip,'127.0.0.1\n: r\n"
     );
-    world.ok(&["setAcl", "/a", "world:anyone:ra"]);
+    zk.ok(&["setAcl", "/a", "world:anyone:ra"]);
     assert_eq!(
-        world.fails(&["set", "/a", "y"]),
+        zk.fails(&["set", "/a", "y"]),
         (1, "Insufficient permission : /a".to_owned())
     );
-    world.ok(&["create", "/q"]);
-    world.ok(&["setquota", "-n", "5", "/q"]);
-    world.ok(&["setquota", "-B", "100", "/q"]);
-    let (_, listed, remark) = shell(&world.server.address(), &["listquota", "/q"]);
+    zk.ok(&["create", "/q"]);
+    zk.ok(&["setquota", "-n", "5", "/q"]);
+    zk.ok(&["setquota", "-B", "100", "/q"]);
+    let (_, listed, remark) = shell(&zk.server.address(), &["listquota", "/q"]);
     assert_eq!(
         remark,
         "absolute path is /zookeeper/quota/q/zookeeper_limits\n"
@@ -186,32 +182,32 @@ fn access_lists_and_quotas() {
         "Output quota for /q count=5,bytes=-1=;byteHardLimit=100;countHardLimit=-1\n\
          Output stat for /q count=1,bytes=0\n"
     );
-    world.ok(&["delquota", "/q"]);
-    assert_eq!(world.ok(&["ls", "/zookeeper/quota"]), "[]\n");
+    zk.ok(&["delquota", "/q"]);
+    assert_eq!(zk.ok(&["ls", "/zookeeper/quota"]), "[]\n");
 }
 
 #[test]
-fn a_node_that_refuses_an_access_list_leaves_the_rest_of_its_tree_to_it() {
-    let world = World::new();
-    world.ok(&["create", "/t"]);
-    world.ok(&["create", "/t/a", "x", "world:anyone:r"]);
-    world.ok(&["create", "/t/b"]);
+fn recursive_set_acl_continues_after_a_denied_znode() {
+    let zk = Fixture::new();
+    zk.ok(&["create", "/t"]);
+    zk.ok(&["create", "/t/a", "x", "world:anyone:r"]);
+    zk.ok(&["create", "/t/b"]);
     assert_eq!(
-        world.fails(&["setAcl", "-R", "/t", "world:anyone:ra"]),
+        zk.fails(&["setAcl", "-R", "/t", "world:anyone:ra"]),
         (1, "Insufficient permission : /t/a".to_owned())
     );
-    assert_eq!(world.ok(&["getAcl", "/t/b"]), "'world,'anyone\n: ra\n");
+    assert_eq!(zk.ok(&["getAcl", "/t/b"]), "'world,'anyone\n: ra\n");
 }
 
 #[test]
-fn json_is_for_programs() {
-    let world = World::new();
-    assert_eq!(world.json(&["create", "/a", "x"])["created"], "/a");
-    let node = world.json(&["get", "-s", "/a"]);
+fn results_and_errors_can_be_json() {
+    let zk = Fixture::new();
+    assert_eq!(zk.json(&["create", "/a", "x"])["created"], "/a");
+    let node = zk.json(&["get", "-s", "/a"]);
     assert_eq!(node["data"], "x");
     assert_eq!(node["stat"]["version"], 0);
-    assert_eq!(world.json(&["ls", "/"])["children"][0], "a");
-    let (code, out, error) = shell(&world.server.address(), &["--json", "get", "/none"]);
+    assert_eq!(zk.json(&["ls", "/"])["children"][0], "a");
+    let (code, out, error) = shell(&zk.server.address(), &["--json", "get", "/none"]);
     assert_eq!((code, out.as_str()), (Some(1), ""));
     let error: Value = serde_json::from_str(&error).unwrap();
     assert_eq!(error["code"], -101);
@@ -219,9 +215,9 @@ fn json_is_for_programs() {
 
 #[test]
 fn a_pipe_of_commands_sees_its_watches() {
-    let world = World::new();
+    let zk = Fixture::new();
     let script = "create /w one\nget -w /w\nset /w two\nget /w\ncreate -e /w/e\ngetEphemerals\n";
-    let (out, error) = world.piped(script);
+    let (out, error) = zk.piped(script);
     let event = "WATCHER::\n\nWatchedEvent state:SyncConnected type:NodeDataChanged path:/w zxid: ";
     assert!(error.contains(event), "{error}");
     assert_eq!(
@@ -232,57 +228,57 @@ fn a_pipe_of_commands_sees_its_watches() {
 
 #[test]
 fn names_too_long_for_one_answer_are_listed_in_pages() {
-    let world = World::new();
-    world.ok(&["create", "/many"]);
-    // 300 names of 4 000 bytes are more than a client takes at once.
+    let zk = Fixture::new();
+    zk.ok(&["create", "/many"]);
+    // 300 names of 4,000 bytes exceed the client's response size limit.
     let creates = (0..300).map(|at| format!("create /many/{at:04000}\n"));
-    world.piped(&creates.collect::<String>());
-    assert_eq!(world.ok(&["ls", "-R", "/many"]).lines().count(), 301);
+    zk.piped(&creates.collect::<String>());
+    assert_eq!(zk.ok(&["ls", "-R", "/many"]).lines().count(), 301);
 }
 
 #[test]
 fn a_chroot_is_the_root_of_the_shell() {
-    let world = World::new();
-    world.ok(&["create", "/app", "x"]);
-    let chroot = format!("{}/app", world.server.address());
+    let zk = Fixture::new();
+    zk.ok(&["create", "/app", "x"]);
+    let chroot = format!("{}/app", zk.server.address());
     assert_eq!(
         shell(&chroot, &["create", "/inner", "y"]).2,
         "Created /inner\n"
     );
-    assert_eq!(world.ok(&["get", "/app/inner"]), "y\n");
+    assert_eq!(zk.ok(&["get", "/app/inner"]), "y\n");
 }
 
 #[test]
 fn a_node_that_deleteall_names_is_gone_or_the_command_fails() {
-    let world = World::new();
-    world.ok(&["create", "/q"]);
-    world.ok(&["setquota", "-n", "5", "/q"]);
-    world.ok(&["delete", "/q"]);
-    world.ok(&["create", "/zookeeper/mine"]);
-    world.ok(&["deleteall", "/zookeeper/quota/q"]);
-    world.ok(&["deleteall", "/zookeeper/mine"]);
+    let zk = Fixture::new();
+    zk.ok(&["create", "/q"]);
+    zk.ok(&["setquota", "-n", "5", "/q"]);
+    zk.ok(&["delete", "/q"]);
+    zk.ok(&["create", "/zookeeper/mine"]);
+    zk.ok(&["deleteall", "/zookeeper/quota/q"]);
+    zk.ok(&["deleteall", "/zookeeper/mine"]);
     let system = "/zookeeper\n/zookeeper/config\n/zookeeper/quota\n";
-    assert_eq!(world.ok(&["ls", "-R", "/zookeeper"]), system);
+    assert_eq!(zk.ok(&["ls", "-R", "/zookeeper"]), system);
     for path in [
         "/zookeeper",
         "/zookeeper/quota",
         "/zookeeper/config",
         "/none",
     ] {
-        assert_eq!(world.fails(&["deleteall", path]).0, 1, "{path}");
+        assert_eq!(zk.fails(&["deleteall", path]).0, 1, "{path}");
     }
 }
 
 #[test]
-fn the_whole_tree_is_deleted_after_a_yes_alone() {
-    let world = World::new();
-    world.ok(&["create", "/a"]);
-    world.ok(&["create", "/a/b"]);
-    let (code, why) = world.fails(&["deleteall", "/"]);
+fn deleting_the_whole_tree_needs_confirmation() {
+    let zk = Fixture::new();
+    zk.ok(&["create", "/a"]);
+    zk.ok(&["create", "/a/b"]);
+    let (code, why) = zk.fails(&["deleteall", "/"]);
     assert_eq!((code, why.contains("--yes")), (1, true), "{why}");
-    assert_eq!(world.ok(&["ls", "/a"]), "[b]\n");
-    world.ok(&["deleteall", "/", "--yes"]);
-    assert_eq!(world.ok(&["ls", "/"]), "[zookeeper]\n");
+    assert_eq!(zk.ok(&["ls", "/a"]), "[b]\n");
+    zk.ok(&["deleteall", "/", "--yes"]);
+    assert_eq!(zk.ok(&["ls", "/"]), "[zookeeper]\n");
 }
 
 #[test]
@@ -298,8 +294,8 @@ fn servers_that_cannot_be_used_are_named_with_the_reason() {
 
 #[test]
 fn old_commands_and_options_of_zk_cli_work() {
-    let world = World::new();
-    let address = world.server.address();
+    let zk = Fixture::new();
+    let address = zk.server.address();
     let cli =
         |words: &[&str]| crate::support::run(&[&["shell", "-server", &address], words].concat());
     assert_eq!(cli(&["-timeout", "9000", "create", "/a"]).0, Some(0));
@@ -323,28 +319,28 @@ fn old_commands_and_options_of_zk_cli_work() {
 
 #[test]
 fn a_chroot_that_does_not_exist_is_named() {
-    let world = World::new();
-    let chroot = format!("{}/app", world.server.address());
+    let zk = Fixture::new();
+    let chroot = format!("{}/app", zk.server.address());
     let (code, _, error) = shell(&chroot, &["create", "/a"]);
     assert_eq!(code, Some(1));
     assert!(error.contains("/app, the chroot"), "{error}");
-    world.ok(&["create", "/app"]);
+    zk.ok(&["create", "/app"]);
     assert_eq!(shell(&chroot, &["create", "/a"]).0, Some(0));
     assert_eq!(shell(&chroot, &["setquota", "-n", "1", "/a"]).0, Some(0));
-    let listed = world.ok(&["listquota", "/app/a"]);
+    let listed = zk.ok(&["listquota", "/app/a"]);
     assert!(
         listed.contains("count=1"),
         "a quota belongs to the whole tree: {listed}"
     );
     assert_eq!(shell(&chroot, &["config"]).0, Some(0));
     assert_eq!(shell(&chroot, &["deleteall", "/", "--yes"]).0, Some(0));
-    assert_eq!(world.ok(&["ls", "/"]), "[zookeeper]\n");
+    assert_eq!(zk.ok(&["ls", "/"]), "[zookeeper]\n");
 }
 
 #[test]
 fn nodes_with_a_time_to_live_need_a_setting() {
-    let world = World::with("");
-    let (code, why) = world.fails(&["create", "-t", "1000", "/a"]);
+    let zk = Fixture::with("");
+    let (code, why) = zk.fails(&["create", "-t", "1000", "/a"]);
     assert_eq!(
         (code, why.contains("extendedTypesEnabled=true")),
         (1, true),
@@ -353,7 +349,7 @@ fn nodes_with_a_time_to_live_need_a_setting() {
 }
 
 #[test]
-fn a_user_is_proved_by_sasl() {
+fn a_user_authenticates_with_sasl() {
     let home = Home::new();
     let file = |name: &str, text: &str| {
         let file = home.path().join(name);
@@ -361,10 +357,10 @@ fn a_user_is_proved_by_sasl() {
         file.display().to_string()
     };
     let users = file("users", "bob:a pass:word\n");
-    let world = World::with(&format!(
+    let zk = Fixture::with(&format!(
         "sasl.usersFile={users}\nsessionRequireClientSASLAuth=true"
     ));
-    let (code, why) = world.fails(&["ls", "/"]);
+    let (code, why) = zk.fails(&["ls", "/"]);
     assert_eq!((code, why.contains("--jaas")), (1, true), "{why}");
     let password = file("password", "a pass:word\n");
     let jaas = file(
@@ -376,12 +372,12 @@ fn a_user_is_proved_by_sasl() {
         &["--user", "bob", "--password-file", &password][..],
         &["--jaas", &jaas],
     ] {
-        let out = world.ok(&[options, &["whoami"]].concat());
+        let out = zk.ok(&[options, &["whoami"]].concat());
         assert!(out.contains("sasl: bob\n"), "{out}");
     }
     let wrong = file("wrong", "secret");
     let options = ["--user", "bob", "--password-file", &wrong, "ls", "/"];
-    let (code, why) = world.fails(&options);
+    let (code, why) = zk.fails(&options);
     assert_eq!(
         (code, why.contains("authentication failed")),
         (1, true),

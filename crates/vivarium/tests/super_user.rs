@@ -44,7 +44,7 @@ impl Secured {
             more.replace("HOME", &at)
         ));
         let mut server = Running::serve(&config);
-        server.wait_for_error("serves clients");
+        server.wait_for_log("serves clients");
         let admin = server.logged("admin server: https://");
         Secured {
             home,
@@ -98,8 +98,8 @@ fn backup_and_restore_accept_a_digest_a_sasl_password_and_a_certificate() {
         &["--auth", "digest:super:secret"][..],
         &["--user", "root", "--password-file", &sasl],
     ] {
-        let (_, out, said) = shell(&address, &[login, &["get", "/a"]].concat());
-        assert_eq!(out, "x\n", "{said}");
+        let (_, out, stderr) = shell(&address, &[login, &["get", "/a"]].concat());
+        assert_eq!(out, "x\n", "{stderr}");
     }
     secured.server.stop();
 }

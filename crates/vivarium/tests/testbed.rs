@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
 
 #[test]
-fn a_testbed_obeys_and_ends_with_its_input() {
+fn a_testbed_runs_commands_until_its_input_ends() {
     let mut testbed = Command::new(env!("CARGO_BIN_EXE_vivarium"))
         .args(["--quiet", "testbed", "--servers", "3"])
         .stdin(Stdio::piped())

@@ -1,4 +1,4 @@
-//! The shell, `status`, `members` and `migrate` by TLS, and what they say where TLS fails.
+//! `shell`, `status`, `members` and `migrate` over TLS, and their TLS error messages.
 
 use crate::support::{Home, Running, free_ports, run};
 use std::fs;
@@ -13,7 +13,7 @@ fn store(name: &str) -> String {
     folder.join(name).display().to_string()
 }
 
-/// A server that takes nothing but TLS.
+/// Starts a TLS-only server with the key store `own`.
 fn serve(home: &Home, own: &str) -> Running {
     serve_with(home, own, "")
 }
@@ -69,7 +69,7 @@ fn commands_connect_by_tls_with_options_or_with_the_settings_of_java() {
 }
 
 #[test]
-fn a_port_for_tls_alone_stays_when_the_members_name_one_for_plain_text() {
+fn the_tls_port_stays_when_a_reconfiguration_adds_a_plaintext_port() {
     let home = Home::new();
     let [quorum, election, other] = free_ports();
     let line = format!("server.1=127.0.0.1:{quorum}:{election}");
@@ -97,7 +97,7 @@ fn a_port_for_tls_alone_stays_when_the_members_name_one_for_plain_text() {
 }
 
 #[test]
-fn a_server_that_takes_tls_alone_becomes_a_member_by_its_only_port_and_starts_again() {
+fn a_tls_only_server_can_be_reconfigured_and_restarted() {
     let home = Home::new();
     let [port, quorum, election] = free_ports();
     let (own, trusted) = (store("server.jks"), store("trust.jks"));
@@ -116,28 +116,28 @@ fn a_server_that_takes_tls_alone_becomes_a_member_by_its_only_port_and_starts_ag
     let members = |command: &[&str]| run(&[&["members"], command, &options].concat());
 
     let mut server = Running::start(&["serve", &file]);
-    server.wait_for_error("serves clients");
+    server.wait_for_log("serves clients");
     let line = format!("1=127.0.0.1:{quorum}:{election};{port}");
-    let (code, _, said) = members(&["add", &line]);
-    assert_eq!(code, Some(0), "{said}");
-    server.wait_for_error("the members are now");
+    let (code, _, output) = members(&["add", &line]);
+    assert_eq!(code, Some(0), "{output}");
+    server.wait_for_log("the members are now");
     server.stop();
     let written = fs::read_to_string(&file).unwrap();
     assert!(written.contains("dynamicConfigFile="), "{written}");
 
     let mut server = Running::start(&["serve", &file]);
-    server.wait_for_error("serves clients");
-    let (code, out, said) = members(&["list"]);
-    assert_eq!(code, Some(0), "{said}");
+    server.wait_for_log("serves clients");
+    let (code, out, output) = members(&["list"]);
+    assert_eq!(code, Some(0), "{output}");
     assert!(out.contains("leader"), "{out}");
     server.stop();
 }
 
 #[test]
-fn every_failure_is_a_sentence_on_the_side_that_can_act() {
+fn every_tls_failure_has_a_clear_message() {
     let (cert, key) = (store("client.pem"), store("client.key"));
     let known = ["--cert", &cert, "--key", &key];
-    let [authority, stranger, expired, zk9] =
+    let [authority, unknown_ca, expired, zk9] =
         ["authority.pem", "odd.pem", "expired.pem", "zk9.pem"].map(store);
     let trusting = |ca| [&known[..], &["--ca", ca]].concat();
     let homes = [(); 4].map(|()| Home::new());
@@ -145,10 +145,10 @@ fn every_failure_is_a_sentence_on_the_side_that_can_act() {
     let plain = Running::serve(&homes[1].standalone(""));
     let old = serve(&homes[2], "expired.pem");
     let misnamed = serve(&homes[3], "zk9.pem");
-    for (server, options, sentence) in [
+    for (server, options, message) in [
         (
             &secure,
-            trusting(&stranger),
+            trusting(&unknown_ca),
             "the certificate of the server comes from an authority that is not in the trust store here",
         ),
         (
@@ -182,8 +182,8 @@ fn every_failure_is_a_sentence_on_the_side_that_can_act() {
             let (code, out, error) = run(&words);
             assert_eq!(code, Some(1), "{out}{error}");
             assert!(
-                (out + &error).contains(sentence),
-                "{command:?} {sentence}: {error}"
+                (out + &error).contains(message),
+                "{command:?} {message}: {error}"
             );
         }
     }
@@ -204,7 +204,7 @@ async fn connect(server: &Running) -> Client {
 }
 
 #[tokio::test]
-async fn the_admin_port_lists_clients_by_tls_apart() {
+async fn the_admin_port_lists_tls_clients_separately() {
     let home = Home::new();
     let settings = "admin.enableServer=true\nadmin.serverPort=0\n";
     let mut server = serve_with(&home, "server.jks", settings);
@@ -213,17 +213,17 @@ async fn the_admin_port_lists_clients_by_tls_apart() {
     let client = connect(&server).await;
     for command in ["connections", "stats"] {
         let (_, _, body) = crate::support::http::get(port, &format!("/commands/{command}"), "");
-        let said: serde_json::Value = serde_json::from_str(&body).unwrap();
-        let count = |name: &str| said[name].as_array().map(Vec::len);
-        assert_eq!(count("connections"), Some(0), "{said}");
-        assert_eq!(count("secure_connections"), Some(1), "{said}");
+        let output: serde_json::Value = serde_json::from_str(&body).unwrap();
+        let count = |name: &str| output[name].as_array().map(Vec::len);
+        assert_eq!(count("connections"), Some(0), "{output}");
+        assert_eq!(count("secure_connections"), Some(1), "{output}");
     }
     client.close().await;
     server.stop();
 }
 
 #[tokio::test]
-async fn thousands_of_handshakes_that_stall_or_lie_change_nothing_for_others() {
+async fn stalled_and_malformed_handshakes_do_not_affect_other_clients() {
     rlimit::increase_nofile_limit(u64::MAX).unwrap();
     let home = Home::new();
     let mut server = serve(&home, "server.jks");
@@ -234,26 +234,26 @@ async fn thousands_of_handshakes_that_stall_or_lie_change_nothing_for_others() {
 
     let beginnings: [&[u8]; 5] = [
         b"",
-        // The head of a record, and no record.
+        // A record header without a body.
         &[0x16, 3, 1, 2, 0],
-        // A greeting that is no greeting.
+        // Malformed ClientHello messages.
         &[0x16, 3, 1, 0, 4, 1, 0, 0, 0],
         &[0x16, 3, 1, 0, 4, 1, 0xff, 0xff, 0xff],
         b"GET / HTTP/1.1\r\n\r\n",
     ];
-    let stranger = |number: usize| {
+    let bad_client = |number: usize| {
         let mut socket = TcpStream::connect(server.address()).unwrap();
         // The server may have closed it.
         let _ = socket.write_all(beginnings[number % beginnings.len()]);
         socket
     };
-    let strangers: Vec<TcpStream> = (0..3_000).map(stranger).collect();
+    let bad_clients: Vec<TcpStream> = (0..3_000).map(bad_client).collect();
     let after = connect(&server).await;
     for client in [&before, &after] {
         assert_eq!(client.get_data("/a").await.unwrap().data, b"x");
     }
     assert_eq!(before.session().state, ConnectionState::Connected);
-    drop(strangers);
+    drop(bad_clients);
     before.close().await;
     assert_eq!(after.exists("/a").await.unwrap(), None);
     server.stop();

@@ -33,7 +33,7 @@ impl Ensemble {
             ensemble.servers.push(server);
         }
         for server in &mut ensemble.servers {
-            server.wait_for_error("serves clients");
+            server.wait_for_log("serves clients");
         }
         ensemble
     }
@@ -55,7 +55,7 @@ impl Ensemble {
             let more = more(self.homes[index].path());
             let config = self.config(index, &more);
             self.servers[index] = Running::start(&["serve", &config]);
-            self.servers[index].wait_for_error("serves clients");
+            self.servers[index].wait_for_log("serves clients");
         }
     }
 
@@ -110,7 +110,7 @@ fn servers_change_to_tls_and_to_other_certificates_without_the_loss_of_a_session
     ] {
         ensemble.copy(&file, name);
         for server in &mut ensemble.servers {
-            server.wait_for_error_again("reloaded the certificates");
+            server.wait_for_next_log("reloaded the certificates");
         }
     }
     // New connections between servers are made with the new certificates alone.
@@ -154,10 +154,10 @@ fn by_default_only_a_server_certificate_for_a_members_host_joins() {
         ),
     ] {
         let (mut other, _home) = start(2, &own.unwrap());
-        other.wait_for_error("can join this ensemble");
-        first.wait_for_error(refusal);
+        other.wait_for_log("can join this ensemble");
+        first.wait_for_log(refusal);
     }
     assert!(!first.standard_error().contains("serves clients"));
     let _second = start(2, &member);
-    first.wait_for_error("serves clients");
+    first.wait_for_log("serves clients");
 }

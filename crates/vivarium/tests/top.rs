@@ -31,7 +31,7 @@ fn one_address_shows_the_whole_ensemble_and_evicts_a_session_anywhere() {
     assert_eq!(run(&["certs", &directory, "127.0.0.1"]).0, Some(0));
     let mut servers = [1, 2, 3].map(|id| start(id, ports, certificates.path()));
     for (server, _) in &mut servers {
-        server.wait_for_error("serves clients");
+        server.wait_for_log("serves clients");
     }
     let address = |index: usize| format!("127.0.0.1:{}", ports[index]);
     let (first, authority) = (address(0), format!("{directory}/authority.pem"));
@@ -75,13 +75,13 @@ fn one_address_shows_the_whole_ensemble_and_evicts_a_session_anywhere() {
     }
     let evict = [&evict[..], &SUPER].concat();
     assert_eq!(ask(&evict).1, json!({ "evicted": session["id"] }));
-    servers[0].0.wait_for_error("operation=evictSession");
-    victim.wait_for_error("the session has expired");
+    servers[0].0.wait_for_log("operation=evictSession");
+    victim.wait_for_log("the session has expired");
     assert!(ask(&evict).2.contains("does not exist"));
 
     servers[1].0.kill();
     servers[2].0.kill();
-    servers[0].0.wait_for_error("has not served clients");
+    servers[0].0.wait_for_log("has not served clients");
     let (code, rows, _) = ask(&["status"]);
     assert_eq!(
         (code, json!(column(&rows, "serving"))),

@@ -1,6 +1,6 @@
 //! Backups of a past moment, from the directories of a stopped server.
 
-use crate::backup::{Administered, text};
+use crate::backup::{AdminServer, text};
 use crate::support::{Home, free_ports, run};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -51,13 +51,13 @@ fn files(directories: [&Path; 2]) -> BTreeMap<PathBuf, (u32, Vec<u8>)> {
 fn any_kept_moment_can_be_backed_up_and_the_directories_stay_as_they_are() {
     let home = Home::new();
     let (data, logs) = (home.data(), home.path().join("logs"));
-    let mut one = Administered::start_with(&home, &format!("dataLogDir={}", text(&logs)));
+    let mut one = AdminServer::start_with(&home, &format!("dataLogDir={}", text(&logs)));
     let file = text(&home.path().join("undo.viv"));
     one.shell(&["create", "/application", ""]);
     one.shell(&["create", "/app", ""]);
     for child in ["/app/a", "/app/b", "/app/c"] {
         // Each of these backups writes a snapshot.
-        assert_eq!(one.ask("backup", &[&file]).0, Some(0));
+        assert_eq!(one.run_admin("backup", &[&file]).0, Some(0));
         one.shell(&["create", child, ""]);
     }
     one.shell(&["deleteall", "/app"]);

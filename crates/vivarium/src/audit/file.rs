@@ -1,4 +1,4 @@
-//! A log file that is renamed when it is full, as by Apache's logging.
+//! A log file that is rotated by size, like Apache's.
 
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions};
@@ -6,28 +6,28 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-/// A file whose older parts have the endings `.1` to `.10`.
+/// Rotated files have the suffixes `.1` to `.10`.
 pub(super) struct RotatingFile {
     path: PathBuf,
     file: File,
     length: u64,
-    full_at: u64,
+    bytes_max: u64,
 }
 
 impl RotatingFile {
-    /// Goes on at the end of the file, if there is one.
+    /// Opens the file for appending.
     pub(super) fn open(path: &Path) -> io::Result<RotatingFile> {
-        RotatingFile::with_limit(path, FULL_AT)
+        RotatingFile::with_limit(path, FILE_BYTES_MAX)
     }
 
-    fn with_limit(path: &Path, full_at: u64) -> io::Result<RotatingFile> {
+    fn with_limit(path: &Path, bytes_max: u64) -> io::Result<RotatingFile> {
         let mut options = OpenOptions::new();
         let file = options.append(true).create(true).mode(0o640).open(path)?;
         Ok(RotatingFile {
             path: path.to_owned(),
             length: file.metadata()?.len(),
             file,
-            full_at,
+            bytes_max,
         })
     }
 
@@ -37,10 +37,10 @@ impl RotatingFile {
         name.into()
     }
 
-    /// Renames the full file and begins the next. After a failure the same can be tried again: parts move only as far as
-    /// the first free number, so that repeated attempts push no part out.
+    /// Renames the full file and starts a new one. Safe to retry: old files shift only up to the first free number, so
+    /// repeated failures delete none of them.
     fn rotate(&mut self) -> io::Result<()> {
-        // An operator's program may have moved the file already.
+        // An external tool may have moved the file already.
         if self.path.exists() {
             let free = (1..OLD_FILES).find(|number| !self.old(*number).exists());
             for number in (1..free.unwrap_or(OLD_FILES)).rev() {
@@ -48,7 +48,7 @@ impl RotatingFile {
             }
             fs::rename(&self.path, self.old(1))?;
         }
-        *self = RotatingFile::with_limit(&self.path, self.full_at)?;
+        *self = RotatingFile::with_limit(&self.path, self.bytes_max)?;
         Ok(())
     }
 }
@@ -56,8 +56,8 @@ impl RotatingFile {
 impl Write for RotatingFile {
     /// The bytes of a call stay together in a file.
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.length >= self.full_at {
-            // Lines matter more than the length of a file: where no next file can be had, the full one takes them.
+        if self.length >= self.bytes_max {
+            // If rotation fails, exceed the size limit rather than lose lines.
             let _ = self.rotate();
         }
         self.file.write_all(bytes)?;
@@ -70,7 +70,7 @@ impl Write for RotatingFile {
     }
 }
 
-const FULL_AT: u64 = 10 << 20;
+const FILE_BYTES_MAX: u64 = 10 << 20;
 const OLD_FILES: u32 = 10;
 
 #[cfg(test)]
@@ -82,7 +82,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("audit.log");
         for number in 0..15 {
-            // A new start goes on with the same file.
+            // A restart appends to the same file.
             let mut file = RotatingFile::with_limit(&path, 1).unwrap();
             file.write_all(format!("{number}\n").as_bytes()).unwrap();
         }
@@ -115,7 +115,7 @@ mod tests {
         for number in 1..OLD_FILES {
             fs::write(folder.path().join(format!("audit.log.{number}")), "old").unwrap();
         }
-        // No file takes the place of a directory.
+        // Renaming a file over a directory fails.
         fs::create_dir(folder.path().join(format!("audit.log.{OLD_FILES}"))).unwrap();
         let mut file = RotatingFile::with_limit(&path, 1).unwrap();
         for line in ["0\n", "1\n", "2\n"] {

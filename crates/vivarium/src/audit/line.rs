@@ -1,6 +1,6 @@
 //! The lines of the audit log: Apache's, or JSON.
 
-use super::{Entry, What};
+use super::{Entry, Event};
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::fmt::Write;
@@ -22,9 +22,9 @@ impl Formatter {
     }
 
     pub(super) fn entry(&self, entry: &Entry, out: &mut String) {
-        match &entry.what {
-            What::Change(change) => self.line(entry.at, change.fields(&self.user), out),
-            What::Server(operation, result) => {
+        match &entry.event {
+            Event::Change(change) => self.line(entry.at, change.fields(&self.user), out),
+            Event::Server(operation, result) => {
                 let fields = [
                     ("user", self.user.as_str()),
                     ("operation", operation),
@@ -49,7 +49,9 @@ impl Formatter {
         let date = format!("{}", Date::of(at).log());
         match self.format {
             AuditFormat::Text => {
-                let fields: Vec<String> = fields.map(text).collect();
+                let fields: Vec<String> = fields
+                    .map(|(name, value)| format_field(name, &value))
+                    .collect();
                 let is_failure = fields.last().is_some_and(|last| last == "result=failure");
                 let level = if is_failure { "ERROR" } else { "INFO" };
                 let (date, fields) = (date.replace('.', ","), fields.join("\t"));
@@ -65,12 +67,12 @@ impl Formatter {
                 writeln!(out, "{}", Value::Object(fields))
             }
         }
-        .expect("a string takes all");
+        .expect("writing to a string cannot fail");
     }
 }
 
-/// A field in one line, whatever a user has named himself.
-fn text((name, value): Field<'_>) -> String {
+/// Formats `name=value`, escaping control characters so that a user name cannot break the line.
+fn format_field(name: &str, value: &str) -> String {
     let mut text = format!("{name}=");
     for char in value.chars() {
         if char.is_control() {
@@ -97,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_is_apache_s_and_stays_one_line() {
+    fn a_text_line_has_apaches_format_and_escapes_newlines() {
         let fields = [("user", "a\nb\tc"), ("znode", "/ü"), ("result", "failure")];
         assert_eq!(
             line(AuditFormat::Text, &fields),

@@ -15,7 +15,7 @@ use vivarium_shell::Transport;
 pub fn migrate(arguments: &MigrateArguments, options: &SessionOptions, log: Log) -> ExitCode {
     match run(arguments.clone(), options, log) {
         Ok(text) => {
-            // A closed pipe has no reader for the error either.
+            // A closed standard output is not an error.
             let _ = write!(io::stdout(), "{text}");
             ExitCode::SUCCESS
         }

@@ -11,7 +11,7 @@ use zk_types::{ServerId, SessionId, Standing};
 pub(super) const UNDESCRIBED: &str =
     "an event occurred that has no log message; please report this as a bug";
 
-pub(super) fn need_sentence(need: &Need, unreachable: &[ServerId]) -> String {
+pub(super) fn need_message(need: &Need, unreachable: &[ServerId]) -> String {
     let absent = servers(unreachable);
     match need {
         Need::AllMembers => format!(
@@ -69,7 +69,7 @@ pub(super) fn servers(ids: &[ServerId]) -> String {
     format!("{noun} {}", list.join(", "))
 }
 
-pub(super) fn unserved_sentence(why: Unserved) -> String {
+pub(super) fn close_reason(why: Unserved) -> String {
     match why {
         Unserved::Ahead { seen, applied } => format!(
             "it has seen zxid {seen}, but this server is only at {applied}, so it must try another server. If every \
@@ -93,23 +93,23 @@ pub(super) fn unserved_sentence(why: Unserved) -> String {
     }
 }
 
-/// A sentence for each line of the log. The last one counts the sessions that are not named.
-pub(super) fn expired_sentences(first: &[SessionId], count: usize) -> Vec<String> {
+/// One message per log line. The last one counts the sessions that are not listed.
+pub(super) fn expired_messages(first: &[SessionId], count: usize) -> Vec<String> {
     let mut left = count;
-    let mut sentences = Vec::new();
+    let mut messages = Vec::new();
     for (index, some) in first.chunks(EXPIRED_IN_LINE_MAX).enumerate() {
         let is_last = (index + 1) * EXPIRED_IN_LINE_MAX >= first.len();
-        let told = if is_last { left } else { some.len() };
-        sentences.push(expired_sentence(some, told));
-        left -= told;
+        let covered = if is_last { left } else { some.len() };
+        messages.push(expired_message(some, covered));
+        left -= covered;
     }
-    sentences
+    messages
 }
 
-/// As many ids as a line holds with ease.
+/// The maximum number of session IDs per log line.
 const EXPIRED_IN_LINE_MAX: usize = 64;
 
-pub(super) fn expired_sentence(first: &[SessionId], count: usize) -> String {
+pub(super) fn expired_message(first: &[SessionId], count: usize) -> String {
     let list: Vec<String> = first.iter().map(ToString::to_string).collect();
     let (noun, clients) = match count {
         1 => ("session", "its client"),
@@ -125,7 +125,7 @@ pub(super) fn expired_sentence(first: &[SessionId], count: usize) -> String {
     )
 }
 
-pub(super) fn unproven_sentence(what: Unproven) -> &'static str {
+pub(super) fn auth_failure_message(what: Unproven) -> &'static str {
     match what {
         Unproven::Packet => "authentication failed",
         Unproven::Sasl => "SASL authentication failed",
@@ -134,7 +134,7 @@ pub(super) fn unproven_sentence(what: Unproven) -> &'static str {
     }
 }
 
-pub(super) fn role_sentence(role: Role) -> String {
+pub(super) fn role_message(role: Role) -> String {
     match role {
         Role::Looking => "is looking for a leader; not serving clients".to_owned(),
         Role::LeadingPrepare { epoch: None } => {
@@ -156,7 +156,7 @@ pub(super) fn role_sentence(role: Role) -> String {
     }
 }
 
-pub(super) fn quota_sentence(passed: &QuotaPassed) -> String {
+pub(super) fn quota_message(passed: &QuotaPassed) -> String {
     let QuotaPassed {
         path,
         measure,
@@ -174,7 +174,7 @@ pub(super) fn quota_sentence(passed: &QuotaPassed) -> String {
     format!("{path} has {used} {what}, which exceeds its {kind} quota of {limit}")
 }
 
-pub(super) fn note_sentence(note: &Note) -> (Level, String) {
+pub(super) fn note_message(note: &Note) -> (Level, String) {
     match note {
         Note::Elected { leader } => (Level::Info, format!("server {leader} was elected leader")),
         Note::Synchronising { learner, plan } => (
@@ -199,7 +199,7 @@ pub(super) fn note_sentence(note: &Note) -> (Level, String) {
             Level::Warn,
             "is stepping down as leader: it lost its quorum".to_owned(),
         ),
-        Note::Standing(standing) => standing_sentence(*standing),
+        Note::Standing(standing) => voter_state_message(*standing),
         Note::LockedOut { learner } => (
             Level::Info,
             format!("is starting a new epoch: server {learner} has already accepted a later one"),
@@ -230,7 +230,7 @@ pub(super) fn note_sentence(note: &Note) -> (Level, String) {
     }
 }
 
-fn standing_sentence(standing: Standing) -> (Level, String) {
+fn voter_state_message(standing: Standing) -> (Level, String) {
     match standing {
         Standing::Fresh => (Level::Info, "has an empty data directory and has not joined an ensemble yet".to_owned()),
         Standing::Member => (Level::Info, "has up-to-date election state; if it is a voter, its vote now counts".to_owned()),
@@ -249,7 +249,7 @@ fn standing_sentence(standing: Standing) -> (Level, String) {
     }
 }
 
-/// The end of a log that was being written and a file without a use are nothing to act upon.
+/// A torn log tail and a removed stray file need no action.
 pub(super) fn finding_level(finding: &Finding) -> Level {
     match finding {
         Finding::TornTail { .. } | Finding::StrayRemoved { .. } => Level::Info,
@@ -272,20 +272,20 @@ mod tests {
 
     #[test]
     fn a_first_frame_of_another_protocol_is_named() {
-        let sentence = |bytes: [u8; 4]| {
+        let message = |bytes: [u8; 4]| {
             let length = i32::from_be_bytes(bytes);
-            unserved_sentence(Unserved::Length { length, limit: 9 })
+            close_reason(Unserved::Length { length, limit: 9 })
         };
-        assert!(sentence(*b"GET ").contains("HTTP"));
-        assert!(sentence([0x16, 3, 1, 2]).contains("TLS"));
-        assert!(sentence([0, 0x20, 0, 0]).contains("jute.maxbuffer"));
+        assert!(message(*b"GET ").contains("HTTP"));
+        assert!(message([0x16, 3, 1, 2]).contains("TLS"));
+        assert!(message([0, 0x20, 0, 0]).contains("jute.maxbuffer"));
     }
 
     #[test]
     fn a_client_that_outlived_the_data_has_to_be_restarted() {
         let (seen, applied) = (Zxid(0x134), Zxid(0x3b));
-        let sentence = unserved_sentence(Unserved::Ahead { seen, applied });
-        assert!(sentence.contains("restart the client"), "{sentence}");
+        let message = close_reason(Unserved::Ahead { seen, applied });
+        assert!(message.contains("restart the client"), "{message}");
     }
 
     #[test]
@@ -299,34 +299,34 @@ mod tests {
             Role::FollowingPrepare { leader },
             Role::Following { leader, epoch },
         ] {
-            let sentence = role_sentence(role);
+            let message = role_message(role);
             assert_eq!(
-                sentence.contains("serves clients"),
+                message.contains("serves clients"),
                 serves(role),
-                "{sentence}"
+                "{message}"
             );
         }
     }
 
     #[test]
     fn a_failing_election_names_both_quorum_ports_and_slow_disks() {
-        let sentence = need_sentence(&Need::Election, &[]);
-        assert!(sentence.contains("quorum ports"), "{sentence}");
-        assert!(sentence.contains("slow disks"), "{sentence}");
+        let message = need_message(&Need::Election, &[]);
+        assert!(message.contains("quorum ports"), "{message}");
+        assert!(message.contains("slow disks"), "{message}");
     }
 
     #[test]
     fn a_disk_that_hangs_is_named_as_what_a_server_waits_for() {
         let hangs = Duration::from_millis(7_900);
-        let sentence = need_sentence(&Need::Disk { hangs }, &[]);
-        assert!(sentence.contains("a write for 7 s"), "{sentence}");
+        let message = need_message(&Need::Disk { hangs }, &[]);
+        assert!(message.contains("a write for 7 s"), "{message}");
     }
 
     #[test]
     fn the_log_names_sessions_as_their_clients_do() {
-        let one = expired_sentence(&[SessionId(0x1_0000_0b20_eb00)], 1);
+        let one = expired_message(&[SessionId(0x1_0000_0b20_eb00)], 1);
         assert!(one.starts_with("session 0x100000b20eb00 expired"), "{one}");
-        let many = expired_sentence(&[SessionId(1), SessionId(2)], 900);
+        let many = expired_message(&[SessionId(1), SessionId(2)], 900);
         assert!(
             many.starts_with("sessions 0x1, 0x2 and 898 more expired"),
             "{many}"
@@ -336,7 +336,7 @@ mod tests {
     #[test]
     fn each_of_many_sessions_that_expire_together_is_named() {
         let sessions: Vec<SessionId> = (1..=150).map(SessionId).collect();
-        let lines = expired_sentences(&sessions, 150);
+        let lines = expired_messages(&sessions, 150);
         assert_eq!(lines.len(), 3);
         assert!(
             lines[0].contains(", 0x40 expired: "),
@@ -344,7 +344,7 @@ mod tests {
             lines[0]
         );
         assert!(lines[2].contains(", 0x96 expired: "), "{}", lines[2]);
-        let more = expired_sentences(&sessions[..128], 150);
+        let more = expired_messages(&sessions[..128], 150);
         assert!(
             more[1].contains(", 0x80 and 22 more expired: "),
             "{}",

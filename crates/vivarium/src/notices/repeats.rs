@@ -3,26 +3,26 @@
 use std::collections::BTreeMap;
 use vivarium_log::Level;
 
-/// How often reports of the same kind came.
+/// Counts events by key.
 #[derive(Default)]
-pub(super) struct Kinds(BTreeMap<String, u64>);
+pub(super) struct RepeatCounts(BTreeMap<String, u64>);
 
-impl Kinds {
-    /// The level of a report, counted for its kind. Above a number of kinds the others share one count, because clients
-    /// choose some of them.
+impl RepeatCounts {
+    /// Counts an event and returns its log level. Clients control some keys, so those beyond the limit share one
+    /// counter.
     pub(super) fn level(&mut self, kind: &(impl ToString + ?Sized)) -> Level {
         let mut kind = kind.to_string();
         if self.0.len() >= KINDS_MAX && !self.0.contains_key(&kind) {
             kind.clear();
         }
-        seldom(self.0.entry(kind).or_default())
+        throttled_level(self.0.entry(kind).or_default())
     }
 }
 
 const KINDS_MAX: usize = 64;
 
-/// A warning for the first, second, fourth, eighth… time, and a line for debugging otherwise.
-pub(super) fn seldom(times: &mut u64) -> Level {
+/// `Warn` for the 1st, 2nd, 4th, 8th… occurrence, and `Debug` otherwise.
+pub(super) fn throttled_level(times: &mut u64) -> Level {
     *times += 1;
     if times.is_power_of_two() {
         Level::Warn
@@ -37,7 +37,7 @@ mod tests {
 
     #[test]
     fn each_kind_is_reported_the_first_time_and_kinds_are_bounded() {
-        let mut kinds = Kinds::default();
+        let mut kinds = RepeatCounts::default();
         assert_eq!(kinds.level("probe"), Level::Warn);
         for _ in 0..100 {
             kinds.level("probe");

@@ -5,7 +5,7 @@ use std::net::TcpStream;
 use std::time::Duration;
 
 /// Sends bytes, and returns everything until the server closes.
-pub(crate) fn converse(port: &str, bytes: &[u8]) -> String {
+pub(crate) fn send_raw(port: &str, bytes: &[u8]) -> String {
     let mut stream = connect(port);
     stream.write_all(bytes).unwrap();
     let mut answer = String::new();
@@ -13,11 +13,11 @@ pub(crate) fn converse(port: &str, bytes: &[u8]) -> String {
     answer
 }
 
-/// A connection that gives up after a while.
+/// A connection with a read timeout.
 pub(crate) fn connect(port: &str) -> TcpStream {
     let stream = TcpStream::connect(format!("127.0.0.1:{port}")).unwrap();
-    let patience = Some(Duration::from_secs(60));
-    stream.set_read_timeout(patience).unwrap();
+    let timeout = Some(Duration::from_secs(60));
+    stream.set_read_timeout(timeout).unwrap();
     stream
 }
 
@@ -25,7 +25,7 @@ pub(crate) fn connect(port: &str) -> TcpStream {
 pub(crate) fn get(port: &str, path: &str, headers: &str) -> (u16, String, String) {
     let request =
         format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{headers}\r\n");
-    let answer = converse(port, request.as_bytes());
+    let answer = send_raw(port, request.as_bytes());
     let (head, body) = answer.split_once("\r\n\r\n").unwrap();
     let status = head.split(' ').nth(1).unwrap().parse().unwrap();
     (status, head.to_owned(), body.to_owned())

@@ -10,7 +10,7 @@ pub(crate) struct Machine {
 }
 
 impl Machine {
-    /// Starts server `id`, which knows these lines of servers.
+    /// Starts server `id` with these `server.N` lines.
     pub(crate) fn start(id: usize, lines: &[String]) -> Machine {
         let home = Home::new();
         fs::create_dir_all(home.data()).unwrap();
@@ -38,10 +38,10 @@ impl Machine {
         run(&[&server[..], words].concat())
     }
 
-    /// The number, the role and the mode of each member.
+    /// The ID, role and mode of each member.
     pub(crate) fn list(&self) -> Vec<[String; 3]> {
-        let (code, table, said) = self.members(&["list"]);
-        assert_eq!(code, Some(0), "{said}");
+        let (code, table, stderr) = self.members(&["list"]);
+        assert_eq!(code, Some(0), "{stderr}");
         let row = |line: &str| {
             let mut cells = line.split_whitespace();
             [(); 3].map(|()| cells.next().unwrap().to_owned())
@@ -73,8 +73,8 @@ pub(crate) fn ensemble(lines: &[String]) -> Vec<Machine> {
     let start = |id| Machine::start(id, lines);
     let machines: Vec<Machine> = (1..=lines.len()).map(start).collect();
     for machine in &machines {
-        let (code, _, said) = shell(&machine.address(), &["--wait", "ls", "/"]);
-        assert_eq!(code, Some(0), "{said}");
+        let (code, _, stderr) = shell(&machine.address(), &["--wait", "ls", "/"]);
+        assert_eq!(code, Some(0), "{stderr}");
     }
     machines
 }

@@ -1,4 +1,4 @@
-//! Processes of the program, and homes for them.
+//! Helpers that run the `vivarium` binary in temporary directories.
 #![allow(
     dead_code,
     clippy::unwrap_used,
@@ -47,7 +47,7 @@ impl Home {
         file.display().to_string()
     }
 
-    /// A server that stands alone on any free port.
+    /// Writes the configuration of a standalone server on any free port.
     pub(crate) fn standalone(&self, more: &str) -> String {
         self.config(&format!(
             "dataDir=DATA\nclientPort=0\nclientPortAddress=127.0.0.1\ntickTime=500\n{more}\n"
@@ -55,14 +55,14 @@ impl Home {
     }
 }
 
-/// A process that runs until it is told to stop. Dropping the value kills the process.
+/// A background process, which is killed on drop.
 pub(crate) struct Running {
     child: Child,
     out: BufReader<ChildStdout>,
     errors: tempfile::NamedTempFile,
     port: String,
-    /// Where [`Running::wait_for_error_again`] goes on to read.
-    heard: usize,
+    /// The offset in standard error at which [`Running::wait_for_next_log`] continues.
+    log_offset: usize,
 }
 
 impl Running {
@@ -80,11 +80,11 @@ impl Running {
             out,
             errors,
             port: String::new(),
-            heard: 0,
+            log_offset: 0,
         }
     }
 
-    /// Starts a server and waits until it takes clients.
+    /// Starts a server and waits until its client port is open.
     pub(crate) fn serve(config: &str) -> Running {
         Running::serve_with(config, &[])
     }
@@ -108,49 +108,49 @@ impl Running {
         }
     }
 
-    /// Waits until standard error has this.
-    pub(crate) fn wait_for_error(&mut self, words: &str) {
+    /// Waits until standard error contains `text`.
+    pub(crate) fn wait_for_log(&mut self, text: &str) {
         let clock = shell_std::Clock::start();
-        while !self.standard_error().contains(words) {
-            self.keep_waiting(clock, words);
+        while !self.standard_error().contains(text) {
+            self.keep_waiting(clock, text);
         }
     }
 
-    /// Waits until standard error has this behind what the last call found.
-    pub(crate) fn wait_for_error_again(&mut self, words: &str) {
+    /// Waits until standard error contains `text` after the previous call's match.
+    pub(crate) fn wait_for_next_log(&mut self, text: &str) {
         let clock = shell_std::Clock::start();
         loop {
-            let found = self.standard_error()[self.heard..].find(words);
+            let found = self.standard_error()[self.log_offset..].find(text);
             if let Some(at) = found {
-                self.heard += at + words.len();
+                self.log_offset += at + text.len();
                 return;
             }
-            self.keep_waiting(clock, words);
+            self.keep_waiting(clock, text);
         }
     }
 
-    /// Fails the test if the process has ended, or has not logged these words within a minute.
-    fn keep_waiting(&mut self, clock: shell_std::Clock, words: &str) {
+    /// Fails the test if the process has exited, or a minute has passed.
+    fn keep_waiting(&mut self, clock: shell_std::Clock, text: &str) {
         let is_running = self.child.try_wait().unwrap().is_none();
         let is_in_time = clock.now().as_millis() < 60_000;
         assert!(
             is_running && is_in_time,
-            "no {words:?} in: {}",
+            "no {text:?} in: {}",
             self.standard_error()
         );
         std::thread::yield_now();
     }
 
-    /// The rest of the line on standard error that has these words, once the line is there.
-    pub(crate) fn logged(&mut self, words: &str) -> String {
+    /// Waits for a line on standard error that contains `text`, and returns the rest of it.
+    pub(crate) fn logged(&mut self, text: &str) -> String {
         loop {
-            let said = self.standard_error();
-            let whole = said.rsplit_once('\n').map_or("", |(lines, _)| lines);
-            let found = whole.lines().find_map(|line| line.split_once(words));
+            let stderr = self.standard_error();
+            let whole = stderr.rsplit_once('\n').map_or("", |(lines, _)| lines);
+            let found = whole.lines().find_map(|line| line.split_once(text));
             if let Some((_, rest)) = found {
                 return rest.to_owned();
             }
-            self.wait_for_error(words);
+            self.wait_for_log(text);
         }
     }
 
@@ -193,7 +193,7 @@ impl Running {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // It has ended already where the test came to its end.
+        // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
