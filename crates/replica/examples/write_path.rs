@@ -1,8 +1,7 @@
-//! The write path alone: `cargo run --release -p replica --example write_path` prints the
-//! nanoseconds that a write costs a server that stands alone, with sockets and a disk that take no
-//! time. Under `valgrind --tool=callgrind --cache-sim=yes` it shows instructions and cache misses,
-//! which a busy machine does not bend.
-#![expect(clippy::print_stdout, reason = "an example reports to whoever runs it")]
+//! Benchmarks the write path without I/O. `cargo run --release -p replica --example write_path` prints the nanoseconds per write on a standalone
+//! server. Run it under `valgrind --tool=callgrind --cache-sim=yes` for instruction and cache-miss counts, which do not depend on the machine's
+//! load.
+#![expect(clippy::print_stdout, reason = "the example prints its result")]
 #![allow(
     clippy::disallowed_methods,
     reason = "an example that measures reads the clock"
@@ -19,21 +18,21 @@ use support::{Client, MemoryDisk, Standalone, config, create, set, wall};
 use wal::{DiskOp, DiskTask};
 
 const CLIENTS: usize = 32;
-/// Requests that a client has under way.
+/// Requests in flight per client.
 const DEPTH: usize = 16;
 const NODES: usize = 1_000;
 const VALUE: [u8; 100] = [b'x'; 100];
 /// The number of prepared packets per client; batches use them in turn.
 const PACKETS: usize = 2;
 const BATCHES: usize = 200;
-const TURNS: u32 = 10;
+const ROUNDS: u32 = 10;
 
 fn main() {
     let mut server = server();
     let mut clients: Vec<Client> = (0..CLIENTS).map(|_| server.connect()).collect();
     for node in 0..NODES {
-        let heard = server.ask(&mut clients[0], &create(&path(node), &VALUE, 0));
-        assert_eq!(heard[0].err(), 0, "the node is new");
+        let received = server.ask(&mut clients[0], &create(&path(node), &VALUE, 0));
+        assert_eq!(received[0].err(), 0, "the node is new");
     }
     let packets: Vec<Vec<(ConnId, Vec<u8>)>> = (0..PACKETS)
         .map(|packet| {
@@ -43,10 +42,10 @@ fn main() {
                 .collect()
         })
         .collect();
-    let writes = u32::try_from(BATCHES * CLIENTS * DEPTH).expect("it is a few");
+    let writes = u32::try_from(BATCHES * CLIENTS * DEPTH).expect("the count fits");
     let mut now = server.now;
-    // The best of some turns: what else the machine does only takes away.
-    let best = (0..TURNS).map(|_| {
+    // Report the fastest round, because other load can only slow one down.
+    let best = (0..ROUNDS).map(|_| {
         let started = Instant::now();
         for batch in 0..BATCHES {
             now += Duration::from_millis(1);
@@ -54,7 +53,7 @@ fn main() {
         }
         started.elapsed() / writes
     });
-    println!("{}", best.min().expect("there are turns").as_nanos());
+    println!("{}", best.min().expect("ROUNDS is not 0").as_nanos());
 }
 
 fn server() -> Standalone {
@@ -71,7 +70,7 @@ fn path(node: usize) -> String {
     format!("/n{node:09}")
 }
 
-/// What a client's socket has at once.
+/// One packet of pipelined `setData` requests.
 fn sets(client: &mut Client, packet: usize) -> (ConnId, Vec<u8>) {
     let first = usize::try_from(client.conn.0).expect("a few") * PACKETS + packet;
     let nodes = (0..DEPTH).map(|at| (first * DEPTH + at) * 7_919 % NODES);
@@ -85,19 +84,19 @@ fn write(replica: &mut Replica, now: zk_types::Instant, packets: &[(ConnId, Vec<
     let mut due = VecDeque::new();
     for (conn, bytes) in packets {
         let conn = *conn;
-        tell(replica, now, Input::ClientBytes { conn, bytes }, &mut due);
+        step(replica, now, Input::ClientBytes { conn, bytes }, &mut due);
     }
-    tell(replica, now, Input::BatchEnd, &mut due);
+    step(replica, now, Input::BatchEnd, &mut due);
     while !due.is_empty() {
         while let Some(input) = due.pop_front() {
-            tell(replica, now, input, &mut due);
+            step(replica, now, input, &mut due);
         }
-        tell(replica, now, Input::BatchEnd, &mut due);
+        step(replica, now, Input::BatchEnd, &mut due);
     }
 }
 
-/// Gives a server an input; what it asks of the world is done as soon as it is `due`.
-fn tell(
+/// Passes an input to the server, and queues the completions of its outputs in `due`.
+fn step(
     replica: &mut Replica,
     now: zk_types::Instant,
     input: Input<'_>,
@@ -112,7 +111,7 @@ fn tell(
             id: Some(id), op, ..
         }) = output
         {
-            // Buffers come back empty from a disk, to be written into again.
+            // A disk returns write buffers empty, for reuse.
             let mut bytes = Vec::new();
             if let DiskOp::Write { bytes: written, .. } = op {
                 bytes = written;

@@ -29,7 +29,7 @@ impl DialAddress {
     }
 }
 
-/// What a port is for.
+/// The purpose of a port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum PortRole {
@@ -49,7 +49,7 @@ pub enum PortRole {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ListenAddress {
-    /// What it is for.
+    /// Its purpose.
     pub role: PortRole,
     /// The local address. `[::]` stands for all IPv4 and IPv6 addresses.
     pub address: SocketAddr,

@@ -1,4 +1,4 @@
-//! The basic settings of a server, and the names that its inputs and outputs use.
+//! A server's basic settings, and the types that its inputs and outputs use.
 
 use crate::limits::Limits;
 use crate::rules::{ReaperRules, ReconfigRules, SessionRules};
@@ -10,23 +10,22 @@ use serde::{Deserialize, Serialize};
 pub use server_metrics::Facts;
 use zk_types::ServerId;
 
-/// One client connection, in one incarnation; given out by the shell and never used again.
+/// Identifies a client connection. The shell assigns ids, and never reuses one while the server runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConnId(pub u64);
 
 /// The settings of a server.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Config {
-    /// The number of this server; [`ServerId`] 1 for a server that stands alone.
+    /// This server's id; 1 for a standalone server.
     pub me: ServerId,
-    /// Every voter with the text after `server.N=` in canonical form; empty for a server that
-    /// stands alone.
+    /// Every voter, with the text after `server.N=` in canonical form; empty for a standalone server.
     pub members: Vec<(ServerId, String)>,
     /// The unit of the two limits below, and of session expiry.
     pub tick: Duration,
-    /// Ticks that discovery may take, and synchronisation again.
+    /// The timeout for discovery, and again for synchronisation, in ticks (`initLimit`).
     pub init_limit: u32,
-    /// Ticks that a peer may stay silent afterwards.
+    /// How long a synchronised peer may be silent, in ticks (`syncLimit`).
     pub sync_limit: u32,
     /// Shortest session timeout that is granted.
     pub session_timeout_min: Duration,
@@ -34,20 +33,18 @@ pub struct Config {
     pub session_timeout_max: Duration,
     /// Connections from one address (`maxClientCnxns`), 0 for no limit.
     pub connections_per_ip_max: u32,
-    /// Connections in all (`maxCnxns`), 0 for no limit.
+    /// Total connections (`maxCnxns`), 0 for no limit.
     pub connections_max: u32,
-    /// Requests taken from clients and not answered, of all connections (`globalOutstandingLimit`).
+    /// Unanswered requests across all connections (`globalOutstandingLimit`).
     pub outstanding_max: u32,
     /// Longest frame a client may send, in bytes (`jute.maxbuffer`).
     pub frame_bytes_max: usize,
     /// Transactions between snapshots (`snapCount`).
     pub snapshot_txns: u32,
-    /// Where the tree has more nodes than this times `snapshot_txns`, one transaction for so many
-    /// nodes takes the place of `snapshot_txns`: large trees are written less often. 2 or more, or 0
-    /// to have `snapshot_txns` hold for trees of any size.
+    /// Makes snapshots of large trees less frequent: the interval is the larger of `snapshot_txns` and the znode count divided by this value. Must
+    /// be at least 2, or 0 to always use `snapshot_txns`.
     pub snapshot_nodes_per_txn: u32,
-    /// Nodes of a tree from which on the nodes of one packet are fetched together; a smaller tree
-    /// is in the caches.
+    /// The tree size from which the znodes of pipelined requests are prefetched. A smaller tree fits in the CPU caches.
     pub fetch_nodes_min: usize,
     /// Log bytes between snapshots (`snapSizeLimitInKb`).
     pub snapshot_log_bytes: u64,
@@ -59,7 +56,7 @@ pub struct Config {
     pub window_bytes_max: usize,
     /// Bytes of log that a learner is sent ahead of its acknowledgements.
     pub backlog_bytes_max: usize,
-    /// Bytes of one chunk of a snapshot, written or sent, and of what a start reads at once.
+    /// The chunk size in bytes for writing and sending snapshots, and for reads during recovery.
     pub chunk_bytes: u32,
     /// The last counter of an epoch; shortened by tests only.
     pub counter_max: u32,
@@ -73,15 +70,15 @@ pub struct Config {
     pub skip_acl: bool,
     /// Whether sessions are local, and whether readers are served without a quorum.
     pub sessions: SessionRules,
-    /// How containers and TTL nodes go whose time has come.
+    /// How empty containers and expired TTL nodes are deleted.
     pub reaper: ReaperRules,
-    /// How requests to change the members are answered.
+    /// Whether reconfiguration is enabled.
     pub reconfig: ReconfigRules,
-    /// How clients prove their identity, and whether clients must.
+    /// How clients authenticate, and whether they must.
     pub auth: AuthRules,
-    /// The limits on clients, beside the limits above.
+    /// Throttling and further limits on clients.
     pub limits: Limits,
-    /// Facts of the process that four-letter words print.
+    /// Information about the process, for four-letter words.
     pub facts: Facts,
     /// The source of the server's randomness: election jitter, hash keys, session ids.
     pub seed: [u8; 32],
@@ -102,21 +99,21 @@ pub enum FourLetterWords {
 /// Whether a connection is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reading {
-    /// No: too many bytes of the client are waiting already.
+    /// No: too much of the client's input is already queued.
     Paused,
     /// Yes.
     Resumed,
 }
 
-/// What a client did not prove.
+/// Why a client failed to authenticate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unproven {
-    /// The identity that the auth packet claims.
+    /// Its auth packet was rejected.
     Packet,
-    /// The password of a SASL user.
+    /// Its SASL exchange failed.
     Sasl,
-    /// That the client means this ensemble.
+    /// It named a different ensemble.
     Ensemble,
-    /// Any of the demanded identities.
+    /// It sent a request before authenticating with an enforced scheme.
     Demanded,
 }

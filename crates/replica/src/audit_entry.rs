@@ -12,7 +12,7 @@ use zk_types::SessionId;
 pub struct AuditEntry {
     /// The session of the request; for a deleted ephemeral node, its owner.
     pub session: SessionId,
-    /// The identities that the client had proven; `None` for the server's own operations.
+    /// The client's authenticated identities; `None` for the server's own operations.
     pub user: Option<String>,
     /// The client's address.
     pub ip: Option<IpAddr>,
@@ -22,7 +22,7 @@ pub struct AuditEntry {
     pub path: Option<String>,
     /// The kind of a node that was to be created, such as `ephemeral_sequential`.
     pub node_type: Option<&'static str>,
-    /// The new access list, such as `world:anyone:cdrwa`.
+    /// The new ACL, such as `world:anyone:cdrwa`.
     pub acl: Option<String>,
     /// The result.
     pub result: AuditResult,
@@ -61,8 +61,7 @@ impl AuditEntry {
         }
     }
 
-    /// The fields by the names and in the order of Apache's lines. `server_user` is who runs the
-    /// server.
+    /// The fields, named and ordered as in Apache's audit log. `server_user` is the OS user that runs the server.
     pub fn fields<'a>(
         &'a self,
         server_user: &'a str,

@@ -7,7 +7,7 @@ use crate::api::Config;
 use session::Sessions;
 use znode_tree::Tree;
 
-/// What a session counts as, with its deadline and owner at the leader.
+/// The memory charged for a session, including its deadline and owner at the leader.
 const SESSION_BYTES: u64 = 128;
 
 /// Buffers are sized for at least this limit, so that they hold a request or reply of the usual maximum size.
@@ -108,12 +108,12 @@ fn share(limit: Option<u64>, parts: u64) -> usize {
     limit.and_then(share).unwrap_or(usize::MAX)
 }
 
-/// What counts against [`MemoryBudget::data`].
+/// The bytes that count against [`MemoryBudget::data`].
 pub(crate) fn data_bytes(tree: &Tree, sessions: &Sessions) -> u64 {
     tree.memory_bytes() + session_bytes(sessions.len())
 }
 
-/// What this many sessions count as.
+/// The memory charged for this many sessions.
 pub(crate) fn session_bytes(sessions: usize) -> u64 {
     SESSION_BYTES * u64::try_from(sessions).expect("a count fits")
 }

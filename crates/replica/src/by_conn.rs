@@ -4,17 +4,15 @@ use crate::api::ConnId;
 use alloc::vec::Vec;
 use hashbrown::HashTable;
 
-/// A table of connections.
 #[derive(Clone)]
 pub(crate) struct ByConn<T> {
-    /// The shell counts the ids, so no client chooses where they fall.
+    /// Ids are sequential, so clients cannot cause hash collisions.
     all: HashTable<(ConnId, T)>,
-    /// The bucket of the last connection that was changed: most look-ups repeat the look-up before.
+    /// Caches the bucket of the last mutable look-up, since most look-ups repeat the previous one.
     latest: Option<(ConnId, usize)>,
 }
 
 impl<T> ByConn<T> {
-    /// An empty table.
     pub(crate) fn new() -> Self {
         ByConn {
             all: HashTable::new(),
@@ -22,14 +20,12 @@ impl<T> ByConn<T> {
         }
     }
 
-    /// How many connections there are.
     pub(crate) fn len(&self) -> usize {
         self.all.len()
     }
 
-    /// Adds a connection.
     pub(crate) fn insert(&mut self, conn: ConnId, value: T) {
-        assert!(self.get(conn).is_none(), "an id is given out once");
+        assert!(self.get(conn).is_none(), "connection ids are unique");
         // Buckets may move when the table grows.
         self.latest = None;
         let entry = (conn, value);
@@ -37,7 +33,6 @@ impl<T> ByConn<T> {
             .insert_unique(hash(conn), entry, |(conn, _)| hash(*conn));
     }
 
-    /// Takes a connection out.
     pub(crate) fn remove(&mut self, conn: ConnId) -> Option<T> {
         self.latest = None;
         let entry = self.all.find_entry(hash(conn), |(id, _)| *id == conn);
@@ -71,25 +66,23 @@ impl<T> ByConn<T> {
             .find_bucket_index(hash(conn), |(id, _)| *id == conn)
     }
 
-    /// All connections by age.
+    /// All connections, oldest first.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (ConnId, &T)> {
         let mut all: Vec<_> = self.iter_unordered().collect();
         all.sort_unstable_by_key(|(conn, _)| *conn);
         all.into_iter()
     }
 
-    /// All connections in no order.
     pub(crate) fn iter_unordered(&self) -> impl Iterator<Item = (ConnId, &T)> {
         self.all.iter().map(|(conn, value)| (*conn, value))
     }
 
-    /// All values in no order, to change.
     pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
         self.all.iter_mut().map(|(_, value)| value)
     }
 }
 
-/// Spreads ids that are counted up over a table (Fibonacci hashing).
+/// Fibonacci hashing, which spreads sequential ids.
 fn hash(conn: ConnId) -> u64 {
     conn.0.wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }

@@ -1,16 +1,16 @@
-//! What an operator tells a running server.
+//! Admin commands.
 
 use serde::{Deserialize, Serialize};
 
-/// What an operator tells a running server; see [`crate::io::Input::Command`].
+/// An admin command for a running server; see [`crate::io::Input::Command`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Command {
-    /// Count from 0 again, as the four-letter word `srst` asks.
+    /// Reset the server's statistics (`srst`).
     ResetCounts,
-    /// Count the requests of each connection from 0 again, as `crst` asks.
+    /// Reset the per-connection statistics (`crst`).
     ResetConnections,
-    /// Show this number as the trace mask, as `stmk` asks.
+    /// Set the trace mask (`stmk`).
     SetTraceMask(i64),
     /// Write a snapshot of the present state. Ignored while another snapshot is written, or sent to a
     /// learner.

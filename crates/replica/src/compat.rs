@@ -29,7 +29,7 @@ pub enum Input<'a> {
         /// Its port.
         port: u16,
     },
-    /// Bytes came from a client, cut anywhere.
+    /// Bytes arrived from a client. They need not end at a frame boundary.
     ClientBytes {
         /// The connection.
         conn: ConnId,
@@ -48,7 +48,7 @@ pub enum Input<'a> {
         /// The connection.
         conn: ConnId,
     },
-    /// A peer dialled this server; the shell gives the link out as [`crate::accepted_link`].
+    /// A peer connected. The shell numbers the link with [`crate::accepted_link`].
     PeerAccepted {
         /// The link.
         link: LinkId,
@@ -60,7 +60,7 @@ pub enum Input<'a> {
         /// The link.
         link: LinkId,
     },
-    /// Bytes came from a peer, cut anywhere.
+    /// Bytes arrived from a peer. They need not end at a frame boundary.
     PeerBytes {
         /// The link.
         link: LinkId,
@@ -72,19 +72,18 @@ pub enum Input<'a> {
         /// The link.
         link: LinkId,
     },
-    /// A task of the disk is done.
+    /// A disk task has completed.
     DiskDone {
         /// The task.
         id: TaskId,
         /// The bytes of a read; empty for other tasks.
         bytes: Vec<u8>,
     },
-    /// Nothing else is waiting now: what was gathered is written and sent. A shell sends `BatchEnd`
-    /// after every batch of inputs, before it sleeps.
+    /// No more inputs are waiting, so the server flushes its buffers. A shell sends this after every batch, before it sleeps.
     BatchEnd,
     /// [`crate::Replica::next_deadline`] is due. Harmless when it is not.
     Timeout,
-    /// Facts of the process that only the shell can read, for `mntr`.
+    /// Process measurements, for `mntr`.
     Gauges {
         /// Open file descriptors, and the limit.
         descriptors: (u64, u64),
@@ -108,13 +107,12 @@ pub enum Output {
         /// The connection.
         conn: ConnId,
     },
-    /// Close a client's connection at once: the client does not take its bytes, which need not be
-    /// kept. Not answered by `ClientClosed`.
+    /// Close a client's connection now, and discard its unsent bytes. Not answered by `ClientClosed`.
     ClientCut {
         /// The connection.
         conn: ConnId,
     },
-    /// Stop reading from a client, or go on.
+    /// Pause or resume reading from a client.
     ClientReading {
         /// The connection.
         conn: ConnId,
@@ -145,17 +143,17 @@ pub enum Output {
     },
     /// A task for the disk.
     Disk(DiskTask),
-    /// Something an operator may want to read.
+    /// A message for the log.
     Event(Event),
 }
 
-/// Something an operator may want to read.
+/// A message for the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[deprecated(note = "use `Notice`")]
 pub enum Event {
     /// The role changed.
     Role(zab_core::Role),
-    /// Something of the protocol worth a line.
+    /// An event in the replication protocol.
     Note(zab_core::Note),
     /// A snapshot of the state is complete.
     SnapshotTaken {
@@ -167,16 +165,16 @@ pub enum Event {
         /// How long.
         took: Duration,
     },
-    /// More of a quota is used than it allows; said by the leader.
+    /// A quota is exceeded. Only the leader reports this.
     QuotaPassed(znode_tree::QuotaPassed),
-    /// A client did not prove its identity, and its connection ends.
+    /// A client failed to authenticate, and its connection is closed.
     ClientUnproven {
         /// Its address.
         ip: IpAddr,
-        /// The missing proof.
+        /// Which authentication failed.
         what: Unproven,
     },
-    /// A peer sent bytes that are no message.
+    /// A peer sent a malformed message.
     PeerSentNonsense {
         /// The link.
         link: LinkId,

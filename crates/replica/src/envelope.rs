@@ -1,30 +1,25 @@
-//! The payload of a record: who is to answer for a transaction, and the transaction.
+//! The payload of a log record: a transaction, and the request that it answers.
 //!
-//! Eight bytes name the server the request came to, eight the request there; what follows is the
-//! transaction as Apache's log has it.
+//! Eight bytes hold the id of the server that received the request, and eight the request's tag. The transaction follows in Apache's log format.
 
-use crate::between::RequestTag;
+use crate::messages::RequestTag;
 use alloc::vec::Vec;
 use jute::{DecodeError, Reader, Writer};
 use zab_core::ConfigRecord;
 use zk_proto::{decode_txn, encode_txn};
 use zk_types::{Bytes, Record, RecordBody, ServerId, Txn, TxnHeader, WallTime};
 
-/// Where the answer to a transaction is awaited.
+/// The server and request that await a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Origin {
-    /// The server.
     pub(crate) server: ServerId,
-    /// The request there.
     pub(crate) tag: RequestTag,
 }
 
-/// Bytes of what [`seal_members`] writes.
 const MEMBERS_PAYLOAD_BYTES: usize = 24;
 
-/// The payload of a configuration record that a client asked for: where the answer is awaited, and the
-/// leader's wall clock.
-pub(crate) fn seal_members(origin: Origin, time: WallTime) -> [u8; MEMBERS_PAYLOAD_BYTES] {
+/// The payload of a client's reconfiguration: its origin, and the leader's wall clock time.
+pub(crate) fn encode_reconfig(origin: Origin, time: WallTime) -> [u8; MEMBERS_PAYLOAD_BYTES] {
     let mut payload = [0; MEMBERS_PAYLOAD_BYTES];
     payload[..8].copy_from_slice(&origin.server.0.to_be_bytes());
     payload[8..16].copy_from_slice(&origin.tag.0.to_be_bytes());
@@ -32,8 +27,8 @@ pub(crate) fn seal_members(origin: Origin, time: WallTime) -> [u8; MEMBERS_PAYLO
     payload
 }
 
-/// Reads such a payload; `None` if no client asked for the members.
-pub(crate) fn open_members(payload: &[u8]) -> Option<(Origin, WallTime)> {
+/// Returns `None` if no client requested the reconfiguration.
+pub(crate) fn decode_reconfig(payload: &[u8]) -> Option<(Origin, WallTime)> {
     if payload.len() != MEMBERS_PAYLOAD_BYTES {
         return None;
     }
@@ -43,11 +38,16 @@ pub(crate) fn open_members(payload: &[u8]) -> Option<(Origin, WallTime)> {
     Some((origin, time))
 }
 
-/// What a scratch buffer keeps; larger payloads are rare.
+/// The largest scratch buffer that is kept for reuse. Larger payloads are rare.
 const SCRATCH_BYTES: usize = 64 << 10;
 
-/// The payload of a transaction; `scratch` is written over.
-pub(crate) fn seal(origin: Origin, header: &TxnHeader, txn: &Txn, scratch: &mut Vec<u8>) -> Bytes {
+/// Encodes a transaction's payload, overwriting `scratch`.
+pub(crate) fn encode(
+    origin: Origin,
+    header: &TxnHeader,
+    txn: &Txn,
+    scratch: &mut Vec<u8>,
+) -> Bytes {
     scratch.clear();
     let mut writer = Writer::new(scratch);
     writer.long(origin.server.0.cast_signed());
@@ -77,11 +77,11 @@ pub(crate) fn time_of(record: &Record) -> Option<WallTime> {
     )))
 }
 
-/// Where the answer to a record is awaited, if a request is behind it.
+/// The origin of a record, if it has one.
 pub(crate) fn origin_of(record: &Record) -> Option<Origin> {
     match &record.body {
         RecordBody::Txn(payload) => read_origin(&mut Reader::new(payload, payload.len())).ok(),
-        RecordBody::Config(body) => Some(open_members(ConfigRecord::decode(body)?.payload)?.0),
+        RecordBody::Config(body) => Some(decode_reconfig(ConfigRecord::decode(body)?.payload)?.0),
         RecordBody::Marker => None,
     }
 }
@@ -92,8 +92,7 @@ fn read_origin(reader: &mut Reader<'_>) -> Result<Origin, DecodeError> {
     Ok(Origin { server, tag })
 }
 
-/// The transaction of a payload.
-pub(crate) fn open(payload: &[u8]) -> Result<(Origin, TxnHeader, Txn), DecodeError> {
+pub(crate) fn decode(payload: &[u8]) -> Result<(Origin, TxnHeader, Txn), DecodeError> {
     let mut reader = Reader::new(payload, payload.len());
     let origin = read_origin(&mut reader)?;
     let (header, txn) = decode_txn(reader.rest())?;

@@ -44,7 +44,7 @@ pub enum Input<'a> {
     ClientKerberos {
         /// The connection.
         conn: ConnId,
-        /// What the Kerberos library returned.
+        /// The Kerberos library's result.
         answer: KerberosAnswer,
     },
     /// Bytes arrived from a client. They need not end at a frame boundary.
@@ -84,7 +84,7 @@ pub enum Input<'a> {
     PeerKerberos {
         /// The link.
         link: LinkId,
-        /// What the Kerberos library returned.
+        /// The Kerberos library's result.
         answer: PeerKerberosAnswer,
     },
     /// Bytes arrived from another server. They need not end at a frame boundary.
@@ -103,7 +103,7 @@ pub enum Input<'a> {
     DiskDone {
         /// The task.
         id: TaskId,
-        /// What the disk returned.
+        /// The task's result.
         bytes: Vec<u8>,
     },
     /// A write failed for lack of space, and the shell will retry it. Sent after every attempt.

@@ -1,4 +1,4 @@
-//! What a server and its shell exchange for the Kerberos library.
+//! The messages between a server and its shell's Kerberos library.
 
 use crate::api::ConnId;
 use alloc::string::String;
@@ -10,11 +10,11 @@ use alloc::vec::Vec;
 pub struct KerberosToken {
     /// The client's connection.
     pub conn: ConnId,
-    /// What the client sent.
+    /// The GSSAPI token.
     pub token: Vec<u8>,
 }
 
-/// What follows from a token; see [`crate::io::Input::ClientKerberos`].
+/// The result of processing a token; see [`crate::io::Input::ClientKerberos`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum KerberosAnswer {
@@ -22,6 +22,6 @@ pub enum KerberosAnswer {
     Token(Vec<u8>),
     /// The client is this principal.
     Proven(String),
-    /// The client has proved nothing.
+    /// Authentication failed.
     Refused,
 }

@@ -1,4 +1,4 @@
-//! What a server reports to its operator.
+//! The events that a server reports for its log.
 
 use crate::addresses::FileUpdate;
 use crate::api::Unproven;
@@ -26,17 +26,17 @@ pub enum Notice {
         waited: Duration,
         /// The unreachable members.
         unreachable: Vec<ServerId>,
-        /// What would let it serve.
+        /// The condition for serving again.
         need: Need,
     },
-    /// Another member was started with other `server.N` lines. Said once for the same lines.
+    /// Another member was started with different `server.N` lines. Reported once per difference.
     MembersDiffer {
         /// The member.
         server: ServerId,
     },
-    /// These members are in force, as the log says.
+    /// This membership was committed.
     Members(Membership),
-    /// This server is not a member of the ensemble, or not any more: it serves nobody, and may be stopped.
+    /// This server is not a member of the ensemble. It serves no clients, and may be stopped.
     Removed,
     /// This server is a member of the ensemble now.
     Admitted,
@@ -55,12 +55,12 @@ pub enum Notice {
         /// Why.
         why: Unserved,
     },
-    /// A client was sent an answer that is longer than any request may be ([`crate::Config::frame_bytes_max`]). Clients
-    /// in Java have this limit for answers, too: they close the connection, and ask again.
+    /// A reply was longer than [`crate::Config::frame_bytes_max`]. Java clients apply that limit to replies too: they close the connection and
+    /// retry.
     LongAnswer {
         /// The address.
         ip: IpAddr,
-        /// What the client asked about.
+        /// The request's path.
         path: String,
         /// The length of the answer.
         bytes: usize,
@@ -73,8 +73,7 @@ pub enum Notice {
         /// The last zxid that the client has seen.
         since: Zxid,
     },
-    /// Sessions expired, because nothing was heard of their clients for too long. Said by the leader, and of local
-    /// sessions by their server.
+    /// Sessions expired. The leader reports global sessions, and each server its local ones.
     SessionsExpired {
         /// The first of them.
         first: Vec<SessionId>,
@@ -111,7 +110,7 @@ pub enum Notice {
         /// How many.
         entries: u64,
     },
-    /// Something about the way here from another ensemble ([`crate::Settings::migrate_from`]).
+    /// An event in a migration ([`crate::Settings::migrate_from`]).
     Migration(Migration),
     /// The config file gives these servers other addresses than the log does, and counts as an edit. This server uses
     /// them, and puts them into the log if it becomes the leader.
@@ -162,7 +161,7 @@ pub enum Notice {
     },
     /// The log and the snapshots were set aside after [`Notice::Diverged`].
     FilesSetAside {
-        /// What their names begin with now.
+        /// The prefix of their new names.
         prefix: String,
     },
     /// The scrub found a file corrupt or unreadable ([`crate::Settings::scrub_interval`]). A snapshot follows.
@@ -221,7 +220,7 @@ impl Notice {
         Notice::PeerRejected { link, why }
     }
 
-    /// Tells of sessions that expired together, if there are any.
+    /// One notice for sessions that expired together, or `None` if there are none.
     pub(crate) fn of_expired(sessions: &[SessionId]) -> Option<Notice> {
         let first = sessions.iter().take(EXPIRED_NAMED_MAX).copied().collect();
         (!sessions.is_empty()).then_some(Notice::SessionsExpired {
@@ -270,7 +269,7 @@ pub enum HoldFailure {
     /// A refusal or a session's move was lost, or an observer's requests may still be on their way.
     #[error("the outcome of a request cannot be determined")]
     UnknownOutcome,
-    /// A leader is not known to have logged the moves of sessions.
+    /// A leader is not known to have logged session moves.
     #[error(
         "a leader runs an older version, has vivarium.holdConnections=false, or was replaced too soon to tell"
     )]
@@ -300,7 +299,7 @@ pub enum Unserved {
     },
 }
 
-/// What happens on the way here from another ensemble.
+/// An event in a migration from an Apache ensemble.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Migration {
@@ -309,47 +308,46 @@ pub enum Migration {
         /// The address of its leader.
         server: String,
     },
-    /// The old leader was left.
+    /// This server disconnected from the old leader.
     Left {
-        /// Why, as a sentence about it.
+        /// The reason, as a sentence.
         why: String,
     },
-    /// A transaction did not fit the tree: the whole data is taken again.
+    /// A transaction could not be applied, so a full snapshot is requested.
     Unfit {
-        /// What did not fit.
+        /// The reason.
         why: String,
     },
-    /// The tree is not the one that the old leader states.
+    /// The tree's digest differs from the old leader's.
     Differs {
         /// The first transaction after which it differed.
         zxid: Zxid,
     },
-    /// This server came back to the old ensemble after the change of hands: it waits for the new members that have
-    /// the data.
+    /// This server missed the cutover, and waits for new members that have the data.
     Late,
-    /// The change of hands was called off before any new member had the data.
+    /// The cutover was aborted before any new member had the data.
     CalledOff,
-    /// The old history is over, and our own ensemble begins with its data.
+    /// The cutover is applied, and the new ensemble bootstraps with the data.
     Begun {
         /// The last transaction of the old history.
         zxid: Zxid,
     },
-    /// Our own ensemble takes writes.
+    /// The new ensemble accepts writes.
     Over,
-    /// This server has no data of its own, and takes that of the new ensemble.
+    /// This server has no data, and will get it from the new ensemble.
     Joining,
-    /// The old ensemble took a write after the change of hands. Our own ensemble does not have it.
+    /// The old ensemble accepted a write after the cutover. It was not migrated.
     LeftBehind {
         /// A path that was written.
         path: String,
-        /// Who wrote.
+        /// The writer's session.
         session: SessionId,
-        /// Its place in the old history.
+        /// The write's zxid in the old ensemble.
         zxid: Zxid,
     },
-    /// The data of this server is its own: the settings may forget the old ensemble.
+    /// This server has its own data, so `migrate.from` can be removed from its settings.
     Forgettable,
 }
 
-/// As many clients as may well be cut off at once.
+/// The most sessions in one notice: enough for the clients that one outage is likely to disconnect.
 const EXPIRED_NAMED_MAX: usize = 4_096;

@@ -1,8 +1,7 @@
-//! One whole server: the switchboard between its machines.
+//! One whole server, composed of smaller state machines.
 //!
-//! Each machine (`clients`, `order`, `leader`, `state`, `links`, `endpoints`) keeps its own state,
-//! takes what happened as calls, and says what follows as effects. No machine knows another; this
-//! file carries the effects of one machine to the next.
+//! Each machine (`clients`, `order`, `leader`, `state`, `links`, `endpoints`) owns its state, receives events as method calls, and queues effects.
+//! No machine calls another: this module routes the effects between them.
 
 mod commands;
 mod compat;
@@ -29,13 +28,13 @@ pub use start::StartError;
 
 use crate::api::{Config, ConnId};
 use crate::audit::Audit;
-use crate::between::{RequestTag, ToLeader, encode};
 use crate::clients::{self, Clients};
 use crate::deadline::earliest;
 use crate::digests::Digests;
 use crate::endpoints::Endpoints;
 use crate::io::{Input, Output};
 use crate::leader::{self, Leader, Submission};
+use crate::messages::{RequestTag, ToLeader, encode};
 use crate::migration::Migrator;
 use crate::notice::{HoldFailure, Notice};
 use crate::order::{self, Order};
@@ -60,24 +59,24 @@ use zk_types::{Instant, Membership, SessionId, WallTime};
 #[derive(Clone)]
 pub struct Replica {
     config: Arc<Config>,
-    /// The members of the ensemble; empty if this server stands alone.
+    /// Empty for a standalone server.
     members: Membership,
     /// Whether this server is an observer that only its own config file lists, and that was never removed.
     is_joining_observer: bool,
-    /// When this server, which is no member any more, turns its clients away.
+    /// When this server, having been removed, closes its client connections.
     dismisses_at: Option<Instant>,
     now: Instant,
     wall: WallTime,
     zab: Zab,
-    /// Whether `zab` stands still, because this server follows the old ensemble of a migration.
-    zab_rests: bool,
+    /// True while this server follows the old ensemble of a migration.
+    is_zab_paused: bool,
     migrator: Option<Migrator>,
     role: Role,
     /// See [`crate::Settings::holds_connections`].
     holds_connections: bool,
     /// Whether followers may feed observers.
     has_observer_masters: bool,
-    /// What `zab` is started with, apart from what it finds on the disk.
+    /// The settings for `zab`, without the values that come from recovery.
     zab_settings: zab_core::Settings,
     routes: Routes,
     links: Links,
@@ -96,7 +95,7 @@ pub struct Replica {
     memory: Memory,
     findings: Vec<Finding>,
     work: VecDeque<Work>,
-    /// Connections that may have room again for requests that were kept.
+    /// Paused connections that may have room again.
     resumable: VecDeque<ConnId>,
     outputs: VecDeque<Output>,
     /// The last value of [`Output::ClientsWaiting`].
@@ -105,10 +104,9 @@ pub struct Replica {
     compat: compat::Queues,
 }
 
-/// Something that has to wait until the protocol has nothing more to say.
+/// Work that is deferred until ZAB's outputs are drained.
 #[derive(Clone)]
 enum Work {
-    /// An input for the protocol.
     Zab(ZabInput),
     /// A request for this server as the leader.
     Submit(Submission),
@@ -120,7 +118,7 @@ impl Replica {
     /// `now` is the time on a monotonic clock, and `wall` the time of day.
     ///
     /// # Panics
-    /// If outputs of the previous step are left, and on any bug of ours: a server that contradicts itself stops.
+    /// If outputs of the previous step are left, or an internal invariant is violated.
     pub fn step(&mut self, now: Instant, wall: WallTime, input: Input<'_>) {
         assert!(
             self.outputs.is_empty(),
@@ -148,7 +146,7 @@ impl Replica {
         let (now, wall) = (self.now, self.wall);
         match input {
             Input::ClientConnected { conn, ip, port } => {
-                if self.clients.on_connected((now, wall), conn, (ip, port)) {
+                if self.clients.on_connected(now, wall, conn, ip, port) {
                     self.order.on_connected(conn);
                 }
             }
@@ -210,7 +208,7 @@ impl Replica {
 
     /// When [`Input::Timeout`] is due.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let zab = self.zab.next_deadline().filter(|_| !self.zab_rests);
+        let zab = self.zab.next_deadline().filter(|_| !self.is_zab_paused);
         let has_work = self.order.awaits_turn() || self.state.has_watches_to_remove();
         earliest(&[
             zab,
@@ -254,18 +252,18 @@ impl Replica {
         let now = self.now;
         if self.zab.next_deadline().is_some_and(|at| at <= now) {
             self.work.push_back(Work::Zab(ZabInput::Timeout));
-            self.tell_of_observers();
+            self.report_observers();
         }
         if let Some(migrator) = &mut self.migrator {
             migrator.on_timeout(now);
-            if migrator.is_founding() {
-                migrator.forget(|question| {
-                    migration::drop_abandoned(question, &mut self.order, &mut self.audit)
+            if migrator.is_bootstrapping() {
+                migrator.forget(|message| {
+                    migration::drop_abandoned(message, &mut self.order, &mut self.audit)
                 });
             }
-            if migrator.asks_members(now) {
+            if migrator.should_probe_members(now) {
                 self.links.ask_voters(now);
-            } else if !migrator.needs_members() {
+            } else if !migrator.needs_data_from_members() {
                 self.links.end_asking();
             }
         }
@@ -278,7 +276,7 @@ impl Replica {
         self.compare_digests_if_due();
         self.clients.on_timeout(now);
         self.order.close_overdue(now);
-        self.carry();
+        self.route_effects();
         let (order, mut view) = self.order();
         order.begin_turn(&mut view);
         if self.leader.leads() || self.clients.has_touched(now) {
@@ -291,17 +289,17 @@ impl Replica {
             self.order.close_held(HoldFailure::NotServing);
         }
         if self.leader.leads() && !self.zab.hears_a_quorum(now) {
-            // Without a quorum the leader does not hear the sessions of its followers either.
+            // Without a quorum, the followers' session activity does not reach the leader either.
             self.leader.postpone_expiry(now + self.config.tick);
         }
         self.leader.on_timeout(now, self.wall, self.state.tree());
     }
 
     fn on_batch_end(&mut self) {
-        while let Some((conn, bytes)) = self.clients.admit_waiting((self.now, self.wall)) {
+        while let Some((conn, bytes)) = self.clients.admit_waiting(self.now, self.wall) {
             self.order.on_connected(conn);
             self.on_client_bytes(conn, &bytes);
-            self.carry();
+            self.route_effects();
         }
         self.links.resume_authentication(self.now);
         self.take_waiting_requests();
@@ -313,8 +311,8 @@ impl Replica {
         self.state.flush();
         self.links.flush();
         self.order.flush();
-        let waits = self.clients.mode() != Mode::Open || self.is_founding();
-        if waits && !self.zab_rests {
+        let waits = self.clients.mode() != Mode::Open || self.is_bootstrapping();
+        if waits && !self.is_zab_paused {
             let sync_age = self.state.sync_age(self.now);
             if let Some(waiting) = self.links.report_waiting(self.now, &self.zab, sync_age) {
                 self.notify(Notice::of_waiting(waiting));
@@ -325,11 +323,11 @@ impl Replica {
     /// Lets the machines react to each other until no effect is left.
     fn settle(&mut self) {
         loop {
-            self.go_on();
+            self.route_and_resume();
             while let Some(output) = self.zab.poll() {
-                if !self.zab_rests {
+                if !self.is_zab_paused {
                     self.on_zab_output(output);
-                    self.go_on();
+                    self.route_and_resume();
                 }
             }
             self.poll_migrator();
@@ -337,13 +335,13 @@ impl Replica {
                 self.on_links(effect);
             }
             self.state.settle(self.now);
-            self.carry();
+            self.route_effects();
             if self.work.is_empty() {
-                self.order.ask_for_certainty();
-                self.carry();
+                self.order.request_confirmation();
+                self.route_effects();
             }
             match self.work.pop_front() {
-                Some(Work::Zab(input)) => self.tell_zab(input),
+                Some(Work::Zab(input)) => self.step_zab(input),
                 Some(Work::Submit(submission)) => self.submit(submission),
                 None => break,
             }
@@ -359,35 +357,35 @@ impl Replica {
         while let Some(token) = self.links.poll_kerberos() {
             self.outputs.push_back(Output::PeerKerberos(token));
         }
-        let is_waiting = self.clients.awaits_place();
+        let is_waiting = self.clients.has_waiting();
         if core::mem::replace(&mut self.has_waiting_clients, is_waiting) != is_waiting {
             self.outputs.push_back(Output::ClientsWaiting(is_waiting));
         }
     }
 
-    /// Carries effects, and goes on with connections that have room again.
-    fn go_on(&mut self) {
-        self.carry();
+    /// Routes effects, and resumes connections that have room again.
+    fn route_and_resume(&mut self) {
+        self.route_effects();
         while let Some(conn) = self.resumable.pop_front() {
             self.resume(conn);
         }
     }
 
-    /// Carries effects to their machines until no effect is left.
+    /// Routes effects until none is left.
     #[inline]
-    fn carry(&mut self) {
+    fn route_effects(&mut self) {
         while self.order.has_effects()
             || self.clients.has_effects()
             || self.leader.has_effects()
             || self.state.has_effects()
         {
-            self.carry_next();
+            self.route_next_effect();
         }
     }
 
-    /// Most calls of [`Replica::carry`] find nothing, so this stays out of them.
+    /// Kept out of line, because most calls of [`Replica::route_effects`] find no effect.
     #[inline(never)]
-    fn carry_next(&mut self) {
+    fn route_next_effect(&mut self) {
         if let Some(effect) = self.order.poll_effect() {
             self.on_order(effect);
         } else if let Some(effect) = self.clients.poll_effect() {
@@ -401,34 +399,34 @@ impl Replica {
 
     fn on_order(&mut self, effect: order::Effect) {
         match effect {
-            order::Effect::World(output) => self.outputs.push_back(output),
-            order::Effect::Ask(question) => {
-                if let ToLeader::Request(request) = &question {
+            order::Effect::Output(output) => self.outputs.push_back(output),
+            order::Effect::ToLeader(message) => {
+                if let ToLeader::Request(request) = &message {
                     let clients = &self.clients;
                     self.audit
-                        .on_asked(request, |session| clients.ip_of(session));
+                        .on_forwarded(request, |session| clients.ip_of(session));
                 }
-                self.ask_leader(question);
+                self.send_to_leader(message);
             }
             order::Effect::Resubmit(conn, request) => self.resubmit(conn, request),
             order::Effect::Reopen(conn) => self.clients.reopen(self.now, conn),
             order::Effect::HoldEnded => self.audit_abandoned(),
             order::Effect::Refused(tag) => self.audit.on_refused(tag),
             order::Effect::Sync(tag) => self.sync(tag),
-            order::Effect::Announce(conn) => {
-                if let Some(question) = self.clients.announce(conn) {
-                    self.ask_leader(question);
+            order::Effect::UpgradeSession(conn) => {
+                if let Some(message) = self.clients.upgrade_session(conn) {
+                    self.send_to_leader(message);
                 }
             }
             order::Effect::EndSession(session) => self.clients.end_session(session),
             order::Effect::AcceptFrames(conn, max) => self.clients.accept_frames(conn, max),
             order::Effect::LongAnswer(conn, path, bytes) => {
-                self.clients.note_long_answer(conn, path, bytes);
+                self.clients.report_long_reply(conn, path, bytes);
             }
             order::Effect::Opened(conn) => self.clients.on_opened(self.now, conn),
             order::Effect::Expired(conn) => self.clients.on_expired(conn),
             order::Effect::Resume(conn) => self.resumable.push_back(conn),
-            order::Effect::TopRead => self.on_watched(),
+            order::Effect::TopRead => self.on_top_read(),
             order::Effect::Closed(conn) => {
                 self.clients.on_closed(conn);
                 self.state.drop_watches(conn);
@@ -439,31 +437,33 @@ impl Replica {
     fn on_clients(&mut self, effect: clients::Effect) {
         let (order, mut view) = self.order();
         match effect {
-            clients::Effect::World(output) => self.outputs.push_back(output),
+            clients::Effect::Output(output) => self.outputs.push_back(output),
             clients::Effect::Notice(notice) => self.notify(notice),
             clients::Effect::Kerberos(token) => {
                 self.outputs.push_back(Output::ClientKerberos(token));
             }
             clients::Effect::Close(conn) => order.close(conn),
-            clients::Effect::CloseInTurn(conn) => order.refuse_silently(conn, &mut view),
+            clients::Effect::CloseAfterReplies(conn) => order.close_after_replies(conn, &mut view),
             clients::Effect::Answer(conn, answer) => order.on_answered(conn, answer, &mut view),
-            clients::Effect::RefuseThrottled(conn, request, bytes, since) => {
-                order.on_throttled_for_too_long(conn, request, bytes, since, &mut view);
+            clients::Effect::RefuseThrottled(conn, header, op, bytes, since) => {
+                order.on_throttled_for_too_long(conn, header, op, bytes, since, &mut view);
             }
-            clients::Effect::OpenSession(conn, identities, session) => {
-                order.open_session(conn, &identities, session);
+            clients::Effect::OpenSession(conn, identities, session, timeout_ms) => {
+                order.open_session(conn, &identities, session, timeout_ms);
             }
-            clients::Effect::ResumeSession(conn, session, scope) => {
-                order.resume_session(conn, session, scope);
+            clients::Effect::ResumeSession(conn, session, timeout_ms, scope) => {
+                order.resume_session(conn, session, timeout_ms, scope);
             }
             clients::Effect::AwaitWrites(conn, after) => {
                 order.on_session_resumed(conn, after, &view);
             }
-            clients::Effect::DoubtSession(conn, after) => {
+            clients::Effect::ConfirmExpiry(conn, after) => {
                 order.on_session_unknown(conn, after, &mut view);
             }
-            clients::Effect::Welcome(conn, frame) => order.on_welcome(conn, &frame, &view),
-            clients::Effect::TurnAway(conn, frame) => order.on_turned_away(conn, &frame),
+            clients::Effect::AcceptSession(conn, frame) => {
+                order.on_session_accepted(conn, &frame, &view)
+            }
+            clients::Effect::RejectSession(conn, frame) => order.on_session_rejected(conn, &frame),
         }
     }
 
@@ -479,9 +479,11 @@ impl Replica {
             }
             leader::Effect::Submit(submission) => self.work.push_back(Work::Submit(submission)),
             leader::Effect::Notice(notice) => self.notify(notice),
-            leader::Effect::Tell(to, answer) if to == self.config.me => self.on_answer(answer),
-            leader::Effect::Tell(to, answer) => {
-                let (to, bytes) = self.routes.lead(to, encode(&answer));
+            leader::Effect::Send(to, answer) if to == self.config.me => {
+                self.on_leader_reply(answer)
+            }
+            leader::Effect::Send(to, answer) => {
+                let (to, bytes) = self.routes.route(to, encode(&answer));
                 self.work
                     .push_back(Work::Zab(ZabInput::ToLearner { to, bytes }));
             }
@@ -490,9 +492,9 @@ impl Replica {
 
     fn on_state(&mut self, effect: state::Effect) {
         match effect {
-            state::Effect::World(output) => self.outputs.push_back(output),
+            state::Effect::Output(output) => self.outputs.push_back(output),
             state::Effect::Zab(input) => self.work.push_back(Work::Zab(input)),
-            state::Effect::Founded(foundation) => self.on_founded(foundation),
+            state::Effect::Bootstrapped(durable) => self.on_bootstrapped(durable),
             state::Effect::Replaced => {
                 self.order.on_state_replaced();
                 self.digests.on_state_replaced();
@@ -509,9 +511,9 @@ impl Replica {
         }
     }
 
-    /// The order of requests, and the state as they see it.
+    /// Borrows `order` together with the state that it reads.
     fn order(&mut self) -> (&mut Order, View<'_>) {
-        let takes_writes = self.leader.takes_writes();
-        (&mut self.order, self.state.view(self.now, takes_writes))
+        let accepts_writes = self.leader.accepts_writes();
+        (&mut self.order, self.state.view(self.now, accepts_writes))
     }
 }

@@ -1,42 +1,40 @@
-//! What passes from a client's connection to the order of its answers.
+//! The types that `clients` passes to `order`.
 
 use crate::api::ConnId;
-use crate::between::Scope;
+use crate::messages::Scope;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use zk_proto::{OpCode, RequestHeader};
 use zk_types::{Identity, SessionId};
 
-/// A request of a client that has its session and may ask.
+/// A request on an established session.
 pub(crate) struct ClientRequest<'r> {
     pub(crate) conn: ConnId,
     pub(crate) session: SessionId,
     pub(crate) rights: SessionRights,
-    /// The identities of the client.
     pub(crate) identities: &'r Arc<[Identity]>,
     /// Bytes of the identities.
     pub(crate) identity_bytes: usize,
     pub(crate) header: RequestHeader,
     pub(crate) body: &'r [u8],
-    /// Bytes of large requests that wait because too many are under way.
+    /// The total size of the large requests in the throttle queue.
     pub(crate) large_throttled_bytes: usize,
 }
 
-/// What a session may ask for.
+/// The requests that a session may make.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SessionRights {
     /// All requests.
     All,
-    /// All requests, except for ephemeral nodes: this server alone knows the session.
+    /// A local session that cannot create ephemeral nodes.
     NoEphemerals,
-    /// All requests: the whole ensemble learns of the session before its first ephemeral node.
+    /// A local session that is upgraded before its first ephemeral node.
     UntilEphemeral,
-    /// Reads: this server finds no quorum.
+    /// Only reads, because the server is in read-only mode.
     ReadOnly,
 }
 
 impl SessionRights {
-    /// Which servers know the session.
     pub(crate) fn scope(self) -> Scope {
         match self {
             SessionRights::All | SessionRights::ReadOnly => Scope::Global,
@@ -59,13 +57,11 @@ pub(crate) struct Answered {
 /// Whether a connection stays open after an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AfterAnswer {
-    /// The connection stays open.
     KeepOpen,
-    /// The connection is closed.
     Close,
 }
 
-/// Requests of a connection that wait before they are handed on.
+/// The load outside a connection's pipeline that counts against its limits.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Backlog {
     /// The connection's throttled requests, and their bytes.

@@ -1,4 +1,4 @@
-//! Settings that belong together, each group with the defaults of Apache.
+//! Groups of related settings, with Apache's defaults.
 //!
 //! Source: `client-protocol.md` §2.8, §4.1, §6.7 and §16; `operations.md` §2.
 
@@ -9,13 +9,13 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 use zk_types::{Epoch, Membership, Zxid};
 
-/// The node with the members; its access list decides about changes.
+/// The znode that lists the members. Its ACL controls reconfiguration.
 pub(crate) const CONFIG_PATH: &str = "/zookeeper/config";
 
 /// Whether sessions are local, and whether readers are served without a quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct SessionRules {
-    /// Whether new sessions are known to this server alone.
+    /// Whether new sessions are local.
     pub local: LocalSessions,
     /// Whether clients may read while there is no quorum.
     pub read_only: ReadOnlyMode,
@@ -24,15 +24,14 @@ pub struct SessionRules {
 /// Whether a server without a quorum serves clients that only read (`readonlymode.enabled`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum ReadOnlyMode {
-    /// No: it serves nobody.
+    /// No: it serves no clients.
     #[default]
     Off,
     /// Yes, for clients that ask for read-only service.
     On,
 }
 
-/// Whether new sessions are known to the server alone that opened them (`localSessionsEnabled`,
-/// `localSessionsUpgradingEnabled`).
+/// Whether new sessions are known only to the server that opened them (`localSessionsEnabled`, `localSessionsUpgradingEnabled`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum LocalSessions {
     /// No: every session is known to the whole ensemble.
@@ -40,19 +39,18 @@ pub enum LocalSessions {
     Never,
     /// Always: they cannot own ephemeral nodes.
     Always,
-    /// Until they first want an ephemeral node; the ensemble learns of them then.
+    /// Until they first create an ephemeral node, which upgrades them to global sessions.
     UntilEphemeral,
 }
 
-/// How containers and TTL nodes go whose time has come.
+/// How empty containers and expired TTL nodes are deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReaperRules {
     /// How often the leader looks for them (`znode.container.checkIntervalMs`).
     pub interval: Duration,
-    /// How many go within a minute (`znode.container.maxPerMinute`), at least 1.
+    /// The most deletions per minute (`znode.container.maxPerMinute`), at least 1.
     pub per_minute_max: u32,
-    /// Time until a container without any child goes (`znode.container.maxNeverUsedIntervalMs`);
-    /// `None` for never.
+    /// When to delete a container that never had a child (`znode.container.maxNeverUsedIntervalMs`); `None` for never.
     pub never_used: Option<Duration>,
 }
 
@@ -66,22 +64,22 @@ impl Default for ReaperRules {
     }
 }
 
-/// How requests to change the ensemble's members are answered.
+/// Whether reconfiguration is enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum ReconfigRules {
-    /// All of them with `ReconfigDisabled`.
+    /// Every `reconfig` request fails with `ReconfigDisabled`.
     #[default]
     Disabled,
-    /// By their arguments; a faultless request changes the members (`reconfigEnabled`).
+    /// Valid requests change the members (`reconfigEnabled`).
     Checked {
-        /// An ensemble may shrink to so many voters: 2, or 1 with `standaloneEnabled=false`.
+        /// The minimum number of voters: 2, or 1 with `standaloneEnabled=false`.
         voters_min: usize,
     },
 }
 
 impl ReconfigRules {
-    /// The version that clients see. Where members can change, those in the configuration file have the zxid of the
-    /// first epoch, as with Apache; inside the ensemble their version is 0.
+    /// The version that clients see. With reconfiguration enabled, the config file's members have the first epoch's zxid, as in Apache. Internally
+    /// their version is 0.
     pub(crate) fn version_of(self, members: &Membership) -> u64 {
         match (self, members.version()) {
             (ReconfigRules::Checked { .. }, 0) => Zxid::marker(Epoch(1)).0,
@@ -99,14 +97,14 @@ impl ReconfigRules {
     }
 }
 
-/// What certificates of clients prove.
+/// Authentication by client certificate.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
 pub struct CertificateRules {
-    /// The scheme `x509` is there: certificates are identities, and access lists may name them.
+    /// Enables the `x509` scheme: a certificate's subject is an identity that ACLs can name.
     pub offered: bool,
-    /// Subjects whose owners may do everything (`X509AuthenticationProvider.superUser`).
+    /// The subjects that are super users (`X509AuthenticationProvider.superUser`).
     pub supers: BTreeSet<String>,
 }
 
@@ -115,7 +113,7 @@ pub struct CertificateRules {
 #[serde(default)]
 #[non_exhaustive]
 pub struct KerberosRules {
-    /// The shell answers tokens of Kerberos.
+    /// Whether the shell can process Kerberos tokens.
     pub offered: bool,
     /// The server's realm. Principals of other realms are never shortened; `None` treats all realms alike.
     pub realm: Option<String>,

@@ -21,32 +21,29 @@ use zk_types::{Membership, ServerId};
 pub struct Settings {
     /// The server id, timeouts and limits.
     pub config: Config,
-    /// The members with their groups and weights; empty for those of [`Config::members`], of which a
-    /// majority is a quorum.
+    /// The members, with their groups and weights. If empty, [`Config::members`] is used with majority quorums.
     #[serde(default)]
     pub members: Membership,
-    /// What certificates of clients prove; nothing by default.
+    /// Authentication by client certificate; off by default.
     #[serde(default)]
     pub certificates: CertificateRules,
-    /// Who clients may be by Kerberos; nobody by default.
+    /// Kerberos authentication of clients; off by default.
     #[serde(default)]
     pub kerberos: KerberosRules,
-    /// Every change that a client of this server asks for is a [`crate::Notice::Audit`]
-    /// (`audit.enable`).
+    /// Whether every write by this server's clients produces a [`crate::Notice::Audit`] (`audit.enable`).
     #[serde(default)]
     pub audits: bool,
-    /// What the operator says of the server's disk: a majority of servers with new disks founds an ensemble.
+    /// Whether the `initialize` file exists. A majority of servers that have it can bootstrap an ensemble.
     #[serde(default)]
     pub is_new: bool,
-    /// What servers prove to each other before they talk (`quorum.auth.*`); nothing by default.
+    /// Authentication between servers (`quorum.auth.*`); off by default.
     #[serde(default)]
     pub peer_auth: PeerAuthRules,
-    /// Where the servers of a running ensemble of Apache's take learners: this server begins with their data, and
-    /// until then serves its clients through them. Of no effect once this server has data of its own.
+    /// The quorum addresses of a running Apache ensemble to migrate from. Until the cutover, this server serves clients as its observer. Ignored
+    /// once this server has its own data.
     #[serde(default)]
     pub migrate_from: Vec<(String, u16)>,
-    /// Followers feed observers, which then cost the leader little (`observerMasterPort`). All servers of an
-    /// ensemble should have the same.
+    /// Whether followers act as observer masters, to offload the leader (`observerMasterPort`). Use the same value on all servers.
     #[serde(default)]
     pub observer_masters: bool,
     /// How many observers are sent a snapshot at once (`leader.maxConcurrentSnapSyncs`); ten by default.
@@ -70,8 +67,7 @@ pub struct Settings {
     /// grow to 35 % of the smallest limit among the voters, and watches and buffers get shares of the rest.
     #[serde(default)]
     pub memory_limit: Option<u64>,
-    /// Where the counters of the root begin in a new ensemble, equal on all servers. For tests of their overflow; zero by
-    /// default.
+    /// The initial value of the root znode's counters, for overflow tests. It must be equal on all servers; zero by default.
     #[serde(default)]
     pub root_age: i32,
     /// The silence after which the followers of this server replace it (`vivarium.failoverTimeout`); one second by default. With
@@ -150,8 +146,7 @@ impl From<Config> for Settings {
 }
 
 impl Config {
-    /// The settings of an empty `zoo.cfg`, for a server that stands alone. Its random numbers can be
-    /// foretold until [`Config::seed`] is set.
+    /// The settings of an empty `zoo.cfg`, for a standalone server. Its random numbers are predictable until [`Config::seed`] is set.
     pub fn new(me: ServerId) -> Config {
         let tick = Duration::from_millis(3_000);
         Config {

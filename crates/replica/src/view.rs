@@ -15,7 +15,7 @@ pub(crate) struct View<'v> {
     /// The last record that was applied: answers carry its zxid.
     pub(crate) applied: Zxid,
     /// Whether the leader's backlog has room for more writes.
-    pub(crate) takes_writes: bool,
-    /// Whether an ensemble of Apache's takes the writes, and knows nothing of ClickHouse Keeper's.
+    pub(crate) accepts_writes: bool,
+    /// Whether writes go to an Apache leader, which lacks ClickHouse Keeper's extensions.
     pub(crate) is_migrating: bool,
 }

@@ -31,13 +31,13 @@ struct Half {
 struct Entry {
     zxid: Zxid,
     kind: ChangeKind,
-    /// The znode's ACL at the time, which decides who is told, as an index of [`Half::acls`].
+    /// The znode's ACL at the time, as an index into [`Half::acls`]. It decides which clients get the event.
     acl: u32,
     /// Where the path ends in [`Half::paths`].
     path_end: usize,
 }
 
-/// What an [`Entry`] or an entry of an ACL counts as. It is a constant, so that runs are equal on all machines.
+/// The memory charged for an [`Entry`] or an ACL entry. It is a constant, so that runs are equal on all machines.
 const ENTRY_BYTES: usize = 32;
 
 impl WatchHistory {

@@ -1,10 +1,9 @@
-//! The changes that clients of this server ask for, until their outcome is known, and the entries of
-//! the audit log that follow.
+//! Tracks the writes of this server's clients, and creates audit log entries once their outcome is known.
 //!
 //! Source: `operations.md` §11; Apache `AuditHelper.java`.
 
 use crate::audit_entry::{AuditEntry, AuditResult};
-use crate::between::{ForwardedRequest, REJOIN, RequestTag, TTL_NODES, evicted_by};
+use crate::messages::{ForwardedRequest, REJOIN, RequestTag, TTL_NODES, evicted_by};
 use crate::notice::Notice;
 use alloc::borrow::ToOwned;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -18,18 +17,18 @@ use zk_types::{
     SessionId, Txn, TxnHeader,
 };
 
-/// The changes that clients ask for, for the audit log.
+/// The pending requests, and the entries that the shell has not taken yet.
 #[derive(Clone)]
 pub(crate) struct Audit {
     /// Whether there is an audit log ([`crate::Settings::audits`]).
-    is_on: bool,
-    asked: BTreeMap<RequestTag, Asked>,
+    is_enabled: bool,
+    pending: BTreeMap<RequestTag, PendingRequest>,
     entries: VecDeque<AuditEntry>,
 }
 
 /// A request whose outcome is not known.
 #[derive(Clone)]
-struct Asked {
+struct PendingRequest {
     session: SessionId,
     ip: Option<IpAddr>,
     identities: Arc<[Identity]>,
@@ -39,7 +38,7 @@ struct Asked {
 
 /// The fields of an entry that come from the request.
 #[derive(Default)]
-struct About {
+struct Details {
     operation: &'static str,
     path: Option<String>,
     node_type: Option<&'static str>,
@@ -47,16 +46,16 @@ struct About {
 }
 
 impl Audit {
-    pub(crate) fn new(is_on: bool) -> Self {
+    pub(crate) fn new(is_enabled: bool) -> Self {
         Audit {
-            is_on,
-            asked: BTreeMap::new(),
+            is_enabled,
+            pending: BTreeMap::new(),
             entries: VecDeque::new(),
         }
     }
 
     /// A request goes to the leader; `ip` finds the address of a session's client.
-    pub(crate) fn on_asked(
+    pub(crate) fn on_forwarded(
         &mut self,
         request: &ForwardedRequest,
         ip: impl FnOnce(SessionId) -> Option<IpAddr>,
@@ -65,22 +64,22 @@ impl Audit {
             opcode @ TTL_NODES.. => opcode - TTL_NODES,
             opcode => opcode,
         };
-        if !self.is_on || [OpCode::CreateSession.code(), REJOIN].contains(&opcode) {
+        if !self.is_enabled || [OpCode::CreateSession.code(), REJOIN].contains(&opcode) {
             return;
         }
-        let asked = Asked {
+        let pending = PendingRequest {
             session: request.session,
             ip: ip(request.session),
             identities: Arc::clone(&request.identities),
             opcode,
             body: request.body.clone(),
         };
-        self.asked.insert(request.tag, asked);
+        self.pending.insert(request.tag, pending);
     }
 
     /// A transaction was applied; `tag` names the answered request, if it came from a client of this server.
     pub(crate) fn on_applied(&mut self, tag: Option<RequestTag>, header: &TxnHeader, txn: &Txn) {
-        if !self.is_on {
+        if !self.is_enabled {
             return;
         }
         if let Txn::CloseSession { paths } = txn {
@@ -97,70 +96,71 @@ impl Audit {
                 });
             }
         }
-        let asked = tag.and_then(|tag| self.asked.remove(&tag));
-        match (asked, txn) {
-            (Some(asked), Txn::Error(_)) => self.tell(&asked, None, AuditResult::Failure),
-            (Some(asked), txn) => self.tell(&asked, Some(txn), AuditResult::Success),
+        let pending = tag.and_then(|tag| self.pending.remove(&tag));
+        match (pending, txn) {
+            (Some(pending), Txn::Error(_)) => self.log(&pending, None, AuditResult::Failure),
+            (Some(pending), txn) => self.log(&pending, Some(txn), AuditResult::Success),
             (None, _) => {}
         }
     }
 
     /// The leader refused a request.
     pub(crate) fn on_refused(&mut self, tag: RequestTag) {
-        if let Some(asked) = self.asked.remove(&tag) {
-            self.tell(&asked, None, AuditResult::Failure);
+        if let Some(pending) = self.pending.remove(&tag) {
+            self.log(&pending, None, AuditResult::Failure);
         }
     }
 
     /// A request was dropped after it had been forwarded, so its outcome stays unknown.
     pub(crate) fn on_dropped(&mut self, tag: RequestTag) {
-        if let Some(asked) = self.asked.remove(&tag) {
-            self.tell(&asked, None, AuditResult::Invoked);
+        if let Some(pending) = self.pending.remove(&tag) {
+            self.log(&pending, None, AuditResult::Invoked);
         }
     }
 
     /// The outcome of the requests that are no longer awaited stays unknown.
     pub(crate) fn drop_abandoned(&mut self, is_awaited: impl Fn(RequestTag) -> bool) {
-        let tags = self.asked.keys().copied();
+        let tags = self.pending.keys().copied();
         for tag in tags.filter(|tag| !is_awaited(*tag)).collect::<Vec<_>>() {
             self.on_dropped(tag);
         }
     }
 
-    /// The next entry.
     pub(crate) fn poll_notice(&mut self) -> Option<Notice> {
         self.entries.pop_front().map(Notice::Audit)
     }
 
-    /// Whether requests have no outcome.
+    /// Whether any request awaits its outcome.
     pub(crate) fn is_waiting(&self) -> bool {
-        !self.asked.is_empty()
+        !self.pending.is_empty()
     }
 
-    fn tell(&mut self, asked: &Asked, txn: Option<&Txn>, result: AuditResult) {
-        let request = Request::decode(asked.opcode, &asked.body, usize::MAX);
-        let about: Vec<About> = match (request, txn) {
+    fn log(&mut self, pending: &PendingRequest, txn: Option<&Txn>, result: AuditResult) {
+        let request = Request::decode(pending.opcode, &pending.body, usize::MAX);
+        let details: Vec<Details> = match (request, txn) {
             (Ok(Request::Write(Op::Multi(parts))), Some(Txn::Multi(done))) => {
                 let parts = parts.iter().zip(done);
-                parts.filter_map(|(op, txn)| about(op, Some(txn))).collect()
+                parts
+                    .filter_map(|(op, txn)| details(op, Some(txn)))
+                    .collect()
             }
-            (Ok(Request::Write(op)), txn) => about(&op, txn).into_iter().collect(),
-            (Ok(Request::Reconfig(_)), _) => Vec::from([About {
+            (Ok(Request::Write(op)), txn) => details(&op, txn).into_iter().collect(),
+            (Ok(Request::Reconfig(_)), _) => Vec::from([Details {
                 operation: "reconfig",
-                ..About::default()
+                ..Details::default()
             }]),
-            // A record that cannot be read names no node.
+            // A malformed request has no path to log.
             (Ok(_) | Err(_), _) => Vec::new(),
         };
-        for about in about {
+        for details in details {
             self.push(AuditEntry {
-                session: asked.session,
-                user: Some(users(&asked.identities)),
-                ip: asked.ip,
-                operation: about.operation,
-                path: about.path,
-                node_type: about.node_type,
-                acl: about.acl,
+                session: pending.session,
+                user: Some(users(&pending.identities)),
+                ip: pending.ip,
+                operation: details.operation,
+                path: details.path,
+                node_type: details.node_type,
+                acl: details.acl,
                 result,
             });
         }
@@ -172,22 +172,22 @@ impl Audit {
 }
 
 /// The audited facts of an operation; `None` for operations that change nothing.
-fn about(op: &Op<'_>, txn: Option<&Txn>) -> Option<About> {
+fn details(op: &Op<'_>, txn: Option<&Txn>) -> Option<Details> {
     let on = |operation, path: &RawPath<'_>| {
-        Some(About {
+        Some(Details {
             operation,
             path: path.as_deref().map(ToOwned::to_owned),
-            ..About::default()
+            ..Details::default()
         })
     };
     match op {
         Op::Create(create) => {
-            let about = on("create", &create.path)?;
+            let details = on("create", &create.path)?;
             let path = created(txn).map(ToOwned::to_owned);
-            Some(About {
-                path: path.or(about.path),
+            Some(Details {
+                path: path.or(details.path),
                 node_type: node_type(create),
-                ..about
+                ..details
             })
         }
         Op::Delete { path, .. } if evicted_by(op).is_some() => on("evictSession", path),
@@ -198,8 +198,8 @@ fn about(op: &Op<'_>, txn: Option<&Txn>) -> Option<About> {
         }
         Op::SetData { path, .. } => on("setData", path),
         Op::SetAcl { path, acl, .. } => {
-            let acl = acl.as_deref().map(access_list);
-            on("setAcl", path).map(|about| About { acl, ..about })
+            let acl = acl.as_deref().map(format_acl);
+            on("setAcl", path).map(|details| Details { acl, ..details })
         }
         Op::Multi(_) => on("multiOperation", &None),
         Op::Check { .. }
@@ -221,7 +221,7 @@ fn created(txn: Option<&Txn>) -> Option<&str> {
     }
 }
 
-/// Java's names of the modes in which nodes are created.
+/// Apache's name for the create mode.
 fn node_type(create: &CreateOp<'_>) -> Option<&'static str> {
     let types = [
         "persistent",
@@ -238,7 +238,7 @@ fn node_type(create: &CreateOp<'_>) -> Option<&'static str> {
     types.get(usize::try_from(create.flags).ok()?).copied()
 }
 
-/// The identities that a client has proven, without the hashes of passwords.
+/// A client's identities, without password hashes.
 fn users(identities: &[Identity]) -> String {
     let names = identities.iter().map(|one| name(&one.scheme, &one.id));
     let names: Vec<&str> = names.filter(|name| !name.is_empty()).collect();
@@ -252,7 +252,7 @@ fn name<'a>(scheme: &str, id: &'a str) -> &'a str {
     }
 }
 
-fn access_list(entries: &[RawAcl<'_>]) -> String {
+fn format_acl(entries: &[RawAcl<'_>]) -> String {
     let letters = [
         (Perms::CREATE, 'c'),
         (Perms::DELETE, 'd'),

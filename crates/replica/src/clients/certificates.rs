@@ -1,4 +1,4 @@
-//! Clients that proved their identity by a certificate, before their first request.
+//! Authenticates clients by their TLS certificate, before their first request.
 //!
 //! Source: `client-protocol.md` §8.3; ZooKeeper `X509AuthenticationProvider`.
 
@@ -9,7 +9,7 @@ use alloc::vec;
 use zk_types::Identity;
 
 impl Clients {
-    /// See [`crate::Replica::client_certified`].
+    /// See [`crate::io::Input::ClientCertificate`].
     pub(crate) fn on_certificate(&mut self, conn: ConnId, subject: &str) {
         let Some(connection) = self.connections.get_mut(conn) else {
             return self.admission.keep_subject(conn, subject);
@@ -21,15 +21,15 @@ impl Clients {
             scheme: scheme.to_owned(),
             id: subject.to_owned(),
         };
-        let mut proven = vec![identity("x509")];
+        let mut authenticated = vec![identity("x509")];
         if zk_types::mutant!(
             "every-certificate-is-super",
             self.certificates.supers.contains(subject),
             true
         ) {
-            proven.push(identity("super"));
+            authenticated.push(identity("super"));
         }
-        // A subject longer than all identities of a connection may be proves nothing.
-        connection.learn(proven);
+        // A subject that exceeds the size limit for identities is ignored.
+        connection.add_identities(authenticated);
     }
 }

@@ -1,4 +1,4 @@
-//! One client's connection: the client's identity, and the beginning of its next frame.
+//! The state of one client connection: its handshake, its identities and its undecoded input.
 
 use super::identities::sort_as_apache;
 use super::load::Traffic;
@@ -10,23 +10,21 @@ use core::net::IpAddr;
 use zk_proto::{FrameDecoder, Xid};
 use zk_types::{Identity, Instant, SessionId, WallTime};
 
-/// Identities that a client may prove on one connection: every request carries the whole list.
+/// The most identities on one connection. Every forwarded request carries the whole list.
 const IDENTITIES_MAX: usize = 64;
 
-/// Bytes of everything a client may prove on one connection.
+/// The limit on their total size.
 const IDENTITY_BYTES_MAX: usize = 64 << 10;
 
-/// A client's connection.
 #[derive(Clone)]
 pub(super) struct Connection {
     pub(super) conn: ConnId,
     pub(super) ip: IpAddr,
     pub(super) port: u16,
     pub(super) accepted: WallTime,
-    /// Whether the client speaks TLS.
     pub(super) is_encrypted: bool,
     pub(super) decoder: FrameDecoder,
-    /// The longest frame that is accepted; requests that are no reads may be shorter.
+    /// The longest accepted frame. Requests other than `multiRead` may have a lower limit.
     pub(super) frame_bytes_max: usize,
     /// The bytes in `decoder` and `held`, when they were last counted.
     pub(super) buffered: usize,
@@ -35,15 +33,15 @@ pub(super) struct Connection {
     /// Bytes that arrived while there was no room for more requests.
     pub(super) held: Vec<u8>,
     pub(super) phase: Phase,
-    /// What the client has proven so far; a request keeps the list of its own moment.
+    /// The client's identities. Each request keeps the list as it was when the request arrived.
     pub(super) identities: Arc<[Identity]>,
-    /// Bytes of the proven identities.
+    /// The total size of `identities`.
     pub(super) identity_bytes: usize,
-    /// The last token of an exchange by Kerberos, which is not over.
+    /// The xid of the last token, while a Kerberos exchange is in progress.
     pub(super) kerberos: Option<Xid>,
-    /// How far a SASL exchange is.
+    /// The state of the SASL exchange.
     pub(super) sasl: Conversation,
-    /// Requests that wait because too many are under way, and their bytes.
+    /// The number and total size of its throttled requests.
     pub(super) throttled: (usize, usize),
     pub(super) reading: Reading,
     /// Frames that the client sent.
@@ -52,18 +50,18 @@ pub(super) struct Connection {
     pub(super) timeout_ms: i32,
 }
 
-/// Where a connection stands.
+/// The progress of a connection's handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// The client has said nothing; the connection is closed when that lasts.
+    /// No connect request has arrived. The connection is closed at `until`.
     Handshake { until: Instant },
-    /// The client wants a session, and the answer is under way.
+    /// Waiting for the leader to create or revalidate the session.
     Opening(Opening),
-    /// The client has its session.
+    /// The session is established.
     Open { session: SessionId },
 }
 
-/// A session that a connection is about to have.
+/// A session that is being created or resumed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Opening {
     pub(super) session: SessionId,
@@ -75,10 +73,11 @@ pub(super) struct Opening {
 }
 
 impl Connection {
-    /// A connection that has said nothing yet.
+    /// A connection that must send its connect request by `until`.
     pub(super) fn new(
         conn: ConnId,
-        (ip, port): (IpAddr, u16),
+        ip: IpAddr,
+        port: u16,
         accepted: WallTime,
         frame_bytes_max: usize,
         until: Instant,
@@ -115,10 +114,10 @@ impl Connection {
         }
     }
 
-    /// Adds proven identities to the list for later requests, and says whether there was room.
-    pub(super) fn learn(&mut self, proven: Vec<Identity>) -> bool {
+    /// Adds identities for later requests. Returns `false`, and adds none, if that would exceed the limits.
+    pub(super) fn add_identities(&mut self, authenticated: Vec<Identity>) -> bool {
         let mut identities = self.identities.to_vec();
-        for identity in proven {
+        for identity in authenticated {
             if !identities.contains(&identity) {
                 identities.push(identity);
             }

@@ -8,55 +8,49 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 use zk_types::{Instant, SessionId};
 
-/// All client connections of a server.
 #[derive(Clone)]
 pub(super) struct Connections {
     all: ByConn<Connection>,
     by_session: BTreeMap<SessionId, ConnId>,
     per_ip: BTreeMap<IpAddr, u32>,
     /// Connections without a handshake, by the time at which they are closed.
-    silent: BTreeSet<(Instant, ConnId)>,
+    handshakes: BTreeSet<(Instant, ConnId)>,
     /// Connections that are not read until their requests have room again.
     paused: BTreeSet<ConnId>,
 }
 
 impl Connections {
-    /// None yet.
     pub(super) fn new() -> Self {
         Connections {
             all: ByConn::new(),
             by_session: BTreeMap::new(),
             per_ip: BTreeMap::new(),
-            silent: BTreeSet::new(),
+            handshakes: BTreeSet::new(),
             paused: BTreeSet::new(),
         }
     }
 
-    /// How many there are.
     pub(super) fn len(&self) -> usize {
         self.all.len()
     }
 
-    /// How many come from `ip`.
     pub(super) fn count_from(&self, ip: IpAddr) -> u32 {
         self.per_ip.get(&ip).copied().unwrap_or(0)
     }
 
-    /// How many were counted by their addresses.
+    /// The sum of the per-address counts, for leak checks.
     pub(super) fn counted(&self) -> u32 {
         self.per_ip.values().sum()
     }
 
-    /// Takes a new one.
     pub(super) fn insert(&mut self, connection: Connection) {
         *self.per_ip.entry(connection.ip).or_insert(0) += 1;
         if let Phase::Handshake { until } = connection.phase {
-            self.silent.insert((until, connection.conn));
+            self.handshakes.insert((until, connection.conn));
         }
         self.all.insert(connection.conn, connection);
     }
 
-    /// Removes a connection.
     pub(super) fn remove(&mut self, conn: ConnId) -> Option<Connection> {
         let connection = self.all.remove(conn)?;
         if let Some(count) = self.per_ip.get_mut(&connection.ip) {
@@ -78,27 +72,24 @@ impl Connections {
         self.all.get_mut(conn)
     }
 
-    /// All connections by age.
+    /// All connections, oldest first.
     pub(super) fn iter(&self) -> impl Iterator<Item = &Connection> {
         self.all.iter().map(|(_, connection)| connection)
     }
 
-    /// All connections in no order.
     pub(super) fn iter_unordered(&self) -> impl Iterator<Item = &Connection> {
         self.all.iter_unordered().map(|(_, connection)| connection)
     }
 
-    /// All connections in no order, to change.
     pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Connection> {
         self.all.values_mut()
     }
 
-    /// The connection of a session.
     pub(super) fn of_session(&self, session: SessionId) -> Option<ConnId> {
         self.by_session.get(&session).copied()
     }
 
-    /// Sets the phase of a connection, and what is known by it.
+    /// Sets a connection's phase, and updates the indexes.
     pub(super) fn set_phase(&mut self, conn: ConnId, phase: Phase) {
         let Some(connection) = self.all.get_mut(conn) else {
             return;
@@ -123,26 +114,26 @@ impl Connections {
         self.paused.remove(&conn);
     }
 
-    /// When the first silent connection is to be closed.
+    /// The earliest handshake deadline.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
-        self.silent.first().map(|(until, _)| *until)
+        self.handshakes.first().map(|(until, _)| *until)
     }
 
-    /// A connection that was silent for too long.
-    pub(super) fn pop_silent(&mut self, now: Instant) -> Option<ConnId> {
-        let (until, conn) = *self.silent.first()?;
+    /// Takes a connection whose handshake has timed out.
+    pub(super) fn pop_timed_out(&mut self, now: Instant) -> Option<ConnId> {
+        let (until, conn) = *self.handshakes.first()?;
         if until > now {
             return None;
         }
-        self.silent.pop_first();
+        self.handshakes.pop_first();
         Some(conn)
     }
 
-    /// Forgets what a connection is known by in a phase.
+    /// Removes a connection from the index for `phase`.
     fn forget(&mut self, conn: ConnId, phase: Phase) {
         match phase {
             Phase::Handshake { until } => {
-                self.silent.remove(&(until, conn));
+                self.handshakes.remove(&(until, conn));
             }
             Phase::Open { session } if self.by_session.get(&session) == Some(&conn) => {
                 self.by_session.remove(&session);

@@ -1,4 +1,4 @@
-//! Bytes of a client become requests, as fast as there is room for them.
+//! Decodes a client's bytes into requests, and pauses the connection while there is no room for more.
 
 use super::connection::{Connection, Phase};
 use super::intake::LARGE_BYTES;
@@ -15,11 +15,11 @@ use zk_proto::{
 };
 use zk_types::{Instant, SessionId};
 
-/// Bytes of incomplete frames of all clients, beyond the length that every client may use. Clients of ClickHouse Keeper
-/// may send frames that are much longer, and anybody may say to be one.
+/// Limits the incomplete frames of all clients, counting only the bytes beyond `jute.maxbuffer`. ClickHouse Keeper's clients may send much longer
+/// frames, and any client can claim to be one.
 const LONG_BYTES_MAX: usize = 128 << 20;
 
-/// What a client sent and was not taken yet.
+/// A connection's undecoded input.
 pub(crate) struct Stream<'b> {
     conn: ConnId,
     decoder: FrameDecoder,
@@ -27,17 +27,16 @@ pub(crate) struct Stream<'b> {
 }
 
 impl<'b> Stream<'b> {
-    /// The connection it came over.
     pub(crate) fn conn(&self) -> ConnId {
         self.conn
     }
 
-    /// The paths in its requests, as far as they have come in full.
+    /// The paths of the complete requests, for prefetching.
     pub(crate) fn paths(&self) -> impl Iterator<Item = &'b [u8]> + use<'b> {
         self.decoder.look_ahead(self.rest).filter_map(path_in)
     }
 
-    /// Whether the next bytes are the length of a frame, and no four-letter word.
+    /// Whether the next bytes are a frame length rather than a four-letter word.
     pub(super) fn begins_with_length(&self) -> bool {
         self.rest.first() == Some(&0)
     }
@@ -51,7 +50,6 @@ impl<'b> Stream<'b> {
         usize::try_from(u32::from_be_bytes(*word)).ok()
     }
 
-    /// Whether all bytes were taken.
     pub(crate) fn is_empty(&self) -> bool {
         self.rest.is_empty()
     }
@@ -61,14 +59,14 @@ impl<'b> Stream<'b> {
         self.decoder.word_without_argument()
     }
 
-    /// The next frame, if it has come in full.
+    /// The next frame, if it is complete.
     pub(crate) fn next(&mut self) -> Result<Option<Incoming<'_>>, FrameError> {
         self.decoder.next(&mut self.rest)
     }
 }
 
 impl Connection {
-    /// The decoder is with the stream until [`Clients::hold`] or [`Clients::end`].
+    /// Moves the decoder into a stream. [`Clients::hold`] or [`Clients::end`] puts it back.
     fn stream<'b>(&mut self, rest: &'b [u8]) -> Stream<'b> {
         let mut decoder = mem::replace(&mut self.decoder, FrameDecoder::for_requests(0));
         decoder.accept(self.frame_bytes_max);
@@ -80,17 +78,15 @@ impl Connection {
     }
 }
 
-/// A frame that is to be answered elsewhere.
+/// A frame that the caller must handle.
 pub(crate) enum Frame<'r> {
-    /// The first of its connection: see [`Clients::on_handshake`].
+    /// The connect request; see [`Clients::on_handshake`].
     Handshake,
-    /// A request.
     Request(ClientRequest<'r>),
 }
 
 impl Clients {
-    /// Bytes came from a client. The bytes are kept if earlier bytes are; otherwise the caller
-    /// takes them.
+    /// Returns a stream for the caller to decode. If earlier bytes are still buffered, appends to those instead.
     pub(crate) fn on_bytes<'b>(&mut self, conn: ConnId, bytes: &'b [u8]) -> Option<Stream<'b>> {
         self.counts.bytes_received += u64::try_from(bytes.len()).expect("a length fits");
         let Some(connection) = self.connections.get_mut(conn) else {
@@ -106,7 +102,7 @@ impl Clients {
         Some(connection.stream(bytes))
     }
 
-    /// What waits of a connection before its requests are handed on.
+    /// The throttled requests that count against a connection's limits.
     pub(crate) fn backlog(&self, conn: ConnId) -> Backlog {
         let Some(connection) = self.connections.get(conn) else {
             return Backlog::default();
@@ -118,8 +114,7 @@ impl Clients {
         }
     }
 
-    /// Keeps the rest of a stream: there is no room for more requests. The client is not read until
-    /// [`Clients::resume`].
+    /// Buffers the rest of a stream, and pauses the connection until [`Clients::resume`].
     pub(crate) fn hold(&mut self, stream: Stream<'_>) {
         let Stream {
             conn,
@@ -137,12 +132,12 @@ impl Clients {
         self.keep(conn, decoder);
     }
 
-    /// A stream was taken; the beginning of a frame may be left in its decoder.
+    /// Finishes a consumed stream. Its decoder may still contain a partial frame.
     pub(crate) fn end(&mut self, stream: Stream<'_>) {
         self.keep(stream.conn, stream.decoder);
     }
 
-    /// Keeps what has come of a frame.
+    /// Returns the decoder to its connection.
     fn keep(&mut self, conn: ConnId, mut decoder: FrameDecoder) {
         decoder.release();
         if let Some(connection) = self.connections.get_mut(conn) {
@@ -200,7 +195,7 @@ impl Clients {
             && length <= connection.frame_bytes_max
         {
             let in_progress = in_progress + self.throttled.bytes();
-            connection.awaits_intake = !self.intake.admit(now, (stream.conn, length), in_progress);
+            connection.awaits_intake = !self.intake.admit(now, stream.conn, length, in_progress);
             return !connection.awaits_intake;
         }
         true
@@ -224,13 +219,13 @@ impl Clients {
         Some(conn)
     }
 
-    /// The kept requests may have room now: takes the kept bytes.
+    /// Takes the bytes that [`Clients::hold`] has buffered.
     pub(crate) fn take_held(&mut self, conn: ConnId) -> Vec<u8> {
         let connection = self.connections.get_mut(conn);
         connection.map_or_else(Vec::new, |connection| mem::take(&mut connection.held))
     }
 
-    /// The stream of bytes that were kept.
+    /// A stream over the bytes from [`Clients::take_held`].
     pub(crate) fn stream_of_held<'b>(
         &mut self,
         conn: ConnId,
@@ -240,7 +235,7 @@ impl Clients {
         connection.map(|connection| connection.stream(held))
     }
 
-    /// Reads a client again if none of its bytes are kept.
+    /// Resumes reading, unless bytes are still buffered.
     pub(crate) fn resume(&mut self, conn: ConnId) {
         if let Some(connection) = self.connections.get(conn)
             && connection.held.is_empty()
@@ -250,14 +245,14 @@ impl Clients {
         }
     }
 
-    /// Accepts longer frames from a connection from the next bytes on.
+    /// Raises a connection's frame limit, starting with its next input.
     pub(crate) fn accept_frames(&mut self, conn: ConnId, bytes_max: usize) {
         if let Some(connection) = self.connections.get_mut(conn) {
             connection.frame_bytes_max = bytes_max;
         }
     }
 
-    /// Takes a frame of a client. `None` if the frame was answered or throttled here.
+    /// Handles a complete frame. Returns `None` if it was answered or throttled here.
     pub(crate) fn on_frame<'r>(
         &'r mut self,
         now: Instant,
@@ -275,7 +270,7 @@ impl Clients {
         let session = match connection.phase {
             Phase::Handshake { .. } => return Some(Frame::Handshake),
             Phase::Open { session } => session,
-            Phase::Opening(_) => unreachable!("nothing is taken while a session opens"),
+            Phase::Opening(_) => unreachable!("no frame is decoded while a session opens"),
         };
         let requests_max = self.config.limits.requests_max;
         let is_free = self.throttled.len() == 0 && awaited < requests_max;
@@ -298,15 +293,15 @@ impl Clients {
         None
     }
 
-    /// A four-letter word came in place of the first frame.
-    pub(crate) fn on_word(&mut self, conn: ConnId) {
+    /// Counts a four-letter word as a received packet.
+    pub(crate) fn on_four_letter_word(&mut self, conn: ConnId) {
         self.counts.received += 1;
         if let Some(connection) = self.connections.get_mut(conn) {
             connection.received += 1;
         }
     }
 
-    /// Checks a request, and answers it if it is a proof of who the client is.
+    /// Handles auth and SASL packets, and enforces authentication. Returns any other request to the caller.
     pub(super) fn on_request<'r>(
         &'r mut self,
         now: Instant,
@@ -315,7 +310,7 @@ impl Clients {
         frame: &'r [u8],
     ) -> Option<Frame<'r>> {
         let Ok((header, body)) = RequestHeader::decode(frame) else {
-            return self.close_in_turn(conn);
+            return self.close_after_replies(conn);
         };
         let bytes_max = self.config.frame_bytes_max;
         let is_too_long = frame.len() > bytes_max && header.opcode != OpCode::MultiRead.code();
@@ -327,13 +322,13 @@ impl Clients {
                     return self.on_auth(conn, header, &packet, body.len());
                 }
                 Ok(Request::Sasl { token }) => return self.on_sasl(conn, header, token.as_deref()),
-                Err(RequestError::Auth(_)) => return self.close_in_turn(conn),
+                Err(RequestError::Auth(_)) => return self.close_after_replies(conn),
                 Ok(_) | Err(_) => {}
             }
         } else {
             self.touch(session, now);
             if !self.is_admitted(conn) {
-                return self.refuse_unproven(conn, header);
+                return self.reject_unauthenticated(conn, header);
             }
         }
         if let Some(samples) = &mut self.samples {
@@ -356,9 +351,9 @@ impl Clients {
         }))
     }
 
-    /// Closes a connection without a word, after the answers to what came before.
-    pub(super) fn close_in_turn<N>(&mut self, conn: ConnId) -> Option<N> {
-        self.effects.push_back(Effect::CloseInTurn(conn));
+    /// Closes a connection once its earlier requests are answered. Always returns `None`.
+    pub(super) fn close_after_replies<N>(&mut self, conn: ConnId) -> Option<N> {
+        self.effects.push_back(Effect::CloseAfterReplies(conn));
         None
     }
 
@@ -376,11 +371,11 @@ impl Clients {
             connection.reading = reading;
         }
         let output = Output::ClientReading { conn, reading };
-        self.effects.push_back(Effect::World(output));
+        self.effects.push_back(Effect::Output(output));
     }
 }
 
-/// The path of a request, which most requests have at the same place.
+/// The path of a request. In most requests it follows the header.
 fn path_in(frame: &[u8]) -> Option<&[u8]> {
     leading_path(frame.get(8..)?)
 }
@@ -390,7 +385,7 @@ mod tests {
     use super::path_in;
 
     #[test]
-    fn a_path_is_found_where_requests_have_it() {
+    fn the_path_is_read_from_after_the_header() {
         let request = |rest: &[u8]| [b"\0\0\0\x09\0\0\0\x04", rest].concat();
         let paths: [(&[u8], Option<&[u8]>); 6] = [
             (b"\0\0\0\x02/a\x01", Some(b"/a")),

@@ -5,7 +5,7 @@ use super::connection::{Opening, Phase};
 use super::service::Service;
 use super::{Clients, Effect};
 use crate::api::ConnId;
-use crate::between::{Scope, Verdict};
+use crate::messages::{Scope, Verdict};
 use crate::notice::{Notice, Unserved};
 use crate::report::Mode;
 use crate::rules::LocalSessions;
@@ -17,24 +17,24 @@ use session::{Sessions, negotiate, password};
 use zk_proto::{ConnectRequest, ConnectResponse};
 use zk_types::{Instant, SessionId, Zxid, mutant};
 
-/// What a session is opened or resumed by.
-pub(crate) struct Known<'k> {
+/// The server state that a handshake depends on.
+pub(crate) struct HandshakeState<'k> {
     /// The last applied record.
     pub(crate) applied: Zxid,
     /// The global sessions.
     pub(crate) sessions: &'k Sessions,
-    /// Whether there is room for more writes, of which the opening of a session is one.
-    pub(crate) takes_writes: bool,
+    /// Whether there is room for more writes. Creating a session is a write.
+    pub(crate) accepts_writes: bool,
 }
 
 impl Clients {
-    /// Answers the first frame of a client, or begins to.
+    /// Handles a connect request. The response may have to wait for the leader.
     pub(crate) fn on_handshake(
         &mut self,
         now: Instant,
         conn: ConnId,
         frame: &[u8],
-        known: &Known<'_>,
+        state: &HandshakeState<'_>,
     ) {
         let Ok(request) = ConnectRequest::decode(frame) else {
             return self.close(conn);
@@ -44,14 +44,14 @@ impl Clients {
             self.counts.unserved += 1;
             return self.close(conn);
         }
-        if !self.takes_tokens(now, request.session) {
+        if !self.take_tokens(now, request.session) {
             self.counts.rejected += 1;
             return self.close(conn);
         }
-        let is_ahead = request.last_zxid_seen > known.applied;
+        let is_ahead = request.last_zxid_seen > state.applied;
         if mutant!("client-ahead-served", is_ahead, false) {
-            let (seen, applied) = (request.last_zxid_seen, known.applied);
-            self.note_unserved(conn, Unserved::Ahead { seen, applied });
+            let (seen, applied) = (request.last_zxid_seen, state.applied);
+            self.report_unserved(conn, Unserved::Ahead { seen, applied });
             return self.close(conn);
         }
         let (min, max) = (
@@ -64,11 +64,11 @@ impl Clients {
             request.timeout_ms
         );
         if reads_only {
-            self.welcome_reader(now, conn, &request, timeout_ms, known.sessions);
+            self.accept_read_only(now, conn, &request, timeout_ms, state.sessions);
         } else if request.session != SessionId::NONE {
             self.resume_session(now, conn, &request, timeout_ms);
-        } else if known.takes_writes {
-            let session = self.ids.next(known.sessions);
+        } else if state.accepts_writes {
+            let session = self.ids.next(state.sessions);
             let opening = Opening {
                 session,
                 timeout_ms,
@@ -84,11 +84,11 @@ impl Clients {
     /// The ensemble has opened the session that a connection asked for.
     pub(crate) fn on_opened(&mut self, now: Instant, conn: ConnId) {
         if let Some(opening) = self.opening_of(conn) {
-            self.welcome(now, conn, opening);
+            self.accept_session(now, conn, opening);
         }
     }
 
-    /// The leader that a connection asked for its session is gone: asks the new one.
+    /// Repeats an unfinished handshake with the new leader.
     pub(crate) fn reopen(&mut self, now: Instant, conn: ConnId) {
         match self.opening_of(conn) {
             Some(opening) if opening.is_new => self.open_session(now, conn, opening),
@@ -97,13 +97,13 @@ impl Clients {
         }
     }
 
-    /// The leader says whether the session that a client brought may go on. The writes of the
-    /// session are applied once the record `after` is.
+    /// Handles the leader's reply to a revalidation. `after` is at or after the session's last write.
     pub(crate) fn on_verdict(
         &mut self,
         now: Instant,
         conn: ConnId,
-        (verdict, after): (Verdict, Zxid),
+        verdict: Verdict,
+        after: Zxid,
         sessions: &Sessions,
     ) {
         let Some(opening) = self.opening_of(conn) else {
@@ -117,7 +117,7 @@ impl Clients {
                     && !sessions.contains(session)
                     && !self.locals.knows(session) =>
             {
-                self.turn_away(conn, opening.read_only);
+                self.reject_session(conn, opening.read_only);
             }
             Verdict::Valid => {
                 // Two clients may have resumed the session at once.
@@ -125,26 +125,26 @@ impl Clients {
                     self.close(before);
                 }
                 self.effects.push_back(Effect::AwaitWrites(conn, after));
-                self.welcome(now, conn, opening);
+                self.accept_session(now, conn, opening);
             }
-            // The present leader did not hear of the session; the next leader may.
+            // This leader has not seen the session's upgrade, but the next one may have.
             Verdict::Expired if self.locals.is_announced(session) => self.close(conn),
             Verdict::Expired if self.has_peers => {
-                self.effects.push_back(Effect::DoubtSession(conn, after));
+                self.effects.push_back(Effect::ConfirmExpiry(conn, after));
             }
-            Verdict::Expired => self.turn_away(conn, opening.read_only),
+            Verdict::Expired => self.reject_session(conn, opening.read_only),
         }
     }
 
-    /// The end of the session is certain now.
+    /// Rejects the session, now that its expiry is confirmed.
     pub(crate) fn on_expired(&mut self, conn: ConnId) {
         if let Some(opening) = self.opening_of(conn) {
-            self.turn_away(conn, opening.read_only);
+            self.reject_session(conn, opening.read_only);
         }
     }
 
     /// Takes the tokens for a session if the bucket has enough.
-    fn takes_tokens(&mut self, now: Instant, session: SessionId) -> bool {
+    fn take_tokens(&mut self, now: Instant, session: SessionId) -> bool {
         let local = self.local_sessions();
         let (Some(bucket), Some(limits)) = (&mut self.connect_tokens, &self.config.limits.connects)
         else {
@@ -170,12 +170,12 @@ impl Clients {
         } = opening;
         if self.local_sessions() != LocalSessions::Never {
             self.locals.open(session, timeout_ms, now);
-            return self.welcome(now, conn, opening);
+            return self.accept_session(now, conn, opening);
         }
         self.connections.set_phase(conn, Phase::Opening(opening));
         let connection = self.connections.get(conn);
         let identities = Arc::clone(&connection.expect("it just sent its handshake").identities);
-        let open = Effect::OpenSession(conn, identities, (session, timeout_ms));
+        let open = Effect::OpenSession(conn, identities, session, timeout_ms);
         self.effects.push_back(open);
     }
 
@@ -188,11 +188,11 @@ impl Clients {
     ) {
         let session = request.session;
         let read_only = request.read_only.map(|_| false);
-        let knows_it = request.password == Some(&password(session)[..]);
-        if !mutant!("password-not-checked", knows_it, true) {
-            return self.turn_away(conn, read_only);
+        let password_matches = request.password == Some(&password(session)[..]);
+        if !mutant!("password-not-checked", password_matches, true) {
+            return self.reject_session(conn, read_only);
         }
-        // What the session asked for there has been sent to the leader by now, or is lost.
+        // The old connection's requests have been forwarded to the leader by now, or are lost.
         if let Some(before) = self.connections.of_session(session) {
             self.close(before);
         }
@@ -213,13 +213,13 @@ impl Clients {
         if scope == Scope::Local {
             self.locals.open(session, timeout_ms, now);
         }
-        let resume = Effect::ResumeSession(conn, (session, timeout_ms), scope);
+        let resume = Effect::ResumeSession(conn, session, timeout_ms, scope);
         self.effects.push_back(resume);
     }
 
-    /// Opens or resumes the session of a reader. A local session goes on here, and may write again once there is a
-    /// quorum. A client whose session may live elsewhere is closed on without a word.
-    fn welcome_reader(
+    /// Opens or resumes a session in read-only mode. A local session continues, and may write again once there is a quorum. If the session may
+    /// still be live on other servers, the connection is closed without a response.
+    fn accept_read_only(
         &mut self,
         now: Instant,
         conn: ConnId,
@@ -237,10 +237,10 @@ impl Clients {
             SessionId::NONE => self.ids.next(sessions),
             _ if may_live_elsewhere => return self.close(conn),
             session => {
-                let knows_it = request.password == Some(&password(session)[..]);
+                let password_matches = request.password == Some(&password(session)[..]);
                 let is_known = is_local || readers.contains(session);
-                if !knows_it || !is_known {
-                    return self.turn_away(conn, Some(true));
+                if !password_matches || !is_known {
+                    return self.reject_session(conn, Some(true));
                 }
                 session
             }
@@ -255,11 +255,11 @@ impl Clients {
             is_new: request.session == SessionId::NONE,
             read_only: Some(true),
         };
-        self.welcome(now, conn, opening);
+        self.accept_session(now, conn, opening);
     }
 
-    /// Grants the client its session.
-    fn welcome(&mut self, now: Instant, conn: ConnId, opening: Opening) {
+    /// Sends a successful connect response.
+    fn accept_session(&mut self, now: Instant, conn: ConnId, opening: Opening) {
         let Opening {
             session,
             timeout_ms,
@@ -279,18 +279,18 @@ impl Clients {
         let mut frame = Vec::new();
         response.encode(&mut frame);
         self.touch(session, now);
-        self.effects.push_back(Effect::Welcome(conn, frame));
+        self.effects.push_back(Effect::AcceptSession(conn, frame));
     }
 
-    /// Refuses the client its session.
-    fn turn_away(&mut self, conn: ConnId, read_only: Option<bool>) {
+    /// Sends the response for an expired session, and closes the connection.
+    fn reject_session(&mut self, conn: ConnId, read_only: Option<bool>) {
         let mut frame = Vec::new();
         ConnectResponse::refusal(read_only).encode(&mut frame);
-        self.effects.push_back(Effect::TurnAway(conn, frame));
+        self.effects.push_back(Effect::RejectSession(conn, frame));
     }
 
-    /// Tells the operator why the connection of a client is about to be closed.
-    pub(crate) fn note_unserved(&mut self, conn: ConnId, why: Unserved) {
+    /// Logs why a connection is about to be closed.
+    pub(crate) fn report_unserved(&mut self, conn: ConnId, why: Unserved) {
         if let Some(connection) = self.connections.get(conn) {
             let ip = connection.ip;
             let notice = Notice::ClientClosed { ip, why };
@@ -298,8 +298,8 @@ impl Clients {
         }
     }
 
-    /// Tells the operator of an answer that is too long for some clients.
-    pub(crate) fn note_long_answer(&mut self, conn: ConnId, path: String, bytes: usize) {
+    /// Logs a reply that is too long for some clients.
+    pub(crate) fn report_long_reply(&mut self, conn: ConnId, path: String, bytes: usize) {
         if let Some(connection) = self.connections.get(conn) {
             let ip = connection.ip;
             let notice = Notice::LongAnswer { ip, path, bytes };
@@ -311,7 +311,6 @@ impl Clients {
         self.effects.push_back(Effect::Close(conn));
     }
 
-    /// The session a connection is about to have.
     fn opening_of(&self, conn: ConnId) -> Option<Opening> {
         match self.connections.get(conn)?.phase {
             Phase::Opening(opening) => Some(opening),

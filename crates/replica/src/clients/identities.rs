@@ -1,20 +1,19 @@
-//! In which order a connection's identities are told.
+//! Sorts a connection's identities as Apache does.
 
 use zk_types::Identity;
 
-/// Apache keeps the identities of a connection in a hash table of Java's, so `whoAmI`, and what
-/// `auth` stands for in an access list, come in the order of that table. The order depends on the identities alone, so
-/// Vivarium can compute the same order. Identities in one place of the table keep the order of their proofs.
+/// Apache keeps a connection's identities in a Java hash table, so `whoAmI` and the expansion of the `auth` scheme in an ACL follow that table's
+/// order. The order can be computed from the identities alone. Those in the same bucket stay in insertion order.
 ///
 /// Source: jute's hash of a record of two strings; Java's `String` and `ConcurrentHashMap`.
 pub(super) fn sort_as_apache(identities: &mut [Identity]) {
-    let mut places: u32 = 16;
-    while identities.len() as u64 >= u64::from(places / 4 * 3) {
-        places *= 2;
+    let mut buckets: u32 = 16;
+    while identities.len() as u64 >= u64::from(buckets / 4 * 3) {
+        buckets *= 2;
     }
     identities.sort_by_key(|identity| {
         let hash = hash(identity);
-        (hash ^ hash >> 16) & (places - 1)
+        (hash ^ hash >> 16) & (buckets - 1)
     });
 }
 
@@ -46,12 +45,12 @@ mod tests {
         };
         let mut identities: Vec<Identity> = given.iter().map(identity).collect();
         sort_as_apache(&mut identities);
-        let told = |it: &Identity| format!("{}:{}", it.scheme, it.id);
-        identities.iter().map(told).collect()
+        let names_of = |it: &Identity| format!("{}:{}", it.scheme, it.id);
+        identities.iter().map(names_of).collect()
     }
 
     #[test]
-    fn identities_come_in_the_order_in_which_java_has_them() {
+    fn identities_are_sorted_in_javas_order() {
         let given = [
             ("ip", "127.0.0.1"),
             ("digest", "user:smGaoVKd/cQkjm7b88GyorAUz20="),
@@ -76,12 +75,15 @@ mod tests {
     }
 
     #[test]
-    fn a_table_of_java_grows_at_twelve() {
+    fn javas_hash_table_grows_at_twelve_entries() {
         let names: Vec<String> = (0..14).map(|n| format!("u{n}")).collect();
         let given: Vec<(&str, &str)> = names.iter().map(|name| ("digest", &**name)).collect();
-        let told = |count: usize| sorted(&given[..count]).join(" ").replace("digest:", "");
-        assert_eq!(told(11), "u9 u8 u10 u3 u2 u1 u0 u7 u6 u5 u4");
-        assert_eq!(told(12), "u9 u8 u10 u11 u3 u2 u1 u0 u7 u6 u5 u4");
-        assert_eq!(told(14), "u9 u8 u13 u10 u11 u12 u3 u2 u1 u0 u7 u6 u5 u4");
+        let names_of = |count: usize| sorted(&given[..count]).join(" ").replace("digest:", "");
+        assert_eq!(names_of(11), "u9 u8 u10 u3 u2 u1 u0 u7 u6 u5 u4");
+        assert_eq!(names_of(12), "u9 u8 u10 u11 u3 u2 u1 u0 u7 u6 u5 u4");
+        assert_eq!(
+            names_of(14),
+            "u9 u8 u13 u10 u11 u12 u3 u2 u1 u0 u7 u6 u5 u4"
+        );
     }
 }

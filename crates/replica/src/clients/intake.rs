@@ -39,7 +39,8 @@ impl Intake {
     pub(super) fn admit(
         &mut self,
         now: Instant,
-        (conn, length): (ConnId, usize),
+        conn: ConnId,
+        length: usize,
         in_progress: usize,
     ) -> bool {
         if self.arriving.iter().any(|(arriving, ..)| *arriving == conn) {
@@ -64,7 +65,6 @@ impl Intake {
         })
     }
 
-    /// A large frame is complete.
     pub(super) fn on_arrived(&mut self, conn: ConnId) {
         self.arriving.retain(|(arriving, ..)| *arriving != conn);
     }

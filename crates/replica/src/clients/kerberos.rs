@@ -1,5 +1,4 @@
-//! Authentication of clients by Kerberos. The shell reads the tokens with the library of the system; this module
-//! turns the principal into identities.
+//! Kerberos authentication of clients. The shell passes tokens to the system's GSSAPI library, and this module turns the principal into identities.
 //!
 //! Source: `operations.md` §10.2.
 
@@ -15,8 +14,8 @@ use zk_proto::{OpCode, RequestHeader, Xid, reply};
 use zk_types::Zxid;
 
 impl Clients {
-    /// Takes a token for the shell if it belongs to an exchange by Kerberos. DIGEST-MD5 begins with an
-    /// empty token, and Kerberos with the tag of an application.
+    /// Passes a token to the shell if it belongs to a Kerberos exchange, and returns whether it does. DIGEST-MD5 begins with an empty token, and
+    /// Kerberos with [`APPLICATION_TAG`].
     pub(super) fn take_kerberos(&mut self, conn: ConnId, xid: Xid, token: &[u8]) -> bool {
         let Some(connection) = self.connections.get_mut(conn) else {
             return false;
@@ -51,9 +50,9 @@ impl Clients {
                 let realm = self.kerberos.realm.as_deref();
                 let realm = zk_types::mutant!("kerberos-realm-unchecked", realm, None);
                 let identities = self.authenticator.of_principal_in(name, realm);
-                // Java takes an empty token for one more step, and no token for the end.
+                // The Java client treats an empty token as another step, and a null token as the end.
                 reply::sasl(&mut reply, xid, Zxid::ZERO, None);
-                identities.is_some_and(|identities| connection.learn(identities))
+                identities.is_some_and(|identities| connection.add_identities(identities))
             }
             KerberosAnswer::Refused => false,
         };
@@ -65,7 +64,7 @@ impl Clients {
                 self.counts.auth_failed += 1;
                 let (ip, what) = (connection.ip, Unproven::Sasl);
                 let event = Output::Notice(Notice::ClientAuthFailed { ip, what });
-                self.effects.push_back(Effect::World(event));
+                self.effects.push_back(Effect::Output(event));
             } else {
                 reply::sasl(&mut reply, xid, Zxid::ZERO, None);
             }

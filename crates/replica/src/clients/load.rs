@@ -1,4 +1,4 @@
-//! Which sessions and paths cause this server's load. Paths are sampled only while somebody runs `top`.
+//! Which sessions and paths cause this server's load. Paths are sampled only while `top` is running.
 
 use super::Clients;
 use crate::api::ConnId;
@@ -18,7 +18,7 @@ const TEXT_BYTES_MAX: usize = 256;
 /// Bytes before the first operation of a multi.
 const MULTI_HEADER_BYTES: usize = 9;
 
-/// What a connection has sent and received in the current interval.
+/// A connection's traffic in the current interval.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Traffic {
     pub(super) requests: u64,

@@ -1,10 +1,10 @@
-//! Clients: connections, proofs, sessions, and requests in order.
+//! Client connections, up to the point where a request is decoded and passed to `order`.
 //!
-//! `frames.rs` cuts bytes into requests, `handshake.rs` opens and resumes sessions, `proofs.rs`
-//! checks identities, `throttle/` holds back what is too much, and `sessions.rs` keeps what is
-//! known of sessions here: local sessions, and the sessions that were heard from.
+//! `frames.rs` decodes requests, `handshake.rs` opens and resumes sessions, `authentication.rs` checks credentials, `throttle/` delays requests
+//! under load, and `sessions.rs` tracks local sessions and session activity.
 
 mod admission;
+mod authentication;
 mod certificates;
 mod connection;
 mod connections;
@@ -14,24 +14,24 @@ mod identities;
 mod intake;
 mod kerberos;
 mod load;
-mod proofs;
 mod service;
 mod sessions;
 mod throttle;
 
 pub(crate) use frames::{Frame, Stream};
-pub(crate) use handshake::Known;
+pub(crate) use handshake::HandshakeState;
 
 use crate::api::{Config, ConnId};
-use crate::between::Scope;
 use crate::budget::MemoryBudget;
 use crate::deadline::earliest;
 use crate::io::Output;
 use crate::kerberos::KerberosToken;
+use crate::messages::Scope;
 use crate::notice::Notice;
 use crate::report::{ClientCounts, ClientsShown, ConnectionShown, Mode};
 use crate::request::Answered;
 use crate::rules::{CertificateRules, KerberosRules};
+use crate::settings::Settings;
 use admission::Admission;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::String;
@@ -53,13 +53,13 @@ use zk_types::{Identity, Instant, SessionId, Zxid};
 #[derive(Clone)]
 pub(crate) struct Clients {
     config: Arc<Config>,
-    /// Whether the server is one of an ensemble.
+    /// False for a standalone server.
     has_peers: bool,
     connections: Connections,
     budget: MemoryBudget,
     /// The sum of [`Connection::buffered`].
     buffered: usize,
-    /// The part of that sum which exceeds the frame length that every client may use.
+    /// The part of that sum which exceeds `jute.maxbuffer` per connection.
     long_bytes: usize,
     intake: Intake,
     admission: Admission,
@@ -67,7 +67,7 @@ pub(crate) struct Clients {
     read_rounds: ReadRounds,
     connect_tokens: Option<Bucket>,
     authenticator: Authenticator,
-    /// Digests that the next packets of connections have, in replays.
+    /// Only in replays: the digest ids of each connection's next auth packets.
     digests: BTreeMap<ConnId, VecDeque<String>>,
     certificates: CertificateRules,
     kerberos: KerberosRules,
@@ -78,62 +78,59 @@ pub(crate) struct Clients {
     handshakes_wait: Option<Instant>,
     /// Local sessions: no other server knows them.
     locals: LocalTable,
-    /// Global sessions that were heard from and not handed to the leader yet.
+    /// The active global sessions that have not been reported to the leader yet.
     touches: Touches,
     touch_at: Instant,
     ids: IdGenerator,
-    /// Set while somebody runs `top`.
+    /// Set while `top` is running.
     samples: Option<load::Samples>,
     counts: ClientCounts,
     effects: VecDeque<Effect>,
 }
 
-/// What a change among the clients asks for.
+/// An action that [`Clients`] needs from the rest of the server.
 #[derive(Clone)]
 pub(crate) enum Effect {
-    /// Of the world.
-    World(Output),
-    /// Of the operator.
+    Output(Output),
     Notice(Notice),
-    /// Of the library of Kerberos.
+    /// Pass a token to the Kerberos library.
     Kerberos(KerberosToken),
-    /// Send a connection the rest of its answers, and close it.
+    /// Flush a connection's replies, and close it.
     Close(ConnId),
-    /// Close a connection without a word, once the requests before are answered.
-    CloseInTurn(ConnId),
-    /// Give an answer in its turn.
+    /// Close a connection once its earlier requests are answered.
+    CloseAfterReplies(ConnId),
+    /// Send this reply, after those to earlier requests.
     Answer(ConnId, Answered),
-    /// Refuse a request that waited for too long, in its turn: operation, length, and time of
-    /// arrival.
-    RefuseThrottled(ConnId, (RequestHeader, OpCode), usize, Instant),
-    /// Have the ensemble open a session.
-    OpenSession(ConnId, Arc<[Identity]>, (SessionId, i32)),
-    /// Ask the leader whether a session may go on.
-    ResumeSession(ConnId, (SessionId, i32), Scope),
-    /// Let reads of a session wait until a record is applied.
+    /// Fail a request that was throttled for too long. The last fields are its length and arrival time.
+    RefuseThrottled(ConnId, RequestHeader, OpCode, usize, Instant),
+    /// Create a global session with this timeout in milliseconds.
+    OpenSession(ConnId, Arc<[Identity]>, SessionId, i32),
+    /// Ask the leader to revalidate a session, with this timeout in milliseconds.
+    ResumeSession(ConnId, SessionId, i32, Scope),
+    /// Delay a connection's reads until this zxid is applied.
     AwaitWrites(ConnId, Zxid),
-    /// Tell a client that its session is over, once the end is certain.
-    DoubtSession(ConnId, Zxid),
-    /// Send a client its session.
-    Welcome(ConnId, Vec<u8>),
-    /// Send a client the frame that refuses its session, and close.
-    TurnAway(ConnId, Vec<u8>),
+    /// Report the session as expired, once this zxid is applied and the leader is confirmed.
+    ConfirmExpiry(ConnId, Zxid),
+    /// Send this successful connect response.
+    AcceptSession(ConnId, Vec<u8>),
+    /// Send this connect response, and close the connection.
+    RejectSession(ConnId, Vec<u8>),
 }
 
-/// What chance a server's clients are given.
-pub(crate) struct Chance {
+/// The generators of session ids and nonces.
+pub(crate) struct Randomness {
     pub(crate) ids: IdGenerator,
     pub(crate) nonces: ChaCha8Rng,
 }
 
 impl Clients {
-    /// No connections, of a server that looks for a leader.
+    /// Starts without connections, and without a leader.
     pub(crate) fn new(
         config: Arc<Config>,
-        (certificates, kerberos): (CertificateRules, KerberosRules),
-        (has_peers, linearizable_reads): (bool, bool),
+        settings: &Settings,
+        has_peers: bool,
         budget: MemoryBudget,
-        chance: Chance,
+        random: Randomness,
         now: Instant,
     ) -> Self {
         let limits = config.limits.connects.clone();
@@ -146,19 +143,19 @@ impl Clients {
             intake: Intake::new(budget.requests()),
             admission: Admission::default(),
             throttled: ThrottleQueue::new(),
-            read_rounds: ReadRounds::new(linearizable_reads),
+            read_rounds: ReadRounds::new(settings.linearizable_reads),
             connect_tokens: limits.map(|limits| Bucket::new(limits, now)),
             authenticator: Authenticator::new(config.auth.clone()),
             digests: BTreeMap::new(),
-            certificates,
-            kerberos,
-            nonces: chance.nonces,
+            certificates: settings.certificates.clone(),
+            kerberos: settings.kerberos.clone(),
+            nonces: random.nonces,
             service: Service::Closed,
             handshakes_wait: None,
             locals: LocalTable::new(config.tick, now),
             touches: Touches::new(),
             touch_at: now,
-            ids: chance.ids,
+            ids: random.ids,
             samples: None,
             counts: ClientCounts::default(),
             effects: VecDeque::new(),
@@ -168,18 +165,16 @@ impl Clients {
         clients
     }
 
-    /// Whether [`Self::poll_effect`] has something.
     #[inline]
     pub(crate) fn has_effects(&self) -> bool {
         !self.effects.is_empty()
     }
 
-    /// What the last call asks for, in order.
     pub(crate) fn poll_effect(&mut self) -> Option<Effect> {
         self.effects.pop_front()
     }
 
-    /// See [`crate::Replica::client_encrypted`].
+    /// See [`crate::io::Input::ClientEncrypted`].
     pub(crate) fn on_encrypted(&mut self, conn: ConnId) {
         match self.connections.get_mut(conn) {
             Some(connection) => connection.is_encrypted = true,
@@ -193,7 +188,7 @@ impl Clients {
         self.admission.forget(conn);
     }
 
-    /// A connection is closed; its session goes on.
+    /// Removes a closed connection. Its session stays open.
     pub(crate) fn on_closed(&mut self, conn: ConnId) {
         if let Some(connection) = self.connections.remove(conn) {
             self.count_buffered(connection.buffered, 0);
@@ -207,13 +202,13 @@ impl Clients {
         self.digests.remove(&conn);
     }
 
-    /// What a connected client has proven.
     pub(crate) fn identities(&self, conn: ConnId) -> &[Identity] {
         let connection = self.connections.get(conn);
-        &connection.expect("watches go with connections").identities
+        &connection
+            .expect("only open connections have watches")
+            .identities
     }
 
-    /// The connection that has a session.
     pub(crate) fn of_session(&self, session: SessionId) -> Option<ConnId> {
         self.connections.of_session(session)
     }
@@ -256,11 +251,10 @@ impl Clients {
         ])
     }
 
-    /// Closes connections that never said anything, refuses those that found no place, and lets sessions expire that the leader does not
-    /// know.
+    /// Times out handshakes and connections over the limit, and expires local and read-only sessions.
     pub(crate) fn on_timeout(&mut self, now: Instant) {
         self.handshakes_wait = self.handshakes_wait.filter(|until| *until > now);
-        while let Some(conn) = self.connections.pop_silent(now) {
+        while let Some(conn) = self.connections.pop_timed_out(now) {
             self.counts.silent += 1;
             self.effects.push_back(Effect::Close(conn));
         }
@@ -280,7 +274,7 @@ impl Clients {
         }
     }
 
-    /// The figures of the clients, for reports.
+    /// A view for metrics.
     pub(crate) fn show(&self) -> ClientsShown<'_> {
         let readers = match &self.service {
             Service::ReadOnly(readers) => readers.len(),
@@ -297,7 +291,7 @@ impl Clients {
         }
     }
 
-    /// How many connections are without TLS: from elsewhere, and from this machine.
+    /// The number of connections without TLS: remote, and loopback.
     pub(crate) fn in_plain_text(&self) -> [usize; 2] {
         let mut counts = [0; 2];
         for connection in self.connections.iter().filter(|one| !one.is_encrypted) {
@@ -306,7 +300,7 @@ impl Clients {
         counts
     }
 
-    /// The connections for four-letter words, without their answers.
+    /// The connections, for four-letter words. `order` fills in the reply statistics.
     pub(crate) fn show_connections(&self) -> Vec<ConnectionShown> {
         let shown = |connection: &Connection| ConnectionShown {
             conn: connection.conn.0,
@@ -324,19 +318,19 @@ impl Clients {
         self.connections.iter().map(shown).collect()
     }
 
-    /// Counts from 0 again, for `srst`.
+    /// Resets the statistics, for `srst`.
     pub(crate) fn reset(&mut self) {
         self.counts = ClientCounts::default();
     }
 
-    /// Sets the counts of connections to 0, for `crst`.
+    /// Resets the per-connection statistics, for `crst`.
     pub(crate) fn reset_connections(&mut self) {
         for connection in self.connections.iter_mut() {
             connection.received = 0;
         }
     }
 
-    /// What must be balanced when no request waits for anything, and is not.
+    /// Leak check: names the state that an idle server should not have.
     pub(crate) fn left_over(&self) -> impl Iterator<Item = &'static str> {
         let throttled = |one: &Connection| one.throttled.0 + one.throttled.1;
         let counted = usize::try_from(self.connections.counted());

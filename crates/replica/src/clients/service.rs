@@ -1,9 +1,8 @@
-//! The service for clients in each role of the server.
+//! Whether the server serves all clients, read-only clients or none.
 //!
-//! A server without a quorum shows its applied state to readers. Nothing is applied while a server
-//! looks for a leader, so what it shows is committed and does not change. A server that lost a part
-//! of its disk shows nothing. Sessions of readers are known here alone, and end as soon as the
-//! server finds a leader. Source: `client-protocol.md` §10.3.
+//! In read-only mode, a server without a quorum serves its applied state. Nothing is applied during an election, so that state is committed and
+//! does not change. A server that has lost data never enters this mode. Read-only sessions are local, and end as soon as the server finds a leader.
+//! Source: `client-protocol.md` §10.3.
 
 use super::connection::{Connection, Phase};
 use super::{Clients, Stream};
@@ -14,8 +13,8 @@ use session::{LocalTable, Sessions};
 use zab_core::Role;
 use zk_types::{Instant, Standing};
 
-/// A server looks for a leader at least so long before it serves readers.
-const PATIENCE_MIN: Duration = Duration::from_secs(2);
+/// The minimum time without a leader before read-only mode begins.
+const READ_ONLY_DELAY_MIN: Duration = Duration::from_secs(2);
 
 /// How long handshakes wait after the server lost its leader. Most elections take a tenth of that. A client that is
 /// closed at once tries every server, and then pauses for up to a second.
@@ -28,14 +27,14 @@ pub(super) enum Service {
     Open,
     /// No clients.
     Closed,
-    /// No clients; but clients that only read, if there is still no quorum at `until`.
+    /// No clients yet. Read-only mode begins if there is still no quorum at `until`.
     WithoutQuorum { until: Instant },
     /// Clients that only read, with these sessions.
     ReadOnly(LocalTable),
 }
 
 impl Service {
-    /// The time at which the service changes, or a session of a reader expires.
+    /// When read-only mode begins, or the next read-only session expires.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         match self {
             Service::Open | Service::Closed => None,
@@ -46,7 +45,6 @@ impl Service {
 }
 
 impl Clients {
-    /// The clients that this server serves now.
     pub(crate) fn mode(&self) -> Mode {
         match &self.service {
             Service::Open => Mode::Open,
@@ -55,7 +53,7 @@ impl Clients {
         }
     }
 
-    /// The role is another one: whoever was served before is held, or has been turned away.
+    /// Handles a role change. The existing connections have already been held or closed.
     pub(crate) fn on_role(&mut self, now: Instant, role: Role) {
         self.read_rounds.abandon();
         if self.mode() == Mode::Open {
@@ -75,15 +73,14 @@ impl Clients {
         self.touch_at = now + self.config.tick / 2;
     }
 
-    /// This server is no member of the ensemble: it serves nobody.
-    pub(crate) fn serve_nobody(&mut self) {
+    /// Rejects all clients, because this server is not a member of the ensemble.
+    pub(crate) fn stop_serving(&mut self) {
         self.service = Service::Closed;
         self.handshakes_wait = None;
     }
 
-    /// Whether a client that has said nothing yet is to wait with its handshake, because there may soon be a leader.
-    /// Four-letter words do not wait.
-    pub(crate) fn is_early(&self, stream: &Stream<'_>) -> bool {
+    /// Whether a connect request should wait, because there may soon be a leader. Four-letter words do not wait.
+    pub(crate) fn must_delay_handshake(&self, stream: &Stream<'_>) -> bool {
         let is_new = |connection: &Connection| matches!(connection.phase, Phase::Handshake { .. });
         self.handshakes_wait.is_some()
             && self.mode() == Mode::Closed
@@ -91,7 +88,7 @@ impl Clients {
             && self.connections.get(stream.conn()).is_some_and(is_new)
     }
 
-    /// Another state takes the place of the one that readers were shown; they have been turned away.
+    /// The tree was replaced. Read-only clients have already been disconnected.
     pub(crate) fn on_state_replaced(&mut self, now: Instant, sessions: &Sessions) {
         if self.mode() == Mode::ReadOnly {
             self.wait_for_a_quorum(now);
@@ -99,7 +96,7 @@ impl Clients {
         self.locals.meet(|session| sessions.contains(session));
     }
 
-    /// Serves readers if no quorum has been found for long enough.
+    /// Enters read-only mode if there has been no quorum for long enough.
     pub(crate) fn serve_readers_if_due(
         &mut self,
         now: Instant,
@@ -121,7 +118,7 @@ impl Clients {
     pub(super) fn wait_for_a_quorum(&mut self, now: Instant) {
         let serves_readers = self.config.sessions.read_only == ReadOnlyMode::On && self.has_peers;
         self.service = if serves_readers {
-            let until = now + self.config.tick.max(PATIENCE_MIN);
+            let until = now + self.config.tick.max(READ_ONLY_DELAY_MIN);
             Service::WithoutQuorum { until }
         } else {
             Service::Closed

@@ -1,13 +1,13 @@
-//! The sessions of this server's clients: local sessions, and the sessions that were heard from.
+//! Local sessions, and the activity of global sessions.
 //!
-//! A local session is opened without telling the ensemble, and is resumed only at its own server. The ensemble learns
-//! of it when it first wants an ephemeral node. Source: `client-protocol.md` §2.8.
+//! A local session is opened without a transaction, and can only be resumed on the same server. It can be upgraded to a global session when it
+//! first creates an ephemeral node. Source: `client-protocol.md` §2.8.
 
 use super::Clients;
 use super::connection::Phase;
 use super::service::Service;
 use crate::api::{ConnId, Reading};
-use crate::between::{ForwardedRequest, RequestTag, ToLeader};
+use crate::messages::{ForwardedRequest, RequestTag, ToLeader};
 use crate::report::SessionSet;
 use crate::request::SessionRights;
 use crate::rules::LocalSessions;
@@ -17,8 +17,7 @@ use session::{Bucket, Sessions};
 use zk_types::{Instant, SessionId, Txn, TxnHeader};
 
 impl Clients {
-    /// Whether new sessions are local. A server that stands alone has no local sessions: no other
-    /// server has to be spared the work.
+    /// Whether new sessions are local. On a standalone server they never are, because there is no replication to save.
     pub(crate) fn local_sessions(&self) -> LocalSessions {
         if self.has_peers {
             self.config.sessions.local
@@ -27,12 +26,12 @@ impl Clients {
         }
     }
 
-    /// Whether this server has a local session, or has announced it.
+    /// Whether a session is local to this server, including one that is being upgraded.
     pub(crate) fn knows_local(&self, session: SessionId) -> bool {
         self.locals.knows(session)
     }
 
-    /// Whether a session is local, and not announced.
+    /// Whether a session is local, and not being upgraded.
     pub(crate) fn is_local(&self, session: SessionId) -> bool {
         self.locals.contains(session)
     }
@@ -52,23 +51,22 @@ impl Clients {
         })
     }
 
-    /// How many sessions are local.
     pub(crate) fn local_sessions_open(&self) -> usize {
         self.locals.len()
     }
 
-    /// The global sessions that were heard from since the last call. The clients of paused connections cannot be heard:
-    /// their sessions live on while the clients read answers.
+    /// The global sessions that were active since the last call. A paused connection cannot deliver pings, so it counts as active while its client
+    /// reads replies.
     pub(crate) fn take_touched(
         &mut self,
         now: Instant,
-        is_read: impl Fn(ConnId) -> bool,
+        is_reading: impl Fn(ConnId) -> bool,
     ) -> Vec<SessionId> {
         self.touch_at = now + self.config.tick / 2;
         for conn in self.connections.paused() {
             let connection = self.connections.get(conn);
             if let Some(session) = connection.and_then(|connection| connection.session())
-                && is_read(conn)
+                && is_reading(conn)
             {
                 self.touch(session, now);
             }
@@ -95,8 +93,8 @@ impl Clients {
         }
     }
 
-    /// Makes the local session of a connection global: the leader is to hear this first.
-    pub(crate) fn announce(&mut self, conn: ConnId) -> Option<ToLeader> {
+    /// Makes a local session global. The returned request must reach the leader before the session's next write.
+    pub(crate) fn upgrade_session(&mut self, conn: ConnId) -> Option<ToLeader> {
         let connection = self.connections.get(conn)?;
         let session = connection.session()?;
         let timeout_ms = self.locals.announce(session);
@@ -135,7 +133,7 @@ impl Clients {
         }
     }
 
-    /// The server was paused for a while: sessions must not expire before their clients are heard.
+    /// After a process pause, gives clients' pings time to be read before sessions expire.
     pub(crate) fn postpone_expiry(&mut self, until: Instant) {
         self.locals.postpone_expiry(until);
         if let Service::ReadOnly(readers) = &mut self.service {
@@ -143,9 +141,9 @@ impl Clients {
         }
     }
 
-    /// A session was heard from.
+    /// Records activity on a session.
     pub(super) fn touch(&mut self, session: SessionId, now: Instant) {
-        // A local session may be a reader's, too, and then its connection ends by the deadline of readers.
+        // A local session can also be a read-only session, and then the read-only deadline applies.
         let is_reader = match &mut self.service {
             Service::ReadOnly(readers) => readers.touch(session, now),
             Service::Open | Service::Closed | Service::WithoutQuorum { .. } => false,
@@ -155,7 +153,6 @@ impl Clients {
         }
     }
 
-    /// What a session may ask for.
     pub(super) fn rights_of(&self, session: SessionId) -> SessionRights {
         match (&self.service, self.local_sessions()) {
             (Service::ReadOnly(_), _) => SessionRights::ReadOnly,

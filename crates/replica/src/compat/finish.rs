@@ -77,7 +77,7 @@ impl Finish {
     }
 }
 
-/// How far a new server has come.
+/// A new server's progress in the migration.
 #[deprecated(note = "use `ops_core::finish::Stage`")]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]

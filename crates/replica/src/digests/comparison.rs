@@ -14,7 +14,7 @@ const ROUND_TICKS: u32 = 2;
 /// The ensemble as its leader sees it now.
 pub(crate) struct Ensemble<'e> {
     pub(crate) rule: &'e QuorumRule,
-    /// The end of the leader's log. No learner can have applied more before it is asked.
+    /// The end of the leader's log. No learner can have applied more before it receives the request.
     pub(crate) last: &'e dyn Fn() -> Zxid,
     /// The learners that have caught up.
     pub(crate) learners: &'e dyn Fn() -> Vec<LearnerSummary>,
@@ -122,7 +122,7 @@ impl Comparison {
         match *message {
             Message::Join => {
                 self.learners.insert(from, Learner::Joined);
-                // It may have another tree now, and has forgotten the question.
+                // It may have a different tree now, and has lost the request.
                 if let Some(round) = &mut self.round {
                     round.awaited.remove(&from);
                     round.answers.remove(&from);
@@ -154,12 +154,12 @@ impl Comparison {
         }
     }
 
-    /// Tells the servers that disagree with a majority, as soon as there is one.
+    /// Notifies the servers that disagree with a majority, as soon as there is one.
     fn decide(&mut self, ensemble: &Ensemble<'_>, effects: &mut VecDeque<Effect>) {
         let Some(round) = self.round.as_mut().filter(|round| round.has_mismatch()) else {
             return;
         };
-        // Those that could elect a leader now. One that has lost its disk follows, but cannot.
+        // Count only servers that could elect a leader now. One that has lost its disk follows, but cannot vote.
         let learners = (ensemble.learners)().into_iter();
         let voters = learners.filter(|one| one.counted).map(|one| one.server);
         let voters: ServerSet = voters.chain([self.me]).collect();

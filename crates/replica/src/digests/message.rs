@@ -1,6 +1,6 @@
 //! The messages of a digest comparison, as `docs/formats/peer-wire.md` describes them.
 
-use crate::between::{decode, encode};
+use crate::messages::{decode, encode};
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use zk_types::{Bytes, ServerId, Zxid};

@@ -21,7 +21,7 @@ pub(super) struct Route {
     is_observer_port: bool,
 }
 
-/// What happened to the links of one server.
+/// The history of connection attempts, which decides the next route.
 #[derive(Clone, Default)]
 pub(crate) struct Dials {
     observer_port: Option<u16>,

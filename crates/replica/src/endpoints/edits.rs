@@ -44,7 +44,7 @@ pub(super) struct Edits {
 struct Edit {
     server: ServerId,
     part: Part,
-    /// What the log had when the edit was found, and the version of that list.
+    /// The log's address when the edit was found, and the version of that list.
     replaced: String,
     version: u64,
 }
@@ -171,7 +171,7 @@ impl Edits {
         };
         let compared = peers.len();
         let mut edits: Vec<Edit> = peers.into_iter().flatten().filter(is_edit).collect();
-        // If all others have moved, this server has too, and its wildcard says nothing against that.
+        // If all others have moved, assume that this server has too: its wildcard address cannot show a move.
         if compared > 1
             && edits.len() == compared
             && self.file.get(me).is_some_and(|own| dialable(own).is_none())
@@ -320,7 +320,7 @@ impl Edits {
 
     pub(super) fn encode(&self) -> Vec<u8> {
         let history = (self, self.logged_at);
-        postcard::to_extend(&history, HEADER.to_vec()).expect("a vector takes any history")
+        postcard::to_extend(&history, HEADER.to_vec()).expect("encoding into a Vec cannot fail")
     }
 
     /// A history that cannot be read counts as missing.

@@ -111,7 +111,7 @@ impl Endpoints {
         endpoints
     }
 
-    /// Tells the operator which lines of the config file override the log, and which the log overrides.
+    /// Reports which lines of the config file override the log, and which the log overrides.
     fn report_differences(&mut self, lists: Lists<'_>, listen: &[ListenAddress]) {
         let edited = self.edits.servers();
         if !edited.is_empty() {
@@ -300,7 +300,7 @@ impl Endpoints {
         known.or_else(listed).unwrap_or_default()
     }
 
-    /// What the links need to know about addresses.
+    /// The addresses that peer handshakes are checked against.
     pub(crate) fn address_book(&self) -> AddressBook {
         let ids = self.lists().flat_map(Membership::iter).map(|(id, _)| id);
         let current: BTreeMap<ServerId, String> = ids
@@ -321,15 +321,16 @@ impl Endpoints {
         &mut self,
         now: Instant,
         link: LinkId,
-        (to, port): (ServerId, PeerPort),
+        to: ServerId,
+        port: PeerPort,
         votes_on: Option<LinkId>,
     ) -> Output {
         let own = self.lists().find_map(|list| list.get(self.me));
         let is_observer = own.is_some_and(|own| own.role == PeerRole::Observer);
         let routes = self.dials.routes(self.addresses(to), port, is_observer);
         let mut address = self.dials.choose(now, link, (to, port), routes);
-        // Only votes go to the sender's IP address. Anybody who can connect could claim to be the leader, so a server
-        // is never followed there.
+        // Only votes go to the sender's IP address. Any host that can connect could claim to be the leader, so a quorum link never uses the
+        // fallback.
         if mutant!(
             "votes-only-to-the-listed-address",
             port == PeerPort::Election,
@@ -345,7 +346,7 @@ impl Endpoints {
         }
     }
 
-    /// The links, whose fates decide which address is tried next.
+    /// The caller reports link events here, which decide the address to try next.
     pub(crate) fn dials(&mut self) -> &mut Dials {
         &mut self.dials
     }

@@ -1,3 +1,5 @@
+//! Tests of address edits, dial routes, listeners and file updates.
+
 use super::*;
 use alloc::format;
 use alloc::string::ToString;
@@ -66,10 +68,9 @@ impl Server {
     }
 
     fn dial(&mut self, link: u64, to: u64, port: PeerPort) -> String {
-        let target = (ServerId(to), port);
         let dial = self
             .endpoints
-            .dial(Instant::ZERO, LinkId(link), target, None);
+            .dial(Instant::ZERO, LinkId(link), ServerId(to), port, None);
         let Output::PeerDial { address, .. } = dial else {
             panic!("{dial:?}")
         };
@@ -86,7 +87,8 @@ impl Server {
     }
 
     fn reported(&self, notice: &Notice) -> bool {
-        let is_it = |output: &Output| matches!(output, Output::Notice(told) if told == notice);
+        let is_it =
+            |output: &Output| matches!(output, Output::Notice(reported) if reported == notice);
         self.outputs.iter().any(is_it)
     }
 }

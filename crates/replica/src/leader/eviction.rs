@@ -3,9 +3,9 @@
 //! As a delete, the request needs no new opcode, and is ordered, audited and resubmitted like any write. Its
 //! transaction is that of an expiry, which servers of every release apply.
 
-use super::{Basis, Effect, Leader};
-use crate::between::{ForwardedRequest, evicted_by};
+use super::{Context, Effect, Leader};
 use crate::envelope::Origin;
+use crate::messages::{ForwardedRequest, evicted_by};
 use crate::notice::Notice;
 use crate::rules::LocalSessions;
 use session::Liveness;
@@ -21,15 +21,16 @@ impl Leader {
     pub(super) fn submit_eviction(
         &mut self,
         origin: Origin,
-        (request, op): (&ForwardedRequest, &Op<'_>),
-        basis: &Basis<'_>,
+        request: &ForwardedRequest,
+        op: &Op<'_>,
+        context: &Context<'_>,
     ) -> bool {
         let Some(session) = evicted_by(op) else {
             return false;
         };
-        match self.check_eviction(origin, request, session, basis) {
-            Ok(()) => self.evict(origin, session, basis),
-            Err(code) => self.refuse(origin, basis, &Refusal::Error(code)),
+        match self.check_eviction(origin, request, session, context) {
+            Ok(()) => self.evict(origin, session, context),
+            Err(code) => self.refuse(origin, context, &Refusal::Error(code)),
         }
         true
     }
@@ -39,13 +40,13 @@ impl Leader {
         origin: Origin,
         request: &ForwardedRequest,
         session: SessionId,
-        basis: &Basis<'_>,
+        context: &Context<'_>,
     ) -> Result<(), ErrorCode> {
         // A request from an admin port has no session.
         if request.session != SessionId::NONE {
-            self.check_session(origin.server, request, basis)?;
+            self.check_session(origin.server, request, context)?;
         }
-        // No ACL applies, so `skipACL` does not open this to everybody.
+        // This is not an ACL check, so `skipACL` does not bypass it.
         if !request.identities.iter().any(|one| one.scheme == "super") {
             return Err(ErrorCode::NoAuth);
         }
@@ -53,16 +54,16 @@ impl Leader {
         let exists = match self.term().expiry.liveness(session) {
             Liveness::Live => true,
             // Only its own server knows a local session, and ends it when it applies the transaction.
-            Liveness::Unknown if basis.local_sessions != LocalSessions::Never => {
-                let mut others = basis.members.iter().filter(|(id, _)| *id != me);
-                (basis.is_local)(session) || others.any(|(id, _)| session.may_be_of(id))
+            Liveness::Unknown if context.local_sessions != LocalSessions::Never => {
+                let mut others = context.members.iter().filter(|(id, _)| *id != me);
+                (context.is_local)(session) || others.any(|(id, _)| session.may_be_of(id))
             }
             Liveness::Unknown | Liveness::Closing => false,
         };
         exists.then_some(()).ok_or(ErrorCode::NoNode)
     }
 
-    fn evict(&mut self, origin: Origin, session: SessionId, basis: &Basis<'_>) {
+    fn evict(&mut self, origin: Origin, session: SessionId, context: &Context<'_>) {
         let term = self.term();
         if !term.expiry.mark_closing(session) {
             term.evicted.truncate(EVICTED_MAX - 1);
@@ -73,16 +74,17 @@ impl Leader {
         let header = TxnHeader {
             session,
             cxid: 0,
-            zxid: basis.next,
-            time: basis.wall,
+            zxid: context.next,
+            time: context.wall,
         };
         let requester = Requester::new(session, &[]);
         self.propose(
             origin,
             header,
             &requester,
-            (&Op::CloseSession, false),
-            basis,
+            &Op::CloseSession,
+            false,
+            context,
         );
     }
 }

@@ -1,7 +1,7 @@
-//! What only a leader does: requests become transactions, sessions expire, containers are reaped.
+//! The leader's work: it turns requests into transactions, expires sessions and deletes empty containers.
 //!
-//! `submit.rs` makes transactions, `sessions.rs` resumes and renews sessions, `reconfig.rs` judges requests to change the
-//! members, and `reaper.rs` paces how containers go.
+//! `submit.rs` prepares transactions, `sessions.rs` resumes and renews sessions, `reconfig.rs` validates reconfigurations, and `reaper.rs` paces
+//! the deletion of containers and TTL nodes.
 
 mod eviction;
 mod reaper;
@@ -9,11 +9,11 @@ mod reconfig;
 mod sessions;
 mod submit;
 
-pub(crate) use submit::{Basis, Submission};
+pub(crate) use submit::{Context, Submission};
 
 use crate::api::Config;
-use crate::between::{FromLeader, ToLeader};
 use crate::envelope::{self, Origin};
+use crate::messages::{FromLeader, ToLeader};
 use crate::notice::Notice;
 use crate::report::{LeaderCounts, LeaderShown, SessionSet};
 use alloc::collections::VecDeque;
@@ -26,11 +26,10 @@ use zk_types::{
 };
 use znode_tree::{Pending, Tree};
 
-/// Bytes of proposals that may wait for this server's disk, as a multiple of what may wait for a
-/// learner's.
+/// The limit on unapplied proposals, as a multiple of a learner's backlog limit.
 const PROPOSED_FACTOR: usize = 4;
 
-/// Bytes of proposals that may wait in any case.
+/// The lower bound of that limit, in bytes.
 const PROPOSED_BYTES_MIN: usize = 4 << 20;
 
 /// The leader's part of this server.
@@ -48,21 +47,20 @@ struct Term {
     pending: Pending,
     /// The proposed transactions that are not applied yet.
     proposed: VecDeque<Proposed>,
-    /// Bytes of their records.
+    /// Their approximate size in memory.
     proposed_bytes: usize,
     expiry: Expiry,
     owners: Owners,
     /// The local sessions that were evicted last. Their servers send requests until they have applied the eviction.
     evicted: VecDeque<SessionId>,
-    /// The epoch since which all leaders have logged the moves of sessions; `None` if this one does not.
+    /// The epoch since which all leaders have logged session moves; `None` if this one does not.
     logged_since: Option<Epoch>,
     reaper: Reaper,
-    /// Nothing expires before: what clients said while this server was not running must be read
-    /// first.
+    /// No session expires before this time, so that pings sent during a pause are read first.
     expire_from: Instant,
-    /// When requests may have many nodes looked at again.
+    /// When to refill the budget for requests that visit many znodes.
     renew_effort_at: Instant,
-    /// Where payloads are written before they are shared.
+    /// A reusable buffer for encoding payloads.
     scratch: Vec<u8>,
 }
 
@@ -75,28 +73,26 @@ struct Proposed {
     at: Instant,
 }
 
-/// What the leader asks for.
+/// An action that the [`Leader`] needs from the rest of the server.
 #[derive(Clone)]
 pub(crate) enum Effect {
-    /// Of the protocol, at once: the payload of the next record.
+    /// Propose this payload immediately, because it was prepared for the next zxid.
     Propose(Bytes),
-    /// Of the protocol, at once: the next members, and the payload of their record.
+    /// Propose this membership and payload immediately.
     ProposeMembers(Membership, Vec<u8>),
     /// A message for a server, which may be the leader's own.
-    Tell(ServerId, FromLeader),
-    /// To be given to [`Leader::submit`] when the protocol has nothing more to say.
+    Send(ServerId, FromLeader),
+    /// Call [`Leader::submit`] once ZAB's outputs are drained.
     Submit(Submission),
-    /// Of the operator.
     Notice(Notice),
 }
 
-/// About what a proposed transaction takes in memory.
+/// The approximate memory use of a proposal.
 fn cost(payload: &Bytes) -> usize {
     payload.len() + 256
 }
 
 impl Leader {
-    /// Of a server that does not lead.
     pub(crate) fn new(config: Arc<Config>) -> Self {
         Leader {
             config,
@@ -106,13 +102,11 @@ impl Leader {
         }
     }
 
-    /// Whether [`Self::poll_effect`] has something.
     #[inline]
     pub(crate) fn has_effects(&self) -> bool {
         !self.effects.is_empty()
     }
 
-    /// What the last call asks for, in order.
     pub(crate) fn poll_effect(&mut self) -> Option<Effect> {
         self.effects.pop_front()
     }
@@ -141,12 +135,10 @@ impl Leader {
         });
     }
 
-    /// This server does not lead any more.
     pub(crate) fn end_term(&mut self) {
         self.term = None;
     }
 
-    /// Whether this server leads.
     pub(crate) fn leads(&self) -> bool {
         self.term.is_some()
     }
@@ -160,15 +152,14 @@ impl Leader {
         Some(expiry.map_or(reap, |at| at.min(reap)))
     }
 
-    /// This server was not running for a while, or heard no quorum: it hears sessions first and judges
-    /// later.
+    /// Delays expiry after a pause or a loss of quorum, until session activity can be reported again.
     pub(crate) fn postpone_expiry(&mut self, until: Instant) {
         if let Some(term) = &mut self.term {
             term.expire_from = term.expire_from.max(until);
         }
     }
 
-    /// Lets sessions expire and containers go that are due.
+    /// Expires sessions, and deletes the containers and TTL nodes that are due.
     pub(crate) fn on_timeout(&mut self, now: Instant, wall: WallTime, tree: &Tree) {
         let Some(term) = &mut self.term else {
             return;
@@ -185,7 +176,7 @@ impl Leader {
         }
         if term.reaper.next_deadline() <= now {
             let due = tree.expired_containers(wall, term.reaper.limits());
-            term.reaper.looked(now, due.len());
+            term.reaper.on_scanned(now, due.len());
             for path in zk_types::mutant!("containers-stay", due, Vec::new()) {
                 let reap = Submission::Reap { path };
                 self.effects.push_back(Effect::Submit(reap));
@@ -193,14 +184,14 @@ impl Leader {
         }
     }
 
-    /// Something a server wants of its leader; gives what is to be submitted.
-    pub(crate) fn on_question(
+    /// Handles a message from a learner or from this server. Returns the work for [`Leader::submit`], if any.
+    pub(crate) fn on_learner_request(
         &mut self,
         now: Instant,
         from: ServerId,
-        question: ToLeader,
+        message: ToLeader,
     ) -> Option<Submission> {
-        match question {
+        match message {
             ToLeader::Request(request) => Some(Submission::Request { from, request }),
             ToLeader::Revalidate {
                 tag,
@@ -225,15 +216,14 @@ impl Leader {
         }
     }
 
-    /// Whether the proposals that wait for disks leave room for more writes. No limit of a
-    /// connection bounds proposals whose clients are gone.
-    pub(crate) fn takes_writes(&self) -> bool {
+    /// Whether the backlog of proposals has room for more writes. Per-connection limits do not cover clients that have disconnected.
+    pub(crate) fn accepts_writes(&self) -> bool {
         let proposed = self.term.as_ref().map_or(0, |term| term.proposed_bytes);
         let waiting_max = PROPOSED_FACTOR * self.config.backlog_bytes_max;
         proposed <= waiting_max.max(PROPOSED_BYTES_MIN)
     }
 
-    /// Takes back the transaction of a record, if this leader made it.
+    /// Returns a record's decoded transaction, if this leader proposed it.
     pub(crate) fn take_proposed(
         &mut self,
         now: Instant,
@@ -247,14 +237,14 @@ impl Leader {
         term.proposed_bytes -= cost(payload);
         let proposed = term.proposed.pop_front()?;
         debug_assert_eq!(
-            envelope::seal(
+            envelope::encode(
                 proposed.origin,
                 &proposed.header,
                 &proposed.txn,
                 &mut Vec::new()
             ),
             *payload,
-            "what was proposed is what the record says"
+            "the record matches the proposal"
         );
         let micros = now.micros_since(proposed.at);
         self.counts.latency.record(micros / 1_000);
@@ -275,7 +265,7 @@ impl Leader {
         }
     }
 
-    /// The figures of the leader, for reports.
+    /// A view for metrics.
     pub(crate) fn show(&self) -> LeaderShown<'_> {
         LeaderShown {
             counts: &self.counts,
@@ -289,14 +279,14 @@ impl Leader {
         term.map(|term| SessionSet(term.expiry.buckets().collect()))
     }
 
-    /// Counts from 0 again, for `srst`.
+    /// Resets the statistics, for `srst`.
     pub(crate) fn reset(&mut self) {
         self.counts = LeaderCounts::default();
     }
 
-    /// What must be balanced when no request waits for anything, and is not, with so many sessions.
+    /// Leak check: names the state that an idle leader with this many sessions should not have.
     pub(crate) fn left_over(&self, sessions: usize) -> impl Iterator<Item = &'static str> {
-        let books = self.term.as_ref().map(|term| {
+        let checks = self.term.as_ref().map(|term| {
             let changes = term.pending.len() + term.proposed.len();
             [
                 ("changes that were applied", changes > 0),
@@ -314,7 +304,7 @@ impl Leader {
                 ),
             ]
         });
-        let left = books.into_iter().flatten();
+        let left = checks.into_iter().flatten();
         left.filter_map(|(what, is_left)| is_left.then_some(what))
     }
 }

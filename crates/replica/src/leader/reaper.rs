@@ -1,60 +1,62 @@
-//! When the leader looks for containers and TTL nodes that are due, and how many it lets go.
+//! Paces the leader's scans for empty containers and expired TTL nodes.
 
 use crate::rules::ReaperRules;
 use core::time::Duration;
 use zk_types::Instant;
 use znode_tree::ReapLimits;
 
-/// The pace of reaping within one term.
+/// The scan schedule within one term.
 ///
-/// A look takes at most one second's share of the limit per minute. After a full share there may be more nodes, so the
-/// next look follows as soon as the share is used up; otherwise the next look follows after the interval.
+/// A scan deletes at most one second's worth of the per-minute limit. After a full batch there may be more, so the next scan runs as soon as the
+/// rate allows. Otherwise it runs after the interval.
 #[derive(Clone, Debug)]
 pub(super) struct Reaper {
     rules: ReaperRules,
-    look_at: Instant,
+    next_scan: Instant,
 }
 
 impl Reaper {
-    /// Looks for the first time after one interval.
+    /// Schedules the first scan after one interval.
     ///
     /// # Panics
-    /// When nothing may ever go.
+    /// If `per_minute_max` is 0.
     pub(super) fn new(rules: ReaperRules, now: Instant) -> Self {
-        assert!(rules.per_minute_max > 0, "something may go");
+        assert!(
+            rules.per_minute_max > 0,
+            "the deletion rate must be positive"
+        );
         Reaper {
             rules,
-            look_at: now + rules.interval,
+            next_scan: now + rules.interval,
         }
     }
 
-    /// When the next look is due.
     pub(super) fn next_deadline(&self) -> Instant {
-        self.look_at
+        self.next_scan
     }
 
-    /// What a look may take.
+    /// The limits for one scan.
     pub(super) fn limits(&self) -> ReapLimits {
         let as_ms = |time: Duration| i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
         ReapLimits {
             never_used_ms: self.rules.never_used.map(as_ms),
-            count_max: usize::try_from(self.share()).expect("a u32 fits"),
+            count_max: usize::try_from(self.batch_size()).expect("a u32 fits"),
         }
     }
 
-    /// A look was taken and found so many.
-    pub(super) fn looked(&mut self, now: Instant, found: usize) {
-        let found = u32::try_from(found).expect("no more are found than a share");
+    /// Schedules the next scan, after one that found `found` znodes.
+    pub(super) fn on_scanned(&mut self, now: Instant, found: usize) {
+        let found = u32::try_from(found).expect("a scan finds at most one batch");
         let spent = Duration::from_secs(60) * found / self.rules.per_minute_max;
-        let wait = if found == self.share() {
+        let wait = if found == self.batch_size() {
             spent
         } else {
             spent.max(self.rules.interval)
         };
-        self.look_at = now + wait;
+        self.next_scan = now + wait;
     }
 
-    fn share(&self) -> u32 {
+    fn batch_size(&self) -> u32 {
         (self.rules.per_minute_max / 60).max(1)
     }
 }
@@ -72,12 +74,12 @@ mod tests {
         Reaper::new(rules, Instant::ZERO)
     }
 
-    /// Lets `waiting` nodes go and returns after how many milliseconds the last one went.
+    /// Deletes `waiting` znodes, and returns the time of the last scan in milliseconds.
     fn drain(reaper: &mut Reaper, mut waiting: usize) -> u64 {
         loop {
             let now = reaper.next_deadline();
             let found = waiting.min(reaper.limits().count_max);
-            reaper.looked(now, found);
+            reaper.on_scanned(now, found);
             waiting -= found;
             if waiting == 0 {
                 return now.as_millis();
@@ -86,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn no_more_go_in_a_minute_than_allowed() {
+    fn deletions_stay_within_the_limit_per_minute() {
         for (per_minute, waiting, least_ms) in [
             (1, 3, 10_000 + 2 * 60_000),
             (59, 60, 10_000 + 60_000),
@@ -94,17 +96,17 @@ mod tests {
             (10_000, 10_000, 10_000 + 58_000),
         ] {
             let took = drain(&mut reaper(per_minute), waiting);
-            let right = least_ms - 1..least_ms + 2_000;
-            assert!(right.contains(&took), "{per_minute} a minute: {took} ms");
+            let expected = least_ms - 1..least_ms + 2_000;
+            assert!(expected.contains(&took), "{per_minute} a minute: {took} ms");
         }
     }
 
     #[test]
-    fn a_look_that_finds_little_is_followed_by_one_after_the_interval() {
+    fn a_partial_batch_delays_the_next_scan_by_the_interval() {
         let mut reaper = reaper(6_000);
         let first = reaper.next_deadline();
         assert_eq!(first, Instant::from_millis(10_000));
-        reaper.looked(first, 7);
+        reaper.on_scanned(first, 7);
         assert_eq!(reaper.next_deadline(), Instant::from_millis(20_000));
     }
 
@@ -116,7 +118,7 @@ mod tests {
             never_used: None,
         };
         let mut reaper = Reaper::new(rules, Instant::ZERO);
-        reaper.looked(Instant::from_millis(1), 99);
+        reaper.on_scanned(Instant::from_millis(1), 99);
         assert_eq!(reaper.next_deadline(), Instant::from_millis(991));
         assert_eq!(reaper.limits().never_used_ms, None);
     }

@@ -13,47 +13,45 @@ use zk_proto::Reconfig;
 use zk_types::{ErrorCode, Identity, Member, Membership, Perms, ServerId, mutant};
 use znode_tree::{Pending, Tree};
 
-/// What a leader knows when it is asked to change the members.
+/// The leader's view of the ensemble.
 pub(super) struct Ensemble<'l> {
-    /// The members; empty for a server that stands alone.
+    /// Empty for a standalone server.
     pub(super) members: &'l Membership,
-    /// Whether other members are proposed and not committed yet.
+    /// Whether a reconfiguration is proposed and not yet committed.
     pub(super) is_changing: bool,
-    /// The server that is asked.
     pub(super) me: ServerId,
-    /// Those that follow it.
     pub(super) learners: &'l [LearnerSummary],
 }
 
-/// The client of the request, and its rights.
-pub(super) struct Asker<'l> {
+/// The inputs for the session and ACL checks.
+pub(super) struct Caller<'l> {
     pub(super) tree: &'l Tree,
     pub(super) pending: &'l Pending,
     pub(super) identities: &'l [Identity],
     pub(super) session_check: Result<(), ErrorCode>,
 }
 
-/// The next members, with the version of the present ones.
+/// Validates a request, and returns the new membership.
 ///
 /// # Errors
-/// The first reason why the request is refused.
+/// The first check that fails.
 pub(super) fn next(
     rules: ReconfigRules,
     ensemble: &Ensemble<'_>,
-    asker: &Asker<'_>,
+    caller: &Caller<'_>,
     request: &Reconfig<'_>,
 ) -> Result<Membership, ErrorCode> {
     let ReconfigRules::Checked { voters_min } = rules else {
         return Err(ErrorCode::ReconfigDisabled);
     };
-    asker.session_check?;
+    caller.session_check?;
     if ensemble.members.is_empty() {
         return Err(ErrorCode::Unimplemented);
     }
     let permit = |perms| {
-        asker
+        caller
             .tree
-            .check_permission(asker.pending, CONFIG_PATH, perms, asker.identities)
+            .check_permission(caller.pending, CONFIG_PATH, perms, caller.identities)
     };
     permit(Perms::READ | Perms::WRITE)?;
     if mutant!("reconfig-during-another", ensemble.is_changing, false) {
@@ -64,13 +62,13 @@ pub(super) fn next(
     if mutant!("reconfig-with-a-stale-version", is_stale, false) {
         return Err(ErrorCode::BadVersion);
     }
-    let next = fitting(voters_min, ensemble, request)?;
+    let next = validated_members(voters_min, ensemble, request)?;
     permit(mutant!("reconfig-by-a-reader", Perms::WRITE, Perms::READ))?;
     Ok(next)
 }
 
-/// The members that a request names, if the ensemble can go on with them.
-pub(super) fn fitting(
+/// The requested membership, if it is valid and a quorum of it is in sync.
+pub(super) fn validated_members(
     voters_min: usize,
     ensemble: &Ensemble<'_>,
     request: &Reconfig<'_>,
@@ -98,7 +96,7 @@ pub(super) fn fitting(
     Ok(next)
 }
 
-/// Whether the voters of both lists can decide together: few of them may have large numbers.
+/// Whether one `ServerSet` can hold the voters of both lists. It has room for only a few ids above 255.
 fn fit_in_one_rule(one: &Membership, other: &Membership) -> bool {
     let voters = one.voters().chain(other.voters()).map(|(id, _)| id);
     let large: BTreeSet<ServerId> = voters.filter(|id| id.0 > 255).collect();
@@ -127,7 +125,7 @@ fn members_with_groups(
     Ok(Some(members))
 }
 
-/// The members as they are asked for. Numbers are read as widely as Java does.
+/// Applies the request to the current members. Ids are parsed as `i64`, as in Java.
 fn next_members(
     current: &Membership,
     request: &Reconfig<'_>,
@@ -217,7 +215,7 @@ fn ports(member: &Member) -> impl Iterator<Item = (&str, u16)> {
     })
 }
 
-/// The parts of a list, without blanks around them and without empty ones.
+/// Splits a list, trims the parts and drops empty ones.
 fn parts_of(list: Option<&str>, separator: char) -> impl Iterator<Item = &str> + Clone {
     list.unwrap_or("")
         .split(separator)
@@ -225,12 +223,12 @@ fn parts_of(list: Option<&str>, separator: char) -> impl Iterator<Item = &str> +
         .filter(|part| !part.is_empty())
 }
 
-/// The entries of a list of members, cut by commas or line ends.
+/// Splits a member list at commas and newlines.
 fn entries_of(list: Option<&str>) -> impl Iterator<Item = &str> + Clone {
     parts_of(list, ',').flat_map(|part| parts_of(Some(part), '\n'))
 }
 
-/// What Java's parser does not read as a number stops it where only bad bytes should: −5.
+/// Apache answers an invalid number with `MarshallingError`, not `BadArguments`.
 fn number(text: &str) -> Result<i64, ErrorCode> {
     text.parse().map_err(|_| ErrorCode::MarshallingError)
 }

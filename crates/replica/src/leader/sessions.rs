@@ -1,8 +1,8 @@
 //! Sessions that clients resume, and sessions that servers have held through a change of leader.
 
-use super::{Basis, Leader};
-use crate::between::{FromLeader, RequestTag, Scope, Verdict, decode};
+use super::{Context, Leader};
 use crate::envelope::Origin;
+use crate::messages::{FromLeader, RequestTag, Scope, Verdict, decode};
 use alloc::vec::Vec;
 use session::Liveness;
 use zk_types::{ErrorCode, ServerId, SessionId, Txn, TxnHeader, Zxid, mutant};
@@ -13,51 +13,52 @@ impl Leader {
     pub(super) fn revalidate(
         &mut self,
         origin: Origin,
-        (session, timeout_ms): (SessionId, i32),
+        session: SessionId,
+        timeout_ms: i32,
         scope: Scope,
-        basis: &Basis<'_>,
+        context: &Context<'_>,
     ) {
         let verdict = match scope {
-            Scope::Global => self.hand_over(origin.server, session, timeout_ms, basis),
+            Scope::Global => self.move_session(origin.server, session, timeout_ms, context),
             Scope::Local => Verdict::Valid,
         };
         let after = match verdict {
-            Verdict::Valid => self.last_change_of(session).unwrap_or(basis.applied),
-            Verdict::Expired => basis.last(),
+            Verdict::Valid => self.last_change_of(session).unwrap_or(context.applied),
+            Verdict::Expired => context.last(),
         };
         let answer = FromLeader::Revalidated {
             tag: origin.tag,
             verdict,
             after,
         };
-        self.tell(origin.server, answer);
+        self.send(origin.server, answer);
     }
 
     /// Renews the sessions that a server holds. It does not become their owner yet: it may still have to close them.
-    pub(super) fn rejoin(&mut self, origin: Origin, body: &[u8], basis: &Basis<'_>) {
+    pub(super) fn rejoin(&mut self, origin: Origin, body: &[u8], context: &Context<'_>) {
         let term = self.term();
         let sessions = decode::<Vec<(SessionId, i32)>>(body);
         let (Some(logged_since), Ok(sessions)) = (term.logged_since, sessions) else {
-            return self.refuse(origin, basis, &Refusal::Error(ErrorCode::Unimplemented));
+            return self.refuse(origin, context, &Refusal::Error(ErrorCode::Unimplemented));
         };
         for (session, timeout_ms) in sessions {
-            term.expiry.extend(session, timeout_ms, basis.now);
+            term.expiry.extend(session, timeout_ms, context.now);
         }
         let answer = FromLeader::Rejoined {
             tag: origin.tag,
             logged_since,
-            after: basis.last(),
+            after: context.last(),
         };
-        self.tell(origin.server, answer);
+        self.send(origin.server, answer);
     }
 
     /// Makes a server the owner of a session, if that is live.
-    fn hand_over(
+    fn move_session(
         &mut self,
         to: ServerId,
         session: SessionId,
         timeout_ms: i32,
-        basis: &Basis<'_>,
+        context: &Context<'_>,
     ) -> Verdict {
         self.counts.sessions_judged += 1;
         let term = self.term();
@@ -65,7 +66,7 @@ impl Leader {
         if mutant!("open-session-refused", !is_live, true) {
             return Verdict::Expired;
         }
-        term.expiry.track(session, timeout_ms, basis.now);
+        term.expiry.track(session, timeout_ms, context.now);
         let before = term.owners.owner(session);
         mutant!(
             "move-does-not-change-the-owner",
@@ -73,20 +74,20 @@ impl Leader {
             ()
         );
         if before != Some(to) {
-            let logs_moves = term.logged_since.is_some() && !basis.members.is_empty();
+            let logs_moves = term.logged_since.is_some() && !context.members.is_empty();
             if mutant!("move-not-logged", logs_moves, false) {
-                self.log_move(to, session, basis);
+                self.log_move(to, session, context);
             }
             if let Some(before) = before {
-                self.tell(before, FromLeader::Moved { session });
+                self.send(before, FromLeader::Moved { session });
             }
         }
         Verdict::Valid
     }
 
-    /// The previous owner may be holding the session's old connection, and hears nothing from this leader. It must find
-    /// the move in the log before it resubmits any write. All versions apply an error as a transaction without effect.
-    fn log_move(&mut self, to: ServerId, session: SessionId, basis: &Basis<'_>) {
+    /// Logs a session's move. The previous owner may be holding the old connection while it is disconnected from this leader, and must find the
+    /// move in the log before it resubmits any write. All versions apply an error transaction as a no-op.
+    fn log_move(&mut self, to: ServerId, session: SessionId, context: &Context<'_>) {
         let origin = Origin {
             server: to,
             tag: RequestTag::NONE,
@@ -94,11 +95,11 @@ impl Leader {
         let header = TxnHeader {
             session,
             cxid: 0,
-            zxid: basis.next,
-            time: basis.wall,
+            zxid: context.next,
+            time: context.wall,
         };
         let txn = Txn::Error(ErrorCode::SessionMoved);
-        self.propose_prepared(origin, header, txn, basis.now);
+        self.propose_prepared(origin, header, txn, context.now);
     }
 
     /// The last record of a session, if it is not applied yet.

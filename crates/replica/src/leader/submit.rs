@@ -1,12 +1,12 @@
 //! How a request becomes a transaction, or is refused.
 
 use super::{Effect, Leader, Proposed, Term, cost, reconfig};
-use crate::between::{
+use crate::budget::session_bytes;
+use crate::envelope::{self, Origin};
+use crate::messages::{
     ForwardedRequest, FromLeader, REJOIN, RESTORE, RequestTag, Scope, TTL_NODES, WireRefusal,
     decode, evicted_by,
 };
-use crate::budget::session_bytes;
-use crate::envelope::{self, Origin};
 use crate::rules::{LocalSessions, ReconfigRules};
 use alloc::boxed::Box;
 use alloc::format;
@@ -21,13 +21,13 @@ use zk_types::{
 };
 use znode_tree::{EphemeralRight, Pending, Refusal, Requester, RestoreStep, Tree};
 
-/// How often requests may have many nodes looked at.
-const EFFORT_RENEWED: Duration = Duration::from_secs(1);
+/// How often the budget for requests that visit many znodes is refilled.
+const EFFORT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Number of top-level nodes with refusals above which deleted nodes are forgotten.
+/// Quota errors are counted per top-level znode. Beyond this many counters, those of deleted znodes are dropped.
 const QUOTA_REFUSALS_KEPT: usize = 1_000;
 
-/// Something the leader is to make a transaction of.
+/// Work for the leader that may produce a transaction.
 #[derive(Clone)]
 pub(crate) enum Submission {
     /// A client's request, through the server it is connected to.
@@ -35,9 +35,9 @@ pub(crate) enum Submission {
         from: ServerId,
         request: ForwardedRequest,
     },
-    /// A session that was silent for too long.
+    /// A session has timed out.
     Expire { session: SessionId },
-    /// A container or TTL node whose time has come.
+    /// A container is empty, or a TTL node has expired.
     Reap { path: Box<str> },
     /// A client resumes a session; earlier requests of its server come first.
     Revalidate {
@@ -49,11 +49,11 @@ pub(crate) enum Submission {
     },
 }
 
-/// What a transaction is made by.
-pub(crate) struct Basis<'b> {
+/// The server state against which a transaction is prepared.
+pub(crate) struct Context<'b> {
     pub(crate) now: Instant,
     pub(crate) wall: WallTime,
-    /// The zxid that the next proposal gets: the protocol has nothing left to say.
+    /// The zxid of the next proposal. It is known because ZAB's outputs are drained.
     pub(crate) next: Zxid,
     pub(crate) tree: &'b Tree,
     /// The last applied record.
@@ -61,7 +61,7 @@ pub(crate) struct Basis<'b> {
     /// The bytes to which the tree and the sessions may grow.
     pub(crate) data_limit: Option<u64>,
     pub(crate) members: &'b Membership,
-    /// Whether other members are proposed and not committed yet.
+    /// Whether a reconfiguration is proposed and not yet committed.
     pub(crate) is_changing: bool,
     pub(crate) learners: &'b dyn Fn() -> Vec<LearnerSummary>,
     pub(crate) local_sessions: LocalSessions,
@@ -69,7 +69,7 @@ pub(crate) struct Basis<'b> {
     pub(crate) is_local: &'b dyn Fn(SessionId) -> bool,
 }
 
-impl Basis<'_> {
+impl Context<'_> {
     /// The last record that was proposed.
     pub(super) fn last(&self) -> Zxid {
         Zxid(self.next.0 - 1)
@@ -82,8 +82,10 @@ impl Leader {
     pub(crate) fn refusal_of(
         &self,
         request: &ForwardedRequest,
-        (tree, tree_limit): (&Tree, Option<u64>),
-        moment: (Zxid, WallTime),
+        tree: &Tree,
+        tree_limit: Option<u64>,
+        zxid: Zxid,
+        time: WallTime,
     ) -> Option<Refusal> {
         if request.opcode == OpCode::Reconfig.code() {
             return None;
@@ -97,11 +99,11 @@ impl Leader {
         }
         let (pending, requester) = (&mut Pending::new(), requester_of(request, Ok(())));
         pending.limit_memory(tree_limit);
-        prepare(tree, pending, &requester, moment, (&op, ttl_nodes)).err()
+        prepare(tree, pending, &requester, zxid, time, &op, ttl_nodes).err()
     }
 
-    /// Makes a transaction of a request, or refuses it.
-    pub(crate) fn submit(&mut self, submission: Submission, basis: &Basis<'_>) {
+    /// Proposes a transaction for a submission, or rejects it.
+    pub(crate) fn submit(&mut self, submission: Submission, context: &Context<'_>) {
         let Some(term) = &mut self.term else {
             return;
         };
@@ -110,13 +112,14 @@ impl Leader {
             .len()
             .saturating_sub(term.pending.closing_sessions());
         let tree_limit = |limit: u64| limit.saturating_sub(session_bytes(sessions));
-        term.pending.limit_memory(basis.data_limit.map(tree_limit));
+        term.pending
+            .limit_memory(context.data_limit.map(tree_limit));
         match submission {
-            Submission::Request { from, request } => self.submit_request(from, &request, basis),
-            Submission::Expire { session } => self.propose_own(session, &Op::CloseSession, basis),
+            Submission::Request { from, request } => self.submit_request(from, &request, context),
+            Submission::Expire { session } => self.propose_own(session, &Op::CloseSession, context),
             Submission::Reap { path } => {
                 let path = Some((&*path).into());
-                self.propose_own(SessionId::NONE, &Op::DeleteContainer { path }, basis);
+                self.propose_own(SessionId::NONE, &Op::DeleteContainer { path }, context);
             }
             Submission::Revalidate {
                 from,
@@ -126,51 +129,56 @@ impl Leader {
                 scope,
             } => {
                 let origin = Origin { server: from, tag };
-                self.revalidate(origin, (session, timeout_ms), scope, basis);
+                self.revalidate(origin, session, timeout_ms, scope, context);
             }
         }
     }
 
     pub(super) fn term(&mut self) -> &mut Term {
-        self.term.as_mut().expect("only a leader is asked")
+        self.term.as_mut().expect("this server leads")
     }
 
-    pub(super) fn tell(&mut self, to: ServerId, answer: FromLeader) {
-        self.effects.push_back(Effect::Tell(to, answer));
+    pub(super) fn send(&mut self, to: ServerId, answer: FromLeader) {
+        self.effects.push_back(Effect::Send(to, answer));
     }
 
-    fn submit_request(&mut self, from: ServerId, request: &ForwardedRequest, basis: &Basis<'_>) {
+    fn submit_request(
+        &mut self,
+        from: ServerId,
+        request: &ForwardedRequest,
+        context: &Context<'_>,
+    ) {
         let origin = Origin {
             server: from,
             tag: request.tag,
         };
         if request.opcode == OpCode::Reconfig.code() {
-            return self.submit_reconfig(origin, request, basis);
+            return self.submit_reconfig(origin, request, context);
         }
         if request.opcode == RESTORE {
-            return self.submit_restoration(origin, &request.body, basis);
+            return self.submit_restoration(origin, &request.body, context);
         }
         if request.opcode == REJOIN {
-            return self.rejoin(origin, &request.body, basis);
+            return self.rejoin(origin, &request.body, context);
         }
         let (op, ttl_nodes) = match operation_of(request, self.config.frame_bytes_max) {
             Ok(decoded) => decoded,
-            Err(code) => return self.refuse(origin, basis, &Refusal::Error(code)),
+            Err(code) => return self.refuse(origin, context, &Refusal::Error(code)),
         };
-        if self.submit_eviction(origin, (request, &op), basis) {
+        if self.submit_eviction(origin, request, &op, context) {
             return;
         }
         if self.term().evicted.contains(&request.session) {
-            return self.refuse(origin, basis, &Refusal::Error(ErrorCode::SessionExpired));
+            return self.refuse(origin, context, &Refusal::Error(ErrorCode::SessionExpired));
         }
         let session_check = match op {
             Op::CreateSession { timeout_ms } => {
                 let term = self.term();
                 if term.expiry.liveness(request.session) != Liveness::Unknown {
-                    // It was announced before a link broke, and again after.
+                    // A duplicate: the session's upgrade was sent again after a link failed.
                     return;
                 }
-                term.expiry.track(request.session, timeout_ms, basis.now);
+                term.expiry.track(request.session, timeout_ms, context.now);
                 term.owners.set(request.session, from);
                 Ok(())
             }
@@ -182,10 +190,10 @@ impl Leader {
             | Op::Check { .. }
             | Op::Multi(_)
             | Op::Keeper(_)
-            | Op::CloseSession => self.check_session(from, request, basis),
+            | Op::CloseSession => self.check_session(from, request, context),
         };
         if session_check == Err(ErrorCode::SessionMoved) {
-            return self.refuse(origin, basis, &Refusal::Error(ErrorCode::SessionMoved));
+            return self.refuse(origin, context, &Refusal::Error(ErrorCode::SessionMoved));
         }
         if let Op::CloseSession = op {
             self.term().expiry.mark_closing(request.session);
@@ -193,11 +201,11 @@ impl Leader {
         let header = TxnHeader {
             session: request.session,
             cxid: request.cxid,
-            zxid: basis.next,
-            time: basis.wall,
+            zxid: context.next,
+            time: context.wall,
         };
         let requester = requester_of(request, session_check);
-        self.propose(origin, header, &requester, (&op, ttl_nodes), basis);
+        self.propose(origin, header, &requester, &op, ttl_nodes, context);
     }
 
     /// Whether the session of a request may act. A local session is checked by the server that has it:
@@ -206,7 +214,7 @@ impl Leader {
         &mut self,
         from: ServerId,
         request: &ForwardedRequest,
-        basis: &Basis<'_>,
+        context: &Context<'_>,
     ) -> Result<(), ErrorCode> {
         let session = request.session;
         let me = self.config.me;
@@ -218,73 +226,82 @@ impl Leader {
                 .map_err(session::Refusal::code);
         }
         let is_known = if from == me {
-            (basis.is_local)(session)
+            (context.is_local)(session)
         } else {
-            // The numbers of two servers may end in the same byte.
+            // A session id holds only the low byte of its server's id, which two servers may share.
             session.may_be_of(from) || !session.may_be_of(me)
         };
-        if is_known && basis.local_sessions != LocalSessions::Never {
+        if is_known && context.local_sessions != LocalSessions::Never {
             Ok(())
         } else {
             Err(ErrorCode::SessionExpired)
         }
     }
 
-    /// Makes a transaction of steps towards a backup.
-    fn submit_restoration(&mut self, origin: Origin, body: &[u8], basis: &Basis<'_>) {
+    /// Proposes one batch of restore operations.
+    fn submit_restoration(&mut self, origin: Origin, body: &[u8], context: &Context<'_>) {
         let Ok(steps) = decode::<Vec<RestoreStep>>(body) else {
-            return self.refuse(origin, basis, &Refusal::Error(ErrorCode::MarshallingError));
+            return self.refuse(
+                origin,
+                context,
+                &Refusal::Error(ErrorCode::MarshallingError),
+            );
         };
-        let moment = (basis.next, basis.wall);
+        let moment = (context.next, context.wall);
         let pending = &mut self.term.as_mut().expect("only a leader proposes").pending;
-        match basis.tree.prepare_restoration(pending, moment, &steps) {
+        match context.tree.prepare_restoration(pending, moment, &steps) {
             Ok(txn) => {
                 let header = TxnHeader {
                     session: SessionId::NONE,
                     cxid: 0,
-                    zxid: basis.next,
-                    time: basis.wall,
+                    zxid: context.next,
+                    time: context.wall,
                 };
-                self.propose_prepared(origin, header, txn, basis.now);
+                self.propose_prepared(origin, header, txn, context.now);
             }
             Err(code) => {
                 self.counts.memory_refusals += pending.take_memory_refusals();
-                self.refuse(origin, basis, &Refusal::Error(code));
+                self.refuse(origin, context, &Refusal::Error(code));
             }
         }
     }
 
-    fn submit_reconfig(&mut self, origin: Origin, request: &ForwardedRequest, basis: &Basis<'_>) {
-        let session_check = self.check_session(origin.server, request, basis);
-        let learners = (basis.learners)();
+    fn submit_reconfig(
+        &mut self,
+        origin: Origin,
+        request: &ForwardedRequest,
+        context: &Context<'_>,
+    ) {
+        let session_check = self.check_session(origin.server, request, context);
+        let learners = (context.learners)();
         let ensemble = reconfig::Ensemble {
-            members: basis.members,
-            is_changing: basis.is_changing,
+            members: context.members,
+            is_changing: context.is_changing,
             me: self.config.me,
             learners: &learners,
         };
         let (bytes_max, rules) = (self.config.frame_bytes_max, self.config.reconfig);
-        let asker = reconfig::Asker {
-            tree: basis.tree,
+        let caller = reconfig::Caller {
+            tree: context.tree,
             pending: &self.term().pending,
             identities: &request.identities,
             session_check,
         };
         let next = match Request::decode(request.opcode, &request.body, bytes_max) {
-            Ok(Request::Reconfig(request)) => reconfig::next(rules, &ensemble, &asker, &request),
+            Ok(Request::Reconfig(request)) => reconfig::next(rules, &ensemble, &caller, &request),
             Ok(_) | Err(_) => Err(ErrorCode::MarshallingError),
         };
         match next {
             Ok(members) => {
-                let payload = envelope::seal_members(origin, basis.wall).to_vec();
+                let payload = envelope::encode_reconfig(origin, context.wall).to_vec();
                 let propose = Effect::ProposeMembers(members, payload);
                 self.effects.push_back(propose);
             }
-            Err(code) => self.refuse(origin, basis, &Refusal::Error(code)),
+            Err(code) => self.refuse(origin, context, &Refusal::Error(code)),
         }
     }
 
-    /// Proposes a whole list of members as if a client asked for it that may do everything.
+    /// Proposes a complete member list, without a permission check.
     pub(crate) fn suggest_members(
         &mut self,
         list: &str,
@@ -306,14 +323,14 @@ impl Leader {
             members: Some(list.into()),
             config_version: -1,
         };
-        let next = reconfig::fitting(voters_min, &ensemble, &request)?;
+        let next = reconfig::validated_members(voters_min, &ensemble, &request)?;
         self.effects
             .push_back(Effect::ProposeMembers(next, Vec::new()));
         Ok(())
     }
 
     /// Proposes a transaction that no client asked for.
-    fn propose_own(&mut self, session: SessionId, op: &Op<'_>, basis: &Basis<'_>) {
+    fn propose_own(&mut self, session: SessionId, op: &Op<'_>, context: &Context<'_>) {
         let origin = Origin {
             server: self.config.me,
             tag: RequestTag::NONE,
@@ -321,11 +338,11 @@ impl Leader {
         let header = TxnHeader {
             session,
             cxid: 0,
-            zxid: basis.next,
-            time: basis.wall,
+            zxid: context.next,
+            time: context.wall,
         };
         let requester = Requester::new(session, &[]);
-        self.propose(origin, header, &requester, (op, false), basis);
+        self.propose(origin, header, &requester, op, false, context);
     }
 
     pub(super) fn propose(
@@ -333,23 +350,24 @@ impl Leader {
         origin: Origin,
         header: TxnHeader,
         requester: &Requester<'_>,
-        (op, ttl_nodes): (&Op<'_>, bool),
-        basis: &Basis<'_>,
+        op: &Op<'_>,
+        ttl_nodes: bool,
+        context: &Context<'_>,
     ) {
         let term = self.term.as_mut().expect("only a leader proposes");
-        if term.renew_effort_at <= basis.now {
+        if term.renew_effort_at <= context.now {
             term.pending.renew_effort();
-            term.renew_effort_at = basis.now + EFFORT_RENEWED;
+            term.renew_effort_at = context.now + EFFORT_INTERVAL;
         }
-        let (pending, moment) = (&mut term.pending, (header.zxid, header.time));
-        match prepare(basis.tree, pending, requester, moment, (op, ttl_nodes)) {
-            Ok(txn) => self.propose_prepared(origin, header, txn, basis.now),
+        let (pending, zxid, time) = (&mut term.pending, header.zxid, header.time);
+        match prepare(context.tree, pending, requester, zxid, time, op, ttl_nodes) {
+            Ok(txn) => self.propose_prepared(origin, header, txn, context.now),
             Err(refusal) => {
                 match pending.take_memory_refusals() {
-                    0 => self.count_quota_refusal(op, &refusal, basis.tree),
+                    0 => self.count_quota_refusal(op, &refusal, context.tree),
                     refusals => self.counts.memory_refusals += refusals,
                 }
-                self.refuse(origin, basis, &refusal);
+                self.refuse(origin, context, &refusal);
             }
         }
     }
@@ -362,7 +380,7 @@ impl Leader {
         at: Instant,
     ) {
         let term = self.term.as_mut().expect("only a leader proposes");
-        let payload = envelope::seal(origin, &header, &txn, &mut term.scratch);
+        let payload = envelope::encode(origin, &header, &txn, &mut term.scratch);
         term.proposed_bytes += cost(&payload);
         self.counts.proposals.record(payload.len());
         self.counts.proposed += 1;
@@ -375,8 +393,7 @@ impl Leader {
         self.effects.push_back(Effect::Propose(payload));
     }
 
-    /// Counts a write that a quota refused under the top-level node it was below. Counts of nodes
-    /// that are gone are forgotten when there are many.
+    /// Counts a quota error under its top-level znode; see [`QUOTA_REFUSALS_KEPT`].
     fn count_quota_refusal(&mut self, op: &Op<'_>, refusal: &Refusal, tree: &Tree) {
         let refused = match (op, refusal) {
             (op, Refusal::Error(ErrorCode::QuotaExceeded)) => Some(op),
@@ -401,14 +418,14 @@ impl Leader {
     }
 
     /// Refuses a request: it takes no zxid, and is answered after everything before it.
-    pub(super) fn refuse(&mut self, origin: Origin, basis: &Basis<'_>, refusal: &Refusal) {
+    pub(super) fn refuse(&mut self, origin: Origin, context: &Context<'_>, refusal: &Refusal) {
         if origin.tag != RequestTag::NONE {
             let refused = FromLeader::Refused {
                 tag: origin.tag,
                 refusal: WireRefusal::from(refusal),
-                after: basis.last(),
+                after: context.last(),
             };
-            self.tell(origin.server, refused);
+            self.send(origin.server, refused);
         }
     }
 }
@@ -442,8 +459,10 @@ fn prepare(
     tree: &Tree,
     pending: &mut Pending,
     requester: &Requester<'_>,
-    (zxid, time): (Zxid, WallTime),
-    (op, ttl_nodes): (&Op<'_>, bool),
+    zxid: Zxid,
+    time: WallTime,
+    op: &Op<'_>,
+    ttl_nodes: bool,
 ) -> Result<Txn, Refusal> {
     if ttl_nodes {
         tree.prepare_with_ttl_nodes(pending, requester, zxid, time, op)

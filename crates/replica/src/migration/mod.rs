@@ -2,8 +2,8 @@
 //! bootstraps a new ensemble with exactly that data.
 //!
 //! ```text
-//! Apart --old leader found--> Following --cutover applied--> Founding --new leader--> Over
-//!   |  ^                                                 (requests are held)
+//! Disconnected --old leader found--> Following --cutover applied--> Bootstrapping --new leader--> Done
+//!   |  |                                                          (requests are held)
 //!   |  +-- the snapshot has the cutover --> Late
 //!   |                                        |
 //!   +----- a new server reports data --------+--> this server joins without data
@@ -13,23 +13,24 @@
 //! history, so all servers start from the same data. A request that the old history does not contain before the
 //! cutover is sent again to the new leader, so each request takes effect once.
 
-mod asked;
 mod outcome;
+mod pending;
 
 pub(crate) use outcome::{ends_history, refusal_of};
 
 use crate::addresses::DialAddress;
-use crate::between::{ForwardedRequest, FromLeader, RequestTag, ToLeader, Verdict, WireRefusal};
+use crate::api::Config;
 use crate::io::Output;
+use crate::messages::{ForwardedRequest, FromLeader, RequestTag, ToLeader, Verdict, WireRefusal};
 use crate::notice::{Migration, Notice};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use apache_peer::{Input as PeerInput, Observer, Output as PeerOutput, Transaction};
-use asked::Asked;
 use core::time::Duration;
 use ops_core::finish::{self, is_cutover};
+use pending::PendingRequests;
 use zab_core::{LinkId, Role, SyncTag};
 use zab_node::links::PeerPort;
 use zk_proto::decode_op;
@@ -38,27 +39,27 @@ use zk_types::{
 };
 use znode_tree::TreeConfig;
 
-/// The servers of the old ensemble have the highest numbers, by their place in the configuration.
+/// Old servers get ids counting down from `u64::MAX`, by their index in the configuration.
 const OLD_SERVERS_MAX: u64 = 256;
 
-/// Epochs that are skipped: more than the old ensemble can begin before it is stopped. Clients that have seen a
-/// later one would be refused here.
-const EPOCHS_PASSED: u32 = 1_000;
+/// The new ensemble skips more epochs than the old one can start before it is stopped. Otherwise it would reject clients that have seen a later
+/// epoch.
+const EPOCHS_SKIPPED: u32 = 1_000;
 
-/// What is written shortly after the cutover was under way when it came.
-const UNDER_WAY_MS: i64 = 2_000;
+/// Writes this soon after the cutover were already in flight, and are not reported as lost.
+const IN_FLIGHT_MS: i64 = 2_000;
 
-/// Pause between two questions to the members of ours.
-const ASK_TICKS: u32 = 2;
+/// The interval between probes of the new ensemble's members.
+const PROBE_TICKS: u32 = 2;
 
-/// Whether a number stands for a server of the old ensemble, of [`crate::Settings::migrate_from`].
+/// Whether an id stands for one of the old servers in [`crate::Settings::migrate_from`].
 pub fn is_old_server(server: ServerId) -> bool {
     server.0 > u64::MAX - OLD_SERVERS_MAX
 }
 
-/// The old ensemble, as a leader of ours would be named.
-fn old_server(place: usize) -> ServerId {
-    ServerId(u64::MAX - u64::try_from(place).unwrap_or(0))
+/// The id of the old server with this index.
+fn old_server(index: usize) -> ServerId {
+    ServerId(u64::MAX - u64::try_from(index).unwrap_or(0))
 }
 
 /// The timeout of a session in milliseconds, `None` if the session is not known.
@@ -69,18 +70,18 @@ type TimeoutOf<'t> = dyn Fn(SessionId) -> Option<i32> + 't;
 pub(crate) struct Migrator {
     servers: Vec<MemberAddress>,
     observer: Observer,
-    /// The link to the old leader, or the one that is dialled.
+    /// The open or connecting link to an old server, and that server's index.
     link: Option<(LinkId, usize)>,
     links: u64,
     stage: Stage,
-    /// When the members of ours are asked whether they have a history, and how often.
-    asks_at: Instant,
-    asks_every: Duration,
-    asked: Asked,
-    /// Writes of strangers that our ensemble does not have.
-    left_behind: u64,
-    /// Transactions after which the tree had another digest than the old leader states.
-    differences: u64,
+    /// When to next ask the new ensemble's members whether they have data.
+    next_probe: Instant,
+    probe_interval: Duration,
+    pending: PendingRequests,
+    /// The number of writes that the old ensemble accepted after the cutover.
+    lost_writes: u64,
+    /// The number of transactions after which the tree's digest differed from the old leader's.
+    digest_mismatches: u64,
     /// How many servers the new ensemble has.
     members: usize,
     /// The version of the cutover znode, if a cutover was aborted.
@@ -91,15 +92,15 @@ pub(crate) struct Migrator {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     /// No old leader is known.
-    Apart,
+    Disconnected,
     /// Clients are served with what the old ensemble commits.
     Following,
-    /// The state was taken after the cutover of this version: it may have writes that our ensemble must not have.
+    /// The snapshot came after the cutover with this znode version, so it may contain writes that the new ensemble must not have.
     Late(i32),
-    /// The cutover is applied, and our own ensemble begins.
-    Founding(Cutover),
-    /// Our own ensemble has begun; the old one is listened to.
-    Over(Cutover),
+    /// The cutover is applied, and the new ensemble has no leader yet.
+    Bootstrapping(Cutover),
+    /// The new ensemble has a leader. The old one is still observed, to report lost writes.
+    Done(Cutover),
 }
 
 /// Where and when the old history ended.
@@ -109,36 +110,35 @@ struct Cutover {
     time: WallTime,
 }
 
-/// What a change at the old ensemble asks for.
+/// An action that the [`Migrator`] needs from the rest of the server.
 #[derive(Clone)]
 pub(crate) enum Effect {
-    /// Of the world.
-    World(Output),
-    /// The state is this one.
+    Output(Output),
+    /// Replace the state with the old leader's snapshot.
     State(Box<apache_peer::State>),
     /// The next committed transaction.
     Transaction(Transaction),
-    /// The old leader takes requests, if the state allows that.
+    /// This server has synchronised with the old leader.
     Serving(Epoch),
     /// The old leader is gone.
     Lost,
-    /// An answer to a question of this server.
+    /// The old leader's reply to a request.
     Answer(FromLeader),
     /// Everything committed before a sync was applied.
     SyncDone(SyncTag),
-    /// Of the operator.
     Notice(Notice),
 }
 
 impl Migrator {
     /// Starts a migration from the ensemble with these quorum addresses.
     pub(crate) fn new(
-        (me, members): (ServerId, usize),
+        config: &Config,
+        members: usize,
         servers: &[(String, u16)],
-        (tick, init_limit, sync_limit): (Duration, u32, u32),
         tree: TreeConfig,
         now: Instant,
     ) -> Migrator {
+        let Config { me, tick, .. } = *config;
         let servers: Vec<MemberAddress> = servers
             .iter()
             .map(|(host, port)| MemberAddress {
@@ -152,8 +152,8 @@ impl Migrator {
             id: 1 << 32 | i64::try_from(me.0 & 0xffff_ffff).expect("32 bits fit"),
             servers: servers.len(),
             dial_within: tick.max(Duration::from_secs(1)),
-            begin_within: tick * init_limit,
-            silence_max: tick * sync_limit,
+            begin_within: tick * config.init_limit,
+            silence_max: tick * config.sync_limit,
             tree,
         };
         Migrator {
@@ -161,25 +161,24 @@ impl Migrator {
             observer: Observer::new(settings, now),
             link: None,
             links: 0,
-            stage: Stage::Apart,
-            asks_at: now + tick * ASK_TICKS,
-            asks_every: tick * ASK_TICKS,
-            asked: Asked::default(),
-            left_behind: 0,
-            differences: 0,
+            stage: Stage::Disconnected,
+            next_probe: now + tick * PROBE_TICKS,
+            probe_interval: tick * PROBE_TICKS,
+            pending: PendingRequests::default(),
+            lost_writes: 0,
+            digest_mismatches: 0,
             members,
             aborted: None,
             effects: VecDeque::new(),
         }
     }
 
-    /// Where a server of the old ensemble takes learners.
+    /// The quorum address of an old server.
     pub(crate) fn address_of(&self, server: ServerId) -> Option<&MemberAddress> {
-        let place = usize::try_from(u64::MAX - server.0).ok()?;
-        self.servers.get(place)
+        let index = usize::try_from(u64::MAX - server.0).ok()?;
+        self.servers.get(index)
     }
 
-    /// What the last call asks for, in order.
     pub(crate) fn poll_effect(&mut self) -> Option<Effect> {
         while self.effects.is_empty() {
             let output = self.observer.poll_output()?;
@@ -191,8 +190,8 @@ impl Migrator {
     /// When [`Migrator::on_timeout`] has something to do.
     pub(crate) fn next_deadline(&self) -> Instant {
         let observer = self.observer.next_deadline();
-        if self.needs_members() {
-            observer.min(self.asks_at)
+        if self.needs_data_from_members() {
+            observer.min(self.next_probe)
         } else {
             observer
         }
@@ -212,7 +211,7 @@ impl Migrator {
         self.link.is_some_and(|(own, _)| own == link)
     }
 
-    /// Something happened on the link to the old ensemble.
+    /// Handles an event on the link to the old ensemble.
     pub(crate) fn on_link(&mut self, now: Instant, input: PeerInput<'_>) {
         if let PeerInput::Disconnected = input {
             self.link = None;
@@ -220,36 +219,40 @@ impl Migrator {
         self.observer.handle(now, input);
     }
 
-    /// Whether our own protocol stands still, and questions for a leader go to the old ensemble or are held.
-    pub(crate) fn is_hosted(&self) -> bool {
-        !matches!(self.stage, Stage::Over(_))
+    /// Whether messages for the leader go through the migrator, which forwards them to the old ensemble or holds them.
+    pub(crate) fn intercepts_requests(&self) -> bool {
+        !matches!(self.stage, Stage::Done(_))
     }
 
-    /// Whether the old history has ended and our own has no leader yet.
-    pub(crate) fn is_founding(&self) -> bool {
-        matches!(self.stage, Stage::Founding(_))
+    /// Whether the cutover is applied and the new ensemble has no leader yet.
+    pub(crate) fn is_bootstrapping(&self) -> bool {
+        matches!(self.stage, Stage::Bootstrapping(_))
     }
 
-    /// Whether what the old ensemble commits is to be applied.
+    /// Whether the old ensemble's transactions are still applied.
     pub(crate) fn follows(&self) -> bool {
-        matches!(self.stage, Stage::Apart | Stage::Following | Stage::Late(_))
+        matches!(
+            self.stage,
+            Stage::Disconnected | Stage::Following | Stage::Late(_)
+        )
     }
 
-    /// Whether a member of ours that speaks is the only hope of this server.
-    pub(crate) fn needs_members(&self) -> bool {
-        matches!(self.stage, Stage::Apart | Stage::Late(_))
+    /// Whether this server can only get its data from the new ensemble.
+    pub(crate) fn needs_data_from_members(&self) -> bool {
+        matches!(self.stage, Stage::Disconnected | Stage::Late(_))
     }
 
-    /// Whether the members of ours are to be asked now: those that have a leader say nothing by themselves.
-    pub(crate) fn asks_members(&mut self, now: Instant) -> bool {
-        let is_due = self.needs_members() && self.asks_at <= now;
+    /// Whether a probe is due. Members that already have a leader send nothing unless they are asked.
+    pub(crate) fn should_probe_members(&mut self, now: Instant) -> bool {
+        let is_due = self.needs_data_from_members() && self.next_probe <= now;
         if is_due {
-            self.asks_at = now + self.asks_every;
+            self.next_probe = now + self.probe_interval;
         }
         is_due
     }
 
-    /// The old leader takes requests. `cutover` is the version of the node [`finish::CUTOVER_ZNODE`] in the state.
+    /// This server has synchronised with the old leader. `cutover` is the version of [`finish::CUTOVER_ZNODE`]. Returns the new role if clients may
+    /// be served.
     pub(crate) fn on_serving(&mut self, epoch: Epoch, cutover: Option<i32>) -> Option<Role> {
         let server = self.link.map_or(0, |(_, server)| server);
         if !self.follows() {
@@ -271,40 +274,40 @@ impl Migrator {
         })
     }
 
-    /// The old leader is gone; says whether clients were served through it.
+    /// Handles the loss of the old leader, and returns whether clients were being served.
     pub(crate) fn on_lost(&mut self, now: Instant) -> bool {
         let was_serving = self.stage == Stage::Following;
         if self.follows() {
-            self.stage = Stage::Apart;
-            self.asks_at = now + self.asks_every;
-            self.asked = Asked::default();
+            self.stage = Stage::Disconnected;
+            self.next_probe = now + self.probe_interval;
+            self.pending = PendingRequests::default();
         }
         was_serving
     }
 
-    /// The state does not fit what the old ensemble commits: a whole one is taken.
+    /// Requests a full snapshot, because a transaction could not be applied.
     pub(crate) fn start_over(&mut self, now: Instant, why: &str) {
         self.notify(Migration::Unfit { why: why.into() });
         self.observer.start_over(now);
     }
 
-    /// The old leader states another digest of the tree.
+    /// Counts a digest mismatch with the old leader, and reports the first.
     pub(crate) fn on_difference(&mut self, zxid: Zxid) {
-        if self.differences == 0 {
+        if self.digest_mismatches == 0 {
             self.notify(Migration::Differs { zxid });
         }
-        self.differences += 1;
+        self.digest_mismatches += 1;
     }
 
-    /// The cutover was applied: the old history ends here. Returns the last epoch that ours leaves out.
+    /// The cutover was applied. Returns the last epoch that the new ensemble skips.
     pub(crate) fn on_cutover(&mut self, header: &TxnHeader) -> Epoch {
         let (zxid, time) = (header.zxid, header.time);
-        self.stage = Stage::Founding(Cutover { zxid, time });
+        self.stage = Stage::Bootstrapping(Cutover { zxid, time });
         self.notify(Migration::Begun { zxid });
         Epoch(
             zxid.epoch()
                 .0
-                .saturating_add(EPOCHS_PASSED)
+                .saturating_add(EPOCHS_SKIPPED)
                 .min(Epoch::MAX.0 - 1),
         )
     }
@@ -317,8 +320,7 @@ impl Migrator {
         was_serving
     }
 
-    /// A server whose state has the cutover znode sees that it does not count any more: the cutover was aborted.
-    /// `cutover` is the version of the node [`finish::CUTOVER_ZNODE`] now.
+    /// Lets a late server follow the old leader again if the cutover was aborted. `cutover` is the current version of [`finish::CUTOVER_ZNODE`].
     pub(crate) fn on_aborted(&mut self, cutover: Option<i32>) -> Option<Role> {
         if cutover.is_some_and(is_cutover) {
             return None;
@@ -333,55 +335,55 @@ impl Migrator {
         })
     }
 
-    /// Our own ensemble has a leader. Returns what it is to be asked, in the order in which clients asked.
+    /// The new ensemble has a leader. Returns the messages and syncs to send to it, in their original order.
     pub(crate) fn on_over(&mut self) -> (Vec<ToLeader>, Vec<SyncTag>) {
-        if let Stage::Founding(cutover) = self.stage {
-            self.stage = Stage::Over(cutover);
+        if let Stage::Bootstrapping(cutover) = self.stage {
+            self.stage = Stage::Done(cutover);
             self.notify(Migration::Over);
         }
-        self.asked.take_open()
+        self.pending.take_open()
     }
 
-    /// Something is to be asked of a leader. `timeout_of` says what timeout a client has been granted.
-    pub(crate) fn ask(&mut self, question: ToLeader, timeout_of: &TimeoutOf<'_>) {
+    /// Forwards a message to the old leader, or holds it for the new one. `timeout_of` returns a session's negotiated timeout.
+    pub(crate) fn send_to_leader(&mut self, message: ToLeader, timeout_of: &TimeoutOf<'_>) {
         match self.stage {
-            Stage::Following => self.forward(question, timeout_of),
-            // The first leader gives every session its whole time, whoever spoke before.
-            Stage::Founding(_) if matches!(question, ToLeader::Touched { .. }) => {}
-            Stage::Founding(_) => self.asked.hold(question),
-            Stage::Apart | Stage::Late(_) | Stage::Over(_) => {}
+            Stage::Following => self.forward(message, timeout_of),
+            // The first leader restarts every session's timeout anyway.
+            Stage::Bootstrapping(_) if matches!(message, ToLeader::Touched { .. }) => {}
+            Stage::Bootstrapping(_) => self.pending.hold(message),
+            Stage::Disconnected | Stage::Late(_) | Stage::Done(_) => {}
         }
     }
 
-    /// Forgets the questions held for the first leader whose clients are gone: a new server may be missing for days.
+    /// Drops held messages whose clients have disconnected. The first election may wait days for a missing server.
     pub(crate) fn forget(&mut self, is_abandoned: impl FnMut(&ToLeader) -> bool) {
-        self.asked.forget(is_abandoned);
+        self.pending.forget(is_abandoned);
     }
 
-    /// A client wants to see everything that is committed now.
+    /// Starts a sync, or holds it for the new leader.
     pub(crate) fn sync(&mut self, tag: SyncTag) {
-        self.asked.sync(tag);
+        self.pending.sync(tag);
         if self.stage == Stage::Following {
             self.observer.sync();
         }
     }
 
     /// The request of this server that a transaction answers.
-    pub(crate) fn take_asked(&mut self, transaction: &Transaction) -> Option<RequestTag> {
-        self.asked.settle(&transaction.header, &transaction.txn)
+    pub(crate) fn take_pending(&mut self, transaction: &Transaction) -> Option<RequestTag> {
+        self.pending.settle(&transaction.header, &transaction.txn)
     }
 
-    /// The old ensemble committed something after the cutover. New servers may wait for others long before they serve.
-    pub(crate) fn on_left_behind(&mut self, transaction: &Transaction) {
-        let (Stage::Founding(cutover) | Stage::Over(cutover)) = self.stage else {
+    /// Reports a write that the old ensemble committed after the cutover, even while the new one is still bootstrapping.
+    pub(crate) fn on_write_after_cutover(&mut self, transaction: &Transaction) {
+        let (Stage::Bootstrapping(cutover) | Stage::Done(cutover)) = self.stage else {
             return;
         };
         let header = &transaction.header;
-        if header.time.0 <= cutover.time.0 + UNDER_WAY_MS {
+        if header.time.0 <= cutover.time.0 + IN_FLIGHT_MS {
             return;
         }
         if let Some(path) = outcome::written_path(&transaction.txn) {
-            self.left_behind += 1;
+            self.lost_writes += 1;
             self.notify(Migration::LeftBehind {
                 path: path.into(),
                 session: header.session,
@@ -390,44 +392,43 @@ impl Migrator {
         }
     }
 
-    /// What `srvr` says of the migration.
+    /// The migration's stage, for `srvr`.
     pub(crate) fn show(&self) -> finish::Stage {
         match self.stage {
-            Stage::Apart => finish::Stage::Disconnected,
+            Stage::Disconnected => finish::Stage::Disconnected,
             Stage::Following => finish::Stage::Following {
                 zxid: self.observer.last().0,
                 servers: self.members,
-                diverged: self.differences > 0,
+                diverged: self.digest_mismatches > 0,
                 aborted: self.aborted,
             },
             Stage::Late(version) => finish::Stage::Late {
                 version,
                 servers: self.members,
             },
-            Stage::Founding(_) => finish::Stage::Bootstrapping,
-            Stage::Over(_) => finish::Stage::Migrated {
-                lost_writes: self.left_behind,
+            Stage::Bootstrapping(_) => finish::Stage::Bootstrapping,
+            Stage::Done(_) => finish::Stage::Migrated {
+                lost_writes: self.lost_writes,
             },
         }
     }
 
-    fn forward(&mut self, question: ToLeader, timeout_of: &TimeoutOf<'_>) {
-        match question {
+    fn forward(&mut self, message: ToLeader, timeout_of: &TimeoutOf<'_>) {
+        match message {
             ToLeader::Request(request) => {
                 let knows_containers = self.observer.knows_containers();
                 let operation = outcome::operation_for_apache(request.opcode, knows_containers);
                 let Some(operation) = operation else {
                     return self.refuse(&request, ErrorCode::Unimplemented);
                 };
-                // A leader of 3.9 gives a request that it cannot read the place of another transaction, and commits
-                // nothing from then on.
+                // A malformed request makes a 3.9 leader reuse a zxid, and it commits nothing after that.
                 if decode_op(operation, &request.body, usize::MAX).is_err() {
                     return self.refuse(&request, ErrorCode::MarshallingError);
                 }
                 let (client, opcode) = ((request.session, request.cxid), operation.code());
                 self.observer
                     .request(client, opcode, &request.body, &request.identities);
-                self.asked.request(request);
+                self.pending.request(request);
             }
             ToLeader::Revalidate {
                 tag,
@@ -436,7 +437,7 @@ impl Migrator {
                 scope,
             } => {
                 self.observer.revalidate(session, timeout_ms);
-                self.asked.revalidate(tag, session, timeout_ms, scope);
+                self.pending.revalidate(tag, session, timeout_ms, scope);
             }
             ToLeader::Touched {
                 sessions: touched, ..
@@ -465,13 +466,13 @@ impl Migrator {
         let effect = match output {
             PeerOutput::Dial { server } => {
                 self.links += 1;
-                // Out of the way of the links between our own servers.
+                // Avoids the ids of links within the new ensemble.
                 let link = LinkId(1 << 62 | self.links << 1);
                 self.link = Some((link, server));
                 let (to, port) = (old_server(server), PeerPort::Quorum);
                 let old = &self.servers[server];
                 let address = DialAddress::new(old.host.clone(), old.quorum_port);
-                Effect::World(Output::PeerDial {
+                Effect::Output(Output::PeerDial {
                     link,
                     to,
                     port,
@@ -479,11 +480,11 @@ impl Migrator {
                 })
             }
             PeerOutput::Send(bytes) => match self.link {
-                Some((link, _)) => Effect::World(Output::PeerSend { link, bytes }),
+                Some((link, _)) => Effect::Output(Output::PeerSend { link, bytes }),
                 None => return,
             },
             PeerOutput::Close => match self.link.take() {
-                Some((link, _)) => Effect::World(Output::PeerClose { link }),
+                Some((link, _)) => Effect::Output(Output::PeerClose { link }),
                 None => return,
             },
             PeerOutput::State(state) => Effect::State(state),
@@ -498,7 +499,7 @@ impl Migrator {
                 Effect::Lost
             }
             PeerOutput::Revalidated { session, is_valid } => {
-                let Some(tag) = self.asked.on_revalidated(session) else {
+                let Some(tag) = self.pending.on_revalidated(session) else {
                     return;
                 };
                 let verdict = if is_valid {
@@ -514,7 +515,7 @@ impl Migrator {
                     after: Zxid::ZERO,
                 })
             }
-            PeerOutput::Synced => match self.asked.on_synced() {
+            PeerOutput::Synced => match self.pending.on_synced() {
                 Some(tag) => Effect::SyncDone(tag),
                 None => return,
             },
@@ -538,16 +539,16 @@ impl Migrator {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::between::Scope;
+    use crate::messages::Scope;
     use std::vec;
 
     /// A server that has applied the cutover and waits for the first leader.
-    fn founding() -> Migrator {
+    fn bootstrapping() -> Migrator {
         let servers = [(String::from("old"), 2888)];
-        let patience = (Duration::from_secs(2), 10, 5);
+        let config = Config::new(ServerId(1));
         let tree = TreeConfig::new([1, 2]);
         let now = Instant::from_millis(1_000);
-        let mut migrator = Migrator::new((ServerId(1), 3), &servers, patience, tree, now);
+        let mut migrator = Migrator::new(&config, 3, &servers, tree, now);
         migrator.on_cutover(&TxnHeader {
             session: SessionId::NONE,
             cxid: 0,
@@ -558,30 +559,30 @@ mod tests {
     }
 
     #[test]
-    fn only_questions_of_clients_that_are_there_wait_for_the_first_leader() {
-        let mut migrator = founding();
+    fn only_connected_clients_requests_are_held_for_the_first_leader() {
+        let mut migrator = bootstrapping();
         for tag in 1..=3 {
             let session = SessionId(7);
             let touched = ToLeader::Touched {
                 sessions: vec![session],
             };
-            migrator.ask(touched, &|_| None);
+            migrator.send_to_leader(touched, &|_| None);
             let revalidate = ToLeader::Revalidate {
                 tag: RequestTag(tag),
                 session,
                 timeout_ms: 4_000,
                 scope: Scope::Global,
             };
-            migrator.ask(revalidate, &|_| None);
+            migrator.send_to_leader(revalidate, &|_| None);
         }
-        let tag_of = |question: &ToLeader| {
-            if let ToLeader::Revalidate { tag, .. } = question {
+        let tag_of = |message: &ToLeader| {
+            if let ToLeader::Revalidate { tag, .. } = message {
                 Some(tag.0)
             } else {
                 None
             }
         };
-        migrator.forget(|question| tag_of(question) == Some(2));
+        migrator.forget(|message| tag_of(message) == Some(2));
         let (held, _) = migrator.on_over();
         let held: Vec<Option<u64>> = held.iter().map(tag_of).collect();
         assert_eq!(held, [Some(1), Some(3)]);

@@ -1,4 +1,4 @@
-//! What transactions of the old ensemble mean to this server.
+//! Translates requests for the old ensemble, and classifies its transactions.
 
 use alloc::vec::Vec;
 use ops_core::finish::{CUTOVER_ZNODE, is_cutover};
@@ -6,11 +6,11 @@ use zk_proto::OpCode;
 use zk_types::{ErrorCode, Txn};
 use znode_tree::Refusal;
 
-/// The operation that a leader of Apache's is asked for; `None` if it knows nothing of the kind. A change of the members
-/// would concern the old ensemble, and is refused, too.
+/// The opcode to forward to an Apache leader, or `None` if it does not support the operation. `reconfig` is rejected too, because it would change
+/// the old ensemble.
 pub(super) fn operation_for_apache(opcode: i32, knows_containers: bool) -> Option<OpCode> {
     let opcode = OpCode::from_code(opcode)?;
-    // Release 3.4 does not know `create2`, which differs in the answer alone. This server answers.
+    // Release 3.4 lacks `create2`. It differs only in the reply, which this server builds.
     if opcode == OpCode::Create2 {
         return Some(OpCode::Create);
     }
@@ -28,7 +28,7 @@ pub(super) fn operation_for_apache(opcode: i32, knows_containers: bool) -> Optio
     (is_known || needs_containers && knows_containers).then_some(opcode)
 }
 
-/// Why a transaction changes nothing: Apache gives refused requests a place in the history.
+/// The error in a failed transaction. Unlike Vivarium, Apache logs failed requests.
 pub(crate) fn refusal_of(txn: &Txn) -> Option<Refusal> {
     if let Txn::Multi(parts) = txn {
         let codes: Vec<Option<ErrorCode>> = parts.iter().map(code_of).collect();
@@ -46,7 +46,7 @@ fn code_of(txn: &Txn) -> Option<ErrorCode> {
     }
 }
 
-/// Whether a transaction that was not refused ends the old history.
+/// Whether a successful transaction is the cutover.
 pub(crate) fn ends_history(txn: &Txn) -> bool {
     parts_of(txn).iter().any(|part| match part {
         Txn::Create(create) => *create.path == *CUTOVER_ZNODE,
@@ -63,7 +63,7 @@ pub(crate) fn ends_history(txn: &Txn) -> bool {
     })
 }
 
-/// A path that a transaction changes at a client's request; `None` if it changes nothing that clients keep.
+/// The first path that a client's transaction changes, if any.
 pub(super) fn written_path(txn: &Txn) -> Option<&str> {
     if refusal_of(txn).is_some() {
         return None;

@@ -1,15 +1,17 @@
-//! Answers in the order of the requests.
+//! Produces each connection's replies in request order.
 
-use super::certainty::CERTAINTY;
-use super::line::{Entry, Line, OwnWrites, SMALL_UNSENT_BYTES, UNREAD_BYTES_MAX, Waiting, closes};
+use super::confirmation::CONFIRMATION_TAG;
 use super::namespaces::record_read;
 use super::outcomes::Due;
+use super::pipeline::{
+    Entry, OwnWrites, Pipeline, SMALL_UNSENT_BYTES, UNREAD_BYTES_MAX, Waiting, closes,
+};
 use super::reads::budget::READ_BYTES_MAX;
 use super::reads::{Reads, operation_name};
 use super::{Effect, Order, replies};
 use crate::api::ConnId;
-use crate::between::RequestTag;
 use crate::io::Output;
+use crate::messages::RequestTag;
 use crate::notice::Notice;
 use crate::report::{Answers, OrderCounts};
 use crate::request::{AfterAnswer, is_update};
@@ -22,8 +24,7 @@ use zk_types::{ErrorCode, Identity, Instant, SessionId, Txn, Zxid, mutant};
 use znode_tree::{Applied, Refusal};
 
 impl Order {
-    /// The leader refuses a request. The answer waits until everything that the leader took for
-    /// granted is applied here.
+    /// The leader rejected a request. The reply waits until this server has applied `after`, the state on which the leader decided.
     pub(crate) fn on_refused(
         &mut self,
         tag: RequestTag,
@@ -39,46 +40,44 @@ impl Order {
         self.answer_due(view);
     }
 
-    /// The leader does not know the session that a connection asks for. The client hears of the end
-    /// of its session once the end is certain.
+    /// The leader does not know a connection's session. The client is notified once the leader is confirmed.
     pub(crate) fn on_session_unknown(&mut self, conn: ConnId, after: Zxid, view: &mut View<'_>) {
         self.outcomes.due.push_back((after, Due::Expired(conn)));
         self.answer_due(view);
     }
 
-    /// A connection has its session, whose writes over earlier connections are applied here after a
-    /// record: a client that lost a connection looks for the outcome of its writes.
+    /// Delays the reads of a resumed session until `after` is applied, so that the client sees the writes from its previous connection.
     pub(crate) fn on_session_resumed(&mut self, conn: ConnId, after: Zxid, view: &View<'_>) {
         let is_applied = after <= view.applied;
         if mutant!("own-writes-not-awaited", is_applied, true) {
             return;
         }
-        if let Some(line) = self.lines.get_mut(conn) {
-            line.own_writes = OwnWrites::UnderWay;
+        if let Some(pipeline) = self.pipelines.get_mut(conn) {
+            pipeline.own_writes = OwnWrites::Pending;
             self.outcomes.due.push_back((after, Due::Reads(conn)));
         }
     }
 
-    /// A record was committed, and is about to be applied: earlier statements of the leader are certain.
+    /// A committed record is about to be applied. It confirms the leader's earlier replies.
     #[inline]
     pub(crate) fn on_commit(&mut self, record: Zxid, view: &mut View<'_>) {
-        while let Some(statement) = self.uncertain.pop_before(record) {
-            self.trust(statement, view);
+        while let Some(outcome) = self.unconfirmed.pop_before(record) {
+            self.deliver_outcome(outcome, view);
         }
     }
 
-    /// Gives the answers that wait for a record which is applied by now.
+    /// Processes the outcomes whose zxid has been applied.
     pub(crate) fn answer_due(&mut self, view: &mut View<'_>) {
         while let Some((after, _)) = self.outcomes.due.front() {
             let is_early = *after > view.applied;
             if mutant!("refusal-before-its-state", is_early, false) {
                 return;
             }
-            let (after, statement) = self.outcomes.due.pop_front().expect("it is the front");
-            if self.is_certain(&statement, after < view.applied) {
-                self.trust(statement, view);
+            let (after, outcome) = self.outcomes.due.pop_front().expect("it is the front");
+            if self.can_deliver(&outcome, after < view.applied) {
+                self.deliver_outcome(outcome, view);
             } else {
-                self.uncertain.push(after, statement);
+                self.unconfirmed.push(after, outcome);
             }
         }
     }
@@ -98,18 +97,17 @@ impl Order {
             return self.effects.push_back(Effect::Opened(conn));
         }
         let zxid = view.applied;
-        self.answer_write((conn, tag), view, |xid, op, out| {
+        self.answer_write(conn, tag, view, |xid, op, out| {
             replies::applied(xid, op, zxid, txn, applied, out);
         });
     }
 
-    /// Everything that was committed when a sync was asked for has been applied here. A sync of a
-    /// client is answered in its turn: a write before the sync may still be on its way.
+    /// A sync has completed. A client's sync is answered in order, because an earlier write may still be pending.
     pub(crate) fn on_sync_done(&mut self, tag: SyncTag, view: &mut View<'_>) {
-        if tag == CERTAINTY {
-            for _ in 0..self.uncertain.on_sync_done() {
-                if let Some(statement) = self.uncertain.pop() {
-                    self.trust(statement, view);
+        if tag == CONFIRMATION_TAG {
+            for _ in 0..self.unconfirmed.on_sync_done() {
+                if let Some(outcome) = self.unconfirmed.pop() {
+                    self.deliver_outcome(outcome, view);
                 }
             }
             return;
@@ -118,62 +116,62 @@ impl Order {
         let Some(conn) = self.outcomes.settle(tag) else {
             return self.on_confirmed(tag, view);
         };
-        let line = self.lines.get_mut(conn);
-        let line = line.expect("what a connection awaits goes with it");
-        let Some(entry) = line.waiting_for(tag) else {
+        let pipeline = self.pipelines.get_mut(conn);
+        let pipeline = pipeline.expect("a pending sync has an open connection");
+        let Some(entry) = pipeline.waiting_for(tag) else {
             return;
         };
         if let Waiting::Sync { body, .. } = &mut entry.waiting {
             let body = core::mem::take(body);
             entry.waiting = Waiting::Synced { body };
         }
-        self.answer_in_turn(conn, view);
+        self.send_ready_replies(conn, view);
     }
 
-    /// Asks for a sync if something that the leader said is uncertain and no sync is under way.
-    pub(crate) fn ask_for_certainty(&mut self) {
-        if self.uncertain.needs_sync() {
-            self.effects.push_back(Effect::Sync(CERTAINTY));
+    /// Starts a sync if there are unconfirmed outcomes and none is in flight.
+    pub(crate) fn request_confirmation(&mut self) {
+        if self.unconfirmed.needs_sync() {
+            self.effects.push_back(Effect::Sync(CONFIRMATION_TAG));
         }
     }
 
-    /// Begins the next turn of reads, if a read waits for the turn.
+    /// Refills the read budget and continues postponed reads, if there are any; see `cost.rs`.
     pub(crate) fn begin_turn(&mut self, view: &mut View<'_>) {
         if self.awaits_turn() {
             for conn in self.cost.next() {
-                self.answer_in_turn(conn, view);
+                self.send_ready_replies(conn, view);
             }
         }
     }
 
     fn is_opening(&self, conn: ConnId) -> bool {
-        let line = self.lines.get(conn);
-        line.is_some_and(|line| line.opening.is_some())
+        let pipeline = self.pipelines.get(conn);
+        pipeline.is_some_and(|pipeline| pipeline.opening.is_some())
     }
 
-    /// Whether a statement may be acted on without asking whether the leader still leads.
-    fn is_certain(&self, statement: &Due, has_later_record: bool) -> bool {
+    /// Whether an outcome can be delivered without first confirming the leader.
+    fn can_deliver(&self, outcome: &Due, has_later_record: bool) -> bool {
         let is_confirmed = has_later_record || !self.has_peers;
-        match statement {
+        match outcome {
             Due::Reads(_) | Due::Refusal(_, Refusal::Error(ErrorCode::SessionMoved)) => true,
             Due::Refusal(tag, _) => {
-                let is_unheard = || self.outcomes.conn_of(*tag).is_none();
-                mutant!("refusal-by-a-deposed-leader", is_confirmed, true) || is_unheard()
+                let is_abandoned = || self.outcomes.conn_of(*tag).is_none();
+                mutant!("refusal-by-a-deposed-leader", is_confirmed, true) || is_abandoned()
             }
             Due::Rejoined(_) => is_confirmed,
             Due::Expired(_) => false,
         }
     }
 
-    fn trust(&mut self, statement: Due, view: &mut View<'_>) {
-        match statement {
+    fn deliver_outcome(&mut self, outcome: Due, view: &mut View<'_>) {
+        match outcome {
             Due::Refusal(tag, refusal) => self.answer_refused(tag, &refusal, view),
             Due::Expired(conn) => self.effects.push_back(Effect::Expired(conn)),
             Due::Rejoined(tag) => self.on_confirmed(tag, view),
             Due::Reads(conn) => {
-                if let Some(line) = self.lines.get_mut(conn) {
-                    line.own_writes = OwnWrites::Applied;
-                    self.answer_in_turn(conn, view);
+                if let Some(pipeline) = self.pipelines.get_mut(conn) {
+                    pipeline.own_writes = OwnWrites::Applied;
+                    self.send_ready_replies(conn, view);
                 }
             }
         }
@@ -194,7 +192,7 @@ impl Order {
             return self.close(conn);
         }
         let applied = view.applied;
-        self.answer_write((conn, tag), view, |xid, _, out| match refusal {
+        self.answer_write(conn, tag, view, |xid, _, out| match refusal {
             Refusal::Error(code) => reply::error(out, xid, applied, *code),
             Refusal::Multi(codes) => {
                 let results: Vec<_> = codes.iter().map(replies::refused_part).collect();
@@ -203,25 +201,26 @@ impl Order {
         });
     }
 
-    /// Puts the answer of a request that a connection awaited in its place, and lets those behind it follow.
+    /// Completes a write, and sends the replies that were waiting for it.
     fn answer_write(
         &mut self,
-        (conn, tag): (ConnId, RequestTag),
+        conn: ConnId,
+        tag: RequestTag,
         view: &mut View<'_>,
         encode_answer: impl FnOnce(Xid, OpCode, &mut Vec<u8>),
     ) {
-        let line = self.lines.get_mut(conn);
-        let line = line.expect("a closed connection awaits nothing");
-        if let Some(entry) = line.take_next_write(tag) {
-            line.make_room();
-            encode_answer(entry.xid, entry.op, &mut line.out);
-            let answered = ((entry.xid, entry.op), view.applied);
-            let times = (entry.received, view.now);
-            count(&mut self.counts, &mut line.answers, answered, times);
+        let pipeline = self.pipelines.get_mut(conn);
+        let pipeline = pipeline.expect("a closed connection awaits nothing");
+        if let Some(entry) = pipeline.take_next_write(tag) {
+            pipeline.make_room();
+            encode_answer(entry.xid, entry.op, &mut pipeline.out);
+            let (counts, answers) = (&mut self.counts, &mut pipeline.answers);
+            let (xid, op, received) = (entry.xid, entry.op, entry.received);
+            count(counts, answers, xid, op, view.applied, received, view.now);
             self.after_answer(conn, after_write(entry.op));
-            return self.answer_in_turn(conn, view);
+            return self.send_ready_replies(conn, view);
         }
-        let Some(entry) = line.waiting_for(tag) else {
+        let Some(entry) = pipeline.waiting_for(tag) else {
             return;
         };
         let mut reply = Vec::new();
@@ -231,38 +230,43 @@ impl Order {
             zxid: view.applied,
             after: after_write(entry.op),
         };
-        self.answer_in_turn(conn, view);
+        self.send_ready_replies(conn, view);
     }
 
-    /// Sends the answers whose turn has come, up to what the client takes.
-    pub(super) fn answer_in_turn(&mut self, conn: ConnId, view: &mut View<'_>) {
+    /// Sends replies from the front of the queue, until one is not ready or the client has too much unread.
+    pub(super) fn send_ready_replies(&mut self, conn: ConnId, view: &mut View<'_>) {
         loop {
-            let is_large = |line: &Line| line.unread_bytes() > SMALL_UNSENT_BYTES;
-            if self.is_output_full() && self.lines.get(conn).is_some_and(is_large) {
-                self.close_those_owed_most();
+            let is_large = |pipeline: &Pipeline| pipeline.unread_bytes() > SMALL_UNSENT_BYTES;
+            if self.is_output_full() && self.pipelines.get(conn).is_some_and(is_large) {
+                self.close_slow_readers();
             }
             let unsent_max = self.unsent_max();
-            let Some(line) = self.lines.get_mut(conn) else {
+            let Some(pipeline) = self.pipelines.get_mut(conn) else {
                 return;
             };
-            if line.unread_bytes() > UNREAD_BYTES_MAX {
+            if pipeline.unread_bytes() > UNREAD_BYTES_MAX {
                 return self.cut(conn);
             }
-            let is_spent = self.cost.is_spent_by(line.cost);
-            let waits = is_spent && line.may_read_later();
-            if is_spent && !waits && line.cost.is_too_much() {
+            let is_spent = self.cost.is_spent_by(pipeline.cost);
+            let waits = is_spent && pipeline.may_read_later();
+            if is_spent && !waits && pipeline.cost.exceeds_limit() {
                 return self.cut(conn);
             }
-            let is_due = line.queue.front().is_some_and(|entry| match entry.waiting {
-                Waiting::Turn { .. } => !waits && !line.holds_reads_back(unsent_max),
-                Waiting::Synced { .. } | Waiting::Refused { .. } | Waiting::Answered { .. } => true,
-                Waiting::Write(_) | Waiting::Sync { .. } => false,
-            });
+            let is_due = pipeline
+                .queue
+                .front()
+                .is_some_and(|entry| match entry.waiting {
+                    Waiting::Read { .. } => !waits && !pipeline.holds_reads_back(unsent_max),
+                    Waiting::Synced { .. } | Waiting::Refused { .. } | Waiting::Answered { .. } => {
+                        true
+                    }
+                    Waiting::Write(_) | Waiting::Sync { .. } => false,
+                });
             if !is_due {
                 if waits {
                     self.cost.postpone(conn);
                 }
-                if line.is_paused {
+                if pipeline.is_paused {
                     self.effects.push_back(Effect::Resume(conn));
                 }
                 return;
@@ -273,20 +277,22 @@ impl Order {
         }
     }
 
-    /// Gives the answer at the front of a connection's queue, which is due; `false` if it needs more
-    /// turns.
+    /// Answers the request at the front of the queue. Returns `false` if it must continue in the next turn.
     fn answer_next(&mut self, conn: ConnId, view: &mut View<'_>) -> bool {
-        let line = self.lines.get_mut(conn).expect("its turn has come");
-        let entry = line.queue.pop_front().expect("the front is due");
-        line.queued_bytes -= entry.bytes;
+        let pipeline = self
+            .pipelines
+            .get_mut(conn)
+            .expect("the connection is open");
+        let entry = pipeline.queue.pop_front().expect("the front is due");
+        pipeline.queued_bytes -= entry.bytes;
         let applied = view.applied;
         let (after, zxid) = match entry.waiting {
             Waiting::Answered { reply, zxid, after } => {
-                line.out.extend_from_slice(&reply);
+                pipeline.out.extend_from_slice(&reply);
                 (after, zxid)
             }
             Waiting::Refused { code } => {
-                reply::error(&mut line.out, entry.xid, applied, code);
+                reply::error(&mut pipeline.out, entry.xid, applied, code);
                 (AfterAnswer::KeepOpen, applied)
             }
             Waiting::Synced { body } => {
@@ -294,10 +300,10 @@ impl Order {
                     Ok(Request::Sync { path }) => path,
                     Ok(_) | Err(_) => None,
                 };
-                reply::raw_path(&mut line.out, entry.xid, applied, &path);
+                reply::raw_path(&mut pipeline.out, entry.xid, applied, &path);
                 (AfterAnswer::KeepOpen, applied)
             }
-            Waiting::Turn {
+            Waiting::Read {
                 session,
                 identities,
                 body,
@@ -308,46 +314,54 @@ impl Order {
                 };
                 let bytes_max = self.config.frame_bytes_max;
                 let decoded = Request::decode(header.opcode, &body, bytes_max);
-                let reader = (session, &identities[..]);
-                let Some(after) = self.read(conn, header, reader, decoded, view) else {
-                    let waiting = Waiting::Turn {
+                let Some(after) = self.read(conn, header, session, &identities, decoded, view)
+                else {
+                    let waiting = Waiting::Read {
                         session,
                         identities,
                         body,
                     };
-                    let line = self.lines.get_mut(conn).expect("its turn has come");
-                    line.queued_bytes += entry.bytes;
-                    line.queue.push_front(Entry { waiting, ..entry });
+                    let pipeline = self
+                        .pipelines
+                        .get_mut(conn)
+                        .expect("the connection is open");
+                    pipeline.queued_bytes += entry.bytes;
+                    pipeline.queue.push_front(Entry { waiting, ..entry });
                     return false;
                 };
                 (after, applied)
             }
-            Waiting::Write(_) | Waiting::Sync { .. } => unreachable!("neither is due"),
+            Waiting::Write(_) | Waiting::Sync { .. } => {
+                unreachable!("pending writes and syncs have no reply yet")
+            }
         };
-        self.count_answer(conn, (entry.xid, entry.op), entry.received, view.now, zxid);
+        self.count_answer(conn, entry.xid, entry.op, entry.received, view.now, zxid);
         self.after_answer(conn, after);
         true
     }
 
-    /// Answers a request from the state of this server; `None` if the answer needs more turns.
+    /// Answers a read from the local state. Returns `None` if it must continue in the next turn.
     pub(super) fn read(
         &mut self,
         conn: ConnId,
         header: RequestHeader,
-        (session, identities): (SessionId, &[Identity]),
+        session: SessionId,
+        identities: &[Identity],
         request: Result<Request<'_>, RequestError>,
         view: &mut View<'_>,
     ) -> Option<AfterAnswer> {
-        let line = self.lines.get_mut(conn).expect("its turn has come");
-        line.make_room();
+        let pipeline = self
+            .pipelines
+            .get_mut(conn)
+            .expect("the connection is open");
+        pipeline.make_room();
         if header.opcode == OpCode::CloseSession.code() {
-            reply::void(&mut line.out, header.xid, view.applied);
+            reply::void(&mut pipeline.out, header.xid, view.applied);
             self.effects.push_back(Effect::EndSession(session));
             return Some(AfterAnswer::Close);
         }
         if let Ok(Request::Keeper(KeeperRead::ListRecursive { path, paths_max })) = request {
-            let list = (&path, paths_max);
-            return self.list_descendants(conn, header.xid, identities, list, view);
+            return self.list_descendants(conn, header.xid, identities, &path, paths_max, view);
         }
         let path = if let Ok(
             Request::Exists { path, .. }
@@ -361,7 +375,7 @@ impl Order {
             None
         };
         if path.as_deref() == Some(TOP_PATH) && header.opcode == OpCode::GetData.code() {
-            return Some(self.read_top((conn, header.xid), identities, view.applied));
+            return Some(self.read_top(conn, header.xid, identities, view.applied));
         }
         let mut reads = Reads {
             tree: view.tree,
@@ -371,7 +385,7 @@ impl Order {
             conn,
             session,
             identities,
-            extensions: &mut line.extensions,
+            extensions: &mut pipeline.extensions,
             frame_bytes_max: self.config.frame_bytes_max,
             is_migrating: view.is_migrating,
             budget: self.budget,
@@ -379,53 +393,49 @@ impl Order {
             looked_at: 0,
             watch_gap: None,
         };
-        let (before, was_of_keeper) = (line.out.len(), reads.extensions.keeper);
-        let after = reads.answer(header.xid, request, &mut line.out);
+        let (before, was_keeper_client) = (pipeline.out.len(), reads.extensions.keeper);
+        let after = reads.answer(header.xid, request, &mut pipeline.out);
         if let Some(since) = reads.watch_gap {
             self.counts.watch_gaps += 1;
             let notice = Output::Notice(Notice::WatchGap { session, since });
-            self.effects.push_back(Effect::World(notice));
+            self.effects.push_back(Effect::Output(notice));
         }
         if reads.looked_at > 0 {
-            self.cost.count(&mut line.cost, reads.looked_at);
+            self.cost.count(&mut pipeline.cost, reads.looked_at);
         }
-        if line.extensions.keeper && !was_of_keeper {
+        if pipeline.extensions.keeper && !was_keeper_client {
             let accept = Effect::AcceptFrames(conn, READ_BYTES_MAX);
             self.effects.push_back(accept);
         }
-        let bytes = line.out.len() - before;
+        let bytes = pipeline.out.len() - before;
         if let Some(path) = &path
             && let Some(weight) = self.counts.namespaces.sampler.count()
         {
-            let read = (header.opcode, &**path, bytes);
-            record_read(&mut self.counts.namespaces, read, weight, view.tree);
+            let namespaces = &mut self.counts.namespaces;
+            record_read(namespaces, header.opcode, path, bytes, weight, view.tree);
         }
-        // Clients of ClickHouse Keeper take answers of any length.
-        let is_long = bytes > self.config.frame_bytes_max && !line.extensions.keeper;
+        // ClickHouse Keeper's clients accept replies of any length.
+        let is_long = bytes > self.config.frame_bytes_max && !pipeline.extensions.keeper;
         if let Some(path) = path.filter(|_| is_long) {
-            let told = Effect::LongAnswer(conn, path.into_owned(), bytes);
-            self.effects.push_back(told);
+            let effect = Effect::LongAnswer(conn, path.into_owned(), bytes);
+            self.effects.push_back(effect);
         }
-        self.lines.gathered += bytes;
+        self.pipelines.buffered += bytes;
         Some(after)
     }
 
     pub(super) fn count_answer(
         &mut self,
         conn: ConnId,
-        answer: (Xid, OpCode),
+        xid: Xid,
+        op: OpCode,
         received: Instant,
         now: Instant,
         zxid: Zxid,
     ) {
-        if let Some(line) = self.lines.get_mut(conn) {
-            let answered = (answer, zxid);
-            count(
-                &mut self.counts,
-                &mut line.answers,
-                answered,
-                (received, now),
-            );
+        if let Some(pipeline) = self.pipelines.get_mut(conn) {
+            let answers = &mut pipeline.answers;
+            count(&mut self.counts, answers, xid, op, zxid, received, now);
         }
     }
 
@@ -433,10 +443,10 @@ impl Order {
     #[inline]
     pub(super) fn after_answer(&mut self, conn: ConnId, after: AfterAnswer) {
         match after {
-            AfterAnswer::KeepOpen => self.lines.mark_unflushed(conn),
+            AfterAnswer::KeepOpen => self.pipelines.mark_unflushed(conn),
             AfterAnswer::Close => {
-                let line = self.lines.get_mut(conn);
-                match line.and_then(|line| line.held.as_mut()) {
+                let pipeline = self.pipelines.get_mut(conn);
+                match pipeline.and_then(|pipeline| pipeline.held.as_mut()) {
                     Some(held) => held.is_finished = true,
                     None => self.close(conn),
                 }
@@ -453,12 +463,15 @@ fn after_write(op: OpCode) -> AfterAnswer {
     }
 }
 
-/// Counts an answer, for its connection and for the server. Proofs are no operations: Apache counts none.
+/// Records a reply in the connection's and the server's statistics. Like Apache, this skips auth and SASL packets.
 fn count(
     counts: &mut OrderCounts,
     answers: &mut Answers,
-    ((xid, op), zxid): ((Xid, OpCode), Zxid),
-    (received, now): (Instant, Instant),
+    xid: Xid,
+    op: OpCode,
+    zxid: Zxid,
+    received: Instant,
+    now: Instant,
 ) {
     if matches!(op, OpCode::Auth | OpCode::Sasl) {
         return;
@@ -474,7 +487,7 @@ fn count(
         counts.read_times.record(micros);
     }
     answers.last_op = operation_name(op);
-    // Pings have a number of their own, and operators look for the last request.
+    // Pings have a negative xid, which must not hide the last request in `cons`.
     if xid.0 >= 0 {
         answers.last_cxid = xid.0;
     }

@@ -1,17 +1,19 @@
-//! What reads cost: a read of many nodes stops the server. The answer may be short, so the limit on
-//! unread bytes does not help.
+//! Limits the CPU time of reads. A read that visits many znodes blocks the server, and its reply may be too short for the limit on unread bytes to
+//! help.
+//!
+//! So reads share a budget per *turn*. Once it is spent, the connections that used it wait until the shell has polled the others.
 
 use crate::api::ConnId;
 use alloc::collections::BTreeSet;
 use core::mem;
 
-/// Nodes that reads visit in one turn before the clients have to wait for the next turn: some ten milliseconds.
+/// The znodes that reads may visit in one turn: about ten milliseconds of work.
 const NODES_MAX: usize = 1 << 18;
 
-/// Nodes that the reads of a connection may visit in one turn if a write follows: the reads cannot wait then.
+/// The hard limit for one connection whose reads cannot be postponed, because a write follows them.
 pub(super) const NODES_BEFORE_WRITES_MAX: usize = 1 << 24;
 
-/// The cost of all reads in a turn. A turn lasts until the server has heard everybody once.
+/// The cost of all reads in the current turn.
 #[derive(Clone)]
 pub(super) struct TurnCost {
     turn: u64,
@@ -27,14 +29,12 @@ pub(super) struct ReadCost {
 }
 
 impl ReadCost {
-    /// Whether one connection may not cost as much in a turn.
-    pub(super) fn is_too_much(self) -> bool {
+    pub(super) fn exceeds_limit(self) -> bool {
         self.nodes > NODES_BEFORE_WRITES_MAX
     }
 }
 
 impl TurnCost {
-    /// The first turn.
     pub(super) fn new() -> Self {
         TurnCost {
             turn: 1,
@@ -60,17 +60,15 @@ impl TurnCost {
         self.nodes >= NODES_MAX && cost.turn == self.turn
     }
 
-    /// A connection goes on in the next turn.
+    /// Defers a connection to the next turn.
     pub(super) fn postpone(&mut self, conn: ConnId) {
         self.postponed.insert(conn);
     }
 
-    /// Whether this connection waits for the next turn.
     pub(super) fn is_postponed(&self, conn: ConnId) -> bool {
         self.postponed.contains(&conn)
     }
 
-    /// Whether a connection waits for the next turn.
     pub(super) fn is_next_awaited(&self) -> bool {
         !self.postponed.is_empty()
     }

@@ -1,4 +1,4 @@
-//! Recursive lists, which may take several turns.
+//! Recursive listings, which may span several turns (see `cost.rs`).
 
 use super::Order;
 use super::cost::NODES_BEFORE_WRITES_MAX;
@@ -22,11 +22,11 @@ pub(super) struct Descendants {
     count: usize,
 }
 
-/// Nodes visited in one turn to list descendants: some five milliseconds.
-const NODES_A_TURN: usize = 1 << 16;
+/// About five milliseconds of work.
+const NODES_PER_TURN: usize = 1 << 16;
 
 impl Order {
-    /// A connection is closed: nobody awaits its unfinished list.
+    /// Drops the unfinished listing of a closed connection.
     pub(super) fn forget_descendants(&mut self, conn: ConnId) {
         self.descendants.take_if(|list| list.conn == conn);
     }
@@ -39,16 +39,20 @@ impl Order {
         conn: ConnId,
         xid: Xid,
         identities: &[Identity],
-        (path, paths_max): (&RawPath<'_>, u32),
+        path: &RawPath<'_>,
+        paths_max: u32,
         view: &View<'_>,
     ) -> Option<AfterAnswer> {
-        let line = self.lines.get_mut(conn).expect("its turn has come");
-        let may_wait = line.may_read_later();
+        let pipeline = self
+            .pipelines
+            .get_mut(conn)
+            .expect("the connection is open");
+        let may_wait = pipeline.may_read_later();
         let unfinished = self.descendants.as_ref().map(|list| list.conn);
-        let is_of_another = unfinished.is_some_and(|asker| self.cost.is_postponed(asker));
+        let is_busy = unfinished.is_some_and(|caller| self.cost.is_postponed(caller));
         let begun = match self.descendants.take_if(|list| list.conn == conn) {
             Some(begun) => Ok(begun),
-            None if may_wait && is_of_another => return None,
+            None if may_wait && is_busy => return None,
             None => required(path)
                 .and_then(|path| view.tree.begin_walk(path, identities))
                 .map(|walk| Descendants {
@@ -60,7 +64,7 @@ impl Order {
         };
         let listed = begun.and_then(|mut begun| {
             let nodes_max = if may_wait {
-                NODES_A_TURN
+                NODES_PER_TURN
             } else {
                 NODES_BEFORE_WRITES_MAX
             };
@@ -79,13 +83,13 @@ impl Order {
             let nodes = view
                 .tree
                 .go_on_walking(walk, identities, nodes_max, &mut each);
-            self.cost.count(&mut line.cost, nodes);
+            self.cost.count(&mut pipeline.cost, nodes);
             if begun.paths.len() > BYTES_MAX || !may_wait && !begun.walk.is_over() {
                 return Err(ErrorCode::MarshallingError);
             }
             Ok(begun)
         });
-        let before = line.out.len();
+        let before = pipeline.out.len();
         match listed {
             Ok(listed) if !listed.walk.is_over() => {
                 self.descendants = Some(listed);
@@ -93,11 +97,11 @@ impl Order {
             }
             Ok(listed) => {
                 let paths = listed.paths.split_terminator('\0');
-                reply::names(&mut line.out, xid, view.applied, paths);
+                reply::names(&mut pipeline.out, xid, view.applied, paths);
             }
-            Err(code) => reply::error(&mut line.out, xid, view.applied, code),
+            Err(code) => reply::error(&mut pipeline.out, xid, view.applied, code),
         }
-        self.lines.gathered += line.out.len() - before;
+        self.pipelines.buffered += pipeline.out.len() - before;
         Some(AfterAnswer::KeepOpen)
     }
 }

@@ -4,12 +4,12 @@
 //! buffer as usual. Once the next leader is confirmed, the writes that are still unanswered can never take effect,
 //! and are submitted again.
 
-use super::certainty::Uncertain;
-use super::line::{Held, Line, OwnWrites, Waiting};
+use super::confirmation::Unconfirmed;
+use super::pipeline::{Held, OwnWrites, Pipeline, Waiting};
 use super::{Effect, Order};
 use crate::api::ConnId;
-use crate::between::{ForwardedRequest, RequestTag};
 use crate::io::Output;
+use crate::messages::{ForwardedRequest, RequestTag};
 use crate::notice::{HoldFailure, Notice};
 use crate::view::View;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -38,7 +38,6 @@ impl Hold {
 }
 
 impl Order {
-    /// Whether any connection is held.
     #[inline]
     pub(crate) fn is_holding(&self) -> bool {
         !self.hold.by_deadline.is_empty()
@@ -57,7 +56,8 @@ impl Order {
     /// The term is over: holds these connections, each of which comes with its session timeout.
     pub(crate) fn hold(
         &mut self,
-        (now, epoch): (Instant, Epoch),
+        now: Instant,
+        epoch: Epoch,
         conns: impl Iterator<Item = (ConnId, Duration)>,
     ) {
         self.flush();
@@ -67,11 +67,15 @@ impl Order {
         }
         let confirmed_at = self.has_peers.then_some(self.leadership.confirmed_at);
         for (conn, timeout) in conns {
-            let Some(line) = self.lines.get_mut(conn).filter(|line| line.held.is_none()) else {
+            let Some(pipeline) = self
+                .pipelines
+                .get_mut(conn)
+                .filter(|pipeline| pipeline.held.is_none())
+            else {
                 continue;
             };
-            let until = deadline(line, timeout, now, confirmed_at.unwrap_or(now));
-            line.held = Some(Held {
+            let until = deadline(pipeline, timeout, now, confirmed_at.unwrap_or(now));
+            pipeline.held = Some(Held {
                 until,
                 epoch,
                 upstream: self.hold.upstream,
@@ -95,7 +99,6 @@ impl Order {
         }
     }
 
-    /// Closes all held connections.
     pub(crate) fn close_held(&mut self, why: HoldFailure) {
         for conn in self.hold.conns() {
             self.give_up(conn, why);
@@ -105,9 +108,9 @@ impl Order {
     /// The first unanswered write of a held connection, if the later write `tag` is about to be applied. The leader
     /// refused it, and the refusal was lost.
     pub(crate) fn skipped_before(&self, tag: RequestTag) -> Option<&ForwardedRequest> {
-        let line = self.lines.get(self.outcomes.conn_of(tag)?)?;
-        let first = line.writes().next();
-        first.filter(|first| first.tag != tag && line.held.is_some())
+        let pipeline = self.pipelines.get(self.outcomes.conn_of(tag)?)?;
+        let first = pipeline.writes().next();
+        first.filter(|first| first.tag != tag && pipeline.held.is_some())
     }
 
     /// Answers a write from [`Order::skipped_before`] with the refusal that it gets in the current state. If it gets
@@ -125,11 +128,11 @@ impl Order {
         }
     }
 
-    /// An epoch begins. Its marker does not confirm what an earlier leader said: that one may have been deposed already.
+    /// A new epoch's marker does not confirm an earlier leader's replies, because that leader may already have been deposed.
     pub(super) fn drop_unconfirmed(&mut self) {
         if mutant!("marker-confirms-a-refusal", self.is_holding(), false) {
             self.outcomes.due.clear();
-            self.uncertain = Uncertain::default();
+            self.unconfirmed = Unconfirmed::default();
         }
     }
 
@@ -156,9 +159,9 @@ impl Order {
     }
 
     /// A connection is closed, for whatever reason.
-    pub(super) fn forget_held(&mut self, line: &Line) {
-        if let Some(held) = line.held {
-            self.hold.by_deadline.remove(&(held.until, line.conn));
+    pub(super) fn forget_held(&mut self, pipeline: &Pipeline) {
+        if let Some(held) = pipeline.held {
+            self.hold.by_deadline.remove(&(held.until, pipeline.conn));
             if !self.is_holding() {
                 self.end_hold();
             }
@@ -168,21 +171,21 @@ impl Order {
     /// The bytes that have gathered for held connections.
     pub(super) fn held_bytes(&self) -> usize {
         let held = self.hold.by_deadline.iter();
-        let lines = held.filter_map(|(_, conn)| self.lines.get(*conn));
-        lines.map(|line| line.out.len()).sum()
+        let pipelines = held.filter_map(|(_, conn)| self.pipelines.get(*conn));
+        pipelines.map(|pipeline| pipeline.out.len()).sum()
     }
 
-    /// Why a held connection cannot go on in this epoch, if it cannot.
+    /// The reason why a held connection cannot continue in this epoch, if any.
     fn obstacle(&self, conn: ConnId, epoch: Epoch) -> Option<HoldFailure> {
-        let line = self.lines.get(conn)?;
-        let held = line.held?;
+        let pipeline = self.pipelines.get(conn)?;
+        let held = pipeline.held?;
         // An observer's earlier master may still be relaying these requests to the same leader.
         let may_still_arrive = held.epoch == epoch
             && held.upstream != self.hold.upstream
-            && (line.opening.is_some() || line.writes().next().is_some());
+            && (pipeline.opening.is_some() || pipeline.writes().next().is_some());
         if held.epoch < self.leadership.logged_since {
             Some(HoldFailure::UnsupportedLeader)
-        } else if may_still_arrive || line.own_writes == OwnWrites::UnderWay {
+        } else if may_still_arrive || pipeline.own_writes == OwnWrites::Pending {
             // In the second case, the record that moved the session here was lost.
             Some(HoldFailure::UnknownOutcome)
         } else {
@@ -192,19 +195,19 @@ impl Order {
 
     /// Serves one connection again, and returns the number of writes that it resubmits.
     fn release(&mut self, conn: ConnId, view: &mut View<'_>) -> usize {
-        let Some(line) = self.lines.get_mut(conn) else {
+        let Some(pipeline) = self.pipelines.get_mut(conn) else {
             return 0;
         };
-        if line.held.take().is_some_and(|held| held.is_finished) {
+        if pipeline.held.take().is_some_and(|held| held.is_finished) {
             self.close(conn);
             return 0;
         }
-        if let Some(tag) = line.opening {
+        if let Some(tag) = pipeline.opening {
             self.outcomes.settle(tag);
             self.effects.push_back(Effect::Reopen(conn));
             return 0;
         }
-        let writes: Vec<_> = line.writes().cloned().collect();
+        let writes: Vec<_> = pipeline.writes().cloned().collect();
         let count = writes.len();
         let writes = mutant!("resubmitted-twice", writes, [&writes[..]; 2].concat());
         let writes: Vec<_> = mutant!(
@@ -214,11 +217,11 @@ impl Order {
         );
         let resubmit = |request| Effect::Resubmit(conn, request);
         self.effects.extend(writes.into_iter().map(resubmit));
-        if let Some(Waiting::Sync { tag, .. }) = line.queue.back().map(|last| &last.waiting) {
+        if let Some(Waiting::Sync { tag, .. }) = pipeline.queue.back().map(|last| &last.waiting) {
             self.effects.push_back(Effect::Sync(SyncTag(tag.0)));
         }
-        self.lines.mark_unflushed(conn);
-        self.answer_in_turn(conn, view);
+        self.pipelines.mark_unflushed(conn);
+        self.send_ready_replies(conn, view);
         count
     }
 
@@ -237,18 +240,23 @@ impl Order {
 
     fn notify(&mut self, notice: Notice) {
         self.effects
-            .push_back(Effect::World(Output::Notice(notice)));
+            .push_back(Effect::Output(Output::Notice(notice)));
     }
 }
 
 /// Until when a connection may be held. Its client takes the open connection as a sign that the session is alive.
-fn deadline(line: &Line, timeout: Duration, now: Instant, confirmed_at: Instant) -> Instant {
+fn deadline(
+    pipeline: &Pipeline,
+    timeout: Duration,
+    now: Instant,
+    confirmed_at: Instant,
+) -> Instant {
     // A client pings three times per timeout, so the leader had a sign of life from the third before its confirmation.
     let cannot_expire_before = confirmed_at + timeout * 2 / 3;
     // The next leader renews the session, which must not keep a silent client alive for ever.
-    let active_at = match line.opening {
+    let active_at = match pipeline.opening {
         Some(_) => now,
-        None => line.answered_at(),
+        None => pipeline.answered_at(),
     };
     let until = (now + timeout / 3)
         .min(cannot_expire_before)

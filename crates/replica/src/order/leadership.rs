@@ -1,9 +1,9 @@
-//! What a server knows about its leaders, which decides whether it may hold connections: when one was last confirmed,
-//! and since which epoch they have all logged the moves of sessions.
+//! Tracks two facts that decide whether connections may be held: when the leader was last confirmed, and since which epoch all leaders have logged
+//! session moves.
 
 use super::outcomes::Due;
 use super::{Effect, Order};
-use crate::between::{ForwardedRequest, REJOIN, RequestTag, ToLeader};
+use crate::messages::{ForwardedRequest, REJOIN, RequestTag, ToLeader};
 use crate::notice::HoldFailure;
 use crate::view::View;
 use core::time::Duration;
@@ -13,7 +13,6 @@ use zk_types::{Epoch, Instant, SessionId, Zxid};
 /// How often the leader is confirmed within the shortest session timeout.
 const CONFIRMATIONS: u32 = 6;
 
-/// What a server knows about its leaders.
 #[derive(Clone)]
 pub(super) struct Leadership {
     /// The leaders from this epoch up to, but not including, the applied one logged every move.
@@ -24,12 +23,11 @@ pub(super) struct Leadership {
     pending: Option<RequestTag>,
     asked_at: Instant,
     interval: Duration,
-    /// A leader with a quorum has heard of every session that was active here before this time.
+    /// Session activity before this time has reached a leader with a quorum.
     pub(super) confirmed_at: Instant,
 }
 
 impl Leadership {
-    /// Nothing is known.
     pub(super) const UNKNOWN: Leadership = Leadership {
         logged_since: Epoch(u32::MAX),
         logs_moves: false,
@@ -39,7 +37,7 @@ impl Leadership {
         confirmed_at: Instant::ZERO,
     };
 
-    /// Whether the leader logs moves, or has yet to say.
+    /// Whether the leader logs moves, or its reply is still pending.
     pub(super) fn may_log_moves(&self) -> bool {
         self.logs_moves || self.pending.is_some()
     }
@@ -68,7 +66,7 @@ impl Order {
     /// The server's role changed: the syncs and the rejoin that it sent will not be answered.
     pub(crate) fn on_role_changed(&mut self) {
         self.leadership.pending = None;
-        self.uncertain.forget_sync();
+        self.unconfirmed.forget_sync();
     }
 
     /// The marker of an epoch is about to be applied.
@@ -89,14 +87,15 @@ impl Order {
     pub(crate) fn rejoin(&mut self, now: Instant, sessions: &[(SessionId, i32)]) {
         let tag = self.ask_for_confirmation(now, self.config.session_timeout_min);
         let request = ForwardedRequest::of_server(tag, REJOIN, &sessions);
-        self.ask(ToLeader::Request(request));
+        self.send_to_leader(ToLeader::Request(request));
     }
 
     /// The leader has renewed the sessions. Whatever else this server sent it is in the log through `after`, or lost.
     pub(crate) fn on_rejoined(
         &mut self,
         tag: RequestTag,
-        (logged_since, after): (Epoch, Zxid),
+        logged_since: Epoch,
+        after: Zxid,
         view: &mut View<'_>,
     ) {
         let leadership = &mut self.leadership;
@@ -145,7 +144,7 @@ impl Order {
     }
 
     fn ask_for_confirmation(&mut self, now: Instant, shortest_timeout: Duration) -> RequestTag {
-        let tag = self.outcomes.name();
+        let tag = self.outcomes.next_tag();
         self.leadership.pending = Some(tag);
         self.leadership.asked_at = now;
         self.leadership.interval = shortest_timeout / CONFIRMATIONS;

@@ -1,19 +1,19 @@
-//! Requests in order: writes go to the leader at once, everything else waits for the writes before
-//! it, and answers leave in the order of the requests. Events take their place between the answers.
+//! Keeps each connection's requests in FIFO order. Writes go to the leader at once, other requests wait for the writes before them, and replies are
+//! sent in request order, interleaved with watch events.
 //!
-//! `requests.rs` takes requests, `answers.rs` gives their answers, `sending.rs` hands both answers and
-//! events to the sockets, and `hold.rs` keeps connections through a change of leader.
+//! `requests.rs` queues requests, `answers.rs` produces their replies, `sending.rs` flushes replies and events, and `hold.rs` keeps connections
+//! open through a change of leader.
 
 mod answers;
-mod certainty;
+mod confirmation;
 mod cost;
 mod descendants;
 mod hold;
 mod leadership;
-mod line;
-mod lines;
 mod namespaces;
 mod outcomes;
+mod pipeline;
+mod pipelines;
 mod reads;
 mod replies;
 mod requests;
@@ -21,85 +21,82 @@ mod sending;
 mod top;
 
 use crate::api::{Config, ConnId};
-use crate::between::{ForwardedRequest, RequestTag, Scope, ToLeader};
 use crate::budget::MemoryBudget;
 use crate::io::Output;
+use crate::messages::{ForwardedRequest, RequestTag, Scope, ToLeader};
 use crate::report::{Answers, OrderCounts, OrderShown};
 use crate::request::Backlog;
 use alloc::collections::VecDeque;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use certainty::Uncertain;
+use confirmation::Unconfirmed;
 use cost::TurnCost;
 use descendants::Descendants;
 use hold::Hold;
 use leadership::Leadership;
-use line::Line;
-use lines::Lines;
 use outcomes::Outcomes;
-use reads::keeper::Announcement;
+use pipeline::Pipeline;
+use pipelines::Pipelines;
+use reads::keeper::VirtualNode;
 use zab_core::SyncTag;
 use zk_types::{Identity, SessionId};
 
-/// Bytes of requests that may be awaited before connections with one waiting are not read.
+/// Above this many bytes of outstanding requests, each connection may queue only one.
 const OUTSTANDING_BYTES_MAX: usize = 64 << 20;
 
-/// Bytes of requests whose outcome is open, whether or not their connections still await it, as a
-/// multiple of the above.
+/// Writes are rejected above this multiple of that limit, which closed connections' requests can reach.
 const ABANDONED_FACTOR: usize = 4;
 
 /// The requests, answers and events of all connections.
 #[derive(Clone)]
 pub(crate) struct Order {
     config: Arc<Config>,
-    /// Whether a majority could choose another leader.
+    /// False for a standalone server, which cannot be deposed.
     has_peers: bool,
     budget: MemoryBudget,
-    lines: Lines,
+    pipelines: Pipelines,
     outcomes: Outcomes,
-    uncertain: Uncertain,
+    unconfirmed: Unconfirmed,
     leadership: Leadership,
     hold: Hold,
     cost: TurnCost,
-    /// One at a time, because of its memory.
+    /// The recursive listing in progress. There is only one at a time, to bound memory.
     descendants: Option<Descendants>,
     /// The data of `top`.
-    top: Announcement,
+    top: VirtualNode,
     counts: OrderCounts,
     effects: VecDeque<Effect>,
 }
 
-/// What a change in the order asks for.
+/// An action that [`Order`] needs from the rest of the server.
 #[derive(Clone)]
 pub(crate) enum Effect {
-    /// Of the world.
-    World(Output),
-    /// Of the leader.
-    Ask(ToLeader),
-    /// Of the new leader: a write of a held connection that never took effect.
+    Output(Output),
+    ToLeader(ToLeader),
+    /// Send the new leader a held connection's write that never took effect.
     Resubmit(ConnId, ForwardedRequest),
-    /// A held connection has to ask for its session again.
+    /// Repeat a held connection's handshake.
     Reopen(ConnId),
     /// No connection is held any more.
     HoldEnded,
-    /// A request is refused for certain.
+    /// A request's failure is confirmed.
     Refused(RequestTag),
-    /// Of the protocol: everything committed before now, see [`Order::on_sync_done`].
+    /// Start a sync, and call [`Order::on_sync_done`] when it completes.
     Sync(SyncTag),
-    /// The session of a connection, which this server alone knows, is to be known to all.
-    Announce(ConnId),
+    /// Make a connection's local session global.
+    UpgradeSession(ConnId),
     /// A local session is closed.
     EndSession(SessionId),
-    /// A connection may send frames of so many bytes from now on.
+    /// Raise a connection's frame limit to this many bytes.
     AcceptFrames(ConnId, usize),
-    /// A connection was sent an answer of so many bytes about a path, which is longer than any request.
+    /// Report a reply that exceeds `jute.maxbuffer`, with its path and length.
     LongAnswer(ConnId, String, usize),
     /// The session that a connection asked for was opened.
     Opened(ConnId),
-    /// The session that a connection asked for is over.
+    /// The session that a connection tried to resume has expired.
     Expired(ConnId),
-    /// A connection may have room again for requests that were kept back.
+    /// A paused connection may have room again.
     Resume(ConnId),
     /// The super user has read the data of `top`.
     TopRead,
@@ -108,7 +105,7 @@ pub(crate) enum Effect {
 }
 
 impl Order {
-    /// No connections; requests are named from `first` on, which no earlier run reached.
+    /// Request tags start at `first`, which must be outside the range used before a restart.
     pub(crate) fn new(
         config: Arc<Config>,
         has_peers: bool,
@@ -119,37 +116,33 @@ impl Order {
             config,
             has_peers,
             budget,
-            lines: Lines::new(),
+            pipelines: Pipelines::new(),
             outcomes: Outcomes::new(first),
-            uncertain: Uncertain::default(),
+            unconfirmed: Unconfirmed::default(),
             leadership: Leadership::UNKNOWN,
             hold: Hold::default(),
             cost: TurnCost::new(),
             descendants: None,
-            top: Announcement(Vec::new().into()),
+            top: VirtualNode(Vec::new().into()),
             counts: OrderCounts::default(),
             effects: VecDeque::new(),
         }
     }
 
-    /// Whether [`Self::poll_effect`] has something.
     #[inline]
     pub(crate) fn has_effects(&self) -> bool {
         !self.effects.is_empty()
     }
 
-    /// What the last call asks for, in order.
     pub(crate) fn poll_effect(&mut self) -> Option<Effect> {
         self.effects.pop_front()
     }
 
-    /// A client connected.
     pub(crate) fn on_connected(&mut self, conn: ConnId) {
-        self.lines.insert(conn);
+        self.pipelines.insert(conn);
     }
 
-    /// Whether a connection has room for one request more; if not, what it sends is to be kept until
-    /// [`Effect::Resume`].
+    /// Whether a connection may queue another request. If not, the caller buffers its input until [`Effect::Resume`].
     pub(crate) fn has_room(&mut self, conn: ConnId, backlog: Backlog) -> bool {
         let (throttled, throttled_bytes) = backlog.throttled_of_all;
         let awaited = u32::try_from(self.outcomes.len() + throttled).unwrap_or(u32::MAX);
@@ -157,32 +150,32 @@ impl Order {
             || self.outcomes.bytes + throttled_bytes
                 > OUTSTANDING_BYTES_MAX.min(self.budget.requests());
         let unsent_max = self.unsent_max();
-        let Some(line) = self.lines.get_mut(conn) else {
+        let Some(pipeline) = self.pipelines.get_mut(conn) else {
             return false;
         };
-        let is_spent = self.cost.is_spent_by(line.cost);
+        let is_spent = self.cost.is_spent_by(pipeline.cost);
         if is_spent {
             self.cost.postpone(conn);
         }
-        let is_opening = line.opening.is_some();
-        line.is_paused =
-            is_opening || is_spent || !line.has_room(backlog, is_overloaded, unsent_max);
-        !line.is_paused
+        let is_opening = pipeline.opening.is_some();
+        pipeline.is_paused =
+            is_opening || is_spent || !pipeline.has_room(backlog, is_overloaded, unsent_max);
+        !pipeline.is_paused
     }
 
     /// Whether a request that was throttled may be taken now.
     pub(crate) fn has_room_for_throttled(&mut self, conn: ConnId, is_read: bool) -> bool {
-        let line = self.lines.get(conn);
-        let line = line.expect("what is throttled goes with its connection");
-        let is_spent = self.cost.is_spent_by(line.cost);
+        let pipeline = self.pipelines.get(conn);
+        let pipeline = pipeline.expect("a throttled request has an open connection");
+        let is_spent = self.cost.is_spent_by(pipeline.cost);
         if is_spent {
             self.cost.postpone(conn);
         }
-        !is_spent && (is_read || !line.reads_later()) && line.has_room_for_throttled()
+        !is_spent && (is_read || !pipeline.reads_later()) && pipeline.has_room_for_throttled()
     }
 
-    /// Whether the bytes of requests whose outcome is open leave room for more writes.
-    pub(crate) fn takes_writes(&self) -> bool {
+    /// Whether the outstanding requests leave room for more writes.
+    pub(crate) fn accepts_writes(&self) -> bool {
         self.outcomes.bytes <= (ABANDONED_FACTOR * OUTSTANDING_BYTES_MAX).min(self.budget.input())
     }
 
@@ -201,10 +194,10 @@ impl Order {
         self.outcomes.contains(tag)
     }
 
-    /// Whether the client of a connection reads what it is sent.
-    pub(crate) fn is_read(&self, conn: ConnId) -> bool {
-        let line = self.lines.get(conn);
-        line.is_some_and(|line| line.unread_bytes() < line::UNSENT_BYTES_MAX)
+    /// Whether a client keeps up with its replies.
+    pub(crate) fn is_client_reading(&self, conn: ConnId) -> bool {
+        let pipeline = self.pipelines.get(conn);
+        pipeline.is_some_and(|pipeline| pipeline.unread_bytes() < pipeline::UNSENT_BYTES_MAX)
     }
 
     /// Whether reads wait for the next turn, which [`Order::begin_turn`] begins.
@@ -212,27 +205,29 @@ impl Order {
         self.cost.is_next_awaited()
     }
 
-    /// Has the ensemble open a session for a connection.
+    /// Asks the leader to create a session.
     pub(crate) fn open_session(
         &mut self,
         conn: ConnId,
         identities: &Arc<[Identity]>,
-        (session, timeout_ms): (SessionId, i32),
+        session: SessionId,
+        timeout_ms: i32,
     ) {
         let tag = self.await_session(conn);
         let request = ForwardedRequest::opening(tag, identities, session, timeout_ms);
-        self.ask(ToLeader::Request(request));
+        self.send_to_leader(ToLeader::Request(request));
     }
 
-    /// Asks the leader whether a session that a client brought may go on.
+    /// Asks the leader to revalidate a session.
     pub(crate) fn resume_session(
         &mut self,
         conn: ConnId,
-        (session, timeout_ms): (SessionId, i32),
+        session: SessionId,
+        timeout_ms: i32,
         scope: Scope,
     ) {
         let tag = self.await_session(conn);
-        self.ask(ToLeader::Revalidate {
+        self.send_to_leader(ToLeader::Revalidate {
             tag,
             session,
             timeout_ms,
@@ -241,21 +236,21 @@ impl Order {
     }
 
     fn await_session(&mut self, conn: ConnId) -> RequestTag {
-        let tag = self.outcomes.expect(conn, 0);
-        if let Some(line) = self.lines.get_mut(conn) {
-            line.opening = Some(tag);
+        let tag = self.outcomes.register(conn, 0);
+        if let Some(pipeline) = self.pipelines.get_mut(conn) {
+            pipeline.opening = Some(tag);
         }
         tag
     }
 
-    /// The leader has answered whether a session may go on; returns the connection that asked.
+    /// Completes a revalidation, and returns its connection.
     pub(crate) fn on_verdict(&mut self, tag: RequestTag) -> Option<ConnId> {
         self.outcomes.settle(tag)
     }
 
-    /// Forgets a question if its connection is gone; says whether it is.
-    pub(crate) fn drop_abandoned(&mut self, question: &ToLeader) -> bool {
-        let tag = match question {
+    /// Stops tracking a request if its connection is closed, and returns whether it is.
+    pub(crate) fn drop_abandoned(&mut self, message: &ToLeader) -> bool {
+        let tag = match message {
             ToLeader::Request(request) => request.tag,
             ToLeader::Revalidate { tag, .. } => *tag,
             ToLeader::Touched { .. } => return false,
@@ -269,15 +264,18 @@ impl Order {
 
     /// The term is over: closes every connection, and awaits nothing.
     pub(crate) fn end_term(&mut self) {
-        let conns: Vec<ConnId> = self.lines.iter().map(|line| line.conn).collect();
+        let conns: Vec<ConnId> = self
+            .pipelines
+            .iter()
+            .map(|pipeline| pipeline.conn)
+            .collect();
         for conn in conns {
             self.close(conn);
         }
         self.outcomes.clear();
-        self.uncertain = Uncertain::default();
+        self.unconfirmed = Unconfirmed::default();
     }
 
-    /// What is shown of the order.
     pub(crate) fn show(&self) -> OrderShown<'_> {
         OrderShown {
             counts: &self.counts,
@@ -286,34 +284,36 @@ impl Order {
     }
 
     /// A tag for a request that no connection awaits.
-    pub(crate) fn name_request(&mut self) -> RequestTag {
-        self.outcomes.name()
+    pub(crate) fn next_tag(&mut self) -> RequestTag {
+        self.outcomes.next_tag()
     }
 
-    /// What four-letter words show of one connection: the length of its queue, and its answers.
+    /// A connection's queue length and reply statistics, for four-letter words.
     pub(crate) fn show_connection(&self, conn: ConnId) -> (usize, Answers) {
-        let line = self.lines.get(conn);
-        line.map_or_else(Default::default, |line| (line.queue.len(), line.answers))
+        let pipeline = self.pipelines.get(conn);
+        pipeline.map_or_else(Default::default, |pipeline| {
+            (pipeline.queue.len(), pipeline.answers)
+        })
     }
 
-    /// Counts from 0 again, for `srst`.
+    /// Resets the statistics, for `srst`.
     pub(crate) fn reset(&mut self) {
         self.counts = OrderCounts::default();
     }
 
-    /// Counts the answers to each connection from 0 again, for `crst`.
+    /// Resets the per-connection statistics, for `crst`.
     pub(crate) fn reset_connections(&mut self) {
-        for line in self.lines.iter_mut() {
-            line.answered_before_reset = line.answered_at();
-            line.answers = Answers::default();
+        for pipeline in self.pipelines.iter_mut() {
+            pipeline.answered_before_reset = pipeline.answered_at();
+            pipeline.answers = Answers::default();
         }
     }
 
-    /// What must be balanced when no request waits for anything, and is not.
+    /// Leak check: names the state that an idle server should not have.
     pub(crate) fn left_over(&self) -> impl Iterator<Item = &'static str> {
-        let waits = |line: &Line| line.queue.len() + line.queued_bytes;
-        let unread: usize = self.lines.iter().map(Line::unread_bytes).sum();
-        let is_uncertain = !self.outcomes.due.is_empty() || !self.uncertain.is_empty();
+        let waits = |pipeline: &Pipeline| pipeline.queue.len() + pipeline.queued_bytes;
+        let unread: usize = self.pipelines.iter().map(Pipeline::unread_bytes).sum();
+        let has_unconfirmed = !self.outcomes.due.is_empty() || !self.unconfirmed.is_empty();
         [
             ("reads that wait for a turn", self.awaits_turn()),
             ("requests that were answered", !self.outcomes.is_empty()),
@@ -321,23 +321,23 @@ impl Order {
                 "bytes of requests that were answered",
                 self.outcomes.bytes > 0,
             ),
-            ("answers that are uncertain", is_uncertain),
+            ("answers that are uncertain", has_unconfirmed),
             (
                 "places in the order of answers",
-                self.lines.iter().map(waits).sum::<usize>() > 0,
+                self.pipelines.iter().map(waits).sum::<usize>() > 0,
             ),
             (
                 "bytes that clients have taken",
-                unread != self.lines.unread_bytes(),
+                unread != self.pipelines.unread_bytes(),
             ),
             ("held connections", self.is_holding()),
-            ("connections to close", self.lines.has_overrun()),
+            ("connections to close", self.pipelines.has_overrun()),
         ]
         .into_iter()
         .filter_map(|(what, is_left)| is_left.then_some(what))
     }
 
-    fn ask(&mut self, question: ToLeader) {
-        self.effects.push_back(Effect::Ask(question));
+    fn send_to_leader(&mut self, message: ToLeader) {
+        self.effects.push_back(Effect::ToLeader(message));
     }
 }

@@ -11,7 +11,7 @@ const LENGTH_BYTES: usize = 4;
 const STAT_BYTES: usize = 68;
 
 impl Order {
-    /// A second has passed.
+    /// Called once per second.
     pub(crate) fn restart_sampling(&mut self) {
         self.counts.namespaces.sampler.restart();
     }
@@ -21,7 +21,9 @@ impl Order {
 #[cold]
 pub(super) fn record_read(
     namespaces: &mut Namespaces,
-    (opcode, path, reply_bytes): (i32, &str, usize),
+    opcode: i32,
+    path: &str,
+    reply_bytes: usize,
     weight: u64,
     tree: &Tree,
 ) {

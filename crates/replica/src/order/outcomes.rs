@@ -1,8 +1,8 @@
 //! Requests that await an outcome from the leader.
 
-use super::line::{Line, Waiting};
+use super::pipeline::{Pipeline, Waiting};
 use crate::api::ConnId;
-use crate::between::{ForwardedRequest, RequestTag};
+use crate::messages::{ForwardedRequest, RequestTag};
 use alloc::collections::VecDeque;
 use hashbrown::HashTable;
 use zk_types::Zxid;
@@ -12,9 +12,9 @@ use znode_tree::Refusal;
 #[derive(Clone)]
 pub(super) struct Outcomes {
     next: RequestTag,
-    /// Tags are counted up from a random number, so no client chooses where they fall.
+    /// Tags are sequential from a random start, so clients cannot cause hash collisions.
     awaited: HashTable<Awaited>,
-    /// Awaited requests without a connection; their writes go on.
+    /// The number of pending writes whose connection has closed.
     abandoned: usize,
     /// Bytes of the requests that are awaited.
     pub(super) bytes: usize,
@@ -22,20 +22,19 @@ pub(super) struct Outcomes {
     pub(super) due: VecDeque<(Zxid, Due)>,
 }
 
-/// An outcome that is due after a record.
+/// An outcome that must wait until some zxid is applied.
 #[derive(Clone)]
 pub(super) enum Due {
-    /// A request changes nothing.
+    /// A request has failed.
     Refusal(RequestTag, Refusal),
     /// The earlier writes of a session are applied.
     Reads(ConnId),
-    /// The session that a connection asks for is over.
+    /// The session that a connection tries to resume has expired.
     Expired(ConnId),
     /// The leader has accepted a rejoin.
     Rejoined(RequestTag),
 }
 
-/// A request whose outcome is awaited.
 #[derive(Clone, Copy)]
 struct Awaited {
     tag: RequestTag,
@@ -43,13 +42,12 @@ struct Awaited {
     bytes: usize,
 }
 
-/// Spreads tags that are counted up over a table (Fibonacci hashing).
+/// Fibonacci hashing, which spreads sequential tags.
 fn hash(tag: RequestTag) -> u64 {
     tag.0.wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
 
 impl Outcomes {
-    /// Nothing awaited; tags start at `first`, which no earlier run of this server reached.
     pub(super) fn new(first: RequestTag) -> Self {
         Outcomes {
             next: first,
@@ -60,15 +58,14 @@ impl Outcomes {
         }
     }
 
-    /// A tag that no request had.
-    pub(super) fn name(&mut self) -> RequestTag {
+    pub(super) fn next_tag(&mut self) -> RequestTag {
         self.next = RequestTag(self.next.0.wrapping_add(1).max(1));
         self.next
     }
 
-    /// A tag for a request of a connection, of this many bytes.
-    pub(super) fn expect(&mut self, conn: ConnId, bytes: usize) -> RequestTag {
-        let tag = self.name();
+    /// Starts tracking a request of this size, and returns its tag.
+    pub(super) fn register(&mut self, conn: ConnId, bytes: usize) -> RequestTag {
+        let tag = self.next_tag();
         let awaited = Awaited {
             tag,
             conn: Some(conn),
@@ -80,7 +77,7 @@ impl Outcomes {
         tag
     }
 
-    /// The connection that awaits the outcome; it is awaited no longer.
+    /// Stops tracking a request, and returns its connection if that is still open.
     pub(super) fn settle(&mut self, tag: RequestTag) -> Option<ConnId> {
         let found = self
             .awaited
@@ -97,34 +94,33 @@ impl Outcomes {
         found.and_then(|awaited| awaited.conn)
     }
 
-    /// Whether the outcome of a request is open, whether or not its connection is.
+    /// Whether a request is pending, even if its connection has closed.
     pub(super) fn contains(&self, tag: RequestTag) -> bool {
         let found = self.awaited.find(hash(tag), |awaited| awaited.tag == tag);
         found.is_some()
     }
 
-    /// Whether the outcome of no request is open.
     pub(super) fn is_empty(&self) -> bool {
         self.awaited.is_empty()
     }
 
-    /// How many are awaited by a connection.
+    /// The number of pending requests on open connections.
     pub(super) fn len(&self) -> usize {
         self.awaited.len() - self.abandoned
     }
 
-    /// Drops what a connection awaited. Writes go on, so their bytes are counted until the outcome
-    /// is known. Nobody will tell the outcome of a held connection's writes.
-    pub(super) fn abandon(&mut self, line: &Line) {
-        if let Some(tag) = line.opening {
+    /// Handles a closed connection. Its writes may still commit, so their bytes count until the outcome is known. A held connection's writes never
+    /// get an outcome, and are dropped at once.
+    pub(super) fn abandon(&mut self, pipeline: &Pipeline) {
+        if let Some(tag) = pipeline.opening {
             self.settle(tag);
         }
-        for entry in &line.queue {
+        for entry in &pipeline.queue {
             match entry.waiting {
                 Waiting::Sync { tag, .. } => {
                     self.settle(tag);
                 }
-                Waiting::Write(ForwardedRequest { tag, .. }) if line.held.is_some() => {
+                Waiting::Write(ForwardedRequest { tag, .. }) if pipeline.held.is_some() => {
                     self.settle(tag);
                 }
                 Waiting::Write(ForwardedRequest { tag, .. }) => {
@@ -135,7 +131,7 @@ impl Outcomes {
                     }
                 }
                 Waiting::Synced { .. }
-                | Waiting::Turn { .. }
+                | Waiting::Read { .. }
                 | Waiting::Refused { .. }
                 | Waiting::Answered { .. } => {}
             }

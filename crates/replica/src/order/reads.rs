@@ -41,7 +41,7 @@ pub(crate) struct Reads<'a, 't> {
     pub(crate) budget: MemoryBudget,
     /// Counts the requests for watches that had no room.
     pub(crate) watches_refused: &'a mut u64,
-    /// Nodes visited beside the named ones.
+    /// The number of znodes visited in addition to the requested ones.
     pub(crate) looked_at: usize,
     /// The last zxid of a client whose persistent watches could not be sent every later change.
     pub(crate) watch_gap: Option<Zxid>,
@@ -50,7 +50,7 @@ pub(crate) struct Reads<'a, 't> {
 pub(crate) type Answer = Result<(), ErrorCode>;
 
 impl<'t> Reads<'_, 't> {
-    /// Appends the answer to a request that is no write.
+    /// Appends the reply to a read.
     pub(crate) fn answer(
         &mut self,
         xid: Xid,
@@ -106,7 +106,7 @@ impl<'t> Reads<'_, 't> {
                 let count = self
                     .tree
                     .all_children_number(required(&path)?, self.identities)?;
-                // The nodes below the root are counted all the time.
+                // The root's count is maintained incrementally, so it costs nothing.
                 if required(&path)? != "/" {
                     self.looked_at += count;
                 }
@@ -169,7 +169,7 @@ impl<'t> Reads<'_, 't> {
             | Request::Sync { .. }
             | Request::Auth(_)
             | Request::Sasl { .. } => {
-                unreachable!("these have ways of their own")
+                unreachable!("only reads are dispatched here")
             }
         }
     }
@@ -181,7 +181,7 @@ impl<'t> Reads<'_, 't> {
             self.watch(Table::Data, path)?;
         }
         let stat = match found {
-            Err(ErrorCode::NoNode) => self.announced(path).ok_or(ErrorCode::NoNode)?.stat(),
+            Err(ErrorCode::NoNode) => self.virtual_node(path).ok_or(ErrorCode::NoNode)?.stat(),
             found => found?,
         };
         reply::stat(out, xid, self.applied, &stat);
@@ -190,12 +190,12 @@ impl<'t> Reads<'_, 't> {
 
     fn get_data(&mut self, xid: Xid, path: &RawPath<'_>, watch: bool, out: &mut Vec<u8>) -> Answer {
         let path = required(path)?;
-        let announcement;
+        let node;
         let (data, stat) = match self.tree.get_data(path, self.identities) {
             Err(ErrorCode::NoNode) => {
-                announcement = self.announced(path).ok_or(ErrorCode::NoNode)?;
+                node = self.virtual_node(path).ok_or(ErrorCode::NoNode)?;
                 self.extensions.note(path);
-                (Some(&*announcement.0), announcement.stat())
+                (Some(&*node.0), node.stat())
             }
             found => {
                 let (data, stat) = found?;
@@ -220,8 +220,8 @@ impl<'t> Reads<'_, 't> {
         let path = required(path)?;
         match self.tree.children(path, self.identities) {
             Err(ErrorCode::NoNode) => {
-                let announcement = self.announced(path).ok_or(ErrorCode::NoNode)?;
-                let (names, stat): (&[&str], _) = (&[], announcement.stat());
+                let node = self.virtual_node(path).ok_or(ErrorCode::NoNode)?;
+                let (names, stat): (&[&str], _) = (&[], node.stat());
                 match with_stat {
                     None => reply::names(out, xid, self.applied, names),
                     Some(()) => reply::names_stat(out, xid, self.applied, names, &stat),
@@ -284,7 +284,7 @@ impl<'t> Reads<'_, 't> {
         Ok(())
     }
 
-    /// Clients of ClickHouse Keeper take the error of a read only under the read's own opcode.
+    /// ClickHouse Keeper's clients expect a failed read to carry its own opcode.
     fn failed_part(&self, op: &ReadOp<'_>, code: ErrorCode) -> OpResult<'t> {
         if self.extensions.keeper {
             OpResult::Keeper(KeeperResult::FailedRead(op.result_opcode(), code))
@@ -293,8 +293,7 @@ impl<'t> Reads<'_, 't> {
         }
     }
 
-    /// All parts, or none when the request asks for too much; only clients of ClickHouse Keeper may
-    /// set watches.
+    /// The whole request fails if it exceeds its budget. Only ClickHouse Keeper's clients may set watches here.
     fn multi_read(&mut self, xid: Xid, ops: &[ReadOp<'_>], out: &mut Vec<u8>) -> Answer {
         if !self.extensions.keeper && !ops.iter().all(ReadOp::is_of_apache) {
             return Err(ErrorCode::MarshallingError);
@@ -338,7 +337,7 @@ impl<'t> Reads<'_, 't> {
             ReadOp::GetData { path, .. } => {
                 let (data, stat) = self.tree.get_data(required(path)?, self.identities)?;
                 let data = data.map(|bytes| Cow::Borrowed(bytes.as_ref()));
-                budget.tell(data.as_ref().map_or(0, |data| data.len()))?;
+                budget.add_bytes(data.as_ref().map_or(0, |data| data.len()))?;
                 Ok(OpResult::GetData { data, stat })
             }
             ReadOp::Exists { path, .. } => {
@@ -366,7 +365,7 @@ impl<'t> Reads<'_, 't> {
         let mut names = Vec::new();
         for name in children {
             budget.visit()?;
-            budget.tell(name.len() + 4)?;
+            budget.add_bytes(name.len() + 4)?;
             names.push(Cow::Borrowed(name));
         }
         Ok((names, stat))
@@ -405,7 +404,7 @@ fn watch_of<'o>(op: &'o ReadOp<'_>) -> Option<(Table, &'o str)> {
     Some((table, root_for_empty(path)))
 }
 
-/// What `cons` calls an operation. Source: `client-protocol.md` §12.2.
+/// An operation's name in `cons`. Source: `client-protocol.md` §12.2.
 pub(crate) fn operation_name(op: OpCode) -> &'static str {
     match op {
         OpCode::Create
@@ -457,7 +456,7 @@ pub(crate) fn root_for_empty(path: &str) -> &str {
 }
 
 fn remove_kind(kind: WatcherType) -> RemoveKind {
-    RemoveKind::from_code(kind.code()).expect("both name the five kinds of the protocol")
+    RemoveKind::from_code(kind.code()).expect("both enums use the protocol's codes")
 }
 
 fn client_info(identity: &Identity) -> ClientInfo<'_> {

@@ -1,4 +1,4 @@
-//! The answers to writes.
+//! Encodes the replies to writes.
 
 use alloc::borrow::Cow;
 use alloc::string::String;
@@ -32,23 +32,24 @@ pub(super) fn applied(
         Applied::Created { path, stat, .. } => reply::path_stat(out, xid, zxid, path, stat),
         Applied::DataSet(stat) if op == OpCode::Reconfig => {
             let Txn::SetData { data, .. } = txn else {
-                unreachable!("members are the data of a node");
+                unreachable!("a reconfiguration is answered as a setData");
             };
             reply::data(out, xid, zxid, data.as_deref(), stat);
         }
         Applied::DataSet(stat) | Applied::AclSet(stat) => reply::stat(out, xid, zxid, stat),
         Applied::Multi(parts) => {
             let Txn::Multi(txns) = txn else {
-                unreachable!("results in parts are those of a multi");
+                unreachable!("only a multi has several results");
             };
-            let results: Vec<_> = txns.iter().zip(parts).map(part).collect();
+            let parts = txns.iter().zip(parts);
+            let results: Vec<_> = parts.map(|(txn, applied)| part(txn, applied)).collect();
             reply::multi(out, xid, zxid, &results);
         }
         Applied::Error(code) => reply::error(out, xid, zxid, *code),
     }
 }
 
-fn part<'a>((txn, applied): (&Txn, &'a Applied<'_>)) -> OpResult<'a> {
+fn part<'a>(txn: &Txn, applied: &'a Applied<'_>) -> OpResult<'a> {
     if let Txn::Keeper(txn) = txn {
         return OpResult::Keeper(keeper_part(txn));
     }
@@ -73,7 +74,7 @@ fn part<'a>((txn, applied): (&Txn, &'a Applied<'_>)) -> OpResult<'a> {
         Applied::Done => OpResult::Delete,
         Applied::Error(code) => OpResult::Failed(*code),
         Applied::AclSet(_) | Applied::Multi(_) => {
-            unreachable!("these never stand in a multi")
+            unreachable!("a multi cannot contain these")
         }
     }
 }

@@ -1,9 +1,9 @@
-//! How a request takes its place in the order.
+//! Classifies each request, and adds it to its connection's pipeline.
 
-use super::line::{Line, Waiting};
+use super::pipeline::{Pipeline, Waiting};
 use super::{Effect, Order};
 use crate::api::ConnId;
-use crate::between::{ForwardedRequest, Scope, TTL_NODES, ToLeader};
+use crate::messages::{ForwardedRequest, Scope, TTL_NODES, ToLeader};
 use crate::request::{AfterAnswer, Answered, ClientRequest, SessionRights, is_update};
 use crate::view::View;
 use alloc::sync::Arc;
@@ -16,7 +16,6 @@ use zk_types::{Bytes, CreateCall, CreateOp, ErrorCode, Op, Zxid};
 const HEADER_BYTES: usize = 8;
 
 impl Order {
-    /// Takes one request of a client.
     pub(crate) fn on_request(&mut self, request: &ClientRequest<'_>, view: &mut View<'_>) {
         let ClientRequest {
             conn,
@@ -30,14 +29,14 @@ impl Order {
         {
             return self.refuse_too_long(request, view);
         }
-        if self.is_one_large_too_many(request) {
+        if self.exceeds_large_request_limit(request) {
             self.counts.large_rejected += 1;
-            return self.refuse_silently(conn, view);
+            return self.close_after_replies(conn, view);
         }
         let op = OpCode::from_code(header.opcode);
-        let extensions = self.line_of(conn).extensions;
+        let extensions = self.pipeline_of(conn).extensions;
         if op.is_some_and(|op| !extensions.knows(op)) {
-            return self.take_unknown(conn, header, view);
+            return self.reject_unknown(conn, header, view);
         }
         if rights == SessionRights::ReadOnly && op.is_some_and(needs_a_quorum) {
             return self.refuse(request, ErrorCode::NotReadOnly, view);
@@ -47,43 +46,43 @@ impl Order {
             true => header.opcode + TTL_NODES,
             false => header.opcode,
         };
-        if op.is_some_and(concerns_the_leader_alone) && rights.scope() == Scope::Global {
+        if op.is_some_and(is_forwarded_undecoded) && rights.scope() == Scope::Global {
             let opcode = opcode(op == Some(OpCode::CreateTtl));
-            return self.take_write(request, Scope::Global, opcode, view);
+            return self.forward_write(request, Scope::Global, opcode, view);
         }
         let ends_here = rights != SessionRights::All;
         match Request::decode(header.opcode, body, self.config.frame_bytes_max) {
             Ok(close @ Request::Write(Op::CloseSession)) if ends_here => {
-                self.take_turn(request, Ok(close), view);
+                self.handle_read(request, Ok(close), view);
             }
             Ok(Request::Write(op)) if !extensions.knows_parts(&op) => {
                 self.refuse(request, ErrorCode::MarshallingError, view);
             }
             Ok(Request::Write(op)) => {
                 let scope = if rights == SessionRights::UntilEphemeral && wants_ephemeral(&op) {
-                    self.effects.push_back(Effect::Announce(conn));
+                    self.effects.push_back(Effect::UpgradeSession(conn));
                     Scope::Global
                 } else {
                     rights.scope()
                 };
-                self.take_write(request, scope, opcode(creates_ttl_nodes(&op)), view);
+                self.forward_write(request, scope, opcode(creates_ttl_nodes(&op)), view);
             }
             Ok(Request::Reconfig(_)) => {
-                self.take_write(request, rights.scope(), header.opcode, view);
+                self.forward_write(request, rights.scope(), header.opcode, view);
             }
-            Ok(Request::Sync { .. }) => self.take_sync(request, view),
+            Ok(Request::Sync { .. }) => self.handle_sync(request, view),
             Ok(Request::Auth(_) | Request::Sasl { .. }) => {
-                unreachable!("proofs are answered where identities are kept")
+                unreachable!("`clients` handles authentication")
             }
             decoded @ (Ok(_) | Err(RequestError::Marshalling(_))) => {
-                self.take_turn(request, decoded, view);
+                self.handle_read(request, decoded, view);
             }
-            Err(RequestError::UnknownOpcode { .. }) => self.take_unknown(conn, header, view),
-            Err(RequestError::Auth(_)) => self.refuse_silently(conn, view),
+            Err(RequestError::UnknownOpcode { .. }) => self.reject_unknown(conn, header, view),
+            Err(RequestError::Auth(_)) => self.close_after_replies(conn, view),
         }
     }
 
-    /// Takes a request whose answer is known: the answer waits for its turn.
+    /// Queues a reply that is already encoded.
     pub(crate) fn on_answered(&mut self, conn: ConnId, answered: Answered, view: &mut View<'_>) {
         let Answered {
             header,
@@ -92,53 +91,54 @@ impl Order {
             reply,
             after,
         } = answered;
-        let Some(line) = self.lines.get_mut(conn) else {
+        let Some(pipeline) = self.pipelines.get_mut(conn) else {
             return;
         };
         let zxid = Zxid::ZERO;
         let waiting = Waiting::Answered { reply, zxid, after };
-        line.enqueue(header, op, view.now, bytes, waiting);
-        self.answer_in_turn(conn, view);
+        pipeline.enqueue(header, op, view.now, bytes, waiting);
+        self.send_ready_replies(conn, view);
     }
 
-    /// Closes a connection without a word, once everything before is answered.
-    pub(crate) fn refuse_silently(&mut self, conn: ConnId, view: &mut View<'_>) {
+    /// Closes a connection once its earlier requests are answered.
+    pub(crate) fn close_after_replies(&mut self, conn: ConnId, view: &mut View<'_>) {
         let header = RequestHeader {
             xid: Xid(0),
             opcode: OpCode::Error.code(),
         };
-        let silence = Answered {
+        let no_reply = Answered {
             header,
             op: OpCode::Error,
             bytes: 0,
             reply: Vec::new(),
             after: AfterAnswer::Close,
         };
-        self.on_answered(conn, silence, view);
+        self.on_answered(conn, no_reply, view);
     }
 
-    /// Refuses a throttled request after too long a wait, in its turn.
+    /// Queues a `ThrottledOp` error.
     pub(crate) fn on_throttled_for_too_long(
         &mut self,
         conn: ConnId,
-        (header, op): (RequestHeader, OpCode),
+        header: RequestHeader,
+        op: OpCode,
         bytes: usize,
         received: zk_types::Instant,
         view: &mut View<'_>,
     ) {
         let code = ErrorCode::ThrottledOp;
-        let line = self.line_of(conn);
-        line.enqueue(header, op, received, bytes, Waiting::Refused { code });
-        self.answer_in_turn(conn, view);
+        let pipeline = self.pipeline_of(conn);
+        pipeline.enqueue(header, op, received, bytes, Waiting::Refused { code });
+        self.send_ready_replies(conn, view);
     }
 
-    /// The line of a connection that just sent something.
-    fn line_of(&mut self, conn: ConnId) -> &mut Line {
-        self.lines.get_mut(conn).expect("its client just asked")
+    fn pipeline_of(&mut self, conn: ConnId) -> &mut Pipeline {
+        self.pipelines
+            .get_mut(conn)
+            .expect("the connection is open")
     }
 
-    /// Whether a request exceeds the limit on large requests.
-    fn is_one_large_too_many(&self, request: &ClientRequest<'_>) -> bool {
+    fn exceeds_large_request_limit(&self, request: &ClientRequest<'_>) -> bool {
         let Some(limits) = self.config.limits.large_requests else {
             return false;
         };
@@ -147,13 +147,13 @@ impl Order {
         if !is_large(&bytes) {
             return false;
         }
-        let queued = self.lines.iter().flat_map(|line| &line.queue);
+        let queued = self.pipelines.iter().flat_map(|pipeline| &pipeline.queue);
         let queued = queued.map(|entry| entry.bytes).filter(is_large);
         bytes + request.large_throttled_bytes + queued.sum::<usize>() > limits.bytes_max
     }
 
-    /// A request that no server knows ends the connection, in its turn.
-    fn take_unknown(&mut self, conn: ConnId, header: RequestHeader, view: &mut View<'_>) {
+    /// Queues an `Unimplemented` error that closes the connection.
+    fn reject_unknown(&mut self, conn: ConnId, header: RequestHeader, view: &mut View<'_>) {
         let mut reply = Vec::new();
         let code = ErrorCode::Unimplemented;
         reply::error(&mut reply, header.xid, ReplyHeader::NO_ZXID, code);
@@ -167,10 +167,10 @@ impl Order {
         self.on_answered(conn, answered, view);
     }
 
-    /// Refuses a request in its turn, with the zxid of that moment.
+    /// Queues an error. Its zxid is set when it is sent.
     fn refuse(&mut self, request: &ClientRequest<'_>, code: ErrorCode, view: &mut View<'_>) {
         self.enqueue(request, Waiting::Refused { code }, view);
-        self.answer_in_turn(request.conn, view);
+        self.send_ready_replies(request.conn, view);
     }
 
     /// Refuses a request longer than `jute.maxbuffer`. The connection stays open, because only clients
@@ -183,23 +183,23 @@ impl Order {
             };
             self.refuse(&request, ErrorCode::BadArguments, view);
         } else {
-            self.refuse_silently(request.conn, view);
+            self.close_after_replies(request.conn, view);
         }
     }
 
     /// Asks the leader for a write; `opcode` is that of [`ForwardedRequest`].
-    fn take_write(
+    fn forward_write(
         &mut self,
         request: &ClientRequest<'_>,
         scope: Scope,
         opcode: i32,
         view: &mut View<'_>,
     ) {
-        if !view.takes_writes || !self.takes_writes() {
-            return self.refuse_silently(request.conn, view);
+        if !view.accepts_writes || !self.accepts_writes() {
+            return self.close_after_replies(request.conn, view);
         }
         let bytes = request.body.len() + request.identity_bytes;
-        let tag = self.outcomes.expect(request.conn, bytes);
+        let tag = self.outcomes.register(request.conn, bytes);
         let forwarded = ForwardedRequest {
             tag,
             session: request.session,
@@ -210,17 +210,17 @@ impl Order {
             body: Bytes::from(request.body),
         };
         self.enqueue(request, Waiting::Write(forwarded.clone()), view);
-        self.ask(ToLeader::Request(forwarded));
+        self.send_to_leader(ToLeader::Request(forwarded));
     }
 
-    fn take_sync(&mut self, request: &ClientRequest<'_>, view: &View<'_>) {
-        let tag = self.outcomes.expect(request.conn, request.body.len());
+    fn handle_sync(&mut self, request: &ClientRequest<'_>, view: &View<'_>) {
+        let tag = self.outcomes.register(request.conn, request.body.len());
         let body = request.body.to_vec();
         self.enqueue(request, Waiting::Sync { tag, body }, view);
         self.effects.push_back(Effect::Sync(SyncTag(tag.0)));
     }
 
-    fn take_turn(
+    fn handle_read(
         &mut self,
         request: &ClientRequest<'_>,
         decoded: Result<Request<'_>, RequestError>,
@@ -228,18 +228,18 @@ impl Order {
     ) {
         let (conn, header) = (request.conn, request.header);
         let unsent_max = self.unsent_max();
-        let line = self.line_of(conn);
-        let is_next = line.queue.is_empty() && !line.holds_reads_back(unsent_max);
+        let pipeline = self.pipeline_of(conn);
+        let is_next = pipeline.queue.is_empty() && !pipeline.holds_reads_back(unsent_max);
         if zk_types::mutant!("read-overtakes-writes", is_next, true) {
             let op = OpCode::from_code(header.opcode).expect("it was decoded");
-            let reader = (request.session, &request.identities[..]);
-            if let Some(after) = self.read(conn, header, reader, decoded, view) {
-                self.count_answer(conn, (header.xid, op), view.now, view.now, view.applied);
+            let (session, identities) = (request.session, request.identities);
+            if let Some(after) = self.read(conn, header, session, identities, decoded, view) {
+                self.count_answer(conn, header.xid, op, view.now, view.now, view.applied);
                 return self.after_answer(conn, after);
             }
             self.cost.postpone(conn);
         }
-        let waiting = Waiting::Turn {
+        let waiting = Waiting::Read {
             session: request.session,
             identities: Arc::clone(request.identities),
             body: request.body.to_vec(),
@@ -250,13 +250,13 @@ impl Order {
     fn enqueue(&mut self, request: &ClientRequest<'_>, waiting: Waiting, view: &View<'_>) {
         let (header, bytes) = (request.header, request.body.len());
         let op = OpCode::from_code(header.opcode).expect("known operations are queued");
-        let line = self.line_of(request.conn);
-        line.enqueue(header, op, view.now, bytes, waiting);
+        let pipeline = self.pipeline_of(request.conn);
+        pipeline.enqueue(header, op, view.now, bytes, waiting);
     }
 }
 
-/// Whether the server that a request of a known session came to need not read it: the leader does.
-fn concerns_the_leader_alone(op: OpCode) -> bool {
+/// Whether a global session's request can be forwarded as it is, for only the leader to decode.
+fn is_forwarded_undecoded(op: OpCode) -> bool {
     matches!(
         op,
         OpCode::Create
@@ -269,8 +269,7 @@ fn concerns_the_leader_alone(op: OpCode) -> bool {
     )
 }
 
-/// Whether a read-only server refuses the operation, whatever it says: what would write, and what
-/// is answered as a write is. A client may close its own session.
+/// Whether a read-only server rejects the operation: writes, and requests that are ordered like writes. A client may still close its session.
 fn needs_a_quorum(op: OpCode) -> bool {
     let is_answered_in_turn = matches!(
         op,

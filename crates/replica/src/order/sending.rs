@@ -1,13 +1,15 @@
-//! Answers and events on their way to the sockets, and the end of connections.
+//! Flushes replies and watch events, and closes connections.
 
-use super::line::{Flush, Line, OwnWrites, SMALL_UNSENT_BYTES, UNREAD_BYTES_MAX, UNSENT_BYTES_MAX};
+use super::pipeline::{
+    Flush, OwnWrites, Pipeline, SMALL_UNSENT_BYTES, UNREAD_BYTES_MAX, UNSENT_BYTES_MAX,
+};
 use super::{Effect, Order};
 use crate::api::ConnId;
 use crate::io::Output;
 use crate::report::{Answers, OrderCounts};
 use crate::view::View;
 
-/// Unread bytes of all clients together.
+/// The limit on the unread bytes of all clients together.
 const UNREAD_BY_ALL_BYTES_MAX: usize = 1 << 30;
 
 impl Order {
@@ -17,47 +19,47 @@ impl Order {
 
     /// Whether all clients together leave so much unread that connections are closed.
     pub(super) fn is_output_full(&self) -> bool {
-        self.lines.unread_bytes() > self.unread_by_all_max()
+        self.pipelines.unread_bytes() > self.unread_by_all_max()
     }
 
     /// Bytes that a client may leave unread before its requests wait. Clients are slowed down long before any is closed.
     pub(super) fn unsent_max(&self) -> usize {
-        if self.lines.unread_bytes() > self.unread_by_all_max() / 4 {
+        if self.pipelines.unread_bytes() > self.unread_by_all_max() / 4 {
             SMALL_UNSENT_BYTES
         } else {
             UNSENT_BYTES_MAX
         }
     }
 
-    /// Grants the client its session.
-    pub(crate) fn on_welcome(&mut self, conn: ConnId, frame: &[u8], view: &View<'_>) {
-        if let Some(line) = self.lines.get_mut(conn) {
-            line.opening = None;
-            line.answers.last_op = "SESS";
-            line.answers.last_cxid = 0;
-            line.answers.last_zxid = view.applied.0.cast_signed();
-            line.answers.last_at = view.now;
-            line.out.extend_from_slice(frame);
-            if line.is_paused {
+    /// Sends a successful connect response.
+    pub(crate) fn on_session_accepted(&mut self, conn: ConnId, frame: &[u8], view: &View<'_>) {
+        if let Some(pipeline) = self.pipelines.get_mut(conn) {
+            pipeline.opening = None;
+            pipeline.answers.last_op = "SESS";
+            pipeline.answers.last_cxid = 0;
+            pipeline.answers.last_zxid = view.applied.0.cast_signed();
+            pipeline.answers.last_at = view.now;
+            pipeline.out.extend_from_slice(frame);
+            if pipeline.is_paused {
                 self.effects.push_back(Effect::Resume(conn));
             }
-            self.lines.mark_unflushed(conn);
+            self.pipelines.mark_unflushed(conn);
         }
     }
 
-    /// Refuses the client its session, and closes.
-    pub(crate) fn on_turned_away(&mut self, conn: ConnId, frame: &[u8]) {
-        if let Some(line) = self.lines.get_mut(conn) {
-            line.out.extend_from_slice(frame);
+    /// Sends the response for an expired session, and closes the connection.
+    pub(crate) fn on_session_rejected(&mut self, conn: ConnId, frame: &[u8]) {
+        if let Some(pipeline) = self.pipelines.get_mut(conn) {
+            pipeline.out.extend_from_slice(frame);
             self.close(conn);
         }
     }
 
-    /// Appends an event to the answers for its watchers.
+    /// Appends a watch event to each watcher's output.
     pub(crate) fn send_event(&mut self, frame: &[u8], watchers: &[ConnId]) {
         self.counts.watch_bytes += (frame.len() * watchers.len()) as u64;
         for &conn in watchers {
-            if self.lines.is_overrun(conn) {
+            if self.pipelines.is_overrun(conn) {
                 continue;
             }
             let unread_max = if self.is_output_full() {
@@ -65,61 +67,61 @@ impl Order {
             } else {
                 UNREAD_BYTES_MAX
             };
-            let Some(line) = self.lines.get_mut(conn) else {
+            let Some(pipeline) = self.pipelines.get_mut(conn) else {
                 continue;
             };
-            line.out.extend_from_slice(frame);
-            if line.unread_bytes() > unread_max {
-                self.lines.mark_overrun(conn);
+            pipeline.out.extend_from_slice(frame);
+            if pipeline.unread_bytes() > unread_max {
+                self.pipelines.mark_overrun(conn);
             }
-            self.lines.gathered += frame.len();
-            self.lines.mark_unflushed(conn);
+            self.pipelines.buffered += frame.len();
+            self.pipelines.mark_unflushed(conn);
         }
     }
 
-    /// Closes connections that events have made to be owed too much.
+    /// Closes the connections that watch events have pushed over their limit of unread bytes.
     pub(crate) fn close_overrun(&mut self) {
-        while let Some(conn) = self.lines.pop_overrun() {
+        while let Some(conn) = self.pipelines.pop_overrun() {
             self.cut(conn);
         }
     }
 
     /// A client's socket took bytes: there may be room for more answers.
     pub(crate) fn on_sent(&mut self, conn: ConnId, bytes: usize, view: &mut View<'_>) {
-        self.lines.taken(conn, bytes);
-        self.answer_in_turn(conn, view);
+        self.pipelines.on_sent(conn, bytes);
+        self.send_ready_replies(conn, view);
     }
 
-    /// Hands everything gathered for clients to their sockets.
+    /// Passes all buffered output to the shell.
     pub(crate) fn flush(&mut self) {
-        for conn in self.lines.take_unflushed() {
-            let Some(line) = self.lines.get_mut(conn) else {
+        for conn in self.pipelines.take_unflushed() {
+            let Some(pipeline) = self.pipelines.get_mut(conn) else {
                 continue;
             };
-            if line.is_held() {
-                line.flush = Flush::Done;
+            if pipeline.is_held() {
+                pipeline.flush = Flush::Done;
                 continue;
             }
-            let bytes = line.take_out();
+            let bytes = pipeline.take_out();
             if bytes.is_empty() {
                 continue;
             }
             count_frames(
                 &bytes,
-                &mut line.answers,
-                &mut line.has_connect_reply,
+                &mut pipeline.answers,
+                &mut pipeline.has_connect_reply,
                 &mut self.counts,
             );
-            self.lines.give(conn, bytes.len());
-            self.world(Output::ClientSend { conn, bytes });
+            self.pipelines.on_queued(conn, bytes.len());
+            self.emit(Output::ClientSend { conn, bytes });
         }
-        self.lines.gathered = self.held_bytes();
-        self.close_those_owed_most();
+        self.pipelines.buffered = self.held_bytes();
+        self.close_slow_readers();
     }
 
     /// The session of a connection has ended. A held connection that asked for that still gets its reply.
     pub(crate) fn on_session_closed(&mut self, conn: ConnId) {
-        let held = self.lines.get(conn).and_then(|line| line.held);
+        let held = self.pipelines.get(conn).and_then(|pipeline| pipeline.held);
         if !held.is_some_and(|held| held.is_finished) {
             self.close(conn);
         }
@@ -128,67 +130,66 @@ impl Order {
     /// The log says that the session of a connection moved to another server. If the connection still waits for the
     /// record that moved the session here, that one is newer.
     pub(crate) fn on_session_moved(&mut self, conn: ConnId) {
-        let line = self.lines.get(conn);
-        if line.is_some_and(|line| line.own_writes == OwnWrites::Applied) {
+        let pipeline = self.pipelines.get(conn);
+        if pipeline.is_some_and(|pipeline| pipeline.own_writes == OwnWrites::Applied) {
             self.close(conn);
         }
     }
 
-    /// Sends what is owed, unless the connection is held, and closes.
+    /// Closes a connection, after flushing its output unless it is held.
     pub(crate) fn close(&mut self, conn: ConnId) {
-        if let Some(line) = self.lines.get_mut(conn) {
-            let bytes = line.take_out();
-            if !bytes.is_empty() && line.held.is_none() {
+        if let Some(pipeline) = self.pipelines.get_mut(conn) {
+            let bytes = pipeline.take_out();
+            if !bytes.is_empty() && pipeline.held.is_none() {
                 count_frames(
                     &bytes,
-                    &mut line.answers,
-                    &mut line.has_connect_reply,
+                    &mut pipeline.answers,
+                    &mut pipeline.has_connect_reply,
                     &mut self.counts,
                 );
-                self.lines.hand_over(bytes.len());
-                self.world(Output::ClientSend { conn, bytes });
+                self.pipelines.remove_buffered(bytes.len());
+                self.emit(Output::ClientSend { conn, bytes });
             }
-            self.world(Output::ClientClose { conn });
+            self.emit(Output::ClientClose { conn });
             self.on_closed(conn);
         }
     }
 
-    /// A connection has ended; its session goes on.
+    /// Removes a closed connection. Its session stays open.
     pub(crate) fn on_closed(&mut self, conn: ConnId) {
-        if let Some(line) = self.lines.remove(conn) {
-            self.counts.stale_requests += line.queue.len() as u64;
-            self.counts.stale_replies += line.writes().count() as u64;
+        if let Some(pipeline) = self.pipelines.remove(conn) {
+            self.counts.stale_requests += pipeline.queue.len() as u64;
+            self.counts.stale_replies += pipeline.writes().count() as u64;
             self.forget_descendants(conn);
-            self.outcomes.abandon(&line);
+            self.outcomes.abandon(&pipeline);
             self.effects.push_back(Effect::Closed(conn));
-            self.forget_held(&line);
+            self.forget_held(&pipeline);
         }
     }
 
-    /// Closes at once: the client does not read its answers.
+    /// Closes a connection at once, and discards its output.
     pub(super) fn cut(&mut self, conn: ConnId) {
-        if let Some(line) = self.lines.get_mut(conn) {
-            let bytes = line.drop_out();
-            self.lines.hand_over(bytes);
+        if let Some(pipeline) = self.pipelines.get_mut(conn) {
+            let bytes = pipeline.drop_out();
+            self.pipelines.remove_buffered(bytes);
             self.counts.closed_for_memory += 1;
-            self.world(Output::ClientCut { conn });
+            self.emit(Output::ClientCut { conn });
             self.on_closed(conn);
         }
     }
 
-    /// Closes the connections whose clients leave much unread, until all clients together leave no
-    /// more than they may.
-    pub(super) fn close_those_owed_most(&mut self) {
+    /// Closes connections with many unread bytes, until the total is within the limit.
+    pub(super) fn close_slow_readers(&mut self) {
         while self.is_output_full()
-            && let Some(most) = self.lines.owed_most(SMALL_UNSENT_BYTES)
+            && let Some(most) = self.pipelines.most_unread(SMALL_UNSENT_BYTES)
         {
-            let own = self.lines.get(most).map_or(0, Line::unread_bytes);
-            let of_others = self.lines.unread_bytes().saturating_sub(own);
+            let own = self.pipelines.get(most).map_or(0, Pipeline::unread_bytes);
+            let of_others = self.pipelines.unread_bytes().saturating_sub(own);
             if own <= self.budget.lone_output() && of_others <= self.unread_by_all_max() / 8 {
                 return;
             }
-            // The largest debt is often a reply that has just been made, to a client that reads.
-            let stalled = self.lines.stalled_longest();
+            // Prefer a stalled client: the largest backlog is often a fresh reply to a healthy one.
+            let stalled = self.pipelines.stalled_longest();
             self.cut(
                 stalled
                     .filter(|_| own <= self.budget.lone_output())
@@ -197,14 +198,12 @@ impl Order {
         }
     }
 
-    fn world(&mut self, output: Output) {
-        self.effects.push_back(Effect::World(output));
+    fn emit(&mut self, output: Output) {
+        self.effects.push_back(Effect::Output(output));
     }
 }
 
-/// Counts the frames that leave to a client, replies and events alike, and their lengths without the
-/// four bytes that state them. The first one of a connection grants its session, and its length is
-/// not counted as a response's.
+/// Counts outgoing frames, and their sizes without the length prefix. The size of the connect response is not counted.
 fn count_frames(
     mut bytes: &[u8],
     answers: &mut Answers,
@@ -227,7 +226,7 @@ fn count_frames(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::between::RequestTag;
+    use crate::messages::RequestTag;
     use alloc::sync::Arc;
 
     #[test]
@@ -237,10 +236,16 @@ mod tests {
         let conn = ConnId(1);
         order.on_connected(conn);
         order.send_event(&[0; 1 << 20], &[conn; 300]);
-        let owed = order.lines.get(conn).map(super::super::Line::unread_bytes);
-        assert_eq!(owed, Some(UNREAD_BYTES_MAX + (1 << 20)));
+        let unread = order
+            .pipelines
+            .get(conn)
+            .map(super::super::Pipeline::unread_bytes);
+        assert_eq!(unread, Some(UNREAD_BYTES_MAX + (1 << 20)));
         order.close_overrun();
         let cut = order.poll_effect();
-        assert!(matches!(cut, Some(Effect::World(Output::ClientCut { .. }))));
+        assert!(matches!(
+            cut,
+            Some(Effect::Output(Output::ClientCut { .. }))
+        ));
     }
 }

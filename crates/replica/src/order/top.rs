@@ -1,6 +1,6 @@
 //! The virtual znode from which the super user reads the data of `top`.
 
-use super::reads::keeper::Announcement;
+use super::reads::keeper::VirtualNode;
 use super::{Effect, Order};
 use crate::api::ConnId;
 use crate::request::AfterAnswer;
@@ -11,17 +11,22 @@ use zk_types::{ErrorCode, Identity, Zxid};
 impl Order {
     /// Sets the znode's data.
     pub(crate) fn set_top(&mut self, data: Vec<u8>) {
-        self.top = Announcement(data.into());
+        self.top = VirtualNode(data.into());
     }
 
     #[cold]
     pub(super) fn read_top(
         &mut self,
-        (conn, xid): (ConnId, Xid),
+        conn: ConnId,
+        xid: Xid,
         identities: &[Identity],
         applied: Zxid,
     ) -> AfterAnswer {
-        let out = &mut self.lines.get_mut(conn).expect("its turn has come").out;
+        let out = &mut self
+            .pipelines
+            .get_mut(conn)
+            .expect("the connection is open")
+            .out;
         let before = out.len();
         if identities.iter().any(|one| one.scheme == "super") {
             reply::data(out, xid, applied, Some(&*self.top.0), &self.top.stat());
@@ -29,7 +34,7 @@ impl Order {
         } else {
             reply::error(out, xid, applied, ErrorCode::NoAuth);
         }
-        self.lines.gathered += out.len() - before;
+        self.pipelines.buffered += out.len() - before;
         AfterAnswer::KeepOpen
     }
 }

@@ -1,4 +1,4 @@
-//! Commands of operators.
+//! Runs admin commands.
 
 use super::Replica;
 use crate::command::Command;
@@ -19,7 +19,7 @@ impl Replica {
             }
             Command::SetTraceMask(mask) => self.report.set_trace_mask(mask),
             Command::SetObserverPort(port) => self.endpoints.dials().set_observer_port(port),
-            Command::SampleLoad => self.on_watched(),
+            Command::SampleLoad => self.on_top_read(),
             Command::TakeSnapshot => self.state.want_snapshot(self.now),
         }
     }

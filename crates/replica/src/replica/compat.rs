@@ -223,7 +223,7 @@ impl Replica {
     /// Whether a new connection above a limit is waiting for another to end.
     #[deprecated(note = "use `io::Output::ClientsWaiting`")]
     pub fn awaits_place(&self) -> bool {
-        self.clients.awaits_place()
+        self.clients.has_waiting()
     }
 
     /// Test hook.

@@ -22,7 +22,7 @@ pub(super) fn reliable_learners(
 impl Replica {
     pub(super) fn join_comparisons(&mut self) {
         self.digests.on_role(self.role);
-        self.carry_digests();
+        self.route_digest_effects();
     }
 
     pub(super) fn compare_digests_if_due(&mut self) {
@@ -35,7 +35,7 @@ impl Replica {
         let applied = self.state.applied();
         if self.digests.is_asked(applied) {
             self.digests.answer(applied, self.state.tree().digest());
-            self.carry_digests();
+            self.route_digest_effects();
         }
     }
 
@@ -48,7 +48,7 @@ impl Replica {
     pub(super) fn on_digest_from_leader(&mut self, message: Message) {
         self.digests.on_leader_message(self.now, message);
         self.send_digest_if_asked();
-        self.carry_digests();
+        self.route_digest_effects();
     }
 
     fn with_ensemble(&mut self, call: &mut dyn FnMut(&mut Digests, &Ensemble<'_>)) {
@@ -59,10 +59,10 @@ impl Replica {
             learners: &|| routes.learners(zab),
         };
         call(&mut self.digests, &ensemble);
-        self.carry_digests();
+        self.route_digest_effects();
     }
 
-    fn carry_digests(&mut self) {
+    fn route_digest_effects(&mut self) {
         let me = self.config.me;
         while let Some(effect) = self.digests.poll_effect() {
             match effect {
@@ -75,7 +75,7 @@ impl Replica {
                 }
                 Effect::FromLeader(to, message) if to == me => self.on_digest_from_leader(message),
                 Effect::FromLeader(to, message) => {
-                    let (to, bytes) = self.routes.lead(to, message.encode());
+                    let (to, bytes) = self.routes.route(to, message.encode());
                     self.work
                         .push_back(Work::Zab(ZabInput::ToLearner { to, bytes }));
                 }

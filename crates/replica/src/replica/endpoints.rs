@@ -21,7 +21,7 @@ pub(super) fn lists<'l>(zab: &'l Zab, state: &'l State) -> Lists<'l> {
 }
 
 impl Replica {
-    /// Shows the current member lists to `endpoints`, and passes on what follows.
+    /// Passes the current member lists to `endpoints`, and emits its outputs.
     #[inline]
     pub(super) fn update_endpoints(&mut self) {
         if self.endpoints.on_lists(lists(&self.zab, &self.state)) {
@@ -56,7 +56,7 @@ impl Replica {
     fn dial(&mut self, link: LinkId, to: ServerId, port: PeerPort) {
         self.update_endpoints();
         let votes_on = self.links.election_link_from(to);
-        let dial = self.endpoints.dial(self.now, link, (to, port), votes_on);
+        let dial = self.endpoints.dial(self.now, link, to, port, votes_on);
         self.outputs.push_back(dial);
     }
 

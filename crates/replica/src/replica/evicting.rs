@@ -1,8 +1,8 @@
-//! Evictions that come from the admin port. They take the same way as a client's: see `leader/eviction.rs`.
+//! Evictions from the admin port. They are forwarded like a client's; see `leader/eviction.rs`.
 
 use super::Replica;
-use crate::between::{ForwardedRequest, RequestTag, Scope, ToLeader};
 use crate::io::{EvictError, Output};
+use crate::messages::{ForwardedRequest, RequestTag, Scope, ToLeader};
 use alloc::format;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -23,7 +23,7 @@ impl Replica {
             id: user.into(),
         };
         let request = ForwardedRequest {
-            tag: self.order.name_request(),
+            tag: self.order.next_tag(),
             session: SessionId::NONE,
             scope: Scope::Global,
             cxid: 0,
@@ -32,13 +32,13 @@ impl Replica {
             body: body.into(),
         };
         let has_leader = matches!(self.role, Role::Leading { .. } | Role::Following { .. });
-        if !has_leader || self.is_hosted() {
+        if !has_leader || self.intercepts_requests() {
             let outcome = Err(EvictError::Unknown);
             return self.outputs.push_back(Output::Evicted { session, outcome });
         }
-        self.audit.on_asked(&request, |_| ip);
+        self.audit.on_forwarded(&request, |_| ip);
         self.evictions.insert(request.tag, session);
-        self.ask_leader(ToLeader::Request(request));
+        self.send_to_leader(ToLeader::Request(request));
     }
 
     /// Reports the outcome if `tag` is an eviction from the admin port, and returns whether it is.
@@ -59,7 +59,7 @@ impl Replica {
         true
     }
 
-    /// The leader that was asked is gone.
+    /// Reports an unknown outcome for all pending evictions, after a change of leader.
     pub(super) fn abandon_evictions(&mut self) {
         while let Some((&tag, _)) = self.evictions.first_key_value() {
             self.finish_eviction(tag, Err(EvictError::Unknown));

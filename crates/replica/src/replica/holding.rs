@@ -1,10 +1,10 @@
-//! The way of connections through a change of leader; see `order/hold.rs`.
+//! Holds client connections through a change of leader; see `order/hold.rs`.
 
 use super::Replica;
 use crate::api::ConnId;
-use crate::between::{ForwardedRequest, Scope, ToLeader};
 use crate::budget::session_bytes;
 use crate::envelope;
+use crate::messages::{ForwardedRequest, Scope, ToLeader};
 use crate::report::Mode;
 use alloc::vec::Vec;
 use zab_core::Role;
@@ -13,7 +13,7 @@ use zk_types::{Record, mutant};
 impl Replica {
     /// Whether connections are held. Apache's leader, which a migrating server follows, does not support that.
     fn may_hold(&self) -> bool {
-        self.holds_connections && !self.zab_rests && !self.is_hosted()
+        self.holds_connections && !self.is_zab_paused && !self.intercepts_requests()
     }
 
     /// The role has changed: holds the connections that were being served, or closes them.
@@ -22,9 +22,9 @@ impl Replica {
             Mode::Open if self.may_hold() => {
                 let conns = self.clients.timeouts(self.state.sessions());
                 self.order
-                    .hold((self.now, self.state.applied().epoch()), conns);
+                    .hold(self.now, self.state.applied().epoch(), conns);
                 self.audit_abandoned();
-                self.carry();
+                self.route_effects();
                 self.links.on_service_ended(self.now);
             }
             Mode::Open | Mode::ReadOnly => self.end_service(),
@@ -33,7 +33,7 @@ impl Replica {
         self.order.on_role_changed();
     }
 
-    /// Starts the leader's term. Only a leader that holds connections itself logs the moves of sessions.
+    /// Starts the leader's term. Only a leader that holds connections itself logs session moves.
     pub(super) fn begin_term(&mut self) {
         let logged_since = self.order.moves_logged_since();
         let logged_since = self.holds_connections.then_some(logged_since);
@@ -41,7 +41,7 @@ impl Replica {
             .begin_term(self.now, self.state.sessions(), logged_since);
     }
 
-    /// Tells the leader, if there is one now, which sessions this server has kept.
+    /// Sends the held sessions to the leader, if there is one now.
     pub(super) fn rejoin(&mut self) {
         let upstream = match self.role {
             Role::Leading { .. } => None,
@@ -58,9 +58,11 @@ impl Replica {
     /// Reports the active sessions to the leader.
     pub(super) fn report_sessions(&mut self) {
         let (now, order) = (self.now, &self.order);
-        let sessions = self.clients.take_touched(now, |conn| order.is_read(conn));
+        let sessions = self
+            .clients
+            .take_touched(now, |conn| order.is_client_reading(conn));
         if mutant!("touches-kept-back", true, self.leader.leads()) && !sessions.is_empty() {
-            self.ask_leader(ToLeader::Touched { sessions });
+            self.send_to_leader(ToLeader::Touched { sessions });
         }
         let timeouts = self.clients.timeouts(self.state.sessions());
         self.order
@@ -74,29 +76,29 @@ impl Replica {
             return;
         };
         while let Some(skipped) = self.order.skipped_before(origin.tag) {
-            let (tag, moment) = (skipped.tag, (record.zxid, self.wall));
+            let (tag, tree) = (skipped.tag, self.state.tree());
             let sessions = session_bytes(self.state.sessions().len());
             let tree_limit = self
                 .data_limit()
                 .map(|(limit, _)| limit.saturating_sub(sessions));
             let refusal = self
                 .leader
-                .refusal_of(skipped, (self.state.tree(), tree_limit), moment);
+                .refusal_of(skipped, tree, tree_limit, record.zxid, self.wall);
             let (order, mut view) = self.order();
             order.on_refusal_lost(tag, refusal, &mut view);
         }
-        self.carry();
+        self.route_effects();
     }
 
     /// Sends a write to the new leader. If it was to make a local session global, that was lost too.
     pub(super) fn resubmit(&mut self, conn: ConnId, request: ForwardedRequest) {
         if request.scope == Scope::Global
             && self.clients.is_local(request.session)
-            && let Some(announcement) = self.clients.announce(conn)
+            && let Some(announcement) = self.clients.upgrade_session(conn)
         {
-            self.ask_leader(announcement);
+            self.send_to_leader(announcement);
         }
-        self.ask_leader(ToLeader::Request(request));
+        self.send_to_leader(ToLeader::Request(request));
     }
 
     /// Writes the audit entries of requests whose outcome this server will never learn.

@@ -5,7 +5,7 @@ use crate::api::ConnId;
 use alloc::vec::Vec;
 use zk_types::{ErrorCode, Instant, Record, ServerId, WallTime};
 
-/// What tests can do to a server beyond its inputs. Not a stable API.
+/// Test-only access to a server. Not a stable API.
 #[doc(hidden)]
 pub struct Hooks<'r>(&'r mut Replica);
 

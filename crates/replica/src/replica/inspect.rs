@@ -1,4 +1,4 @@
-//! What operators see of a server beside its metrics and four-letter words.
+//! Read-only accessors for admin commands.
 
 use super::Replica;
 use crate::api::Config;
@@ -20,12 +20,12 @@ impl Replica {
         self.clients.mode() == Mode::ReadOnly
     }
 
-    /// The settings of the first release.
+    /// The basic settings.
     pub fn config(&self) -> &Config {
         &self.config
     }
 
-    /// The members of the ensemble; empty for a server that stands alone.
+    /// The members of the ensemble; empty for a standalone server.
     pub fn members(&self) -> &Membership {
         &self.members
     }
@@ -77,7 +77,7 @@ impl Replica {
         self.state.show().digests.iter().copied().collect()
     }
 
-    /// What the four-letter word `gtmk` shows.
+    /// The trace mask (`gtmk`).
     pub fn trace_mask(&self) -> i64 {
         self.report.trace_mask()
     }

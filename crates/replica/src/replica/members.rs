@@ -1,5 +1,4 @@
-//! The way of new members through the machines: the node that shows them, the client that asked for
-//! them, the links, and whether this server serves.
+//! Applies reconfigurations: updates `/zookeeper/config`, replies to the client, and starts or stops serving.
 
 use super::Replica;
 use super::digests::reliable_learners;
@@ -15,7 +14,7 @@ use zk_types::{
 use znode_tree::Applied;
 
 impl Replica {
-    /// The members in force, and those that are proposed; for oracles.
+    /// The committed membership, and the proposed one if any; for oracles.
     pub fn known_members(&self) -> (&Membership, Option<&Membership>) {
         (self.zab.members(), self.zab.pending_members())
     }
@@ -37,13 +36,13 @@ impl Replica {
         self.members.is_empty() || self.members.get(self.config.me).is_some()
     }
 
-    /// Whether this server serves clients when it has a leader. Any other server only learns what is committed.
+    /// Whether this server serves clients when it has a leader. Otherwise it only replicates the log.
     pub(super) fn may_serve(&self) -> bool {
         self.is_member() || self.is_joining_observer
     }
 
-    /// Once an observer has caught up as a member, members without it mean that it was removed. Before, they may be
-    /// about an earlier server with its id.
+    /// Once an observer has caught up as a member, a membership without it means that it was removed. Until then, such a membership may concern an
+    /// earlier server with the same id.
     pub(super) fn end_joining(&mut self) {
         let has_caught_up = matches!(self.role, Role::Leading { .. } | Role::Following { .. });
         if mutant!(
@@ -55,16 +54,16 @@ impl Replica {
         }
     }
 
-    /// The state names these members now.
+    /// Reacts to a newly applied membership, which may add or remove this server.
     pub(super) fn adopt_members(&mut self, members: &Membership) {
         if self.members.is_empty() || self.members == *members {
             return;
         }
         let was_member = self.is_member();
         self.members = members.clone();
-        // After a start, the log repeats the members that were in force before.
-        let is_news = members.version() >= self.zab.members().version();
-        if is_news {
+        // After a restart, the log replays older memberships.
+        let is_current = members.version() >= self.zab.members().version();
+        if is_current {
             self.notify(Notice::Members(members.clone()));
         }
         if self.is_joining_observer {
@@ -74,16 +73,16 @@ impl Replica {
             }
         } else if was_member && !self.is_member() {
             let is_follower = matches!(self.role, Role::Following { .. });
-            if is_news && is_follower {
-                // Who asked for the change may ask for the next one over the same connection.
+            if is_current && is_follower {
+                // Keep serving for one tick: the client may send its next reconfiguration on this connection.
                 self.dismisses_at = Some(self.now + self.config.tick);
                 return;
             }
-            if is_news {
+            if is_current {
                 self.notify(Notice::Removed);
             }
             self.end_service();
-            self.clients.serve_nobody();
+            self.clients.stop_serving();
         } else if !was_member && self.is_member() {
             if self.dismisses_at.take().is_some() {
                 return;
@@ -98,18 +97,18 @@ impl Replica {
         if self.dismisses_at.take().is_some() {
             self.notify(Notice::Removed);
             self.end_service();
-            self.clients.serve_nobody();
+            self.clients.stop_serving();
         }
     }
 
-    /// New members are in force: clients that watch the node are told, and who asked is answered.
+    /// Applies a configuration record, triggers watches, and replies to the client that requested it.
     pub(super) fn apply_members(&mut self, body: &[u8]) {
         let record = ConfigRecord::decode(body);
-        let asked = record
+        let request = record
             .as_ref()
-            .and_then(|record| envelope::open_members(record.payload));
+            .and_then(|record| envelope::decode_reconfig(record.payload));
         if let Some(ConfigRecord { members, .. }) = &record {
-            let time = asked.map_or(WallTime(0), |(_, time)| time);
+            let time = request.map_or(WallTime(0), |(_, time)| time);
             let clients = &self.clients;
             self.state
                 .apply_members(members, time, |conn| clients.identities(conn));
@@ -118,7 +117,7 @@ impl Replica {
         let stat = self.state.tree().stat(CONFIG_PATH);
         let (order, mut view) = self.order();
         order.answer_due(&mut view);
-        if let (Some((origin, _)), Some(record), Some(stat)) = (asked, record, stat)
+        if let (Some((origin, _)), Some(record), Some(stat)) = (request, record, stat)
             && origin.server == self.config.me
         {
             let text = record.members.to_string();
@@ -164,13 +163,13 @@ pub(super) fn is_joining_observer(
             RecordBody::Config(body) => Some(ConfigRecord::decode(body)?.members),
             RecordBody::Txn(_) | RecordBody::Marker => None,
         });
-    let mut stated = in_snapshot.cloned().into_iter().chain(in_log).peekable();
+    let mut logged = in_snapshot.cloned().into_iter().chain(in_log).peekable();
     let is_new = matches!(
         recovered.promise.standing,
         Standing::Fresh | Standing::Amnesiac
     );
-    // A leader states the members before it feeds a server that is none of them.
+    // A leader logs the membership before it synchronises a non-member.
     let is_joining =
-        is_new || stated.peek().is_some() && stated.all(|members| members.get(me).is_none());
+        is_new || logged.peek().is_some() && logged.all(|members| members.get(me).is_none());
     mutant!("unlisted-observer-never-serves", is_joining, false)
 }

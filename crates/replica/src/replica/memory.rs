@@ -15,7 +15,7 @@ const NORMAL_PERCENT: u64 = 70;
 /// How often each kind of refusal is reported.
 const REPORT_INTERVAL: Duration = Duration::from_secs(60);
 
-/// What a server knows about memory limits, and what it has reported.
+/// The known memory limits, and the warnings reported so far.
 #[derive(Clone)]
 pub(super) struct Memory {
     pub(super) budget: MemoryBudget,
@@ -76,7 +76,7 @@ impl Replica {
         }
     }
 
-    /// Tells the operator what has changed since the last batch.
+    /// Reports changes in memory pressure since the last batch.
     pub(super) fn report_memory(&mut self) {
         let (limit, server) = self.data_limit().unwrap_or((u64::MAX, self.config.me));
         let used = self.data_bytes();

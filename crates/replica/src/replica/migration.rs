@@ -1,13 +1,13 @@
-//! The way of transactions of another ensemble through the machines, and the cutover.
+//! Applies the old ensemble's transactions during a migration, and performs the cutover.
 
 use super::{Replica, Work};
 use crate::audit::Audit;
-use crate::between::{RequestTag, Scope, ToLeader};
 use crate::io::Output;
+use crate::messages::{RequestTag, Scope, ToLeader};
 use crate::migration::{Effect, Migrator, ends_history, refusal_of};
 use crate::notice::{Migration, Notice};
 use crate::order::Order;
-use crate::state::Foundation;
+use crate::state::DurableBase;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use apache_peer::{Input as PeerInput, Transaction};
@@ -17,8 +17,7 @@ use zab_core::{LinkId, Role};
 use zk_types::{PeerRole, Promise, SessionId, Standing, Txn, TxnHeader, Zxid, mutant};
 
 impl Replica {
-    /// How far the way here from another ensemble is ([`crate::Settings::migrate_from`]), as `srvr` says it; `None`
-    /// for a server that needs no other ensemble.
+    /// The migration's stage as `srvr` shows it, or `None` if this server is not migrating ([`crate::Settings::migrate_from`]).
     pub fn migration(&self) -> Option<String> {
         self.migration_stage().map(Stage::phrase)
     }
@@ -35,71 +34,74 @@ impl Replica {
             .map(|stat| stat.version)
     }
 
-    /// Whether questions for a leader go to another ensemble, or are held until ours has a leader.
-    pub(super) fn is_hosted(&self) -> bool {
-        self.migrator.as_ref().is_some_and(Migrator::is_hosted)
+    /// See [`Migrator::intercepts_requests`].
+    pub(super) fn intercepts_requests(&self) -> bool {
+        self.migrator
+            .as_ref()
+            .is_some_and(Migrator::intercepts_requests)
     }
 
-    /// Whether a link leads to another ensemble.
     pub(super) fn is_old_link(&self, link: LinkId) -> bool {
         self.migrator
             .as_ref()
             .is_some_and(|migrator| migrator.has(link))
     }
 
-    /// Something happened on that link.
     pub(super) fn on_old_link(&mut self, input: PeerInput<'_>) {
         if let Some(migrator) = &mut self.migrator {
             migrator.on_link(self.now, input);
         }
     }
 
-    /// Whether the old history is over and ours has no leader yet.
-    pub(super) fn is_founding(&self) -> bool {
-        self.migrator.as_ref().is_some_and(Migrator::is_founding)
+    /// Whether the cutover is applied and the new ensemble has no leader yet.
+    pub(super) fn is_bootstrapping(&self) -> bool {
+        self.migrator
+            .as_ref()
+            .is_some_and(Migrator::is_bootstrapping)
     }
 
-    /// Gives our own protocol an input. As long as it rests, only one thing counts: a member of ours that has a
-    /// history proves that the cutover is over.
-    pub(super) fn tell_zab(&mut self, input: ZabInput) {
-        if !self.zab_rests {
+    /// Passes an input to ZAB. While ZAB is paused, only looks for a new member that has data, which shows that the cutover has happened.
+    pub(super) fn step_zab(&mut self, input: ZabInput) {
+        if !self.is_zab_paused {
             self.report
                 .pipeline
                 .on_zab_input((self.now, self.wall), &input);
             return self.zab.step(self.now, input);
         }
-        let needs_members = self.migrator.as_ref().is_some_and(Migrator::needs_members);
+        let needs_data_from_members = self
+            .migrator
+            .as_ref()
+            .is_some_and(Migrator::needs_data_from_members);
         if let ZabInput::Connected { link, .. } = input {
             if !self.links.asks_on(link) {
                 return self.links.close_quorum(link);
             }
-            let question = Message::FollowerInfo {
+            let message = Message::FollowerInfo {
                 accepted: self.zab.summary().accepted,
                 standing: Standing::Fresh,
             };
-            self.links.send(link, question);
+            self.links.send(link, message);
         } else if let ZabInput::Message {
             link,
             message: Message::LeaderInfo { .. },
         } = input
         {
-            // An observer hears of the cutover from a leader alone.
-            if needs_members && self.links.asks_on(link) {
+            // An observer gets no votes, so only a leader can reveal the cutover to it.
+            if needs_data_from_members && self.links.asks_on(link) {
                 self.join_members();
             }
         } else if let ZabInput::Notification { notification, .. } = input {
             let has_history = notification.vote.is_some_and(|vote| vote.zxid > Zxid::ZERO);
-            if has_history && needs_members {
+            if has_history && needs_data_from_members {
                 self.join_members();
             }
         }
     }
 
-    /// Carries out what follows from the other ensemble.
     pub(super) fn poll_migrator(&mut self) {
         while let Some(effect) = self.migrator.as_mut().and_then(Migrator::poll_effect) {
             self.on_migrator_effect(effect);
-            self.go_on();
+            self.route_and_resume();
         }
     }
 
@@ -108,7 +110,7 @@ impl Replica {
             return;
         };
         match effect {
-            Effect::World(output) => self.outputs.push_back(output),
+            Effect::Output(output) => self.outputs.push_back(output),
             Effect::Notice(notice) => self.notify(notice),
             Effect::State(state) => {
                 if migrator.follows() {
@@ -119,7 +121,7 @@ impl Replica {
                 if migrator.follows() {
                     self.follow(&transaction);
                 } else {
-                    migrator.on_left_behind(&transaction);
+                    migrator.on_write_after_cutover(&transaction);
                 }
             }
             Effect::Serving(epoch) => {
@@ -134,25 +136,25 @@ impl Replica {
                     self.on_role(Role::Looking);
                 }
             }
-            Effect::Answer(answer) => self.on_answer(answer),
+            Effect::Answer(answer) => self.on_leader_reply(answer),
             Effect::SyncDone(tag) => self.on_sync_done(tag),
         }
     }
 
-    /// The other ensemble committed a transaction: what [`Replica::apply`] does with one of ours.
+    /// Applies a transaction from the old ensemble; the counterpart of [`Replica::apply`].
     fn follow(&mut self, transaction: &Transaction) {
         let (header, txn) = (&transaction.header, &transaction.txn);
         let migrator = self.migrator.as_mut().expect("the server is migrating");
-        let tag = migrator.take_asked(transaction);
+        let tag = migrator.take_pending(transaction);
         let (order, mut view) = self.order();
         order.on_commit(header.zxid, &mut view);
-        self.carry();
+        self.route_effects();
         if let Some(refusal) = refusal_of(txn) {
-            self.state.pass_over(header);
+            self.state.skip_failed(header);
             let (order, mut view) = self.order();
             order.answer_due(&mut view);
             if let Some(tag) = tag {
-                // The refusal has a place in the history, so it is certain.
+                // Apache has committed the error, so it needs no confirmation.
                 order.on_refused(tag, refusal, Zxid::ZERO, &mut view);
             }
             return;
@@ -168,8 +170,7 @@ impl Replica {
                 return migrator.start_over(self.now, &misfit.to_string());
             }
         };
-        // Before the answers, as with a transaction of ours: an answer may bring a new watch, and the client would take
-        // an older event for the end of that one.
+        // Events go before replies: a reply may set a new watch, which the client would consider fired by the older event.
         self.send_events();
         self.clients.on_applied(header, txn);
         self.audit.on_applied(tag, header, txn);
@@ -195,7 +196,7 @@ impl Replica {
         }
     }
 
-    /// Compares the tree with the one that the old leader has.
+    /// Compares the tree's digest with the old leader's.
     fn compare(&mut self, transaction: &Transaction) {
         let digest = self.state.tree().digest();
         if let Some(stated) = transaction.digest
@@ -206,7 +207,7 @@ impl Replica {
         }
     }
 
-    /// The cutover is applied: our own history begins here. Clients stay connected, and their writes are held.
+    /// Starts bootstrapping after the cutover. Clients stay connected, and their writes are held.
     fn end_old_history(&mut self, header: &TxnHeader) {
         let promised = self.zab.summary().accepted;
         let version = self.cutover_version().unwrap_or(0);
@@ -224,14 +225,14 @@ impl Replica {
         if mutant!("cutover-keeps-old-members", self.members.is_empty(), false) {
             self.state.forget_old_members();
         }
-        self.state.found(self.now, accepted, CUTOVER_ZNODE);
+        self.state.bootstrap(self.now, accepted, CUTOVER_ZNODE);
         self.links.on_service_ended(self.now);
     }
 
-    /// The disk has the beginning: this server takes part in elections.
-    pub(super) fn on_founded(&mut self, foundation: Foundation) {
-        let Foundation { promise, base } = foundation;
-        self.wake_zab(zab_core::Recovered {
+    /// The migrated data is durable, so this server can take part in elections.
+    pub(super) fn on_bootstrapped(&mut self, durable: DurableBase) {
+        let DurableBase { promise, base } = durable;
+        self.restart_zab(zab_core::Recovered {
             promise,
             committed: base.1.zxid,
             base: Some(base),
@@ -239,8 +240,7 @@ impl Replica {
         });
     }
 
-    /// The cutover is over, and this server missed it: it takes part without data, and is sent the data by
-    /// a leader.
+    /// Joins the new ensemble without data, after missing the cutover. The leader will send a snapshot.
     fn join_members(&mut self) {
         self.links.end_asking();
         if let Some(migrator) = self.migrator.take()
@@ -250,12 +250,12 @@ impl Replica {
         }
         self.notify(Notice::Migration(Migration::Joining));
         self.state.drop_old_state();
-        self.carry();
+        self.route_effects();
         let promise = Promise {
             accepted: self.zab.summary().accepted,
             standing: Standing::Fresh,
         };
-        self.wake_zab(zab_core::Recovered {
+        self.restart_zab(zab_core::Recovered {
             promise,
             base: None,
             records: Vec::new(),
@@ -263,15 +263,15 @@ impl Replica {
         });
     }
 
-    fn wake_zab(&mut self, recovered: zab_core::Recovered) {
-        self.zab = self.protocol_from(recovered);
-        self.zab_rests = false;
+    fn restart_zab(&mut self, recovered: zab_core::Recovered) {
+        self.zab = self.start_zab_after_migration(recovered);
+        self.is_zab_paused = false;
         self.state.show_members(&self.members, self.wall);
     }
 
-    /// The first leader knows the timeouts with which sessions were opened. Clients that were led here may have been
-    /// granted longer ones, and would be silent for too long.
-    fn state_timeouts(&mut self) {
+    /// The first leader knows only the timeouts that sessions were created with. A client that reconnected here may have negotiated a longer one,
+    /// and would expire too early.
+    fn report_granted_timeouts(&mut self) {
         let sessions = self.state.sessions();
         let has_another = |(session, timeout_ms): &(SessionId, i32)| {
             let opened = sessions.timeout_ms(*session);
@@ -279,8 +279,8 @@ impl Replica {
         };
         let granted: Vec<_> = self.clients.granted().filter(has_another).collect();
         for (session, timeout_ms) in granted {
-            self.ask_leader(ToLeader::Revalidate {
-                // Nobody waits for the answer.
+            self.send_to_leader(ToLeader::Revalidate {
+                // The reply is not needed.
                 tag: RequestTag::NONE,
                 session,
                 timeout_ms,
@@ -289,7 +289,7 @@ impl Replica {
         }
     }
 
-    /// The role changes while clients wait for the first leader of our own. They notice nothing.
+    /// Handles a role change during the new ensemble's first election, without disturbing clients.
     pub(super) fn on_first_role(&mut self, role: Role) {
         self.role = role;
         self.record_role(role);
@@ -306,12 +306,12 @@ impl Replica {
         }
         self.clients.on_role(self.now, role);
         let migrator = self.migrator.as_mut().expect("the server is migrating");
-        let (questions, syncs) = migrator.on_over();
-        self.state_timeouts();
-        for question in questions {
-            // A client that lost its connection does not know what became of its request.
-            if !drop_abandoned(&question, &mut self.order, &mut self.audit) {
-                self.ask_leader(question);
+        let (messages, syncs) = migrator.on_over();
+        self.report_granted_timeouts();
+        for message in messages {
+            // A disconnected client cannot know its request's outcome, so dropping it is safe.
+            if !drop_abandoned(&message, &mut self.order, &mut self.audit) {
+                self.send_to_leader(message);
             }
         }
         for tag in syncs {
@@ -321,10 +321,10 @@ impl Replica {
     }
 }
 
-/// Drops a question that was held for the first leader if its client is gone, and returns whether it did.
-pub(super) fn drop_abandoned(question: &ToLeader, order: &mut Order, audit: &mut Audit) -> bool {
-    let is_abandoned = order.drop_abandoned(question);
-    if is_abandoned && let ToLeader::Request(request) = question {
+/// Drops a message that was held for the first leader if its client has disconnected, and returns whether it did.
+pub(super) fn drop_abandoned(message: &ToLeader, order: &mut Order, audit: &mut Audit) -> bool {
+    let is_abandoned = order.drop_abandoned(message);
+    if is_abandoned && let ToLeader::Request(request) = message {
         mutant!(
             "cutover-loses-audit-entries",
             audit.on_dropped(request.tag),

@@ -1,4 +1,4 @@
-//! What can be seen of a server from outside: by operators, and by oracles.
+//! Read-only views of a server, for metrics and for the simulator's oracles.
 
 use super::Replica;
 use crate::api::ConnId;
@@ -15,10 +15,10 @@ use zk_proto::FourLetterWord;
 use zk_types::Zxid;
 use znode_tree::Tree;
 
-/// A server at one moment, for oracles; nothing in it may steer a server.
+/// A server's state at one moment, for oracles. A shell must not act on it.
 #[derive(Debug)]
 pub struct Observation<'r> {
-    /// The protocol's machine.
+    /// The ZAB state.
     pub zab: Summary,
     /// The last record that was applied, a marker included.
     pub applied: Zxid,
@@ -28,13 +28,12 @@ pub struct Observation<'r> {
     pub tree: &'r Tree,
     /// The open sessions.
     pub sessions: &'r Sessions,
-    /// How many watches its connections have, and how many of them have any; see
-    /// [`watch::WatchTable::watches`].
+    /// The number of watches, and of connections that have any; see [`watch::WatchTable::watches`].
     pub watches: (usize, usize),
 }
 
 impl Replica {
-    /// What this server is.
+    /// This server's current role.
     pub fn role(&self) -> Role {
         self.role
     }
@@ -49,7 +48,7 @@ impl Replica {
         Report::durations(&self.show(FourLetterWord::Mntr))
     }
 
-    /// The protocol as it stands; for oracles and pictures.
+    /// The ZAB state, for oracles and diagrams.
     pub fn summary(&self) -> Summary {
         self.zab.summary()
     }
@@ -74,7 +73,7 @@ impl Replica {
         self.state.sessions()
     }
 
-    /// What recovery found on the disk that an operator should read.
+    /// The problems that recovery found on the disk, for the log.
     pub fn findings(&self) -> &[Finding] {
         &self.findings
     }
@@ -92,8 +91,7 @@ impl Replica {
         }
     }
 
-    /// Entries and counts that an idle server should not have: it would be kept for ever, and add
-    /// up. For oracles.
+    /// Leak check for oracles: names the state that an idle server should not have.
     pub fn left_over(&self) -> Vec<&'static str> {
         // Each server that holds connections confirms its leader with one sync at a time.
         let confirmations = usize::from(self.holds_connections) * self.members.len();
@@ -112,7 +110,7 @@ impl Replica {
             .collect()
     }
 
-    /// What a four-letter word is answered from.
+    /// Collects the data that a four-letter word needs.
     pub(super) fn show(&self, word: FourLetterWord) -> Server<'_> {
         let mut connections = Vec::new();
         if lists_connections(word) {

@@ -1,13 +1,12 @@
-//! The way of records through the machines: outputs of the protocol are carried out, committed
-//! transactions are applied, and their clients are answered.
+//! Handles ZAB's outputs: applies committed transactions, replies to their clients, and reacts to role changes.
 
 use super::Replica;
 use super::digests::reliable_learners;
 use super::relaying::Relay;
-use crate::between::{FromLeader, ToLeader, decode};
 use crate::digests;
 use crate::envelope;
-use crate::leader::{Basis, Submission};
+use crate::leader::{Context, Submission};
+use crate::messages::{FromLeader, ToLeader, decode};
 use crate::notice::{HoldFailure, Notice};
 use crate::report::Mode;
 use crate::status;
@@ -64,14 +63,13 @@ impl Replica {
         }
     }
 
-    /// Makes a transaction of a request, or refuses it, if this server leads. The protocol has nothing
-    /// left to say when this is called, so the next zxid is known.
+    /// Passes a submission to `leader`, if this server leads. ZAB's outputs are drained at this point, so the next zxid is known.
     pub(super) fn submit(&mut self, submission: Submission) {
         let Some(next) = self.zab.next_zxid() else {
             return;
         };
         let (zab, clients, routes) = (&self.zab, &self.clients, &self.routes);
-        let basis = Basis {
+        let context = Context {
             now: self.now,
             wall: self.wall,
             next,
@@ -84,7 +82,7 @@ impl Replica {
             local_sessions: clients.local_sessions(),
             is_local: &|session| clients.knows_local(session),
         };
-        self.leader.submit(submission, &basis);
+        self.leader.submit(submission, &context);
     }
 
     /// A record is committed. This server's disk may not have it yet.
@@ -94,7 +92,7 @@ impl Replica {
         }
         let (order, mut view) = self.order();
         order.on_commit(record.zxid, &mut view);
-        self.carry();
+        self.route_effects();
         if self.order.is_holding() {
             self.answer_skipped(record);
         }
@@ -110,11 +108,11 @@ impl Replica {
         self.send_digest_if_asked();
     }
 
-    /// The tree changes, watchers are told, and whoever asked is answered, in this order.
+    /// Updates the tree, sends watch events, and replies to the client, in this order.
     fn apply(&mut self, record: &Record, payload: &Bytes) {
         let own = self.leader.take_proposed(self.now, record.zxid, payload);
         let (origin, header, txn) = own.unwrap_or_else(|| {
-            envelope::open(payload).expect("a committed record was encoded by this version")
+            envelope::decode(payload).expect("a committed record was encoded by this version")
         });
         let clients = &self.clients;
         let applied = self
@@ -161,7 +159,7 @@ impl Replica {
     }
 
     pub(super) fn on_role(&mut self, role: Role) {
-        if self.is_founding() {
+        if self.is_bootstrapping() {
             return self.on_first_role(role);
         }
         self.dismiss_clients();
@@ -180,7 +178,7 @@ impl Replica {
         self.end_joining();
         if !self.may_serve() {
             self.order.close_held(HoldFailure::NotServing);
-            self.clients.serve_nobody();
+            self.clients.stop_serving();
         }
         self.notify(Notice::Role(role));
         self.routes.clear();
@@ -189,8 +187,8 @@ impl Replica {
         self.rejoin();
     }
 
-    /// A previous leader that was cut off may still serve its clients, and no session may expire before they know
-    /// better. Only session timeouts shorter than this wait are affected. Source: `zab.md` §10.1.
+    /// A partitioned former leader may still serve its clients, and their sessions must not expire before it disconnects them. This only affects
+    /// session timeouts shorter than the wait. Source: `zab.md` §10.1.
     fn outwait_previous_leader(&mut self) {
         if let Some(timeout) = self.zab_settings.failover_timeout_in_effect()
             && self.members.voters().count() > 1
@@ -200,13 +198,13 @@ impl Replica {
         }
     }
 
-    /// Whoever was served has to go on elsewhere, or to wait.
+    /// Closes the connections that are being served or held.
     pub(super) fn end_service(&mut self) {
         self.order.close_held(HoldFailure::NotServing);
         if self.clients.mode() != Mode::Closed {
             self.order.end_term();
             self.audit_abandoned();
-            self.carry();
+            self.route_effects();
         }
         if self.clients.mode() == Mode::Open {
             self.links.on_service_ended(self.now);
@@ -215,16 +213,16 @@ impl Replica {
 
     /// A learner's message to this server as the leader, direct or relayed.
     pub(super) fn on_learner_bytes(&mut self, from: ServerId, bytes: &[u8]) {
-        if let Ok(question) = decode::<ToLeader>(bytes) {
-            self.on_question(from, question);
+        if let Ok(message) = decode::<ToLeader>(bytes) {
+            self.on_learner_request(from, message);
         } else if let Some(message) = digests::Message::decode(bytes) {
             self.on_digest_from_learner(from, &message);
         }
     }
 
-    /// A message of another replica.
+    /// Handles an application message from another server.
     fn on_app(&mut self, from: ServerId, bytes: &[u8]) {
-        if bytes.first() == Some(&status::MARK) && self.monitor.shares_status {
+        if bytes.first() == Some(&status::FIRST_BYTE) && self.monitor.shares_status {
             return self.roster.on_message(from, bytes);
         }
         if let Some(relay) = Relay::decode(bytes) {
@@ -237,7 +235,7 @@ impl Replica {
             }
             Role::Following { leader, .. } if leader == from => {
                 if let Ok(answer) = decode::<FromLeader>(bytes) {
-                    self.on_answer(answer);
+                    self.on_leader_reply(answer);
                 } else if let Some(message) = digests::Message::decode(bytes) {
                     self.on_digest_from_leader(message);
                 }

@@ -1,11 +1,10 @@
-//! The way of questions and answers between observers and the leader, where a follower feeds the observers.
+//! Relays messages between observers and the leader through an observer master.
 //!
-//! The follower offers to relay and waits for the leader's agreement. A leader of an earlier version gives none, and
-//! observers go to the leader itself.
+//! A follower offers to relay, and waits for the leader to accept. An older leader never does, so observers connect to it directly.
 
 use super::{Replica, Work};
-use crate::between::{decode, encode};
 use crate::envelope;
+use crate::messages::{decode, encode};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
@@ -13,49 +12,41 @@ use zab_core::io::Input as ZabInput;
 use zab_core::{LearnerState, LearnerSummary, LinkId, Role, Zab};
 use zk_types::{Bytes, Record, RecordBody, ServerId, Zxid};
 
-/// The first byte of these messages. No other message between replicas begins with it, and servers of earlier versions
-/// pass over such messages.
-const MARK: u8 = 0x7f;
+/// Distinguishes these messages from all others between replicas. Older servers skip them.
+const FIRST_BYTE: u8 = 0x7f;
 
 /// A message between an observer master and the leader.
 #[derive(Serialize, Deserialize)]
 pub(super) enum Relay {
-    /// To the leader: this server would relay what observers ask.
+    /// To the leader: this follower offers to relay.
     Offered,
-    /// To the observer master: the leader takes relayed questions.
-    Taken,
-    /// To the leader: a question of an observer.
-    Question {
-        /// The observer.
+    /// To the observer master: the leader accepts relayed messages.
+    Accepted,
+    /// To the leader: an encoded message from an observer.
+    Request {
         from: ServerId,
-        /// The encoded question.
         #[serde(with = "zk_types::blob")]
         bytes: Bytes,
     },
-    /// To the observer master: an answer for an observer.
-    Answer {
-        /// The observer.
+    /// To the observer master: an encoded message for an observer.
+    Reply {
         to: ServerId,
-        /// The encoded answer.
         #[serde(with = "zk_types::blob")]
         bytes: Bytes,
     },
-    /// To the leader: the observers of this server that have caught up. They could vote.
-    Fed {
-        /// All of them.
-        observers: Vec<ServerId>,
-    },
+    /// To the leader: all of this server's observers that have caught up, and so could be promoted.
+    Fed { observers: Vec<ServerId> },
 }
 
 impl Relay {
     fn encode(&self) -> Bytes {
-        let mut bytes = Vec::from([MARK]);
+        let mut bytes = Vec::from([FIRST_BYTE]);
         bytes.extend_from_slice(&encode(self));
         bytes.into()
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Option<Relay> {
-        let (&MARK, rest) = bytes.split_first()? else {
+        let (&FIRST_BYTE, rest) = bytes.split_first()? else {
             return None;
         };
         decode(rest).ok()
@@ -65,16 +56,16 @@ impl Relay {
 /// Which observers have a follower between them and the leader.
 #[derive(Clone, Default)]
 pub(super) struct Routes {
-    /// The followers by way of which observers asked this server, as the leader, last.
+    /// On the leader: the master through which each observer last sent a message.
     masters: BTreeMap<ServerId, ServerId>,
-    /// The observers of each follower that have caught up, as it told this server last.
+    /// On the leader: the synchronised observers that each follower last reported.
     fed: BTreeMap<ServerId, Vec<ServerId>>,
-    /// What this server, as a follower, told its leader last.
-    told: Vec<ServerId>,
+    /// On a follower: its last report to the leader.
+    reported: Vec<ServerId>,
 }
 
 impl Routes {
-    /// An observer asked without a follower between.
+    /// Records that an observer is connected directly.
     pub(super) fn forget(&mut self, observer: ServerId) {
         self.masters.remove(&observer);
     }
@@ -99,7 +90,7 @@ impl Routes {
         learners
     }
 
-    /// The observers that those of `learners` which have caught up say they feed.
+    /// The observers reported by those `learners` that have caught up.
     pub(super) fn fed_observers(
         &self,
         learners: &[LearnerSummary],
@@ -111,10 +102,10 @@ impl Routes {
         fed.flatten().copied()
     }
 
-    /// Where an answer for a server has to be sent, and as what.
-    pub(super) fn lead(&self, to: ServerId, bytes: Bytes) -> (ServerId, Bytes) {
+    /// Returns the next hop towards `to`, and the message to send there.
+    pub(super) fn route(&self, to: ServerId, bytes: Bytes) -> (ServerId, Bytes) {
         match self.masters.get(&to) {
-            Some(master) => (*master, Relay::Answer { to, bytes }.encode()),
+            Some(master) => (*master, Relay::Reply { to, bytes }.encode()),
             None => (to, bytes),
         }
     }
@@ -128,7 +119,7 @@ fn synced(zab: &Zab) -> Vec<LearnerSummary> {
 }
 
 impl Replica {
-    /// A voter that follows offers to feed observers.
+    /// Offers to act as an observer master, if this server is a voting follower.
     pub(super) fn offer_to_relay(&mut self) {
         let votes = self.zab.quorum().voters().contains(self.config.me);
         if self.has_observer_masters && votes && matches!(self.role, Role::Following { .. }) {
@@ -137,21 +128,21 @@ impl Replica {
         }
     }
 
-    /// Tells the leader which observers of this server have caught up, if others have than it was told last.
-    pub(super) fn tell_of_observers(&mut self) {
+    /// Reports this server's synchronised observers to the leader, if they have changed.
+    pub(super) fn report_observers(&mut self) {
         if !self.has_observer_masters || !matches!(self.role, Role::Following { .. }) {
             return;
         }
         let learners = synced(&self.zab).into_iter();
         let observers: Vec<ServerId> = learners.map(|learner| learner.server).collect();
-        if observers != self.routes.told {
-            self.routes.told.clone_from(&observers);
+        if observers != self.routes.reported {
+            self.routes.reported.clone_from(&observers);
             let bytes = Relay::Fed { observers }.encode();
             self.work.push_back(Work::Zab(ZabInput::ToLeader { bytes }));
         }
     }
 
-    /// If a proposal comes from an observer, has the observer fed at the commit: its client waits.
+    /// If a proposal came from an observer, sends it the commit without delay, because its client is waiting.
     pub(super) fn hurry_origin(&mut self, proposal: &Record) {
         let voters = self.zab.quorum().voters();
         if matches!(self.role, Role::Following { .. })
@@ -165,32 +156,35 @@ impl Replica {
         }
     }
 
-    /// An observer of this server has a question for the leader.
-    pub(super) fn relay(&mut self, from: ServerId, question: &[u8]) {
-        let bytes = Bytes::from(question);
-        let bytes = Relay::Question { from, bytes }.encode();
+    /// Forwards an observer's message to the leader.
+    pub(super) fn relay(&mut self, from: ServerId, message: &[u8]) {
+        let bytes = Bytes::from(message);
+        let bytes = Relay::Request { from, bytes }.encode();
         self.work.push_back(Work::Zab(ZabInput::ToLeader { bytes }));
     }
 
     pub(super) fn on_relay(&mut self, sender: ServerId, relay: Relay) {
-        let is_of_leader = matches!(self.role, Role::Following { leader, .. } if leader == sender);
+        let is_from_leader =
+            matches!(self.role, Role::Following { leader, .. } if leader == sender);
         let leads = matches!(self.role, Role::Leading { .. });
         match relay {
             Relay::Offered if leads => {
                 self.routes.fed.remove(&sender);
-                let (to, bytes) = (sender, Relay::Taken.encode());
+                let (to, bytes) = (sender, Relay::Accepted.encode());
                 self.work
                     .push_back(Work::Zab(ZabInput::ToLearner { to, bytes }));
             }
-            Relay::Question { from, bytes } if leads => {
+            Relay::Request { from, bytes } if leads => {
                 self.routes.masters.insert(from, sender);
                 self.on_learner_bytes(from, &bytes);
             }
             Relay::Fed { observers } if leads => {
                 self.routes.fed.insert(sender, observers);
             }
-            Relay::Taken if is_of_leader => self.work.push_back(Work::Zab(ZabInput::FeedObservers)),
-            Relay::Answer { to, bytes } if is_of_leader => {
+            Relay::Accepted if is_from_leader => {
+                self.work.push_back(Work::Zab(ZabInput::FeedObservers))
+            }
+            Relay::Reply { to, bytes } if is_from_leader => {
                 // Ahead of the leader's later messages: if the commit of a session's next write overtook a refusal, reads
                 // between the two would see that write.
                 self.work
@@ -200,9 +194,9 @@ impl Replica {
                     .push_front(Work::Zab(ZabInput::HurryObserver { observer: to }));
             }
             Relay::Offered
-            | Relay::Question { .. }
-            | Relay::Taken
-            | Relay::Answer { .. }
+            | Relay::Request { .. }
+            | Relay::Accepted
+            | Relay::Reply { .. }
             | Relay::Fed { .. } => {}
         }
     }

@@ -1,11 +1,10 @@
-//! The way of requests through the machines: from a client's bytes to the order of their answers, and
-//! to the leader.
+//! Routes requests from `clients` to `order` and on to the leader, and routes the leader's replies back.
 
 use super::{Replica, Work};
 use crate::api::ConnId;
-use crate::between::{FromLeader, ToLeader, encode};
-use crate::clients::{Frame, Known, Stream};
+use crate::clients::{Frame, HandshakeState, Stream};
 use crate::io::{EvictError, Output, RestoreError};
+use crate::messages::{FromLeader, ToLeader, encode};
 use crate::notice::Unserved;
 use crate::report;
 use server_metrics::status::ENSEMBLE_QUERY;
@@ -16,21 +15,20 @@ use zk_types::{ErrorCode, ServerId};
 use znode_tree::Refusal;
 
 impl Replica {
-    /// Takes bytes of a client.
     pub(super) fn on_client_bytes(&mut self, conn: ConnId, bytes: &[u8]) {
         if let Some(stream) = self.clients.on_bytes(conn, bytes) {
             self.state.fetch(stream.paths());
-            self.listen(stream);
+            self.read_requests(stream);
         }
     }
 
-    /// Takes requests of a client as long as there is room for them, and keeps the rest.
-    pub(super) fn listen(&mut self, mut stream: Stream<'_>) {
+    /// Decodes requests while the connection has room, and buffers the rest.
+    pub(super) fn read_requests(&mut self, mut stream: Stream<'_>) {
         let conn = stream.conn();
         while !stream.is_empty() {
             let has_room = self.order.has_room(conn, self.clients.backlog(conn));
             if !has_room
-                || self.clients.is_early(&stream)
+                || self.clients.must_delay_handshake(&stream)
                 || !self
                     .clients
                     .admits_next(self.now, &stream, self.order.awaited_bytes())
@@ -39,25 +37,25 @@ impl Replica {
             }
             match stream.next() {
                 Ok(Some(Incoming::Frame(frame))) => self.on_frame(conn, frame),
-                Ok(Some(Incoming::Word(word))) => return self.on_word(conn, word),
+                Ok(Some(Incoming::Word(word))) => return self.on_four_letter_word(conn, word),
                 Ok(None) => match stream.word_without_argument() {
                     Some(word) if !report::is_allowed(word, &self.config) => {
-                        return self.on_word(conn, word);
+                        return self.on_four_letter_word(conn, word);
                     }
                     Some(_) | None => break,
                 },
                 Err(FrameError::Length { length, limit }) => {
                     self.clients
-                        .note_unserved(conn, Unserved::Length { length, limit });
+                        .report_unserved(conn, Unserved::Length { length, limit });
                     return self.order.close(conn);
                 }
             }
-            self.carry();
+            self.route_effects();
         }
         self.clients.end(stream);
     }
 
-    /// Goes on with kept requests if the connection has room.
+    /// Continues with a connection's buffered input, if it has room.
     pub(super) fn resume(&mut self, conn: ConnId) {
         if self.clients.awaits_intake(conn)
             || !self.order.has_room(conn, self.clients.backlog(conn))
@@ -66,10 +64,10 @@ impl Replica {
         }
         let held = self.clients.take_held(conn);
         if let Some(stream) = self.clients.stream_of_held(conn, &held) {
-            self.listen(stream);
+            self.read_requests(stream);
         }
         self.clients.resume(conn);
-        self.carry();
+        self.route_effects();
     }
 
     /// Takes the requests that need not wait any longer, and begins the round that linearizable reads wait for.
@@ -87,7 +85,7 @@ impl Replica {
                 self.resume(conn);
                 self.settle();
             }
-            let tag = || SyncTag(self.order.name_request().0);
+            let tag = || SyncTag(self.order.next_tag().0);
             let Some(tag) = self.clients.begin_read_round(tag) else {
                 return;
             };
@@ -100,7 +98,7 @@ impl Replica {
     /// Asks for [`Replica::on_sync_done`] once everything that is committed now has been applied here.
     pub(super) fn sync(&mut self, tag: SyncTag) {
         match &mut self.migrator {
-            Some(migrator) if migrator.is_hosted() => migrator.sync(tag),
+            Some(migrator) if migrator.intercepts_requests() => migrator.sync(tag),
             Some(_) | None => self.work.push_back(Work::Zab(ZabInput::Sync { tag })),
         }
     }
@@ -122,30 +120,30 @@ impl Replica {
                 return;
             };
             if let Some(Frame::Request(request)) = self.clients.on_released(self.now, &throttled) {
-                let takes_writes = self.leader.takes_writes();
-                let mut view = self.state.view(self.now, takes_writes);
+                let accepts_writes = self.leader.accepts_writes();
+                let mut view = self.state.view(self.now, accepts_writes);
                 self.order.on_request(&request, &mut view);
             }
-            self.carry();
+            self.route_effects();
         }
     }
 
     fn on_frame(&mut self, conn: ConnId, frame: &[u8]) {
-        let (now, takes_writes) = (self.now, self.leader.takes_writes());
+        let (now, accepts_writes) = (self.now, self.leader.accepts_writes());
         let awaited = self.order.awaited();
         match self.clients.on_frame(now, conn, frame, awaited) {
             Some(Frame::Request(request)) => {
-                let mut view = self.state.view(now, takes_writes);
+                let mut view = self.state.view(now, accepts_writes);
                 self.order.on_request(&request, &mut view);
             }
             Some(Frame::Handshake) if frame == &ENSEMBLE_QUERY[4..] => self.on_ensemble_query(conn),
             Some(Frame::Handshake) => {
-                let known = Known {
+                let state = HandshakeState {
                     applied: self.state.applied(),
                     sessions: self.state.sessions(),
-                    takes_writes: takes_writes && self.order.takes_writes(),
+                    accepts_writes: accepts_writes && self.order.accepts_writes(),
                 };
-                self.clients.on_handshake(now, conn, frame, &known);
+                self.clients.on_handshake(now, conn, frame, &state);
                 if self.order.shorten_confirmations(now) {
                     self.report_sessions();
                 }
@@ -155,8 +153,8 @@ impl Replica {
     }
 
     /// Answers a four-letter word, and closes.
-    fn on_word(&mut self, conn: ConnId, word: FourLetterWord) {
-        self.clients.on_word(conn);
+    fn on_four_letter_word(&mut self, conn: ConnId, word: FourLetterWord) {
+        self.clients.on_four_letter_word(conn);
         let text = if report::is_allowed(word, &self.config) {
             let text = self.report.answer(word, &self.show(word));
             if let Some(command) = report::command_of(word, self.clients.mode()) {
@@ -174,36 +172,35 @@ impl Replica {
         self.order.close(conn);
     }
 
-    /// Sends a question to the leader, or to this server as the leader.
-    pub(super) fn ask_leader(&mut self, question: ToLeader) {
+    /// Sends a message to the leader, which may be this server.
+    pub(super) fn send_to_leader(&mut self, message: ToLeader) {
         if let Some(migrator) = &mut self.migrator
-            && migrator.is_hosted()
+            && migrator.intercepts_requests()
         {
             let (clients, sessions) = (&self.clients, self.state.sessions());
-            return migrator.ask(question, &|session| {
+            return migrator.send_to_leader(message, &|session| {
                 let granted = clients.timeout_of(session);
                 granted.or_else(|| sessions.timeout_ms(session))
             });
         }
         match self.role {
-            Role::Leading { .. } => self.on_question(self.config.me, question),
+            Role::Leading { .. } => self.on_learner_request(self.config.me, message),
             Role::Following { .. } => {
-                let bytes = encode(&question);
+                let bytes = encode(&message);
                 self.work.push_back(Work::Zab(ZabInput::ToLeader { bytes }));
             }
             Role::Looking | Role::LeadingPrepare { .. } | Role::FollowingPrepare { .. } => {}
         }
     }
 
-    /// A server has a question for this one as the leader.
-    pub(super) fn on_question(&mut self, from: ServerId, question: ToLeader) {
-        if let Some(submission) = self.leader.on_question(self.now, from, question) {
+    /// Handles a message to this server as the leader.
+    pub(super) fn on_learner_request(&mut self, from: ServerId, message: ToLeader) {
+        if let Some(submission) = self.leader.on_learner_request(self.now, from, message) {
             self.work.push_back(Work::Submit(submission));
         }
     }
 
-    /// The leader answers.
-    pub(super) fn on_answer(&mut self, answer: FromLeader) {
+    pub(super) fn on_leader_reply(&mut self, answer: FromLeader) {
         match answer {
             FromLeader::Refused {
                 tag,
@@ -231,7 +228,7 @@ impl Replica {
                 if let Some(conn) = self.order.on_verdict(tag) {
                     let sessions = self.state.sessions();
                     self.clients
-                        .on_verdict(self.now, conn, (verdict, after), sessions);
+                        .on_verdict(self.now, conn, verdict, after, sessions);
                 }
             }
             FromLeader::Rejoined {
@@ -240,7 +237,7 @@ impl Replica {
                 after,
             } => {
                 let (order, mut view) = self.order();
-                order.on_rejoined(tag, (logged_since, after), &mut view);
+                order.on_rejoined(tag, logged_since, after, &mut view);
             }
             FromLeader::Moved { session } => {
                 if let Some(conn) = self.clients.of_session(session) {

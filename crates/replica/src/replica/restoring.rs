@@ -1,8 +1,8 @@
 //! Transactions that restore the contents of a backup.
 
 use super::Replica;
-use crate::between::{ForwardedRequest, RESTORE, RequestTag, ToLeader};
 use crate::io::{Output, RestoreError};
+use crate::messages::{ForwardedRequest, RESTORE, RequestTag, ToLeader};
 use zab_core::Role;
 use zk_types::Zxid;
 use znode_tree::RestoreStep;
@@ -23,13 +23,13 @@ impl Replica {
     /// Proposes one batch of restore operations.
     pub(super) fn on_restore(&mut self, steps: &[RestoreStep]) {
         self.abandon_restore();
-        let tag = self.order.name_request();
+        let tag = self.order.next_tag();
         self.restoring = Restoring::Proposed(tag);
         if !matches!(self.role, Role::Leading { .. } | Role::Following { .. }) {
             return self.abandon_restore();
         }
         let request = ForwardedRequest::of_server(tag, RESTORE, &steps);
-        self.ask_leader(ToLeader::Request(request));
+        self.send_to_leader(ToLeader::Request(request));
     }
 
     /// Reports the outcome if `tag` is the proposed batch, and returns whether it is.

@@ -9,19 +9,19 @@ use super::restoring::Restoring;
 use super::status::Monitor;
 use crate::api::Config;
 use crate::audit::Audit;
-use crate::between::RequestTag;
 use crate::budget::MemoryBudget;
 use crate::clients::{self, Clients};
 use crate::digests::Digests;
 use crate::endpoints::Endpoints;
 use crate::leader::Leader;
+use crate::messages::RequestTag;
 use crate::migration::Migrator;
 use crate::notice::{Migration, Notice};
 use crate::order::Order;
 use crate::report::Report;
 use crate::rules::{ReadOnlyMode, ReconfigRules};
 use crate::settings::Settings;
-use crate::state::{self, Found, Purpose, State, StateConfig};
+use crate::state::{self, Deployment, Recovery, State, StateConfig};
 use crate::status::Roster;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::sync::Arc;
@@ -40,12 +40,12 @@ use znode_tree::TreeConfig;
 #[derive(Debug, thiserror::Error)]
 pub enum StartError<E: core::fmt::Debug + core::fmt::Display> {
     /// Recovery of the log and the snapshots failed.
-    #[error("{0}{settings}", settings = settings_behind(.0))]
+    #[error("{0}{settings}", settings = settings_hint(.0))]
     Recovery(RecoveryError<E>),
 }
 
-/// Names the settings that an error of the log speaks of.
-fn settings_behind<E>(error: &RecoveryError<E>) -> &'static str {
+/// Names the settings that a recovery error refers to.
+fn settings_hint<E>(error: &RecoveryError<E>) -> &'static str {
     match error {
         RecoveryError::Damaged { .. } => {
             " (`zoo.cfg` lists the members; the log directory is `dataLogDir`, or else `dataDir`)"
@@ -69,7 +69,7 @@ impl Replica {
     /// Recovers from `disk` and starts. Outputs may be waiting.
     ///
     /// # Errors
-    /// When the disk fails, or holds what this server must not start from.
+    /// If the disk fails, or its data is unsafe to start from.
     pub fn start<D: Disk>(
         settings: impl Into<Settings>,
         disk: &mut D,
@@ -84,7 +84,7 @@ impl Replica {
             mut config,
             mut members,
             certificates,
-            kerberos,
+            kerberos: _,
             audits,
             is_new,
             peer_auth,
@@ -105,8 +105,7 @@ impl Replica {
             observer_port: _,
             address_history: _,
         } = settings.clone();
-        // A server that follows another ensemble may wake without data. Two such servers must not found an
-        // empty ensemble, so every server has to be there.
+        // A migrating server may join without data. Two such servers must not bootstrap an empty ensemble, so all servers have to be present.
         let mark = if is_new && migrate_from.is_empty() {
             DiskMark::New
         } else {
@@ -131,20 +130,21 @@ impl Replica {
         let ids = IdGenerator::new(config.me, wall, rng.next_u64());
         let first = RequestTag(rng.next_u64());
         let jitter = rng.next_u32();
-        let chance = state::Chance {
+        let random = state::Randomness {
             recovery,
             watches: hash_key(&mut rng),
         };
         // The store and the links take their timeouts and limits from the protocol's settings.
-        let mut limits = zab_settings(&config, Ensemble::Members(members.clone()), has_peers);
-        limits.mark = mark;
-        limits.reconfigurable = config.reconfig != ReconfigRules::Disabled;
-        limits.observer_masters = observer_masters;
-        limits.observer_snapshots_max = observer_snapshots_max;
-        limits.failover_timeout = failover_timeout;
-        limits.delivers_ahead_of_disk = applies_ahead_of_disk;
-        limits.pinned_bytes_max = budget.pinned_log();
-        let mut snapshots = snapshot_policy(&config, budget, &limits, jitter);
+        let mut base_settings =
+            zab_settings(&config, Ensemble::Members(members.clone()), has_peers);
+        base_settings.mark = mark;
+        base_settings.reconfigurable = config.reconfig != ReconfigRules::Disabled;
+        base_settings.observer_masters = observer_masters;
+        base_settings.observer_snapshots_max = observer_snapshots_max;
+        base_settings.failover_timeout = failover_timeout;
+        base_settings.delivers_ahead_of_disk = applies_ahead_of_disk;
+        base_settings.pinned_bytes_max = budget.pinned_log();
+        let mut snapshots = snapshot_policy(&config, budget, &base_settings, jitter);
         snapshots.scrub_interval = scrub_interval;
         let parts = StateConfig {
             wal: wal_config(&config),
@@ -156,27 +156,27 @@ impl Replica {
                 ..tree_config(&config, tree_key)
             },
         };
-        let purpose = Purpose {
+        let deployment = Deployment {
             listed: &members,
             migrates: !migrate_from.is_empty(),
         };
-        let Found {
+        let Recovery {
             mut state,
             recovered,
             ran_standalone,
-        } = State::recover(&config, &parts, purpose, disk, &chance)
+        } = State::recover(&config, &parts, deployment, disk, &random)
             .map_err(StartError::Recovery)?;
         state.show_members(&members, wall);
         let listed = members;
         let members = match state.members() {
-            Some(stated) if !listed.is_empty() => stated.clone(),
+            Some(logged) if !listed.is_empty() => logged.clone(),
             Some(_) | None => listed.clone(),
         };
         let (is_empty, records) = (recovered.is_empty(), recovered.records.len());
         let is_joining_observer =
             is_joining_observer(config.me, &listed, state.members(), &recovered);
-        // At the end of a migration the promise is on the disk before the data. A server that stops in between has to
-        // take the data again: as a member without data it could found an empty ensemble with others like it.
+        // At the cutover, the promise is written before the data. A server that crashes in between must migrate again: as a member without data, it
+        // could bootstrap an empty ensemble with others like it.
         let has_joined = recovered.promise.standing != Standing::Fresh;
         let is_migrating = !migrate_from.is_empty() && is_empty && !has_joined;
         let zab_recovered = zab_core::Recovered {
@@ -186,37 +186,42 @@ impl Replica {
             committed: recovered.committed,
         };
         let zab = if is_migrating {
-            // It rests until this server has a history, and another one takes its place.
-            let nobody = QuorumRule::majority([ServerId(u64::MAX)]);
-            let settings = zab_settings(&config, Ensemble::Voters(nobody), has_peers);
+            // A placeholder that stays paused, and is replaced when the migration ends.
+            let unreachable_quorum = QuorumRule::majority([ServerId(u64::MAX)]);
+            let settings = zab_settings(&config, Ensemble::Voters(unreachable_quorum), has_peers);
             Zab::start(settings, zab_recovered, rng, now)
         } else {
-            let members = (&listed, state.members().cloned());
-            let found = (zab_recovered, mark, ran_standalone);
-            protocol(&config, &limits, members, found, rng, now)
+            let mut settings = base_settings.clone();
+            settings.snapshot_members = state.members().cloned();
+            settings.ran_standalone = ran_standalone;
+            start_zab(&config, settings, &listed, zab_recovered, rng, now)
         };
         let migrator = is_migrating.then(|| {
             state.begin_migration();
-            let patience = (config.tick, config.init_limit, config.sync_limit);
             let tree = state.tree_config().clone();
-            let me = (config.me, listed.len().max(1));
-            Migrator::new(me, &migrate_from, patience, tree, now)
+            Migrator::new(&config, listed.len().max(1), &migrate_from, tree, now)
         });
         let mut nonces = ChaCha8Rng::from_seed(config.seed);
         nonces.set_stream(NONCE_STREAM);
         let mut peer_nonces = ChaCha8Rng::from_seed(config.seed);
         peer_nonces.set_stream(PEER_NONCE_STREAM);
         let storage_id = recovered.identity.storage_id;
-        let chance = clients::Chance { ids, nonces };
+        let random = clients::Randomness { ids, nonces };
         let mut replica = Replica {
             endpoints: Endpoints::new(&settings, &listed, lists(&zab, &state)),
-            links: Links::new(&limits, storage_id, &members, (peer_auth, peer_nonces), now),
+            links: Links::new(
+                &base_settings,
+                storage_id,
+                &members,
+                (peer_auth, peer_nonces),
+                now,
+            ),
             clients: Clients::new(
                 Arc::clone(&config),
-                (certificates, kerberos),
-                (has_peers, linearizable_reads),
+                &settings,
+                has_peers,
                 budget,
-                chance,
+                random,
                 now,
             ),
             order: Order::new(Arc::clone(&config), has_peers, budget, first),
@@ -230,12 +235,12 @@ impl Replica {
             memory: Memory::new(budget),
             state,
             zab,
-            zab_rests: is_migrating,
+            is_zab_paused: is_migrating,
             migrator,
             role: Role::Looking,
             holds_connections,
             has_observer_masters: observer_masters,
-            zab_settings: limits,
+            zab_settings: base_settings,
             routes: Routes::default(),
             config,
             members,
@@ -261,27 +266,22 @@ impl Replica {
         Ok(replica)
     }
 
-    /// Our own protocol on a beginning that was made while this server ran.
-    pub(super) fn protocol_from(&self, recovered: zab_core::Recovered) -> Zab {
+    /// Starts the ZAB instance that replaces the paused one.
+    pub(super) fn start_zab_after_migration(&self, recovered: zab_core::Recovered) -> Zab {
         let mut rng = ChaCha8Rng::from_seed(self.config.seed);
-        rng.set_stream(BEGINNING_STREAM);
-        protocol(
-            &self.config,
-            &self.zab_settings,
-            (&self.members, None),
-            (recovered, DiskMark::None, false),
-            rng,
-            self.now,
-        )
+        rng.set_stream(MIGRATION_STREAM);
+        let (mut settings, now) = (self.zab_settings.clone(), self.now);
+        settings.mark = DiskMark::None;
+        start_zab(&self.config, settings, &self.members, recovered, rng, now)
     }
 }
 
-/// The protocol of an ensemble, or of a server that stands alone if there are no members.
-fn protocol(
+/// Starts ZAB for the listed members, or standalone if there are none.
+fn start_zab(
     config: &Config,
-    limits: &zab_core::Settings,
-    (listed, stated): (&Membership, Option<Membership>),
-    (recovered, mark, ran_standalone): (zab_core::Recovered, DiskMark, bool),
+    mut settings: zab_core::Settings,
+    listed: &Membership,
+    recovered: zab_core::Recovered,
     rng: ChaCha8Rng,
     now: Instant,
 ) -> Zab {
@@ -289,20 +289,15 @@ fn protocol(
         let settings = zab_settings(config, Ensemble::Standalone, false);
         return Zab::start(settings, recovered, rng, now);
     }
-    let mut settings = limits.clone();
     settings.ensemble = Ensemble::Members(listed.clone());
-    settings.snapshot_members = stated;
-    settings.mark = mark;
-    settings.ran_standalone = ran_standalone;
     Zab::start(settings, recovered, rng, now)
 }
 
-/// Bytes of the reply to a `getData` beside the data: header, length and Stat.
-/// Source: `client-protocol.md` §1.3.
+/// The overhead of a `getData` reply: header, length and Stat. Source: `client-protocol.md` §1.3.
 const DATA_REPLY_BYTES: usize = 88;
 
-/// The longest data that a client whose frames have the same bound can read back. With a limit as
-/// small as in a test, only the request has to fit, as with Apache.
+/// The longest data that a client with the same frame limit can read back. With very small limits, as in tests, only the request has to fit, as in
+/// Apache.
 fn data_bytes_max(frame_bytes_max: usize) -> usize {
     if frame_bytes_max < SMALL_FRAME_BYTES {
         frame_bytes_max
@@ -313,12 +308,12 @@ fn data_bytes_max(frame_bytes_max: usize) -> usize {
 
 const SMALL_FRAME_BYTES: usize = 4 << 10;
 
-/// Where in the seeded generator the chance that clients see is drawn.
+/// The random stream for nonces that clients see.
 const NONCE_STREAM: u64 = 1;
-/// The same for the chance that other servers see.
+/// The random stream for nonces that peers see.
 const PEER_NONCE_STREAM: u64 = 2;
-/// The same for the protocol of an ensemble that begins while this server runs.
-const BEGINNING_STREAM: u64 = 3;
+/// The random stream for the ZAB instance that starts after a migration.
+const MIGRATION_STREAM: u64 = 3;
 
 fn tree_config(config: &Config, hash_key: [u64; 2]) -> TreeConfig {
     TreeConfig {
@@ -364,9 +359,8 @@ fn wal_config(config: &Config) -> WalConfig {
     }
 }
 
-/// Log that a server alone keeps in memory at most: no learner asks for the log, so it should fit
-/// the cache of a core.
-const WINDOW_BYTES_ALONE: usize = 128 << 10;
+/// The in-memory log of a standalone server. No learner needs it, so it is sized to fit a CPU cache.
+const STANDALONE_WINDOW_BYTES: usize = 128 << 10;
 
 fn zab_settings(config: &Config, ensemble: Ensemble, has_peers: bool) -> zab_core::Settings {
     let mut settings = zab_core::Settings::new(config.me, ensemble);
@@ -377,7 +371,7 @@ fn zab_settings(config: &Config, ensemble: Ensemble, has_peers: bool) -> zab_cor
     settings.window_bytes_max = if has_peers {
         config.window_bytes_max
     } else {
-        config.window_bytes_max.min(WINDOW_BYTES_ALONE)
+        config.window_bytes_max.min(STANDALONE_WINDOW_BYTES)
     };
     settings.chunk_bytes = config.chunk_bytes;
     settings.learner_backlog_bytes_max = config.backlog_bytes_max;

@@ -1,6 +1,6 @@
 //! Routes this server's status and load to the other members, and theirs to operators.
 //!
-//! It runs at the end of batches, and has no timer unless somebody runs `top`: heartbeats wake an idle server anyway.
+//! It runs at the end of batches, and has no timer unless `top` is running: heartbeats wake an idle server anyway.
 
 use super::{Replica, Work};
 use crate::addresses::PortRole;
@@ -21,13 +21,13 @@ use zk_types::{Instant, ServerId};
 /// The time over which rates are measured. It is just short of a second, so that timers which divide a second end it.
 const INTERVAL: Duration = Duration::from_millis(950);
 
-/// How long servers keep sampling after the last look at `top`.
+/// How long servers keep sampling after the last read of `top`.
 const WATCH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The sessions in `top`'s reply on the client port.
 const SESSIONS_SHOWN: usize = 200;
 
-/// What a server measures about itself.
+/// A server's measurements of its own load.
 #[derive(Clone)]
 pub(super) struct Monitor {
     /// See [`Settings::shares_status`].
@@ -35,9 +35,9 @@ pub(super) struct Monitor {
     client_port: Option<u16>,
     meter: Meter,
     interval_ends: Instant,
-    /// Until when somebody counts as running `top` on this server, and the subtrees for them.
+    /// While `top` runs against this server: when that times out, and the subtree survey.
     watched: Option<(Instant, Subtrees)>,
-    /// The load of the last interval, while somebody runs `top` on any server.
+    /// The load of the last interval, while `top` is running on any server.
     load: Option<ServerLoad>,
 }
 
@@ -62,7 +62,7 @@ impl Monitor {
 }
 
 impl Replica {
-    /// What this server knows about every member.
+    /// This server's view of every member.
     pub fn ensemble(&self) -> EnsembleView {
         self.roster.view(self.now, self.own_row(), &self.members)
     }
@@ -113,13 +113,13 @@ impl Replica {
         }
     }
 
-    /// Tells the reports and the roster about a new role.
+    /// Records a role change in the metrics and the roster.
     pub(super) fn record_role(&mut self, role: Role) {
         let votes = self.zab.quorum().voters().contains(self.config.me);
         self.report.on_role(self.now, role, votes);
         let follows_leader = votes || !self.has_observer_masters;
         self.roster
-            .on_role((self.now, self.wall), role, follows_leader);
+            .on_role(self.now, self.wall, role, follows_leader);
     }
 
     /// Answers [`server_metrics::status::ENSEMBLE_QUERY`], and closes the connection.
@@ -136,8 +136,8 @@ impl Replica {
         self.order.close(conn);
     }
 
-    /// Somebody looks at `top`.
-    pub(super) fn on_watched(&mut self) {
+    /// Starts or prolongs sampling.
+    pub(super) fn on_top_read(&mut self) {
         let until = self.now + WATCH_TIMEOUT;
         if let Some((watched_until, _)) = &mut self.monitor.watched {
             *watched_until = until;
@@ -218,7 +218,7 @@ impl Replica {
         for (server, status) in self.roster.statuses() {
             self.memory.on_stated(server, status.memory_limit);
         }
-        if self.monitor.shares_status && !self.zab_rests && !messages.is_empty() {
+        if self.monitor.shares_status && !self.is_zab_paused && !messages.is_empty() {
             for (learner, bytes) in messages {
                 self.work.push_back(Work::Zab(match learner {
                     Some(to) => ZabInput::ToLearner { to, bytes },

@@ -1,11 +1,11 @@
-//! One connection of a client, for operators.
+//! Connection statistics for admin commands.
 
 use crate::api::Reading;
 use core::net::IpAddr;
 use server_metrics::ConnectionShown;
 use zk_types::{SessionId, WallTime};
 
-/// One connection of a client.
+/// A client connection's statistics, as in `cons`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ClientConnection {
@@ -19,11 +19,11 @@ pub struct ClientConnection {
     pub timeout_ms: i32,
     /// When the client connected.
     pub accepted: WallTime,
-    /// Whether the client speaks TLS.
+    /// Whether the client uses TLS.
     pub is_encrypted: bool,
     /// Whether the server reads from the connection.
     pub reading: Reading,
-    /// Frames that came.
+    /// The number of frames received.
     pub received: u64,
     /// Answers and events that were sent.
     pub sent: u64,
@@ -31,13 +31,13 @@ pub struct ClientConnection {
     pub queued: usize,
     /// The last answered operation, in the four letters of `cons`; `NA` for none.
     pub last_operation: &'static str,
-    /// The client's number of the request, −1 for none.
+    /// The xid of the last request, −1 for none.
     pub last_cxid: i32,
     /// The zxid in the answer, −1 for none.
     pub last_zxid: i64,
     /// When the answer was given, in milliseconds of the server's own clock.
     pub last_answer_ms: u64,
-    /// Milliseconds from request to answer: of the last request, the least, the mean and the most.
+    /// Request latency in milliseconds: last, minimum, mean and maximum.
     pub latency_ms: [u64; 4],
 }
 

@@ -1,4 +1,4 @@
-//! Committed transactions take effect, and watchers are told of the changes.
+//! Applies committed transactions, and triggers watches.
 
 use super::State;
 use super::replicated::note_session;
@@ -15,7 +15,7 @@ use zk_proto::{EventKind, KeeperState, WatcherEvent};
 use zk_types::{Identity, Membership, Perms, Record, RecordBody, Txn, TxnHeader, WallTime, Zxid};
 use znode_tree::{Applied, Change, ChangeKind, Tree, TreeConfig};
 
-/// Digests that `hash` shows, and how many transactions lie between two.
+/// How many digests `hash` shows, and the number of transactions between two.
 const DIGESTS_MAX: usize = 1_024;
 const DIGEST_INTERVAL: u64 = 128;
 
@@ -27,7 +27,7 @@ pub(crate) struct WatchEvent {
 }
 
 impl State {
-    /// The next record is committed; its transaction is to be given to [`State::apply`].
+    /// Advances to a committed record. If it has a transaction, call [`State::apply`] next.
     pub(crate) fn on_record(&mut self, record: &Record) {
         self.store.on_applied(record);
         self.replicated.applied = record.zxid;
@@ -42,8 +42,7 @@ impl State {
         }
     }
 
-    /// Applies the transaction of the last record. `identities` says what a client has proven:
-    /// clients hear only of nodes that they may read.
+    /// Applies the last record's transaction. `identities` is needed because a client only gets events for znodes that it may read.
     pub(crate) fn apply<'t, 'i>(
         &mut self,
         header: &TxnHeader,
@@ -52,7 +51,7 @@ impl State {
     ) -> Applied<'t> {
         assert_eq!(
             header.zxid, self.replicated.applied,
-            "a transaction states its own place"
+            "a transaction has its record's zxid"
         );
         self.counts.committed += 1;
         if let Role::Following { .. } = self.role {
@@ -66,7 +65,7 @@ impl State {
         }
         for passed in self.replicated.tree.take_quotas_passed() {
             if let Role::Leading { .. } = self.role {
-                self.world(Output::Notice(Notice::QuotaPassed(passed)));
+                self.emit(Output::Notice(Notice::QuotaPassed(passed)));
             }
         }
         note_session(&mut self.replicated.sessions, header, txn);
@@ -80,7 +79,7 @@ impl State {
         applied
     }
 
-    /// New members are in force: `/zookeeper/config` names them.
+    /// Writes a committed membership to `/zookeeper/config`.
     pub(crate) fn apply_members<'i>(
         &mut self,
         members: &Membership,
@@ -131,8 +130,8 @@ impl State {
     }
 }
 
-/// Finds the watchers of a change that may read the node. The frame is made once for all of them,
-/// and a list that lets everybody read is looked at once.
+/// Triggers the watches for a change, and keeps the watchers that may read the znode. The frame is encoded once, and a world-readable ACL is
+/// checked once.
 fn event_of<'i>(
     watches: &mut WatchTable<ConnId>,
     identities: &impl Fn(ConnId) -> &'i [Identity],
@@ -140,7 +139,7 @@ fn event_of<'i>(
     change: &Change<'_>,
     config: &TreeConfig,
 ) -> WatchEvent {
-    let for_everybody = LazyCell::new(|| {
+    let is_world_readable = LazyCell::new(|| {
         let all_may_read = change.acl.permits(config, Perms::READ, &[]);
         zk_types::mutant!("anybody-is-told", all_may_read, true)
     });
@@ -149,16 +148,17 @@ fn event_of<'i>(
         watchers: Vec::new(),
     };
     trigger(watches, change, &mut |conn, kind, path| {
-        let may_read = *for_everybody || change.acl.permits(config, Perms::READ, identities(conn));
+        let may_read =
+            *is_world_readable || change.acl.permits(config, Perms::READ, identities(conn));
         if may_read {
             if event.frame.is_empty() {
                 let kind = EventKind::from_code(kind.code());
-                let told = WatcherEvent {
-                    kind: kind.expect("both name the events of the protocol"),
+                let notification = WatcherEvent {
+                    kind: kind.expect("both enums use the protocol's codes"),
                     state: KeeperState::SyncConnected,
                     path: Cow::Borrowed(path),
                 };
-                told.encode(zxid, &mut event.frame);
+                notification.encode(zxid, &mut event.frame);
             }
             event.watchers.push(conn);
         }

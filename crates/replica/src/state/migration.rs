@@ -1,7 +1,6 @@
-//! The state while it is that of another ensemble: it is kept in memory, and written down when a history of ours
-//! begins with it.
+//! The state during a migration. It is kept only in memory until the cutover, and then written as the new ensemble's first snapshot.
 
-use super::replicated::{Replicated, beginning, note_session};
+use super::replicated::{Replicated, base_meta, note_session};
 use super::{Effect, State};
 use crate::api::ConnId;
 use zk_types::{
@@ -10,33 +9,30 @@ use zk_types::{
 };
 use znode_tree::{Applied, Misfit};
 
-/// Whose history the state is of.
+/// Where the state is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Migration {
-    /// Of this ensemble: the log has it.
+    /// In this server's log.
     No,
-    /// Of another ensemble, which has it on its disks.
+    /// Only on the old ensemble's disks.
     Following,
-    /// Of another ensemble, and becomes the beginning of ours.
-    Founding(Promise),
+    /// It is being written as the base snapshot, with this promise.
+    Bootstrapping(Promise),
 }
 
-/// A durable beginning.
+/// The promise and the base snapshot that were written at the cutover.
 #[derive(Clone, Debug)]
-pub(crate) struct Foundation {
-    /// What the disk has of promises.
+pub(crate) struct DurableBase {
     pub(crate) promise: Promise,
-    /// The base of the log.
     pub(crate) base: (SnapshotId, SnapshotMeta),
 }
 
 impl State {
-    /// This server follows another ensemble from now on.
     pub(crate) fn begin_migration(&mut self) {
         self.migration = Migration::Following;
     }
 
-    /// Gives up the state of the other ensemble: a leader of ours will send its own.
+    /// Discards the old ensemble's state. The new leader will send its own.
     pub(crate) fn drop_old_state(&mut self) {
         self.migration = Migration::No;
         let config = self.tree_config().clone();
@@ -44,14 +40,14 @@ impl State {
         self.effects.push_back(Effect::Replaced);
     }
 
-    /// Takes the place of the state by that of another ensemble.
+    /// Replaces the state with the old leader's snapshot.
     pub(crate) fn adopt(&mut self, state: apache_peer::State) {
-        self.replicated = Replicated::from_elsewhere(state.tree, state.sessions, state.last);
+        self.replicated = Replicated::imported(state.tree, state.sessions, state.last);
         self.effects.push_back(Effect::Replaced);
     }
 
-    /// Notes a request that the other ensemble refused: it has a place in the history, and changes nothing.
-    pub(crate) fn pass_over(&mut self, header: &TxnHeader) {
+    /// Advances past a failed request, to which the old ensemble has assigned a zxid.
+    pub(crate) fn skip_failed(&mut self, header: &TxnHeader) {
         self.replicated.applied = header.zxid;
         self.replicated.tree.advance(header.zxid);
     }
@@ -83,25 +79,25 @@ impl State {
         tree.set_config(b"", Zxid::ZERO, WallTime(0), &mut |_| {});
     }
 
-    /// Makes the present state, without the node `cutover`, the beginning of a history of ours. No epoch up to
-    /// `accepted` will be ours. [`Effect::Founded`] says when the disk has it.
-    pub(crate) fn found(&mut self, now: Instant, accepted: Epoch, cutover: &str) {
+    /// Writes the state, without the `cutover` znode, as the base snapshot. The new ensemble's epochs start after `accepted`.
+    /// [`Effect::Bootstrapped`] follows once it is durable.
+    pub(crate) fn bootstrap(&mut self, now: Instant, accepted: Epoch, cutover: &str) {
         self.replicated.tree.retract(cutover);
         let standing = Standing::Fresh;
         let promise = Promise { accepted, standing };
-        self.migration = Migration::Founding(promise);
-        let meta = beginning(&self.replicated.tree, self.replicated.applied);
+        self.migration = Migration::Bootstrapping(promise);
+        let meta = base_meta(&self.replicated.tree, self.replicated.applied);
         self.store
             .begin_base(now, promise, meta, &mut self.replicated);
     }
 
     /// The disk has the promise and the base.
-    pub(super) fn on_founded(&mut self, base: (SnapshotId, SnapshotMeta)) {
-        let Migration::Founding(promise) = self.migration else {
+    pub(super) fn on_bootstrapped(&mut self, base: (SnapshotId, SnapshotMeta)) {
+        let Migration::Bootstrapping(promise) = self.migration else {
             unreachable!("only a migration writes a base");
         };
         self.migration = Migration::No;
         self.effects
-            .push_back(Effect::Founded(Foundation { promise, base }));
+            .push_back(Effect::Bootstrapped(DurableBase { promise, base }));
     }
 }

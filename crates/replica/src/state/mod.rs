@@ -1,8 +1,7 @@
-//! The replicated state, the watches on it, and its storage.
+//! The replicated state, its watches and its storage.
 //!
-//! `replicated.rs` is the state and its form in a snapshot, `apply.rs` changes it by committed
-//! transactions, and `storage.rs` connects it to the log and the snapshots. `migration.rs` has what
-//! is different as long as the state is that of another ensemble.
+//! `replicated.rs` defines the state and its snapshot format, `apply.rs` applies transactions, `storage.rs` connects it to the log and the
+//! snapshots, and `migration.rs` handles state that comes from an Apache ensemble.
 
 mod apply;
 mod migration;
@@ -12,9 +11,9 @@ mod standalone;
 mod storage;
 mod stored;
 
-pub(crate) use migration::Foundation;
+pub(crate) use migration::DurableBase;
 pub use past::{Moment, Past, PastState, Reach};
-pub(crate) use standalone::{Found, Purpose};
+pub(crate) use standalone::{Deployment, Recovery};
 pub(crate) use storage::StateConfig;
 pub use stored::{ReadStateError, StoredState, transaction_of};
 
@@ -36,7 +35,7 @@ use zab_node::store::Store;
 use zk_types::{Instant, Membership, Record, WallTime, Zxid};
 use znode_tree::{Tree, TreeConfig};
 
-/// So many take less than a millisecond to remove from a large table.
+/// Removing this many from a large table takes less than a millisecond.
 const CLOSED_WATCHES_PER_BATCH: usize = 256;
 
 /// The state of one server.
@@ -56,7 +55,7 @@ pub(crate) struct State {
     /// Builds the state from a leader's snapshot.
     loader: StateLoader,
     migration: Migration,
-    /// What `hash` shows.
+    /// Recent tree digests, for `hash`.
     digests: VecDeque<(Zxid, u64)>,
     /// Events of the last transaction.
     events: VecDeque<WatchEvent>,
@@ -68,46 +67,42 @@ pub(crate) struct State {
     effects: VecDeque<Effect>,
 }
 
-/// What a change of the state or its disk asks for.
+/// An action that [`State`] needs from the rest of the server.
 #[derive(Clone)]
 pub(crate) enum Effect {
-    /// Of the world.
-    World(Output),
-    /// Of the protocol.
+    Output(Output),
     Zab(ZabInput),
-    /// Another state took the place of this one: a leader's snapshot, or the initial state.
+    /// The state was replaced by a leader's snapshot, or reset.
     Replaced,
-    /// The state of another ensemble is the durable beginning of a history of ours.
-    Founded(Foundation),
+    /// The migrated state is durable.
+    Bootstrapped(DurableBase),
 }
 
 /// Hash keys and other randomness of a state.
-pub(crate) struct Chance {
+pub(crate) struct Randomness {
     pub(crate) recovery: u64,
     pub(crate) watches: [u64; 2],
 }
 
 impl State {
-    /// Whether [`Self::poll_effect`] has something.
     #[inline]
     pub(crate) fn has_effects(&self) -> bool {
         !self.effects.is_empty()
     }
 
-    /// What the last call asks for, in order.
     pub(crate) fn poll_effect(&mut self) -> Option<Effect> {
         self.effects.pop_front()
     }
 
     /// The state as requests see it now.
-    pub(crate) fn view(&mut self, now: Instant, takes_writes: bool) -> View<'_> {
+    pub(crate) fn view(&mut self, now: Instant, accepts_writes: bool) -> View<'_> {
         View {
             now,
             tree: &self.replicated.tree,
             watches: &mut self.watches,
             history: &self.replicated.history,
             applied: self.replicated.applied,
-            takes_writes,
+            accepts_writes,
             is_migrating: self.migration == Migration::Following,
         }
     }
@@ -117,7 +112,6 @@ impl State {
         self.replicated.applied
     }
 
-    /// How its tree behaves.
     pub(crate) fn tree_config(&self) -> &TreeConfig {
         self.loader.tree_config()
     }
@@ -152,19 +146,19 @@ impl State {
         }
     }
 
-    /// Fetches the nodes that requests are about to ask for, where the tree is too large for the caches.
+    /// Prefetches the znodes of upcoming requests, if the tree is too large for the CPU caches.
     pub(crate) fn fetch<'p>(&self, paths: impl Iterator<Item = &'p [u8]>) {
         if self.replicated.tree.node_count() >= self.config.fetch_nodes_min {
             self.replicated.tree.fetch(paths);
         }
     }
 
-    /// The members, if a record of the log names them.
+    /// The last membership in the log, if any.
     pub(crate) fn members(&self) -> Option<&Membership> {
         self.replicated.members.as_ref()
     }
 
-    /// Shows the members of the configuration file in `/zookeeper/config`, unless the log names others.
+    /// Shows the members of the config file in `/zookeeper/config`, unless the log names others.
     pub(crate) fn show_members(&mut self, members: &Membership, wall: WallTime) {
         if !members.is_empty() && self.replicated.members.is_none() {
             let rules = self.config.reconfig;
@@ -193,7 +187,6 @@ impl State {
         self.counts.digest_mismatches += 1;
     }
 
-    /// What is shown of the state.
     pub(crate) fn show(&self) -> StateShown<'_> {
         StateShown {
             counts: &self.counts,
@@ -206,12 +199,12 @@ impl State {
         }
     }
 
-    /// Counts from 0 again, for `srst`.
+    /// Resets the statistics, for `srst`.
     pub(crate) fn reset(&mut self) {
         self.counts = StateCounts::default();
     }
 
-    /// What must be balanced when no request waits for anything, and is not.
+    /// Leak check: names the state that an idle server should not have.
     pub(crate) fn left_over(&self) -> impl Iterator<Item = &'static str> {
         let measured = self.store.is_syncing().then_some("syncs of the disk");
         let tree = self.replicated.tree.out_of_balance();

@@ -37,7 +37,7 @@ pub struct PastState {
     pub committed: Zxid,
 }
 
-/// Moments that can be reached; both ends are included.
+/// An inclusive range of moments that can be restored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Reach {
@@ -82,8 +82,8 @@ impl Past {
     /// Replays the log up to a moment.
     ///
     /// # Errors
-    /// The moments that can be reached, if this is none of them. A moment after the end of the log cannot: the ensemble
-    /// may have committed more than this server has.
+    /// The available ranges, if the moment is outside them. That includes moments after the end of the log, because the ensemble may have committed
+    /// more than this server has.
     pub fn at(mut self, moment: Moment) -> Result<PastState, Vec<Reach>> {
         let mut spans = self.spans.iter().enumerate().rev();
         let found = spans.find_map(|(index, (_, span))| Some((index, count_upto(span, moment)?)));

@@ -1,8 +1,7 @@
-//! The replicated state of one server, and how it travels in a snapshot.
+//! The replicated state and its snapshot format.
 //!
-//! A snapshot's body is the length of the session table (four bytes, big-endian), the table, and
-//! then the tree as the tree itself writes it. Members that the log names stand behind the sessions in
-//! the table.
+//! A snapshot's body is the length of the session table (four bytes, big-endian), the table, and then the tree in its own encoding. If the log has
+//! a membership, it follows the sessions inside the table.
 
 use crate::watch_history::WatchHistory;
 use alloc::string::{String, ToString};
@@ -14,8 +13,7 @@ use zab_node::store::{self, SnapshotSource};
 use zk_types::{Chain, EpochSegments, Membership, SessionId, SnapshotMeta, Txn, TxnHeader, Zxid};
 use znode_tree::{Loader, Tree, TreeConfig};
 
-/// Bytes of the session table that a snapshot may hold; a server with more sessions than fit
-/// (some ten million) could not have served them.
+/// The size limit of the session table: about ten million sessions, more than a server could serve.
 const TABLE_BYTES_MAX: usize = 256 << 20;
 
 /// The part of the state that is equal on all servers after the same transactions.
@@ -23,7 +21,7 @@ const TABLE_BYTES_MAX: usize = 256 << 20;
 pub(super) struct Replicated {
     pub(super) tree: Tree,
     pub(super) sessions: Sessions,
-    /// The members, if a record of the log names them.
+    /// The last membership in the log, if any.
     pub(super) members: Option<Membership>,
     /// The last record that was applied, a marker included.
     pub(super) applied: Zxid,
@@ -44,7 +42,7 @@ impl Replicated {
     }
 
     /// The state of another ensemble.
-    pub(super) fn from_elsewhere(tree: Tree, sessions: Sessions, applied: Zxid) -> Self {
+    pub(super) fn imported(tree: Tree, sessions: Sessions, applied: Zxid) -> Self {
         Replicated {
             tree,
             sessions,
@@ -106,9 +104,9 @@ impl SnapshotSource for Replicated {
     }
 }
 
-/// What a snapshot stands for that has a tree from elsewhere, behind the transaction `zxid`: no log of ours leads
-/// there. The digest tells different beginnings apart.
-pub(super) fn beginning(tree: &Tree, zxid: Zxid) -> SnapshotMeta {
+/// The metadata for a snapshot of an imported tree at `zxid`. No log leads up to it, so the tree's digest seeds the hash chain and distinguishes
+/// different imports.
+pub(super) fn base_meta(tree: &Tree, zxid: Zxid) -> SnapshotMeta {
     SnapshotMeta {
         zxid,
         chain: Chain(tree.digest()),
@@ -116,9 +114,9 @@ pub(super) fn beginning(tree: &Tree, zxid: Zxid) -> SnapshotMeta {
     }
 }
 
-/// What a session takes in [`Table`], at most.
+/// The maximum encoded size of a session in [`Table`].
 const SESSION_BYTES_MAX: u64 = 16;
-/// What a member takes behind the sessions, unless its host has a longer name than hosts have.
+/// The maximum encoded size of a member with a valid host name.
 const MEMBER_BYTES_MAX: u64 = 1024;
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -126,7 +124,7 @@ struct Table {
     sessions: Vec<(SessionId, i32)>,
 }
 
-/// Rebuilds a state from the body of a snapshot, fed in any pieces.
+/// Rebuilds the state from a snapshot's body, which may arrive in chunks of any size.
 #[derive(Clone)]
 pub(super) struct StateLoader {
     config: TreeConfig,
@@ -137,7 +135,7 @@ pub(super) struct StateLoader {
 #[derive(Clone)]
 struct Loading {
     applied: Zxid,
-    /// Bytes of the session table, until it is whole.
+    /// Buffers the session table until it is complete.
     head: Vec<u8>,
     sessions: Option<Sessions>,
     members: Option<Membership>,
@@ -166,7 +164,6 @@ pub(super) fn note_session(sessions: &mut Sessions, header: &TxnHeader, txn: &Tx
 }
 
 impl StateLoader {
-    /// Nothing fed yet.
     pub(super) fn new(config: TreeConfig) -> Self {
         StateLoader {
             config,
@@ -179,7 +176,7 @@ impl StateLoader {
         &self.config
     }
 
-    /// The state of the last snapshot that was whole and right.
+    /// Takes the state of the last snapshot that loaded successfully.
     pub(super) fn take_state(&mut self) -> Option<Replicated> {
         self.state.take()
     }

@@ -1,10 +1,10 @@
-//! What a start makes of the data of a standalone server. See ADR 0016.
+//! Recovery, with the special cases for a standalone server's data. See ADR 0016.
 //!
-//! No other server relies on such data, so it may change its server id, and it may bootstrap an ensemble. If it never
-//! had a write, it counts as empty.
+//! No other server relies on such data, so it may change its server id, and it may bootstrap an ensemble. If it never had a write, it counts as
+//! empty.
 
 use super::stored::transaction_of;
-use super::{Chance, State, StateConfig};
+use super::{Randomness, State, StateConfig};
 use crate::api::Config;
 use crate::rules::ReconfigRules;
 use alloc::sync::Arc;
@@ -12,9 +12,9 @@ use wal::{Disk, Recovered, RecoveryError, Wal};
 use zab_node::store::Copies;
 use zk_types::{Membership, Record, RecordBody, Standing, Txn, Zxid, mutant};
 
-/// What a server is configured to be.
+/// How the server is configured to run.
 #[derive(Clone, Copy)]
-pub(crate) struct Purpose<'a> {
+pub(crate) struct Deployment<'a> {
     /// The members in its config file; none for a standalone server.
     pub(crate) listed: &'a Membership,
     /// Whether it is to take its data from another ensemble.
@@ -22,7 +22,7 @@ pub(crate) struct Purpose<'a> {
 }
 
 /// The result of a start from a disk.
-pub(crate) struct Found {
+pub(crate) struct Recovery {
     pub(crate) state: State,
     pub(crate) recovered: Recovered,
     /// See [`zab_core::Settings::ran_standalone`].
@@ -37,17 +37,17 @@ impl State {
     pub(crate) fn recover<D: Disk>(
         config: &Arc<Config>,
         parts: &StateConfig,
-        Purpose { listed, migrates }: Purpose<'_>,
+        Deployment { listed, migrates }: Deployment<'_>,
         disk: &mut D,
-        chance: &Chance,
-    ) -> Result<Found, RecoveryError<D::Error>> {
+        random: &Randomness,
+    ) -> Result<Recovery, RecoveryError<D::Error>> {
         let ran_standalone = Wal::claim(disk, config.me)?;
         let copies = if ran_standalone {
             Copies::Nowhere
         } else {
             Copies::of(listed, config.me)
         };
-        let open = |disk: &mut D| State::open(Arc::clone(config), (parts, copies), disk, chance);
+        let open = |disk: &mut D| State::open(Arc::clone(config), parts, copies, disk, random);
         let (mut state, mut recovered) = open(disk)?;
         let is_alone = listed.is_empty() || is_only_member(config, listed, &state, &recovered);
         let joins = mutant!(
@@ -66,7 +66,7 @@ impl State {
             state.store.run_standalone();
         }
         let ran_standalone = mutant!("standalone-log-counts-as-memory", joins, false);
-        Ok(Found {
+        Ok(Recovery {
             state,
             recovered,
             ran_standalone,

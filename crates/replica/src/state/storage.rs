@@ -2,7 +2,7 @@
 
 use super::migration::Migration;
 use super::replicated::{Replicated, StateLoader};
-use super::{Chance, Effect, State};
+use super::{Effect, Randomness, State};
 use crate::api::Config;
 use crate::io::Output;
 use crate::notice::Notice;
@@ -34,19 +34,20 @@ pub(crate) struct StateConfig {
 }
 
 impl State {
-    /// Reads a disk. Returns the state at the base snapshot, and what was found.
+    /// Returns the state at the base snapshot, and the recovered log.
     ///
     /// # Errors
-    /// When the disk fails, or holds what this server must not start from.
+    /// If the disk fails, or its data is unsafe to start from.
     pub(super) fn open<D: Disk>(
         config: Arc<Config>,
-        (parts, copies): (&StateConfig, Copies),
+        parts: &StateConfig,
+        copies: Copies,
         disk: &mut D,
-        chance: &Chance,
+        random: &Randomness,
     ) -> Result<(State, Recovered), RecoveryError<D::Error>> {
         let mut loader = StateLoader::new(parts.tree.clone());
         let (log, policy) = ((&parts.wal, copies), parts.snapshots.clone());
-        let (store, recovered) = Store::open(log, policy, disk, chance.recovery, &mut loader)?;
+        let (store, recovered) = Store::open(log, policy, disk, random.recovery, &mut loader)?;
         let replicated = loader.take_state();
         let replicated = replicated.unwrap_or_else(|| initial_state(&parts.tree, parts.root_age));
         assert_eq!(
@@ -62,7 +63,7 @@ impl State {
             config,
             role: Role::Looking,
             replicated,
-            watches: WatchTable::new(chance.watches),
+            watches: WatchTable::new(random.watches),
             has_watches_to_remove: false,
             watch_history_bytes: parts.watch_history_bytes,
             root_age: parts.root_age,
@@ -89,13 +90,12 @@ impl State {
         self.store.on_timeout(now);
     }
 
-    /// The role is another one.
     pub(crate) fn on_role(&mut self, role: Role) {
         self.role = role;
         self.store.on_role(role, &mut self.loader);
     }
 
-    /// Carries out what the protocol asks of the disk.
+    /// Passes ZAB's storage request to the store.
     pub(crate) fn on_zab_output(&mut self, now: Instant, output: ZabOutput) {
         if let (ZabOutput::Append { .. }, Role::Following { .. }) = (&output, self.role) {
             self.counts.proposals_received += 1;
@@ -105,19 +105,19 @@ impl State {
         self.drain_store();
     }
 
-    /// A task of the disk is done.
+    /// A disk task has completed.
     pub(crate) fn on_disk_done(&mut self, now: Instant, id: TaskId, bytes: Vec<u8>) {
         if let Some(took) = self.store.on_disk_done(now, id, bytes) {
             self.counts.syncs.record(whole_ms(took));
             let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
             self.counts.sync_times.record(micros);
             if took > SLOW_SYNC {
-                self.world(Output::Notice(Notice::SlowSync { took }));
+                self.emit(Output::Notice(Notice::SlowSync { took }));
             }
         }
     }
 
-    /// Tells the protocol what has become durable or was read.
+    /// Reports completed writes and reads to ZAB.
     pub(crate) fn settle(&mut self, now: Instant) {
         self.store.settle(now, &self.loader);
         self.drain_store();
@@ -186,26 +186,26 @@ impl State {
                     if let Some(took) = took {
                         self.counts.snapshots.record(whole_ms(took));
                     }
-                    self.world(Output::Notice(Notice::SnapshotTaken { zxid }));
+                    self.emit(Output::Notice(Notice::SnapshotTaken { zxid }));
                 }
-                store::Effect::BaseWritten { id, meta } => self.on_founded((id, meta)),
+                store::Effect::BaseWritten { id, meta } => self.on_bootstrapped((id, meta)),
                 store::Effect::SetAside { prefix } => {
                     self.replicated = initial_state(self.tree_config(), self.root_age);
                     self.digests.clear();
-                    self.world(Output::Notice(Notice::FilesSetAside { prefix }));
+                    self.emit(Output::Notice(Notice::FilesSetAside { prefix }));
                     self.effects.push_back(Effect::Replaced);
                 }
                 store::Effect::Corrupt(file) => {
                     self.counts.corrupt_files += 1;
-                    self.world(Output::Notice(Notice::FileCorrupt(file)));
+                    self.emit(Output::Notice(Notice::FileCorrupt(file)));
                 }
                 _ => unreachable!("every effect of the store is handled"),
             }
         }
     }
 
-    pub(super) fn world(&mut self, output: Output) {
-        self.effects.push_back(Effect::World(output));
+    pub(super) fn emit(&mut self, output: Output) {
+        self.effects.push_back(Effect::Output(output));
     }
 }
 

@@ -1,6 +1,6 @@
 //! The replicated state in a data directory, for tools that work while no server runs.
 
-use super::replicated::{Replicated, StateLoader, beginning, note_session};
+use super::replicated::{Replicated, StateLoader, base_meta, note_session};
 use crate::envelope;
 use crate::rules::CONFIG_PATH;
 use alloc::string::{String, ToString};
@@ -17,7 +17,7 @@ use zk_types::{
 };
 use znode_tree::{Tree, TreeConfig};
 
-/// Tree and sessions behind one transaction.
+/// The tree and the sessions after some transaction.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct StoredState {
@@ -56,11 +56,11 @@ impl StoredState {
         StoredState { tree, sessions }
     }
 
-    /// Reads the newest snapshot and the whole log behind it. Uncommitted records at the end of the log count,
-    /// as after an election that this server wins.
+    /// Reads the newest snapshot and the whole log after it. Uncommitted records at the end are applied too, as if this server won the next
+    /// election.
     ///
     /// # Errors
-    /// When there is no data, it is damaged, or the disk fails.
+    /// If there is no data, it is corrupt, or the disk fails.
     pub fn read<D: Disk>(
         disk: &mut D,
         config: TreeConfig,
@@ -97,10 +97,10 @@ impl StoredState {
         }
     }
 
-    /// Makes empty directories the data of a server that begins with this state. See [`Wal::found`].
+    /// Bootstraps empty data directories with this state. See [`Wal::found`].
     ///
     /// # Errors
-    /// When the directories hold data, or the disk fails.
+    /// If the directories are not empty, or the disk fails.
     pub fn found<D: Disk>(
         self,
         disk: &mut D,
@@ -125,8 +125,8 @@ impl StoredState {
 
     fn into_snapshot(self) -> (SnapshotMeta, impl Iterator<Item = Vec<u8>>) {
         let last = self.tree.last_zxid();
-        let meta = beginning(&self.tree, last);
-        let mut state = Replicated::from_elsewhere(self.tree, self.sessions, last);
+        let meta = base_meta(&self.tree, last);
+        let mut state = Replicated::imported(self.tree, self.sessions, last);
         let table = state.begin_snapshot();
         let chunks = core::iter::from_fn(move || state.snapshot_chunk(CHUNK_BYTES));
         (meta, core::iter::once(table).chain(chunks))
@@ -144,11 +144,11 @@ impl StoredState {
                 if let RecordBody::Config(body) = &record.body
                     && let Some(ConfigRecord { members, payload, .. }) = ConfigRecord::decode(body)
                     && let zxid = Zxid(members.version())
-                    // A leader repeats the members in force, without the time of their change.
+                    // A leader can log the current membership again, without its original time.
                     && self.tree.stat(CONFIG_PATH).is_none_or(|stat| stat.mzxid != zxid)
                 {
                     let time =
-                        envelope::open_members(payload).map_or(WallTime(0), |(_, time)| time);
+                        envelope::decode_reconfig(payload).map_or(WallTime(0), |(_, time)| time);
                     let text = members.to_string();
                     self.tree
                         .set_config(text.as_bytes(), zxid, time, &mut |_| {});
@@ -162,7 +162,7 @@ impl StoredState {
 pub fn transaction_of(record: &Record) -> Option<(TxnHeader, Txn)> {
     match &record.body {
         RecordBody::Txn(payload) => {
-            let (_, header, txn) = envelope::open(payload).ok()?;
+            let (_, header, txn) = envelope::decode(payload).ok()?;
             Some((header, txn))
         }
         RecordBody::Marker | RecordBody::Config(_) => None,

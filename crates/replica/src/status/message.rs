@@ -6,14 +6,14 @@ use server_metrics::status::{MemberRole, MemberStatus, ServerLoad, wire};
 use zk_types::{Bytes, ServerId, Zxid};
 
 /// The first byte of these messages. Servers of earlier releases skip them.
-pub(crate) const MARK: u8 = 0x7e;
+pub(crate) const FIRST_BYTE: u8 = 0x7e;
 
 /// A learner's report on itself and its observers, or the leader's table of all members. New fields go at the end.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Message {
     /// Whether this is a learner's first report on its link, so that it has no table yet.
     pub(super) is_first: bool,
-    /// In a report, somebody runs `top` on one of its servers. In a table, somebody runs it on any server.
+    /// Whether `top` is running: in a report, on one of its servers; in a table, on any server.
     pub(super) wants_load: bool,
     #[serde(with = "wire::list")]
     pub(super) rows: Vec<Row>,
@@ -47,11 +47,11 @@ impl Row {
 
 impl Message {
     pub(super) fn encode(&self) -> Bytes {
-        [&[MARK], &*wire::encode(self)].concat().into()
+        [&[FIRST_BYTE], &*wire::encode(self)].concat().into()
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Option<Message> {
-        wire::decode(bytes.strip_prefix(&[MARK])?)
+        wire::decode(bytes.strip_prefix(&[FIRST_BYTE])?)
     }
 
     pub(super) fn row(&self, id: ServerId) -> Option<&Row> {

@@ -1,14 +1,13 @@
-//! What a server knows about the other members, and about the ensemble's load.
+//! Exchanges the members' status and load.
 //!
-//! Reports travel up the quorum links, from observers through their masters to the leader, and the leader's table
-//! travels down again. A message is sent only if it differs from the last one on its link. Loads are included only
-//! while somebody runs `top`.
+//! Reports travel up the quorum links, from observers through their masters to the leader, and the leader's table travels down again. A message is
+//! sent only if it differs from the last one on its link. Loads are included only while `top` is running.
 
 mod message;
 mod subtrees;
 mod view;
 
-pub(crate) use message::{MARK, Row};
+pub(crate) use message::{FIRST_BYTE, Row};
 pub(crate) use subtrees::Subtrees;
 
 use crate::migration::is_old_server;
@@ -48,11 +47,11 @@ struct Report {
     sent: Option<Bytes>,
 }
 
-/// What this server adds to the exchange.
+/// This server's contribution to the exchange.
 pub(crate) struct Own<'o> {
     pub(crate) row: Row,
     pub(crate) load: Option<&'o ServerLoad>,
-    /// Whether somebody runs `top` on this server.
+    /// Whether `top` is running on this server.
     pub(crate) is_watched: bool,
     pub(crate) zab: &'o Summary,
     pub(crate) members: &'o Membership,
@@ -78,7 +77,8 @@ impl Roster {
     /// `follows_leader` is false for an observer that may be following an observer master.
     pub(crate) fn on_role(
         &mut self,
-        (now, wall): (Instant, WallTime),
+        now: Instant,
+        wall: WallTime,
         role: Role,
         follows_leader: bool,
     ) {
@@ -115,7 +115,7 @@ impl Roster {
         }
     }
 
-    /// Takes a message that begins with [`MARK`]. One that cannot be read is skipped.
+    /// Takes a message that begins with [`FIRST_BYTE`]. One that cannot be read is skipped.
     pub(crate) fn on_message(&mut self, from: ServerId, bytes: &[u8]) {
         let Some(message) = Message::decode(bytes) else {
             return;
@@ -145,7 +145,7 @@ impl Roster {
         self.reports.contains_key(&learner)
     }
 
-    /// Whether somebody runs `top` on another server.
+    /// Whether `top` is running on another server.
     pub(crate) fn wants_load(&self) -> bool {
         self.table.wants_load && self.upstream().is_some() || self.is_watched_below()
     }
@@ -186,7 +186,7 @@ impl Roster {
         if self.table.rows.is_empty() {
             return messages;
         }
-        // An observer master does not wait for the leader to say what it knows itself.
+        // An observer master that knows of a `top` does not wait for the leader's table to report it.
         let wants_load = is_watched || self.wants_load();
         let mut tables = [None, None];
         for (learner, report) in &mut self.reports {
@@ -200,7 +200,7 @@ impl Roster {
         messages
     }
 
-    /// What this server knows about itself and everybody below it.
+    /// Builds the report on this server and all servers downstream of it.
     fn gather(&self, own: Own<'_>) -> Message {
         let mut rows = BTreeMap::new();
         for id in &own.fed {

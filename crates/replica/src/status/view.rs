@@ -1,4 +1,4 @@
-//! The ensemble as operators are shown it.
+//! Builds the view of the ensemble for operators.
 
 use super::{Roster, Row};
 use crate::report::Mode;

@@ -1,16 +1,15 @@
-//! What the wire says when the model says something.
+//! Converts the model's results to the expected wire responses.
 
 use crate::Told;
 use zk_proto::{KeeperResult, OpResult, Response};
 use zk_types::{ErrorCode, KeeperOp, Op};
 
-/// The wire's form of the model's answer.
-pub(crate) fn response_of<'a>(op: &Op<'_>, told: &'a Told) -> Response<'a> {
-    match (op, told) {
+pub(crate) fn response_of<'a>(op: &Op<'_>, expected: &'a Told) -> Response<'a> {
+    match (op, expected) {
         (Op::Multi(ops), Told::Multi(parts)) => Response::Multi(
             ops.iter()
                 .zip(parts)
-                .map(|(op, told)| part_of(op, told))
+                .map(|(op, expected)| part_of(op, expected))
                 .collect(),
         ),
         (Op::Create(create), Told::Created { path, .. })
@@ -34,7 +33,7 @@ pub(crate) fn response_of<'a>(op: &Op<'_>, told: &'a Told) -> Response<'a> {
     }
 }
 
-fn part_of<'a>(op: &Op<'_>, told: &'a Told) -> OpResult<'a> {
+fn part_of<'a>(op: &Op<'_>, expected: &'a Told) -> OpResult<'a> {
     let keeper = match op {
         Op::Create(create) if create.call == zk_types::CreateCall::IfNotExists => {
             let path = create.path.as_deref().expect("a path that was created");
@@ -58,7 +57,7 @@ fn part_of<'a>(op: &Op<'_>, told: &'a Told) -> OpResult<'a> {
     if let Some(result) = keeper {
         return OpResult::Keeper(result);
     }
-    match told {
+    match expected {
         Told::Created {
             path,
             stat,
@@ -71,7 +70,7 @@ fn part_of<'a>(op: &Op<'_>, told: &'a Told) -> OpResult<'a> {
         Told::Data(stat) => OpResult::SetData { stat: *stat },
         Told::Done if matches!(op, Op::Check { .. }) => OpResult::Check,
         Told::Done => OpResult::Delete,
-        Told::Acl(_) | Told::Multi(_) => unreachable!("these never stand in a multi"),
+        Told::Acl(_) | Told::Multi(_) => unreachable!("a multi cannot contain these"),
     }
 }
 

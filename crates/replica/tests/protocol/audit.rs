@@ -99,11 +99,11 @@ fn a_multi_is_an_entry_for_each_change_or_one_for_its_failure() {
 fn users_are_named_and_hashes_of_passwords_are_not_shown() {
     let mut server = server();
     let mut client = server.connect();
-    let proof = AuthPacket {
+    let credentials = AuthPacket {
         scheme: Some("digest".into()),
         auth: Some(b"bob:secret"[..].into()),
     };
-    server.ask(&mut client, &Request::Auth(proof));
+    server.ask(&mut client, &Request::Auth(credentials));
     server.ask(&mut client, &create("/a", b"", 0));
     lines(&mut server);
     let entry = |scheme: &'static str, id: &'static str, perms| RawAcl {

@@ -10,12 +10,10 @@ const STORAGE: Storage = Storage {
     window_bytes_max: 1_000,
 };
 
-/// Some history, so that an empty server needs a snapshot.
+/// An ensemble with enough history that an empty server needs a snapshot.
 fn started(voters: usize, observers: usize) -> Ensemble {
-    let mut ensemble = Ensemble::start_observed((voters, observers), STORAGE, 1);
-    let mut client = ensemble
-        .connect(0, SessionId::NONE, &[0; 16])
-        .expect("it serves");
+    let mut ensemble = Ensemble::start_with_observers(voters, observers, STORAGE, 1);
+    let mut client = connect(&mut ensemble, 0);
     for number in 0..30 {
         ensemble.ask(0, &mut client, &create(&format!("/{number}"), b"x", 0));
     }
@@ -24,7 +22,7 @@ fn started(voters: usize, observers: usize) -> Ensemble {
 
 /// One write, which these servers apply wrongly, each in its own way. Nothing is written afterwards.
 fn misapply(ensemble: &mut Ensemble, servers: &[usize]) {
-    ensemble.pass(TICK * 12);
+    ensemble.advance(TICK * 12);
     for (mtime, server) in (1..).zip(servers) {
         ensemble
             .replica(*server)
@@ -34,7 +32,7 @@ fn misapply(ensemble: &mut Ensemble, servers: &[usize]) {
     ensemble
         .connect(servers[0], SessionId::NONE, &[0; 16])
         .expect("it serves");
-    ensemble.pass(TICK * 3);
+    ensemble.advance(TICK * 3);
 }
 
 fn digests(ensemble: &Ensemble) -> usize {
@@ -123,7 +121,7 @@ fn a_voter_that_returns_settles_a_mismatch_unless_it_has_copied_the_leader() {
             *ensemble.disk(away) = MemoryDisk::default();
         }
         ensemble.start_server(away);
-        ensemble.pass(TICK * 6);
+        ensemble.advance(TICK * 6);
         assert_eq!(reactions(&mut ensemble, other), (1, 0));
         if is_wiped {
             assert_eq!(digests(&ensemble), 2);
@@ -143,7 +141,7 @@ fn a_server_that_diverges_again_waits_without_serving_or_voting() {
     misapply(&mut ensemble, &[server]);
     assert!(!ensemble.replica(server).is_serving());
     ensemble.stop_server(leader);
-    ensemble.pass(TICK * 20);
+    ensemble.advance(TICK * 20);
     assert!(!ensemble.replicas().any(Replica::is_serving));
     ensemble.start_server(leader);
     ensemble.wait_until_all_serve();

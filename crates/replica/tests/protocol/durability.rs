@@ -33,7 +33,7 @@ fn everything_acknowledged_is_there_after_a_restart() {
 
 /// Every transaction creates a node, so the tree grows as the log does.
 #[test]
-fn a_larger_tree_is_written_less_often_where_it_may_be() {
+fn snapshot_nodes_per_txn_makes_snapshots_of_large_trees_rarer() {
     let mut taken = Vec::new();
     for nodes_per_txn in [0, 2] {
         let mut config = config();
@@ -66,14 +66,14 @@ fn a_lone_server_refuses_a_damaged_log_and_leaves_it_for_repair() {
     }
     let digest = server.replica.tree().digest();
     let mut disk = server.into_disk();
-    disk.rot_the_log(1_000);
+    disk.corrupt_log(1_000);
     let now = Instant::from_millis(1);
     for _ in 0..2 {
         let refused = Replica::start(config(), &mut disk, now, WallTime(0)).err();
-        let sentence = refused.expect("it is refused").to_string();
-        assert!(sentence.contains("nothing was changed"), "{sentence}");
+        let message = refused.expect("it is refused").to_string();
+        assert!(message.contains("nothing was changed"), "{message}");
     }
-    disk.rot_the_log(1_000);
+    disk.corrupt_log(1_000);
     let server = Standalone::start_on(disk, config());
     assert_eq!(server.replica.tree().digest(), digest);
 }
@@ -87,12 +87,12 @@ fn the_only_voter_of_an_ensemble_leaves_a_damaged_log_for_repair_too() {
     };
     let damaged = |servers| {
         let mut ensemble = Ensemble::start(servers, storage, 1);
-        let mut client = crate::reconfig::connect(&mut ensemble, 0);
+        let mut client = connect(&mut ensemble, 0);
         for n in 0..50 {
             crate::reconfig::write(&mut ensemble, 0, &mut client, &format!("/n{n}"));
         }
         ensemble.stop_server(0);
-        ensemble.disk(0).rot_the_log(1_000);
+        ensemble.disk(0).corrupt_log(1_000);
         std::mem::take(ensemble.disk(0))
     };
     let start = |mut disk: MemoryDisk, members: &str| {
@@ -107,15 +107,15 @@ fn the_only_voter_of_an_ensemble_leaves_a_damaged_log_for_repair_too() {
         (1, two_voters),
     ] {
         let refused = start(damaged(servers), members).err();
-        let sentence = refused.expect("it is refused").to_string();
-        assert!(sentence.contains("nothing was changed"), "{sentence}");
+        let message = refused.expect("it is refused").to_string();
+        assert!(message.contains("nothing was changed"), "{message}");
     }
     let replica = start(damaged(2), two_voters).expect("server 2 may have a copy");
     assert_eq!(replica.summary().standing, Standing::Damaged);
 }
 
 #[test]
-fn a_lone_server_whose_disk_hangs_answers_reads_and_keeps_no_more_writes_than_it_can() {
+fn a_standalone_server_with_a_hung_disk_serves_reads_and_bounds_its_writes() {
     let config = Config {
         backlog_bytes_max: 1 << 20,
         ..config()
@@ -124,30 +124,27 @@ fn a_lone_server_whose_disk_hangs_answers_reads_and_keeps_no_more_writes_than_it
     let mut reader = server.connect();
     let mut writers: Vec<Client> = (0..8).map(|_| server.connect()).collect();
     let data = vec![0; 1_000_000];
-    let say = |server: &mut Standalone, client: &mut Client, request: &Request<'_>| {
+    let send = |server: &mut Standalone, client: &mut Client, request: &Request<'_>| {
         let bytes = client.encode(request);
         let conn = client.conn;
-        server.input(Input::ClientBytes {
-            conn,
-            bytes: &bytes,
-        });
+        server.deliver(conn, &bytes);
         server.input(Input::BatchEnd);
     };
     for client in &mut writers {
-        say(&mut server, client, &set("/", &data, -1));
+        send(&mut server, client, &set("/", &data, -1));
         server.input(Input::ClientClosed { conn: client.conn });
     }
     assert_eq!(server.closed.len(), 3, "four megabytes wait, and one more");
     for _ in 0..60 {
         server.now += Duration::from_secs(1);
         server.input(Input::Timeout);
-        say(&mut server, &mut reader, &get("/", false));
+        send(&mut server, &mut reader, &get("/", false));
     }
-    let heard = server.hear(&mut reader);
-    assert!(heard.len() == 60 && heard.iter().all(|heard| heard.err() == 0));
+    let received = server.receive(&mut reader);
+    assert!(received.len() == 60 && received.iter().all(|received| received.err() == 0));
     server.run();
-    let heard = server.ask(&mut reader, &get("/", false));
-    let Response::Data { stat, .. } = heard[0].response() else {
+    let received = server.ask(&mut reader, &get("/", false));
+    let Response::Data { stat, .. } = received[0].response() else {
         panic!("data")
     };
     assert_eq!(stat.version, 5);

@@ -1,4 +1,4 @@
-//! What clients of three servers may rely on. Source: `client-protocol.md` §2.6, §3.3 and §10.
+//! The guarantees that a three-server ensemble gives its clients. Source: `client-protocol.md` §2.6, §3.3 and §10.
 
 use crate::support::*;
 use replica::Config;
@@ -12,18 +12,10 @@ fn three() -> Ensemble {
         window_bytes_max: 1 << 20,
     };
     let mut ensemble = Ensemble::start(3, storage, 1);
-    ensemble.pass(TICK);
+    ensemble.advance(TICK);
     ensemble
 }
 
-/// A new session at a server.
-fn connect(ensemble: &mut Ensemble, index: usize) -> Client {
-    ensemble
-        .connect(index, SessionId::NONE, &[0; 16])
-        .expect("a new session is granted")
-}
-
-/// A server that follows.
 fn follower(ensemble: &Ensemble) -> usize {
     (ensemble.leader() + 1) % 3
 }
@@ -36,7 +28,7 @@ fn exists(path: &str, watch: bool) -> Request<'_> {
 }
 
 #[test]
-fn a_session_that_is_reopened_elsewhere_loses_its_old_connection_without_a_word() {
+fn resuming_a_session_elsewhere_closes_its_old_connection() {
     let mut ensemble = three();
     let (leader, follower) = (ensemble.leader(), follower(&ensemble));
     let third = 3 - leader - follower;
@@ -48,17 +40,17 @@ fn a_session_that_is_reopened_elsewhere_loses_its_old_connection_without_a_word(
             .expect("it is resumed");
         assert!(
             !ensemble.is_open(from, old.conn),
-            "nobody reads stale data there"
+            "the old connection is closed"
         );
-        assert!(ensemble.hear(from, &mut old).is_empty());
+        assert!(ensemble.receive(from, &mut old).is_empty());
         assert_eq!(Some(ensemble.applied()), before.successor(), "it is logged");
-        let heard = ensemble.ask(to, &mut new, &create(&format!("/{from}{to}"), b"", 0));
-        assert_eq!(heard[0].err(), 0);
+        let received = ensemble.ask(to, &mut new, &create(&format!("/{from}{to}"), b"", 0));
+        assert_eq!(received[0].err(), 0);
     }
 }
 
 #[test]
-pub(crate) fn a_leader_that_was_deposed_refuses_nothing_by_what_it_remembers() {
+pub(crate) fn a_deposed_leader_sends_no_errors_based_on_stale_state() {
     let mut ensemble = three();
     let (old, other) = (ensemble.leader(), follower(&ensemble));
     let mut asker = connect(&mut ensemble, old);
@@ -79,11 +71,11 @@ pub(crate) fn a_leader_that_was_deposed_refuses_nothing_by_what_it_remembers() {
     ensemble.resume(old, suspended);
     let bytes = asker.encode(&again);
     ensemble.send(old, asker.conn, &bytes);
-    assert_eq!(ensemble.hear(old, &mut asker).len(), 0);
+    assert_eq!(ensemble.receive(old, &mut asker).len(), 0);
     let moved = ensemble.connect(old, young.session, &young.password);
-    assert!(moved.is_some(), "nobody is told that this session is over");
-    let heard = ensemble.hear(old, &mut asker);
-    assert_eq!(heard[0].err(), 0, "the new leader decides");
+    assert!(moved.is_some(), "the session is not reported as expired");
+    let received = ensemble.receive(old, &mut asker);
+    assert_eq!(received[0].err(), 0, "the new leader decides");
 }
 
 #[test]
@@ -106,7 +98,7 @@ fn ephemerals_move_with_their_session_and_go_with_it() {
     let end = Request::Write(Op::CloseSession);
     assert_eq!(ensemble.ask(leader, &mut owner, &end)[0].err(), 0);
     assert_eq!(
-        event_of(&ensemble.hear(leader, &mut other)[0]),
+        event_of(&ensemble.receive(leader, &mut other)[0]),
         "NodeDeleted /e"
     );
 }
@@ -122,11 +114,8 @@ fn a_session_that_is_closed_on_one_server_is_unknown_on_all() {
         assert!(back.is_none(), "it is over");
     }
     let wrong = connect(&mut ensemble, leader);
-    let stranger = ensemble.connect(follower, wrong.session, &[1; 16]);
-    assert!(
-        stranger.is_none(),
-        "a password is checked where it is shown"
-    );
+    let outsider = ensemble.connect(follower, wrong.session, &[1; 16]);
+    assert!(outsider.is_none(), "followers check passwords too");
     assert!(ensemble.is_open(leader, wrong.conn));
 }
 
@@ -142,11 +131,11 @@ fn a_write_through_a_follower_is_answered_with_its_zxid_and_seen_by_the_next_rea
     bytes.extend(client.encode(&get("/a", false)));
     ensemble.send(follower, client.conn, &bytes);
     ensemble.run();
-    let heard = ensemble.hear(follower, &mut client);
-    let codes: Vec<i32> = heard.iter().map(Heard::err).collect();
+    let received = ensemble.receive(follower, &mut client);
+    let codes: Vec<i32> = received.iter().map(Received::err).collect();
     assert_eq!(codes, [0, 0, -103, 0]);
     let next = before.successor().expect("a zxid");
-    assert!(heard.iter().all(|reply| reply.zxid() == next));
+    assert!(received.iter().all(|reply| reply.zxid() == next));
 }
 
 #[test]
@@ -160,8 +149,8 @@ fn a_watch_fires_on_the_server_where_it_was_set() {
         -101
     );
     ensemble.ask(leader, &mut writer, &create("/a", b"", 0));
-    let heard = ensemble.hear(follower, &mut watcher);
-    assert_eq!(event_of(&heard[0]), "NodeCreated /a");
+    let received = ensemble.receive(follower, &mut watcher);
+    assert_eq!(event_of(&received[0]), "NodeCreated /a");
 }
 
 #[test]
@@ -173,9 +162,9 @@ fn a_sync_is_answered_with_its_path_everywhere_and_takes_no_zxid() {
         let sync = Request::Sync {
             path: Some("/not/there".into()),
         };
-        let heard = ensemble.ask(index, &mut client, &sync);
+        let received = ensemble.ask(index, &mut client, &sync);
         assert_eq!(
-            heard[0].response(),
+            received[0].response(),
             Response::Path(Some("/not/there".into()))
         );
     }
@@ -208,14 +197,15 @@ fn a_handshake_waits_for_the_next_leader_but_not_for_long() {
         let third = 3 - leader - follower;
         ensemble.stop_server(third);
         ensemble.stop_server(leader);
-        let (conn, answer) = ensemble.greet(follower, &greeting(SessionId::NONE, &[0; 16]));
+        let (conn, answer) =
+            ensemble.handshake(follower, &connect_request(SessionId::NONE, &[0; 16]));
         assert_eq!(answer, b"");
         assert!(ensemble.is_open(follower, conn));
         assert_eq!(ensemble.word(follower, b"ruok"), "imok");
         if has_quorum_soon {
             ensemble.start_server(third);
         }
-        ensemble.pass(Duration::from_millis(600));
+        ensemble.advance(Duration::from_millis(600));
         assert_eq!(ensemble.is_open(follower, conn), has_quorum_soon);
         let is_answered = !ensemble.sent(follower, conn).is_empty();
         assert_eq!(is_answered, has_quorum_soon);
@@ -223,7 +213,7 @@ fn a_handshake_waits_for_the_next_leader_but_not_for_long() {
 }
 
 #[test]
-fn a_server_that_is_back_after_long_is_told_and_elects_at_once() {
+fn elections_and_rejoins_need_no_timeout() {
     let mut ensemble = three();
     for _ in 0..3 {
         let gone = ensemble.leader();
@@ -231,11 +221,11 @@ fn a_server_that_is_back_after_long_is_told_and_elects_at_once() {
         let before = ensemble.now;
         ensemble.wait_until_all_serve();
         assert_eq!(ensemble.now, before, "two agree without waiting");
-        ensemble.pass(Duration::from_secs(5));
+        ensemble.advance(Duration::from_secs(5));
         let before = ensemble.now;
         ensemble.start_server(gone);
         ensemble.wait_until_all_serve();
-        assert_eq!(ensemble.now, before, "it is told who leads");
+        assert_eq!(ensemble.now, before, "it finds the leader at once");
     }
 }
 
@@ -244,17 +234,17 @@ fn every_session_has_its_full_timeout_under_a_new_leader() {
     let mut ensemble = three();
     let follower = follower(&ensemble);
     let client = connect(&mut ensemble, follower);
-    ensemble.pass(Duration::from_millis(3_900));
+    ensemble.advance(Duration::from_millis(3_900));
     ensemble.stop_server(ensemble.leader());
     ensemble.wait_until_all_serve();
-    ensemble.pass(Duration::from_millis(3_900));
+    ensemble.advance(Duration::from_millis(3_900));
     let replicas: Vec<_> = ensemble.replicas().collect();
     assert!(
         replicas
             .iter()
             .all(|replica| replica.sessions().contains(client.session))
     );
-    ensemble.pass(Duration::from_millis(1_000));
+    ensemble.advance(Duration::from_millis(1_000));
     assert!(
         ensemble
             .replicas()
@@ -266,11 +256,11 @@ fn every_session_has_its_full_timeout_under_a_new_leader() {
 fn the_members_are_shown_in_the_configuration_node() {
     let mut ensemble = three();
     let mut client = connect(&mut ensemble, 0);
-    let heard = ensemble.ask(0, &mut client, &get("/zookeeper/config", false));
+    let received = ensemble.ask(0, &mut client, &get("/zookeeper/config", false));
     let Response::Data {
         data: Some(data),
         stat,
-    } = heard[0].response()
+    } = received[0].response()
     else {
         panic!("data")
     };
@@ -278,13 +268,13 @@ fn the_members_are_shown_in_the_configuration_node() {
     let lines: Vec<&str> = text.split('\n').collect();
     assert_eq!(lines.len(), 4);
     assert_eq!(lines[0], "server.1=host0:2888:3888:participant");
-    assert_eq!(lines[3], "version=0", "and no line behind it");
+    assert_eq!(lines[3], "version=0", "the version is last");
     assert_eq!((stat.version, stat.aversion, stat.cversion), (-1, -1, 0));
     assert!(stat.mtime.0 > 0, "set when the server starts");
 }
 
 #[test]
-fn each_server_says_what_it_is() {
+fn each_server_reports_its_role() {
     let mut ensemble = three();
     let leader = ensemble.leader();
     for index in 0..3 {
@@ -304,7 +294,7 @@ fn each_server_says_what_it_is() {
             ] {
                 assert!(mntr.lines().any(|one| one == line), "{line}: {mntr}");
             }
-            // Monitoring scripts read as much at once, and no more.
+            // Some monitoring scripts read only the first 2,048 bytes.
             let first = &mntr[..2_048];
             for name in [
                 "followers",
@@ -324,7 +314,7 @@ fn each_server_says_what_it_is() {
 }
 
 #[test]
-fn a_sync_waits_for_no_pulse_when_the_followers_have_changed() {
+fn a_sync_does_not_wait_for_a_heartbeat_after_followers_change() {
     let mut ensemble = three();
     let leader = ensemble.leader();
     let (first, second) = ((leader + 1) % 3, (leader + 2) % 3);
@@ -336,19 +326,19 @@ fn a_sync_waits_for_no_pulse_when_the_followers_have_changed() {
     let sync = Request::Sync {
         path: Some("/".into()),
     };
-    let heard = ensemble.ask(leader, &mut client, &sync);
-    assert_eq!(heard.len(), 1, "no time has passed");
+    let received = ensemble.ask(leader, &mut client, &sync);
+    assert_eq!(received.len(), 1, "no time has passed");
 }
 
 #[test]
-fn a_server_that_is_given_a_snapshot_while_it_writes_its_own_goes_on() {
-    for turns in 0..20 {
+fn a_server_can_receive_a_snapshot_while_writing_its_own() {
+    for seed in 0..20 {
         let storage = Storage {
             snapshot_txns: 5,
             window_bytes_max: 1_000,
         };
         let configure = |config: &mut Config| config.segment_bytes = 1 << 20;
-        let mut ensemble = Ensemble::start_with(3, storage, turns, configure);
+        let mut ensemble = Ensemble::start_with(3, storage, seed, configure);
         let (leader, slow) = (ensemble.leader(), follower(&ensemble));
         let mut client = connect(&mut ensemble, leader);
         let mut ask = |ensemble: &mut Ensemble, request: &Request<'_>| {
@@ -363,12 +353,12 @@ fn a_server_that_is_given_a_snapshot_while_it_writes_its_own_goes_on() {
         for _ in 0..15 {
             ask(&mut ensemble, &set("/", b"", -1));
         }
-        // A leader's snapshot of far less is there sooner.
-        ensemble.set_away(Some(slow));
+        // The leader's snapshot is much smaller, so it finishes first.
+        ensemble.set_partitioned(Some(slow));
         for path in &paths {
             ask(&mut ensemble, &delete(path));
         }
-        ensemble.set_away(None);
+        ensemble.set_partitioned(None);
         ensemble.wait_until_all_serve();
         ensemble.set_slow(None);
         let before = ensemble.applied();

@@ -41,7 +41,7 @@ fn refusal(step: Step) -> String {
 }
 
 #[test]
-fn what_a_server_says_of_its_stage_is_read_as_that_stage() {
+fn stages_round_trip_through_srvr() {
     let called_off = Stage::Following {
         zxid: 0x5_0000_0007,
         servers: 3,
@@ -70,7 +70,7 @@ fn what_a_server_says_of_its_stage_is_read_as_that_stage() {
 }
 
 #[test]
-fn clients_of_old_servers_are_named_and_whoever_asks_is_not() {
+fn old_servers_clients_are_listed_without_the_querying_connection() {
     let srvr = "Connections: 2\nZxid: 0x5\nMode: follower\n";
     let cons = " /10.0.0.7:4711[1](queued=0,recved=9,sent=9,sid=0x1,lop=PING)\n \
                 /10.0.0.8:5[0](queued=0,recved=1,sent=0)\n\n";
@@ -81,7 +81,7 @@ fn clients_of_old_servers_are_named_and_whoever_asks_is_not() {
     );
     let refused = "cons is not executed because it is not in the whitelist.";
     assert_eq!(Old::read(srvr, Some(refused)).unwrap().clients, 1);
-    // `cons` leaves out the clients of the port for TLS.
+    // `cons` omits TLS clients.
     let srvr = srvr.replace("Connections: 2", "Connections: 5");
     assert_eq!(Old::read(&srvr, Some(cons)).unwrap().clients, 4);
     let new = servers([following(5), following(5)]);
@@ -94,7 +94,7 @@ fn clients_of_old_servers_are_named_and_whoever_asks_is_not() {
 }
 
 #[test]
-fn the_old_history_ends_when_all_new_servers_have_it_and_no_stranger_is_left() {
+fn the_cutover_needs_current_new_servers_and_no_old_clients() {
     let new = servers([following(0x5_0000_0007), following(0x5_0000_0009)]);
     let mark = Step::Mark { over: None };
     let mut finish = Finish::new();
@@ -119,7 +119,7 @@ fn the_old_history_ends_when_all_new_servers_have_it_and_no_stranger_is_left() {
 }
 
 #[test]
-fn nothing_is_begun_with_a_new_server_that_is_not_ready() {
+fn the_cutover_is_refused_if_a_new_server_is_not_ready() {
     let differs = Stage::Following {
         zxid: 5,
         servers: 2,
@@ -137,7 +137,7 @@ fn nothing_is_begun_with_a_new_server_that_is_not_ready() {
 }
 
 #[test]
-fn an_end_that_every_new_server_missed_is_called_off_by_its_version() {
+fn a_cutover_that_every_new_server_missed_is_aborted() {
     let late = |mark| Stage::Late { mark, servers: 2 };
     let mut finish = Finish::new();
     let all = servers([late(2), late(2)]);

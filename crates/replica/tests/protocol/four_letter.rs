@@ -2,7 +2,6 @@
 
 use crate::support::*;
 use replica::FourLetterWords;
-use replica::io::Input;
 use zk_proto::Request;
 use zk_types::Op;
 
@@ -25,10 +24,7 @@ fn four_letter_words_answer_and_close() {
         ("envi", "Environment:\n"),
     ] {
         let conn = server.connect_raw();
-        server.input(Input::ClientBytes {
-            conn,
-            bytes: word.as_bytes(),
-        });
+        server.deliver(conn, word.as_bytes());
         server.run();
         let text = String::from_utf8(server.sent.remove(&conn).expect("an answer")).unwrap();
         assert!(text.starts_with(start), "{word}: {text}");
@@ -36,7 +32,7 @@ fn four_letter_words_answer_and_close() {
     }
 }
 
-/// What a server answers to the first bytes of a connection, as text.
+/// Sends `bytes` on a new connection, and returns the response as text.
 fn word(server: &mut Standalone, bytes: &[u8]) -> String {
     let conn = server.connect_raw();
     let sent = server.send(conn, bytes);
@@ -45,7 +41,7 @@ fn word(server: &mut Standalone, bytes: &[u8]) -> String {
 }
 
 #[test]
-fn what_follows_a_word_is_ignored() {
+fn bytes_after_a_four_letter_word_are_ignored() {
     let mut server = Standalone::start();
     for bytes in [&b"ruok"[..], b"ruok\n", b"ruok\r\n", b"ruok and more"] {
         assert_eq!(word(&mut server, bytes), "imok");
@@ -53,7 +49,7 @@ fn what_follows_a_word_is_ignored() {
 }
 
 #[test]
-fn words_of_another_case_and_words_that_are_none_are_lengths() {
+fn unknown_and_upper_case_words_close_the_connection() {
     let mut server = Standalone::start();
     for bytes in [
         b"RUOK", b"Ruok", b"lead", b"abcd", b"reqs", b"kill", b"stop",
@@ -77,7 +73,7 @@ fn fewer_than_four_bytes_wait() {
 }
 
 #[test]
-fn a_word_outside_the_white_list_says_so_and_srvr_is_always_inside() {
+fn the_whitelist_is_enforced_and_always_includes_srvr() {
     let mut config = config();
     config.four_letter_words = FourLetterWords::Only(vec!["ruok".into()]);
     let mut server = Standalone::start_on(MemoryDisk::default(), config);
@@ -92,7 +88,7 @@ fn a_word_outside_the_white_list_says_so_and_srvr_is_always_inside() {
 }
 
 #[test]
-fn a_server_that_does_not_serve_says_so_but_is_ok() {
+fn a_server_without_a_quorum_answers_ruok_and_reports_not_serving() {
     let mut config = config();
     config.members = (1..=3)
         .map(|id| {
@@ -105,9 +101,9 @@ fn a_server_that_does_not_serve_says_so_but_is_ok() {
     let mut server = Standalone::start_on(MemoryDisk::default(), config);
     assert_eq!(word(&mut server, b"ruok"), "imok");
     assert_eq!(word(&mut server, b"isro"), "null");
-    let sentence = "This ZooKeeper instance is not currently serving requests\n";
+    let message = "This ZooKeeper instance is not currently serving requests\n";
     for name in ["srvr", "stat", "mntr", "conf", "cons", "dump", "wchs"] {
-        assert_eq!(word(&mut server, name.as_bytes()), sentence, "{name}");
+        assert_eq!(word(&mut server, name.as_bytes()), message, "{name}");
     }
 }
 
@@ -140,7 +136,7 @@ fn srvr_has_its_lines_in_their_order() {
 }
 
 #[test]
-fn stat_lists_its_clients_behind_the_version() {
+fn stat_lists_its_clients_after_the_version() {
     let mut server = Standalone::start();
     server.connect();
     let text = word(&mut server, b"stat");
@@ -199,7 +195,7 @@ fn statistics_can_be_reset() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
     for _ in 0..5 {
-        server.code(conn, 11, &[]);
+        server.code(conn, PING, &[]);
     }
     assert_eq!(word(&mut server, b"srst"), "Server stats reset.\n");
     assert!(word(&mut server, b"srvr").contains("\nSent: 0\n"));
@@ -212,7 +208,10 @@ fn statistics_can_be_reset() {
 fn watches_are_summed_by_connection_and_by_path() {
     let mut server = Standalone::start();
     let client = server.connect();
-    assert_eq!(server.code(client.conn, 3, &[text("/x"), vec![1]]), -101);
+    assert_eq!(
+        server.code(client.conn, EXISTS, &[text("/x"), vec![1]]),
+        -101
+    );
     let session = format!("0x{:x}", client.session.0);
     assert_eq!(
         word(&mut server, b"wchs"),
@@ -262,11 +261,11 @@ fn events_are_packets_too_and_responses_have_their_sizes() {
     assert_eq!(metric(&mut server, "last_client_response_size"), "-1");
     server.ask(&mut client, &create("/a", b"12345", 0));
     server.ask(&mut client, &get("/a", true));
-    // Header of 16 bytes, data of 5 behind its length, and a Stat of 68.
+    // A 16-byte header, a 4-byte length, 5 bytes of data and a 68-byte Stat.
     assert_eq!(metric(&mut server, "last_client_response_size"), "93");
     let before: u64 = metric(&mut server, "packets_sent").parse().unwrap();
-    let heard = server.ask(&mut client, &set("/a", b"", -1));
-    assert_eq!(heard.len(), 2, "an event and a reply");
+    let received = server.ask(&mut client, &set("/a", b"", -1));
+    assert_eq!(received.len(), 2, "an event and a reply");
     let after: u64 = metric(&mut server, "packets_sent").parse().unwrap();
     assert_eq!(after, before + 2);
     assert_eq!(metric(&mut server, "max_client_response_size"), "93");
@@ -334,7 +333,7 @@ fn quotas_are_summed_by_top_level_node() {
 }
 
 #[test]
-fn refusals_by_quotas_of_nodes_that_are_gone_are_forgotten_when_there_are_many() {
+fn quota_error_counters_of_deleted_znodes_are_pruned() {
     let mut config = config();
     config.enforce_quota = true;
     let mut server = Standalone::start_on(MemoryDisk::default(), config);
@@ -416,31 +415,31 @@ fn the_last_operation_of_a_connection_has_its_name() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
     let cases = [
-        (11, vec![], "PING"),
-        (3, vec![text("/"), vec![0]], "EXIS"),
-        (4, vec![text("/"), vec![0]], "GETD"),
-        (5, vec![text("/"), text(""), int(-1)], "SETD"),
-        (6, vec![text("/")], "GETA"),
-        (7, vec![text("/"), open(), int(-1)], "SETA"),
-        (8, vec![text("/"), vec![0]], "GETC"),
-        (12, vec![text("/"), vec![0]], "GETC"),
-        (9, vec![text("/")], "SYNC"),
-        (2, vec![text("/x"), int(-1)], "DELE"),
-        (14, vec![int(-1), vec![1], int(-1)], "MULT"),
-        (22, vec![int(-1), vec![1], int(-1)], "MLTR"),
-        (101, vec![long(0), int(0), int(0), int(0)], "SETW"),
+        (PING, vec![], "PING"),
+        (EXISTS, vec![text("/"), vec![0]], "EXIS"),
+        (GET_DATA, vec![text("/"), vec![0]], "GETD"),
+        (SET_DATA, vec![text("/"), text(""), int(-1)], "SETD"),
+        (GET_ACL, vec![text("/")], "GETA"),
+        (SET_ACL, vec![text("/"), open(), int(-1)], "SETA"),
+        (GET_CHILDREN, vec![text("/"), vec![0]], "GETC"),
+        (GET_CHILDREN2, vec![text("/"), vec![0]], "GETC"),
+        (SYNC, vec![text("/")], "SYNC"),
+        (DELETE, vec![text("/x"), int(-1)], "DELE"),
+        (MULTI, vec![int(-1), vec![1], int(-1)], "MULT"),
+        (MULTI_READ, vec![int(-1), vec![1], int(-1)], "MLTR"),
+        (SET_WATCHES, vec![long(0), int(0), int(0), int(0)], "SETW"),
         (
             105,
             vec![long(0), int(0), int(0), int(0), int(0), int(0)],
             "STW2",
         ),
-        (106, vec![text("/"), int(0)], "ADDW"),
-        (17, vec![text("/"), int(4)], "CHKW"),
-        (18, vec![text("/"), int(4)], "REMW"),
-        (103, vec![text("/")], "GETE"),
-        (104, vec![text("/")], "GETACN"),
-        (107, vec![], "HOMI"),
-        (16, vec![null(), null(), null(), long(0)], "RECO"),
+        (ADD_WATCH, vec![text("/"), int(0)], "ADDW"),
+        (CHECK_WATCHES, vec![text("/"), int(4)], "CHKW"),
+        (REMOVE_WATCHES, vec![text("/"), int(4)], "REMW"),
+        (GET_EPHEMERALS, vec![text("/")], "GETE"),
+        (COUNT_CHILDREN, vec![text("/")], "GETACN"),
+        (WHO_AM_I, vec![], "HOMI"),
+        (RECONFIG, vec![null(), null(), null(), long(0)], "RECO"),
     ];
     for (opcode, record, name) in cases {
         server.call(conn, opcode, &record);
@@ -490,7 +489,7 @@ fn dump_lists_sessions_ephemerals_and_connections() {
     let mut server = Standalone::start();
     let client = server.connect();
     let ephemeral = [text("/e"), text(""), open(), int(1)];
-    assert_eq!(server.code(client.conn, 1, &ephemeral), 0);
+    assert_eq!(server.code(client.conn, CREATE, &ephemeral), 0);
     let answer = word(&mut server, b"dump");
     let id = format!("{:#x}", client.session.0);
     let lines: Vec<&str> = answer.lines().collect();

@@ -8,15 +8,12 @@ use std::time::Duration;
 use zk_proto::{AuthPacket, Request};
 
 #[test]
-fn an_unknown_opcode_is_answered_after_the_replies_owed_and_then_closes() {
+fn an_unknown_opcode_is_answered_in_order_and_closes_the_connection() {
     let mut server = Standalone::start();
     let mut client = server.connect();
     let mut bytes = client.encode(&create("/a", b"", 0));
     bytes.extend([0, 0, 0, 8, 0, 0, 0, 9, 0, 0, 0, 99]);
-    server.input(Input::ClientBytes {
-        conn: client.conn,
-        bytes: &bytes,
-    });
+    server.deliver(client.conn, &bytes);
     server.run();
     let sent = server.sent.remove(&client.conn).expect("both answers");
     let tail = &sent[sent.len() - 16..];
@@ -27,7 +24,7 @@ fn an_unknown_opcode_is_answered_after_the_replies_owed_and_then_closes() {
 }
 
 #[test]
-fn hostile_first_bytes_cost_their_sender_the_connection_and_nobody_else_anything() {
+fn garbage_closes_only_its_own_connection() {
     let mut server = Standalone::start();
     let mut client = server.connect();
     for bytes in [
@@ -50,10 +47,7 @@ fn a_frame_that_is_too_long_is_reported() {
     let mut server = Standalone::start();
     let client = server.connect();
     let bytes = &(64_i32 << 20).to_be_bytes();
-    server.input(Input::ClientBytes {
-        conn: client.conn,
-        bytes,
-    });
+    server.deliver(client.conn, bytes);
     server.run();
     assert!(server.closed.contains(&client.conn));
     let Some(Notice::ClientClosed { why, .. }) = server.next_notice() else {
@@ -63,12 +57,12 @@ fn a_frame_that_is_too_long_is_reported() {
 }
 
 #[test]
-fn a_connection_that_never_speaks_is_closed() {
+fn a_connection_without_a_handshake_times_out() {
     let mut server = Standalone::start();
     let conn = server.connect_raw();
-    server.pass(Duration::from_secs(9));
+    server.advance(Duration::from_secs(9));
     assert!(!server.closed.contains(&conn));
-    server.pass(Duration::from_secs(2));
+    server.advance(Duration::from_secs(2));
     assert!(server.closed.contains(&conn));
 }
 
@@ -76,7 +70,7 @@ fn a_connection_that_never_speaks_is_closed() {
 fn the_sixty_first_connection_of_an_address_is_refused_and_reported() {
     let mut server = Standalone::start();
     let conns: Vec<_> = (0..61).map(|_| server.connect_raw()).collect();
-    server.pass(Duration::from_millis(200));
+    server.advance(Duration::from_millis(200));
     assert_eq!(server.closed, [conns[60]]);
     let ip = IpAddr::from([127, 0, 0, 1]);
     let refused = Notice::ConnectionRefused { ip, open: 60 };
@@ -84,7 +78,7 @@ fn the_sixty_first_connection_of_an_address_is_refused_and_reported() {
 }
 
 #[test]
-fn a_client_may_replace_all_its_connections_whichever_the_server_hears_of_first() {
+fn a_client_at_its_limit_can_replace_all_connections_at_once() {
     let mut server = Standalone::start();
     let mut open: Vec<ConnId> = (0..60).map(|_| server.connect_raw()).collect();
     for round in 0..4 {
@@ -93,17 +87,14 @@ fn a_client_may_replace_all_its_connections_whichever_the_server_hears_of_first(
             // A batch that began before the clients closed.
             server.run();
         }
-        let frame = greeting(zk_types::SessionId::NONE, &[0; 16]);
-        server.input(Input::ClientBytes {
-            conn: new[0],
-            bytes: &frame,
-        });
+        let frame = connect_request(zk_types::SessionId::NONE, &[0; 16]);
+        server.deliver(new[0], &frame);
         for conn in open {
             server.input(Input::ClientClosed { conn });
         }
         server.run();
         assert!(server.sent.contains_key(&new[0]), "it has its session");
-        server.pass(Duration::from_millis(200));
+        server.advance(Duration::from_millis(200));
         assert_eq!(server.closed, [], "in round {round}");
         open = new;
     }
@@ -117,7 +108,7 @@ fn one_address_has_no_more_connections_waiting_than_it_may_have_open() {
 }
 
 #[test]
-fn nothing_behind_a_fatal_answer_is_carried_out() {
+fn requests_after_a_fatal_error_are_not_executed() {
     let mut server = Standalone::start();
     let mut client = server.connect();
     let mut bytes = client.encode(&create("/x", b"", 0));
@@ -126,12 +117,13 @@ fn nothing_behind_a_fatal_answer_is_carried_out() {
         auth: None,
     })));
     bytes.extend(client.encode(&create("/y", b"", 0)));
-    server.input(Input::ClientBytes {
-        conn: client.conn,
-        bytes: &bytes,
-    });
+    server.deliver(client.conn, &bytes);
     server.run();
-    let codes: Vec<i32> = server.hear(&mut client).iter().map(Heard::err).collect();
+    let codes: Vec<i32> = server
+        .receive(&mut client)
+        .iter()
+        .map(Received::err)
+        .collect();
     assert_eq!(codes, [0, -115]);
     assert!(server.closed.contains(&client.conn));
     let mut other = server.connect();
@@ -144,8 +136,8 @@ fn any_byte_but_zero_asks_for_a_watch() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
     server.make(conn, "/a");
-    assert_eq!(server.code(conn, 4, &[text("/a"), vec![7]]), 0);
-    let sent = server.send(conn, &frame(2, 5, &[text("/a"), text("x"), int(-1)]));
+    assert_eq!(server.code(conn, GET_DATA, &[text("/a"), vec![7]]), 0);
+    let sent = server.send(conn, &frame(2, SET_DATA, &[text("/a"), text("x"), int(-1)]));
     assert_eq!(replies(&sent)[0].xid, -1, "the watch fires");
 }
 
@@ -155,12 +147,12 @@ fn null_and_empty_data_are_different_and_survive_a_restart() {
     let conn = server.connect().conn;
     for (path, data) in [("/null", null()), ("/empty", text(""))] {
         let record = [text(path), data, open(), int(0)];
-        assert_eq!(server.code(conn, 1, &record), 0);
+        assert_eq!(server.code(conn, CREATE, &record), 0);
     }
     for _ in 0..2 {
         let conn = server.connect().conn;
         for (path, length) in [("/null", -1), ("/empty", 0)] {
-            let reply = server.call(conn, 4, &[text(path), vec![0]]);
+            let reply = server.call(conn, GET_DATA, &[text(path), vec![0]]);
             assert_eq!(int_at(&reply.body, 0), length, "{path}");
             assert_eq!(int_at(&reply.body, 4 + 52), 0, "dataLength of {path}");
         }
@@ -169,15 +161,19 @@ fn null_and_empty_data_are_different_and_survive_a_restart() {
 }
 
 #[test]
-fn malformed_utf8_is_no_error_of_decoding() {
+fn malformed_utf8_is_not_a_marshalling_error() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
-    assert_eq!(server.code(conn, 3, &[text(b"/\xff"), vec![0]]), -101);
+    assert_eq!(server.code(conn, EXISTS, &[text(b"/\xff"), vec![0]]), -101);
     let record = [text(b"/\xff"), text(""), open(), int(0)];
-    assert_eq!(server.code(conn, 1, &record), -8, "U+FFFD is in no path");
+    assert_eq!(
+        server.code(conn, CREATE, &record),
+        -8,
+        "U+FFFD is in no path"
+    );
     // Java writes a character above the BMP as two surrogates of three bytes each.
     let surrogates = [text(b"/\xed\xa0\xbd\xed\xb8\x80"), text(""), open(), int(0)];
-    assert_eq!(server.code(conn, 1, &surrogates), -8);
+    assert_eq!(server.code(conn, CREATE, &surrogates), -8);
 }
 
 #[test]
@@ -186,10 +182,14 @@ fn a_negative_count_other_than_minus_one_is_an_empty_vector() {
     let conn = server.connect().conn;
     for count in [-1, -5, 0] {
         let record = [text("/a"), text(""), int(count), int(0)];
-        assert_eq!(server.code(conn, 1, &record), -114, "no entries: {count}");
+        assert_eq!(
+            server.code(conn, CREATE, &record),
+            -114,
+            "no entries: {count}"
+        );
     }
     let watches = [long(0), int(-5), int(-5), int(-5)];
-    assert_eq!(server.code(conn, 101, &watches), 0);
+    assert_eq!(server.code(conn, SET_WATCHES, &watches), 0);
 }
 
 #[test]
@@ -197,30 +197,33 @@ fn a_huge_count_is_a_marshalling_error_and_nothing_worse() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
     let record = [text("/a"), text(""), int(i32::MAX), int(0)];
-    assert_eq!(server.code(conn, 1, &record), -5);
-    assert_eq!(server.code(conn, 101, &[long(0), int(i32::MAX)]), -5);
+    assert_eq!(server.code(conn, CREATE, &record), -5);
+    assert_eq!(
+        server.code(conn, SET_WATCHES, &[long(0), int(i32::MAX)]),
+        -5
+    );
     assert!(!server.is_closed(conn));
 }
 
 #[test]
-fn bytes_behind_a_record_are_ignored() {
+fn trailing_bytes_in_a_request_are_ignored() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
     let record = [text("/a"), text(""), open(), int(0), text("and more")];
-    assert_eq!(server.code(conn, 1, &record), 0);
-    assert_eq!(server.code(conn, 11, &[text("a ping with a body")]), 0);
+    assert_eq!(server.code(conn, CREATE, &record), 0);
+    assert_eq!(server.code(conn, PING, &[text("a ping with a body")]), 0);
 }
 
 #[test]
-fn a_frame_of_the_limit_is_served_and_one_byte_more_costs_the_connection_but_not_the_session() {
+fn a_frame_over_the_limit_closes_the_connection_but_keeps_the_session() {
     let mut server = Standalone::start();
     let client = server.connect();
     let conn = client.conn;
     let longest = [&b"/"[..], &vec![b'x'; 1_048_575 - 8 - 4 - 1 - 1]].concat();
-    let code = server.code(conn, 3, &[text(&longest), vec![0]]);
+    let code = server.code(conn, EXISTS, &[text(&longest), vec![0]]);
     assert_eq!(code, -101, "the largest frame there is");
     let sent = server.send(conn, &int(1_048_576));
-    assert_eq!(sent, [], "no word");
+    assert_eq!(sent, [], "no reply");
     assert!(server.is_closed(conn));
     assert!(
         server
@@ -231,7 +234,7 @@ fn a_frame_of_the_limit_is_served_and_one_byte_more_costs_the_connection_but_not
 }
 
 #[test]
-fn lengths_that_no_request_has_close_without_a_word() {
+fn invalid_frame_lengths_close_without_a_reply() {
     let mut server = Standalone::start();
     for length in [-1, i32::MIN, 0, 1, 7] {
         let conn = server.connect().conn;
@@ -251,7 +254,7 @@ fn a_word_of_four_letters_is_a_length_once_a_session_is_open() {
 }
 
 #[test]
-fn opcodes_that_clients_have_no_business_with_are_unknown() {
+fn internal_and_undefined_opcodes_are_unimplemented() {
     let mut server = Standalone::start();
     let before = {
         let conn = server.connect().conn;
@@ -291,9 +294,9 @@ fn a_record_that_ends_early_is_a_marshalling_error_without_a_body() {
 }
 
 #[test]
-fn an_auth_or_sasl_packet_that_ends_early_closes_without_a_word() {
+fn a_truncated_auth_or_sasl_packet_closes_without_a_reply() {
     let mut server = Standalone::start();
-    for opcode in [100, 102] {
+    for opcode in [AUTH, SASL] {
         let conn = server.connect().conn;
         assert_eq!(server.send(conn, &frame(1, opcode, &[vec![0, 0]])), []);
         assert!(server.is_closed(conn), "{opcode}");
@@ -301,31 +304,35 @@ fn an_auth_or_sasl_packet_that_ends_early_closes_without_a_word() {
 }
 
 #[test]
-fn a_null_where_a_path_is_needed_is_a_marshalling_error_but_for_changes_of_a_node() {
+fn a_null_path_is_a_marshalling_error_except_in_set_data_and_set_acl() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
     let cases = [
-        (1, vec![null(), text(""), open(), int(0)], -5),
-        (2, vec![null(), int(-1)], -5),
-        (3, vec![null(), vec![0]], -5),
-        (4, vec![null(), vec![0]], -5),
-        (5, vec![null(), text(""), int(-1)], -8),
-        (6, vec![null()], -5),
-        (7, vec![null(), open(), int(-1)], -8),
-        (8, vec![null(), vec![0]], -5),
-        (12, vec![null(), vec![0]], -5),
-        (104, vec![null()], -5),
+        (CREATE, vec![null(), text(""), open(), int(0)], -5),
+        (DELETE, vec![null(), int(-1)], -5),
+        (EXISTS, vec![null(), vec![0]], -5),
+        (GET_DATA, vec![null(), vec![0]], -5),
+        (SET_DATA, vec![null(), text(""), int(-1)], -8),
+        (GET_ACL, vec![null()], -5),
+        (SET_ACL, vec![null(), open(), int(-1)], -8),
+        (GET_CHILDREN, vec![null(), vec![0]], -5),
+        (GET_CHILDREN2, vec![null(), vec![0]], -5),
+        (COUNT_CHILDREN, vec![null()], -5),
     ];
     for (opcode, record, code) in cases {
         assert_eq!(server.code(conn, opcode, &record), code, "{opcode}");
     }
-    let sync = server.call(conn, 9, &[null()]);
+    let sync = server.call(conn, SYNC, &[null()]);
     assert_eq!((sync.err, sync.body), (0, null()), "sync echoes even that");
-    assert_eq!(server.code(conn, 103, &[null()]), 0, "no prefix means all");
+    assert_eq!(
+        server.code(conn, GET_EPHEMERALS, &[null()]),
+        0,
+        "no prefix means all"
+    );
 }
 
 #[test]
-fn a_server_that_finds_no_quorum_takes_no_client() {
+fn a_server_without_a_quorum_rejects_clients() {
     let mut config = config();
     config.members = (1..=3)
         .map(|id| {
@@ -337,7 +344,7 @@ fn a_server_that_finds_no_quorum_takes_no_client() {
         .collect();
     let mut server = Standalone::start_on(MemoryDisk::default(), config);
     let conn = server.connect_raw();
-    let sent = server.send(conn, &greeting(zk_types::SessionId::NONE, &[0; 16]));
+    let sent = server.send(conn, &connect_request(zk_types::SessionId::NONE, &[0; 16]));
     assert_eq!(sent, []);
     assert!(server.is_closed(conn));
 }
@@ -348,6 +355,6 @@ fn one_connection_too_many_is_refused() {
     config.connections_max = 2;
     let mut server = Standalone::start_on(MemoryDisk::default(), config);
     let conns: Vec<_> = (0..3).map(|_| server.connect_raw()).collect();
-    server.pass(Duration::from_millis(200));
+    server.advance(Duration::from_millis(200));
     assert_eq!(server.closed, [conns[2]]);
 }

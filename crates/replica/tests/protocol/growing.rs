@@ -1,6 +1,6 @@
 //! A standalone server whose config file gets `server.N` lines or `migrate.from`.
 
-use crate::reconfig::{connect, write};
+use crate::reconfig::write;
 use crate::stale_members::listing;
 use crate::support::*;
 use replica::{Migration, Notice};
@@ -24,8 +24,8 @@ fn standalone(paths: &[&str]) -> MemoryDisk {
 }
 
 /// Three stopped servers with empty disks.
-fn three(turns: u64) -> Ensemble {
-    let mut ensemble = Ensemble::start(3, STORAGE, turns);
+fn three(seed: u64) -> Ensemble {
+    let mut ensemble = Ensemble::start(3, STORAGE, seed);
     for index in 0..3 {
         wipe(&mut ensemble, index);
     }
@@ -41,20 +41,20 @@ fn has(ensemble: &mut Ensemble, index: usize, path: &str) -> bool {
     ensemble.replica(index).observe().tree.stat(path).is_some()
 }
 
-fn assert_nobody_serves(ensemble: &mut Ensemble) {
-    ensemble.pass(TICK * 40);
+fn assert_none_serves(ensemble: &mut Ensemble) {
+    ensemble.advance(TICK * 40);
     let serves = |role| matches!(role, Role::Leading { .. } | Role::Following { .. });
     assert!(!ensemble.replicas().any(|replica| serves(replica.role())));
 }
 
 #[test]
 pub(crate) fn a_standalone_server_grows_to_three_with_its_data_under_any_id() {
-    for (turns, first) in (1..).zip(0..3) {
-        let mut ensemble = three(turns);
+    for (seed, first) in (1..).zip(0..3) {
+        let mut ensemble = three(seed);
         *ensemble.disk(first) = standalone(&["/kept"]);
         for later in 1..=3 {
             ensemble.start_server((first + later) % 3);
-            ensemble.pass(TICK * 4);
+            ensemble.advance(TICK * 4);
         }
         ensemble.wait_until_all_serve();
         assert!((0..3).all(|index| has(&mut ensemble, index, "/kept")));
@@ -74,7 +74,7 @@ fn the_only_member_of_a_static_ensemble_grows_to_two_and_then_three() {
             }
             ensemble.set_members(index, listing(ids, &[]));
             ensemble.start_server(index);
-            ensemble.pass(TICK * 4);
+            ensemble.advance(TICK * 4);
         }
         ensemble.wait_until_all_serve();
         let mut client = connect(&mut ensemble, 0);
@@ -98,7 +98,7 @@ pub(crate) fn a_grown_ensemble_that_loses_two_disks_does_not_grow_again() {
     wipe(&mut ensemble, 1);
     wipe(&mut ensemble, 2);
     (0..3).for_each(|index| ensemble.start_server(index));
-    assert_nobody_serves(&mut ensemble);
+    assert_none_serves(&mut ensemble);
 }
 
 #[test]
@@ -114,7 +114,7 @@ pub(crate) fn standalone_data_in_place_of_a_lost_disk_does_not_vote() {
         *ensemble.disk(0) = standalone(paths);
         ensemble.start_server(2);
         ensemble.start_server(0);
-        assert_nobody_serves(&mut ensemble);
+        assert_none_serves(&mut ensemble);
         assert_eq!(ensemble.replica(0).summary().standing, Standing::Amnesiac);
     }
 }
@@ -132,7 +132,7 @@ pub(crate) fn directories_without_a_write_count_as_empty() {
     for paths in [&[][..], &["/kept"]] {
         let mut ensemble = three(1);
         *ensemble.disk(1) = standalone(paths);
-        ensemble.name_old_ensemble(1);
+        ensemble.set_migrate_from(1);
         ensemble.start_server(1);
         let is_ignored = ensemble
             .notices(1)

@@ -1,7 +1,6 @@
 //! The first frame of a connection. Source: `client-protocol.md` §2.1 to §2.5.
 
 use crate::support::*;
-use replica::io::Input;
 use std::time::Duration;
 use zk_proto::ConnectRequest;
 use zk_types::{SessionId, Zxid};
@@ -13,7 +12,7 @@ fn a_session_is_resumed_with_its_password_only() {
     assert!(server.connect_as(first.session, &[1; 16]).is_none());
     assert!(
         !server.closed.contains(&first.conn),
-        "a wrong password displaces nobody"
+        "a wrong password closes no other connection"
     );
     let second = server
         .connect_as(first.session, &first.password)
@@ -26,7 +25,7 @@ fn a_session_is_resumed_with_its_password_only() {
 }
 
 #[test]
-fn a_client_that_is_ahead_of_the_server_is_turned_away_without_a_word() {
+fn a_client_that_is_ahead_of_the_server_is_closed_without_a_reply() {
     let mut server = Standalone::start();
     let conn = server.connect_raw();
     let mut bytes = Vec::new();
@@ -38,16 +37,13 @@ fn a_client_that_is_ahead_of_the_server_is_turned_away_without_a_word() {
         read_only: None,
     }
     .encode(&mut bytes);
-    server.input(Input::ClientBytes {
-        conn,
-        bytes: &bytes,
-    });
+    server.deliver(conn, &bytes);
     server.run();
     assert!(server.closed.contains(&conn));
     assert!(!server.sent.contains_key(&conn));
 }
 
-/// The fields of a handshake's request after the protocol version.
+/// Encodes a connect request. `rest` is everything after the session id.
 fn hello(version: i32, seen: i64, timeout_ms: i32, session: i64, rest: &[u8]) -> Vec<u8> {
     let fields = [
         int(version),
@@ -62,7 +58,7 @@ fn hello(version: i32, seen: i64, timeout_ms: i32, session: i64, rest: &[u8]) ->
 const PASSWORD: [u8; 16] = [0; 16];
 
 #[test]
-fn any_protocol_version_is_accepted_and_none_but_zero_is_answered() {
+fn any_protocol_version_is_accepted_and_answered_with_zero() {
     let mut server = Standalone::start();
     let conn = server.connect_raw();
     let sent = server.send(conn, &hello(99, 0, 9_000, 0, &text(PASSWORD)));
@@ -82,7 +78,7 @@ fn a_new_session_needs_no_password() {
 }
 
 #[test]
-fn a_handshake_that_ends_before_the_length_of_its_password_closes_without_a_word() {
+fn a_truncated_connect_request_closes_without_a_reply() {
     let mut server = Standalone::start();
     let whole = hello(0, 0, 9_000, 0, &null());
     assert_eq!(whole.len(), 4 + 28);
@@ -115,7 +111,7 @@ fn a_timeout_is_clamped_between_twice_and_twenty_times_the_tick() {
 }
 
 #[test]
-fn a_new_client_that_is_ahead_is_turned_away_too_and_a_negative_zxid_is_behind() {
+fn last_zxid_seen_is_compared_as_a_signed_number() {
     let mut server = Standalone::start();
     let applied = i64::try_from(server.replica.applied().0).expect("a small zxid");
     for seen in [applied + 1, i64::MAX] {
@@ -134,15 +130,15 @@ fn a_new_client_that_is_ahead_is_turned_away_too_and_a_negative_zxid_is_behind()
 }
 
 #[test]
-fn what_is_pipelined_behind_a_handshake_is_answered_behind_its_answer() {
+fn requests_pipelined_after_a_handshake_are_answered_after_it() {
     let mut server = Standalone::start();
     let conn = server.connect_raw();
-    let mut bytes = greeting(SessionId::NONE, &PASSWORD);
-    bytes.extend(frame(1, 1, &[text("/a"), text(""), open(), int(0)]));
-    bytes.extend(frame(2, 11, &[]));
+    let mut bytes = connect_request(SessionId::NONE, &PASSWORD);
+    bytes.extend(frame(1, CREATE, &[text("/a"), text(""), open(), int(0)]));
+    bytes.extend(frame(2, PING, &[]));
     let sent = server.send(conn, &bytes);
-    let (welcome, rest) = sent.split_at(4 + 37);
-    assert_eq!(int_at(welcome, 8), 10_000);
+    let (response, rest) = sent.split_at(4 + 37);
+    assert_eq!(int_at(response, 8), 10_000);
     let xids: Vec<i32> = replies(rest).iter().map(|reply| reply.xid).collect();
     assert_eq!(xids, [1, -2]);
 }
@@ -164,17 +160,17 @@ fn the_timeout_of_a_resumed_session_is_negotiated_again() {
     let mut server = Standalone::start();
     let client = server.connect();
     let conn = server.connect_raw();
-    let greeting = hello(0, 0, 6_000, client.session.0, &text(&client.password));
-    let sent = server.send(conn, &greeting);
+    let connect_request = hello(0, 0, 6_000, client.session.0, &text(&client.password));
+    let sent = server.send(conn, &connect_request);
     assert_eq!(int_at(&sent, 8), 6_000);
     assert_eq!(long_at(&sent, 12), client.session.0);
     assert_eq!(sent[24..40], client.password);
-    server.pass(Duration::from_millis(8_000));
+    server.advance(Duration::from_millis(8_000));
     assert!(server.is_closed(conn), "6 s and a tick, not 10 s");
 }
 
 #[test]
-fn a_session_that_is_unknown_or_not_proven_is_refused_in_the_documented_bytes() {
+fn an_unknown_session_or_wrong_password_gets_the_expired_response() {
     let mut server = Standalone::start();
     let client = server.connect();
     let unknown = client.session.0 + 1;
@@ -187,22 +183,22 @@ fn a_session_that_is_unknown_or_not_proven_is_refused_in_the_documented_bytes() 
         let conn = server.connect_raw();
         let sent = server.send(conn, &hello(0, 0, 9_000, session, &password));
         let refusal = [vec![0; 16], text(PASSWORD)].concat();
-        assert_said(&sent, &digits(&text(refusal)));
+        assert_bytes(&sent, &to_hex(&text(refusal)));
         assert!(server.is_closed(conn));
     }
     assert!(!server.is_closed(client.conn), "its owner is not disturbed");
 }
 
 #[test]
-fn an_id_names_its_server_and_counts_upwards() {
+fn session_ids_contain_the_server_id_and_are_sequential() {
     let mut server = Standalone::start();
     let (first, second) = (server.connect().session.0, server.connect().session.0);
-    assert_eq!(first >> 56, 1, "a server that stands alone is number 1");
+    assert_eq!(first >> 56, 1, "a standalone server has id 1");
     assert_eq!(second, first + 1);
 }
 
 #[test]
-fn a_client_that_would_take_a_read_only_server_takes_one_that_is_not() {
+fn a_read_only_client_gets_a_writable_session_from_a_healthy_server() {
     let mut server = Standalone::start();
     let conn = server.connect_raw();
     let rest = [text(PASSWORD), vec![1]].concat();

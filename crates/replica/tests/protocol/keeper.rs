@@ -1,4 +1,4 @@
-//! What ClickHouse Keeper adds. Source: `docs/extensions.md`.
+//! ClickHouse Keeper's extensions. Source: `docs/extensions.md`.
 
 use crate::support::*;
 use replica::io::Input;
@@ -50,17 +50,17 @@ fn list(path: &str, filter: ListFilter) -> Request<'_> {
     })
 }
 
-/// What the only answer says, by name.
-fn said(heard: &[Heard]) -> String {
-    assert_eq!(heard.len(), 1, "{heard:?}");
-    match heard[0].err() {
-        0 => format!("{:?}", heard[0].response()),
+/// The only reply, as its `Debug` text or its error code.
+fn reply_text(received: &[Received]) -> String {
+    assert_eq!(received.len(), 1, "{received:?}");
+    match received[0].err() {
+        0 => format!("{:?}", received[0].response()),
         err => format!("{err}"),
     }
 }
 
-/// A client that has asked for the flags.
-fn asking(server: &mut Standalone) -> Client {
+/// A client that has enabled the extensions by reading the feature flags.
+fn keeper_client(server: &mut Standalone) -> Client {
     let mut client = server.connect();
     server.ask(&mut client, &get("/keeper/feature_flags", false));
     client
@@ -68,7 +68,7 @@ fn asking(server: &mut Standalone) -> Client {
 
 fn with_tree() -> (Standalone, Client) {
     let mut server = Standalone::start();
-    let mut client = asking(&mut server);
+    let mut client = keeper_client(&mut server);
     for path in ["/a", "/a/b", "/a/b/c", "/a/d"] {
         server.ask(&mut client, &create(path, b"data", 0));
     }
@@ -77,11 +77,11 @@ fn with_tree() -> (Standalone, Client) {
 }
 
 #[test]
-fn flags_and_version_are_read_by_those_who_ask_for_them() {
+fn keeper_flags_and_version_are_readable_but_not_listed() {
     let mut server = Standalone::start();
     let mut client = server.connect();
-    let data = |heard: &[Heard]| {
-        let Response::Data { data, .. } = heard[0].response() else {
+    let data = |received: &[Received]| {
+        let Response::Data { data, .. } = received[0].response() else {
             panic!("data")
         };
         data.expect("it is not null").to_vec()
@@ -97,14 +97,14 @@ fn flags_and_version_are_read_by_those_who_ask_for_them() {
         watch: false,
     };
     assert_eq!(
-        said(&server.ask(&mut client, &children)),
+        reply_text(&server.ask(&mut client, &children)),
         r#"Names(["zookeeper"])"#,
         "no list shows them"
     );
     assert_eq!(
         server.ask(&mut client, &get("/keeper", false))[0].err(),
         -101,
-        "whoever makes every part of a path has to make this one"
+        "the parent does not exist, so that clients create it"
     );
     for path in ["/keeper", "/keeper/own"] {
         assert_eq!(server.ask(&mut client, &create(path, b"", 0))[0].err(), 0);
@@ -112,7 +112,7 @@ fn flags_and_version_are_read_by_those_who_ask_for_them() {
 }
 
 #[test]
-fn a_multi_read_is_apaches_until_the_client_has_asked_for_the_flags() {
+fn multi_read_extensions_need_the_feature_flags_to_be_read() {
     let (mut server, _) = with_tree();
     let mut client = server.connect();
     let reads = Request::MultiRead(vec![
@@ -130,10 +130,10 @@ fn a_multi_read_is_apaches_until_the_client_has_asked_for_the_flags() {
             filter: ListFilter::Ephemeral,
         }),
     ]);
-    assert_eq!(said(&server.ask(&mut client, &reads)), "-5");
+    assert_eq!(reply_text(&server.ask(&mut client, &reads)), "-5");
     server.ask(&mut client, &get("/keeper/feature_flags", false));
-    let heard = server.ask(&mut client, &reads);
-    let Response::Multi(results) = heard[0].response() else {
+    let received = server.ask(&mut client, &reads);
+    let Response::Multi(results) = received[0].response() else {
         panic!("results")
     };
     assert!(matches!(results[0], OpResult::Exists { .. }));
@@ -145,14 +145,14 @@ fn a_multi_read_is_apaches_until_the_client_has_asked_for_the_flags() {
     assert!(
         matches!(&results[2], OpResult::GetChildren2 { children, .. } if children[..] == ["e"])
     );
-    let heard = server.ask(&mut client, &set("/a/d", b"new", -1));
-    assert_eq!(event_of(&heard[0]), "NodeDataChanged /a/d");
-    let heard = server.ask(&mut client, &create("/none", b"", 0));
-    assert_eq!(event_of(&heard[0]), "NodeCreated /none");
+    let received = server.ask(&mut client, &set("/a/d", b"new", -1));
+    assert_eq!(event_of(&received[0]), "NodeDataChanged /a/d");
+    let received = server.ask(&mut client, &create("/none", b"", 0));
+    assert_eq!(event_of(&received[0]), "NodeCreated /none");
 }
 
 #[test]
-fn a_multi_read_is_apaches_for_who_looked_at_the_announcements_parent() {
+fn reading_the_keeper_parent_enables_no_extensions() {
     let (mut server, _) = with_tree();
     let mut client = server.connect();
     server.ask(&mut client, &get("/keeper", false));
@@ -160,13 +160,13 @@ fn a_multi_read_is_apaches_for_who_looked_at_the_announcements_parent() {
         path: Some("/none".into()),
         watch: false,
     }]);
-    let heard = server.ask(&mut client, &reads);
+    let received = server.ask(&mut client, &reads);
     let failed = vec![OpResult::Failed(ErrorCode::NoNode)];
-    assert_eq!(heard[0].response(), Response::Multi(failed));
+    assert_eq!(received[0].response(), Response::Multi(failed));
 }
 
 #[test]
-fn who_has_not_asked_for_the_flags_meets_a_server_that_knows_none_of_it() {
+fn keeper_operations_are_unknown_until_the_flags_are_read() {
     let (mut server, _) = with_tree();
     let mut client = server.connect();
     server.ask(&mut client, &get("/vivarium/features", false));
@@ -180,7 +180,7 @@ fn who_has_not_asked_for_the_flags_meets_a_server_that_knows_none_of_it() {
             panic!("a creation is a write")
         };
         let multi = Request::Write(Op::Multi(vec![first, part]));
-        assert_eq!(said(&server.ask(&mut client, &multi)), "-5");
+        assert_eq!(reply_text(&server.ask(&mut client, &multi)), "-5");
     }
     for request in [
         Request::Write(delete_recursive("/a", 100)),
@@ -188,9 +188,9 @@ fn who_has_not_asked_for_the_flags_meets_a_server_that_knows_none_of_it() {
         list("/a", ListFilter::All),
     ] {
         let mut client = server.connect();
-        let heard = server.ask(&mut client, &request);
-        assert_eq!(heard[0].err(), -6);
-        assert_eq!(heard[0].zxid(), ReplyHeader::NO_ZXID);
+        let received = server.ask(&mut client, &request);
+        assert_eq!(received[0].err(), -6);
+        assert_eq!(received[0].zxid(), ReplyHeader::NO_ZXID);
         assert!(server.closed.contains(&client.conn), "{request:?}");
     }
     assert_eq!(server.ask(&mut client, &get("/a/d", false))[0].err(), 0);
@@ -204,8 +204,8 @@ fn who_has_not_asked_for_the_flags_meets_a_server_that_knows_none_of_it() {
 fn children_are_listed_by_their_kind() {
     let (mut server, mut client) = with_tree();
     let mut names = |filter| {
-        let heard = server.ask(&mut client, &list("/a", filter));
-        let Response::NamesStat { mut names, stat } = heard[0].response() else {
+        let received = server.ask(&mut client, &list("/a", filter));
+        let Response::NamesStat { mut names, stat } = received[0].response() else {
             panic!("names")
         };
         assert_eq!(stat.num_children, 3);
@@ -228,8 +228,8 @@ fn children_are_listed_with_their_stats_and_data() {
             stats,
             data,
         });
-        let heard = server.ask(&mut client, &request);
-        let Response::Details(details) = heard[0].response() else {
+        let received = server.ask(&mut client, &request);
+        let Response::Details(details) = received[0].response() else {
             panic!("details")
         };
         assert_eq!(details.names, ["c"]);
@@ -244,7 +244,7 @@ fn children_are_listed_with_their_stats_and_data() {
 }
 
 #[test]
-fn lists_tell_nobody_what_he_may_not_read() {
+fn listings_respect_acls() {
     let (mut server, mut client) = with_tree();
     server.ask(&mut client, &get("/vivarium/features", false));
     for path in ["/a/secret", "/secret"] {
@@ -262,7 +262,7 @@ fn lists_tell_nobody_what_he_may_not_read() {
             ttl_ms: -1,
         });
         assert_eq!(
-            said(&server.ask(&mut client, &Request::Write(op)))[..5],
+            reply_text(&server.ask(&mut client, &Request::Write(op)))[..5],
             *"Path("
         );
     }
@@ -302,10 +302,10 @@ fn lists_tell_nobody_what_he_may_not_read() {
         (in_full("/a", false, true), -102),
         (list("/a", ListFilter::Persistent), -102),
     ] {
-        let heard = server.ask(&mut client, &request);
-        assert_eq!(heard[0].err(), code, "{request:?}");
+        let received = server.ask(&mut client, &request);
+        assert_eq!(received[0].err(), code, "{request:?}");
     }
-    let paths = said(&server.ask(&mut client, &recursive("/a")));
+    let paths = reply_text(&server.ask(&mut client, &recursive("/a")));
     assert!(
         paths.contains("/a/b/c") && !paths.contains("secret"),
         "{paths}"
@@ -320,8 +320,8 @@ fn descendants_are_listed_parents_first_and_no_more_than_asked_for() {
             path: Some("/a".into()),
             paths_max,
         });
-        let heard = server.ask(&mut client, &request);
-        let Response::Names(names) = heard[0].response() else {
+        let received = server.ask(&mut client, &request);
+        let Response::Names(names) = received[0].response() else {
             panic!("names")
         };
         names.into_iter().map(|name| name.into_owned()).collect()
@@ -343,8 +343,8 @@ fn a_multi_read_may_list_descendants() {
         })
     };
     let reads = vec![list("/a/b", 9), list("/a", 2), list("/none", 9)];
-    let heard = server.ask(&mut client, &Request::MultiRead(reads));
-    let Response::Multi(results) = heard[0].response() else {
+    let received = server.ask(&mut client, &Request::MultiRead(reads));
+    let Response::Multi(results) = received[0].response() else {
         panic!("results")
     };
     let children = vec!["/a/b/c".into()];
@@ -355,8 +355,8 @@ fn a_multi_read_may_list_descendants() {
 }
 
 /// The paths that an answer lists, sorted.
-fn listed(heard: &[Heard]) -> Vec<String> {
-    let Response::Names(names) = heard[0].response() else {
+fn listed(received: &[Received]) -> Vec<String> {
+    let Response::Names(names) = received[0].response() else {
         panic!("names")
     };
     let mut names: Vec<String> = names.into_iter().map(|name| name.into_owned()).collect();
@@ -367,8 +367,8 @@ fn listed(heard: &[Heard]) -> Vec<String> {
 #[test]
 fn a_list_of_very_many_descendants_lets_others_be_served_meanwhile() {
     let mut server = Standalone::start();
-    widen(&mut server, 150_000, 6);
-    let (mut client, mut other) = (asking(&mut server), server.connect());
+    create_children(&mut server, 150_000, 6);
+    let (mut client, mut other) = (keeper_client(&mut server), server.connect());
     let list = Request::Keeper(KeeperRead::ListRecursive {
         path: Some("/wide".into()),
         paths_max: u32::MAX,
@@ -376,33 +376,37 @@ fn a_list_of_very_many_descendants_lets_others_be_served_meanwhile() {
     for (client, request) in [(&mut client, &list), (&mut other, &get("/wide", false))] {
         let bytes = client.encode(request);
         let conn = client.conn;
-        server.input(Input::ClientBytes {
-            conn,
-            bytes: &bytes,
-        });
+        server.deliver(conn, &bytes);
     }
     server.input(Input::BatchEnd);
-    assert_eq!(server.hear(&mut other).len(), 1);
-    assert!(server.hear(&mut client).is_empty(), "there is more to list");
+    assert_eq!(server.receive(&mut other).len(), 1);
+    assert!(
+        server.receive(&mut client).is_empty(),
+        "there is more to list"
+    );
     server.run();
-    let heard = server.hear(&mut client);
-    let all = listed(&heard);
+    let received = server.receive(&mut client);
+    let all = listed(&received);
     assert_eq!((all.len(), &*all[0]), (150_000, "/wide/000000"));
 
     let mut both = client.encode(&list);
     both.extend(client.encode(&delete("/wide/000000")));
     let sent = server.send(client.conn, &both);
-    let heard = client.decode(&sent);
-    assert_eq!(heard.len(), 2, "a read before a write is answered at once");
-    assert_eq!(listed(&heard[..1])[0], "/wide/000000");
+    let received = client.decode(&sent);
+    assert_eq!(
+        received.len(),
+        2,
+        "a read before a write is answered at once"
+    );
+    assert_eq!(listed(&received[..1])[0], "/wide/000000");
 }
 
 #[test]
-fn clients_of_keeper_create_ttl_nodes_and_containers_whatever_is_switched_on() {
+fn keeper_clients_create_ttl_nodes_and_containers_without_extended_types() {
     let mut config = config();
     config.extended_types = false;
     let mut server = Standalone::start_on(MemoryDisk::default(), config);
-    let (mut keeper, mut other) = (asking(&mut server), server.connect());
+    let (mut keeper, mut other) = (keeper_client(&mut server), server.connect());
     let create = |path: &'static str, call, flags| {
         Op::Create(CreateOp {
             call,
@@ -417,8 +421,8 @@ fn clients_of_keeper_create_ttl_nodes_and_containers_whatever_is_switched_on() {
     let mut ask = |client: &mut Client, op| server.ask(client, &Request::Write(op))[0].clone();
     assert_eq!(ask(&mut other, ttl("/a")).err(), -6);
     for op in [ttl("/a"), create("/c", CreateCall::Container, 4)] {
-        let heard = ask(&mut keeper, op);
-        assert!(matches!(heard.response(), Response::PathStat { .. }));
+        let received = ask(&mut keeper, op);
+        assert!(matches!(received.response(), Response::PathStat { .. }));
     }
     let multi = |path| Op::Multi(vec![create("/m", CreateCall::Create, 0), ttl(path)]);
     let failed = |code| OpResult::Failed(code);
@@ -426,17 +430,17 @@ fn clients_of_keeper_create_ttl_nodes_and_containers_whatever_is_switched_on() {
         ask(&mut other, multi("/b")).response(),
         Response::Multi(vec![OpResult::RolledBack, failed(ErrorCode::Unimplemented)])
     );
-    let heard = ask(&mut keeper, multi("/b"));
-    let Response::Multi(results) = heard.response() else {
+    let received = ask(&mut keeper, multi("/b"));
+    let Response::Multi(results) = received.response() else {
         panic!("results")
     };
     assert!(matches!(results[1], OpResult::Create2 { .. }));
 }
 
 #[test]
-fn a_subtree_is_deleted_at_once_and_every_watcher_is_told() {
+fn a_recursive_delete_is_atomic_and_fires_every_watch() {
     let (mut server, mut client) = with_tree();
-    let mut other = asking(&mut server);
+    let mut other = keeper_client(&mut server);
     let watch = Request::AddWatch {
         path: Some("/a".into()),
         mode: zk_proto::AddWatchMode::PersistentRecursive,
@@ -444,62 +448,68 @@ fn a_subtree_is_deleted_at_once_and_every_watcher_is_told() {
     server.ask(&mut other, &watch);
     let delete = Request::Write(delete_recursive("/a", 4));
     assert_eq!(
-        said(&server.ask(&mut client, &delete)),
+        reply_text(&server.ask(&mut client, &delete)),
         "-111",
         "there are five"
     );
     let delete = Request::Write(delete_recursive("/a", 5));
-    assert_eq!(said(&server.ask(&mut client, &delete)), "Void");
+    assert_eq!(reply_text(&server.ask(&mut client, &delete)), "Void");
     let events: Vec<String> = server
-        .hear(&mut other)
+        .receive(&mut other)
         .iter()
-        .map(|heard| event_of(heard).to_owned())
+        .map(|received| event_of(received).to_owned())
         .collect();
     assert_eq!(
         events,
         ["/a/e", "/a/d", "/a/b/c", "/a/b", "/a"].map(|path| format!("NodeDeleted {path}"))
     );
-    assert_eq!(said(&server.ask(&mut client, &get("/a", false))), "-101");
     assert_eq!(
-        said(&server.ask(&mut client, &delete)),
+        reply_text(&server.ask(&mut client, &get("/a", false))),
+        "-101"
+    );
+    assert_eq!(
+        reply_text(&server.ask(&mut client, &delete)),
         "Void",
         "what is gone may be deleted again"
     );
     let delete = Request::Write(delete_recursive("/zookeeper", 100));
-    assert_eq!(said(&server.ask(&mut client, &delete)), "-8");
+    assert_eq!(reply_text(&server.ask(&mut client, &delete)), "-8");
 }
 
 #[test]
-fn a_node_is_created_once() {
+fn create_if_not_exists_is_idempotent() {
     let mut server = Standalone::start();
-    let mut client = asking(&mut server);
+    let mut client = keeper_client(&mut server);
     for _ in 0..2 {
         let request = Request::Write(create_if_not_exists("/a", 0));
         assert_eq!(
-            said(&server.ask(&mut client, &request)),
+            reply_text(&server.ask(&mut client, &request)),
             r#"Path(Some("/a"))"#
         );
     }
     for (path, flags, err) in [("/a/s-", 2, "-8"), ("/none/b", 0, "-101")] {
         let request = Request::Write(create_if_not_exists(path, flags));
-        assert_eq!(said(&server.ask(&mut client, &request)), err);
+        assert_eq!(reply_text(&server.ask(&mut client, &request)), err);
     }
 }
 
 #[test]
-fn what_cannot_be_deleted_is_left_without_a_word() {
+fn try_delete_succeeds_when_it_cannot_delete() {
     let (mut server, mut client) = with_tree();
     for (path, version) in [("/a", -1), ("/a/d", 7), ("/none", -1), ("/none/b", -1)] {
         let request = Request::Write(try_delete(path, version));
-        assert_eq!(said(&server.ask(&mut client, &request)), "Void");
+        assert_eq!(reply_text(&server.ask(&mut client, &request)), "Void");
     }
     let request = Request::Write(try_delete("/a/d", 0));
-    assert_eq!(said(&server.ask(&mut client, &request)), "Void");
-    assert_eq!(said(&server.ask(&mut client, &get("/a/d", false))), "-101");
+    assert_eq!(reply_text(&server.ask(&mut client, &request)), "Void");
+    assert_eq!(
+        reply_text(&server.ask(&mut client, &get("/a/d", false))),
+        "-101"
+    );
 }
 
 #[test]
-fn checks_alone_read_and_in_a_multi_guard() {
+fn checks_work_as_reads_and_as_guards_in_a_multi() {
     let (mut server, mut client) = with_tree();
     let not_exists = |path: &'static str, version| {
         Request::Keeper(KeeperRead::CheckNotExists {
@@ -508,8 +518,8 @@ fn checks_alone_read_and_in_a_multi_guard() {
         })
     };
     for (path, version, answer) in [("/a", -1, "-110"), ("/a", 3, "Void"), ("/none", -1, "Void")] {
-        let heard = server.ask(&mut client, &not_exists(path, version));
-        assert_eq!(said(&heard), answer);
+        let received = server.ask(&mut client, &not_exists(path, version));
+        assert_eq!(reply_text(&received), answer);
     }
     let any = Stat {
         czxid: Zxid(u64::MAX),
@@ -543,8 +553,8 @@ fn checks_alone_read_and_in_a_multi_guard() {
             check_not_exists("/a/b"),
         ]))
     };
-    let heard = server.ask(&mut client, &guarded(check_stat(1)));
-    let Response::Multi(results) = heard[0].response() else {
+    let received = server.ask(&mut client, &guarded(check_stat(1)));
+    let Response::Multi(results) = received[0].response() else {
         panic!("results")
     };
     assert_eq!(
@@ -552,7 +562,7 @@ fn checks_alone_read_and_in_a_multi_guard() {
         OpResult::Failed(zk_types::ErrorCode::BadVersion),
         "the part before it has made a second child"
     );
-    let heard = server.ask(&mut client, &guarded(check_stat(2)));
+    let received = server.ask(&mut client, &guarded(check_stat(2)));
     let created = |path: &'static str| KeeperResult::CreateIfNotExists { path: path.into() };
     let expected = [
         KeeperResult::CheckNotExists,
@@ -564,7 +574,7 @@ fn checks_alone_read_and_in_a_multi_guard() {
         KeeperResult::CheckNotExists,
     ];
     assert_eq!(
-        heard[0].response(),
+        received[0].response(),
         Response::Multi(expected.map(OpResult::Keeper).to_vec())
     );
     let check = Request::Keeper(KeeperRead::CheckStat {
@@ -572,12 +582,15 @@ fn checks_alone_read_and_in_a_multi_guard() {
         version: 0,
         stat: check_stat(2),
     });
-    assert_eq!(said(&server.ask(&mut client, &check)), "Void");
-    assert_eq!(said(&server.ask(&mut client, &get("/a/b", false))), "-101");
+    assert_eq!(reply_text(&server.ask(&mut client, &check)), "Void");
+    assert_eq!(
+        reply_text(&server.ask(&mut client, &get("/a/b", false))),
+        "-101"
+    );
 }
 
 #[test]
-fn a_server_that_starts_again_has_replayed_them() {
+fn keeper_transactions_survive_a_restart() {
     let (mut server, mut client) = with_tree();
     server.ask(
         &mut client,
@@ -589,16 +602,19 @@ fn a_server_that_starts_again_has_replayed_them() {
         ])),
     );
     let mut server = server.restart(config());
-    let mut client = asking(&mut server);
+    let mut client = keeper_client(&mut server);
     for (path, answer) in [("/a/b", "-101"), ("/a/d", "-101"), ("/a/b/c", "-101")] {
-        assert_eq!(said(&server.ask(&mut client, &get(path, false))), answer);
+        assert_eq!(
+            reply_text(&server.ask(&mut client, &get(path, false))),
+            answer
+        );
     }
     assert_eq!(server.ask(&mut client, &get("/kept", false))[0].err(), 0);
 }
 
-/// Creates so many children of `/wide`, with names as long as told.
-fn widen(server: &mut Standalone, count: usize, name_length: usize) {
-    let mut client = asking(server);
+/// Creates `/wide` with `count` children.
+fn create_children(server: &mut Standalone, count: usize, name_length: usize) {
+    let mut client = keeper_client(server);
     server.ask(&mut client, &create("/wide", b"", 0));
     let paths: Vec<String> = (0..count)
         .map(|child| format!("/wide/{child:0>name_length$}"))
@@ -613,10 +629,10 @@ fn widen(server: &mut Standalone, count: usize, name_length: usize) {
 }
 
 #[test]
-fn a_multi_read_that_passes_over_too_many_children_is_refused() {
+fn a_multi_read_that_visits_too_many_children_is_rejected() {
     let mut server = Standalone::start();
-    let mut client = asking(&mut server);
-    widen(&mut server, 5_000, 4);
+    let mut client = keeper_client(&mut server);
+    create_children(&mut server, 5_000, 4);
     let mut lists = |count| {
         let list = ReadOp::Keeper(KeeperRead::List {
             path: Some("/wide".into()),
@@ -633,8 +649,8 @@ fn a_multi_read_that_passes_over_too_many_children_is_refused() {
 #[test]
 fn a_list_with_stats_counts_names_and_stats_too() {
     let mut server = Standalone::start();
-    let mut client = asking(&mut server);
-    widen(&mut server, 2_065, 64_986);
+    let mut client = keeper_client(&mut server);
+    create_children(&mut server, 2_065, 64_986);
     let with = |stats, data| {
         Request::Keeper(KeeperRead::ListWithStatsAndData {
             path: Some("/wide".into()),
@@ -649,34 +665,37 @@ fn a_list_with_stats_counts_names_and_stats_too() {
 }
 
 #[test]
-fn a_client_of_keeper_may_ask_for_more_at_once_than_others() {
+fn keeper_clients_may_send_longer_multi_reads() {
     let mut server = Standalone::start();
-    let (mut keeper, mut other) = (asking(&mut server), server.connect());
+    let (mut keeper, mut other) = (keeper_client(&mut server), server.connect());
     let part = ReadOp::GetData {
         path: Some("/missing".into()),
         watch: false,
     };
     let many = Request::MultiRead(vec![part; 60_000]);
-    let heard = server.ask(&mut keeper, &many);
-    let Response::Multi(results) = heard[0].response() else {
+    let received = server.ask(&mut keeper, &many);
+    let Response::Multi(results) = received[0].response() else {
         panic!("results")
     };
     assert_eq!(results.len(), 60_000);
     assert!(server.ask(&mut other, &many).is_empty());
     let path = format!("/{}", "a".repeat(1_100_000));
-    assert_eq!(said(&server.ask(&mut keeper, &get(&path, false))), "-8");
-    let data = vec![7; 1_100_000];
     assert_eq!(
-        said(&server.ask(&mut keeper, &create("/large", &data, 0))),
+        reply_text(&server.ask(&mut keeper, &get(&path, false))),
         "-8"
     );
-    assert_eq!(server.closed, [other.conn], "only a client of Apache's");
+    let data = vec![7; 1_100_000];
+    assert_eq!(
+        reply_text(&server.ask(&mut keeper, &create("/large", &data, 0))),
+        "-8"
+    );
+    assert_eq!(server.closed, [other.conn], "the Keeper client stays");
 }
 
 #[test]
-fn long_requests_that_are_never_whole_take_no_more_room_than_a_few() {
+fn incomplete_long_frames_share_a_memory_limit() {
     let mut server = Standalone::start();
-    let clients: Vec<Client> = (0..3).map(|_| asking(&mut server)).collect();
+    let clients: Vec<Client> = (0..3).map(|_| keeper_client(&mut server)).collect();
     let mut begun = int(64 << 20);
     begun.resize(60 << 20, 0);
     for (client, sent) in clients.iter().zip([60 << 20, 40 << 20, 40 << 20]) {
@@ -701,8 +720,8 @@ fn a_multi_read_that_is_refused_sets_no_watch() {
         watch: false,
     };
     let parts = [vec![watched], vec![big; 135]].concat();
-    let heard = server.ask(&mut client, &Request::MultiRead(parts));
-    assert_eq!(said(&heard), "-5");
-    let heard = server.ask(&mut client, &set("/a", b"new", -1));
-    assert_eq!(heard.len(), 1, "only the answer: {heard:?}");
+    let received = server.ask(&mut client, &Request::MultiRead(parts));
+    assert_eq!(reply_text(&received), "-5");
+    let received = server.ask(&mut client, &set("/a", b"new", -1));
+    assert_eq!(received.len(), 1, "only the answer: {received:?}");
 }

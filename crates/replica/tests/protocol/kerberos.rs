@@ -37,13 +37,13 @@ fn sasl(token: &'static [u8]) -> Request<'static> {
     }
 }
 
-/// Sends a token, which the shell answers: what the client hears.
+/// Sends a token, supplies the shell's answer, and returns the frames that the client receives.
 fn ask(
     server: &mut Standalone,
     client: &mut Client,
     token: &'static [u8],
     answer: &KerberosAnswer,
-) -> Vec<Heard> {
+) -> Vec<Received> {
     assert!(server.ask(client, &sasl(token)).is_empty());
     let asked = server.tokens.pop_front().expect("a token");
     assert_eq!((asked.conn, &asked.token[..]), (client.conn, token));
@@ -52,7 +52,7 @@ fn ask(
         answer: answer.clone(),
     });
     server.run();
-    server.hear(client)
+    server.receive(client)
 }
 
 const TICKET: &[u8] = b"\x60ticket";
@@ -62,14 +62,14 @@ fn a_ticket_makes_its_principal_an_identity() {
     let mut server = server();
     let mut client = server.connect();
     let offer = KerberosAnswer::Token(b"layers".to_vec());
-    let heard = ask(&mut server, &mut client, TICKET, &offer);
+    let received = ask(&mut server, &mut client, TICKET, &offer);
     assert_eq!(
-        heard[0].response(),
+        received[0].response(),
         Response::Sasl(Some(b"layers"[..].into()))
     );
     let alice = KerberosAnswer::Proven("alice@EXAMPLE.ORG".to_owned());
-    let heard = ask(&mut server, &mut client, b"none", &alice);
-    assert_eq!(heard[0].response(), Response::Sasl(None));
+    let received = ask(&mut server, &mut client, b"none", &alice);
+    assert_eq!(received[0].response(), Response::Sasl(None));
     let who = server.ask(&mut client, &Request::WhoAmI);
     let who = format!("{:?}", who[0].response());
     assert!(
@@ -97,32 +97,32 @@ fn a_refused_or_anonymous_ticket_ends_the_connection() {
     ] {
         let mut server = server();
         let mut client = server.connect();
-        let heard = ask(&mut server, &mut client, TICKET, &answer);
-        assert_eq!(heard[0].err(), -115);
+        let received = ask(&mut server, &mut client, TICKET, &answer);
+        assert_eq!(received[0].err(), -115);
         assert!(server.closed.contains(&client.conn));
     }
 }
 
 #[test]
-fn a_client_without_a_valid_ticket_stays_unless_it_must_prove_something() {
+fn an_invalid_ticket_keeps_the_connection_unless_sasl_is_enforced() {
     let refused = KerberosAnswer::Refused;
     let mut server = server_with(AfterFailure::GoOn, &[]);
     let mut client = server.connect();
-    let heard = ask(&mut server, &mut client, TICKET, &refused);
-    assert_eq!(heard[0].err(), 0);
-    assert_eq!(heard[0].response(), Response::Sasl(None));
+    let received = ask(&mut server, &mut client, TICKET, &refused);
+    assert_eq!(received[0].err(), 0);
+    assert_eq!(received[0].response(), Response::Sasl(None));
     assert_eq!(server.ask(&mut client, &Request::WhoAmI)[0].err(), 0);
     assert!(!server.closed.contains(&client.conn));
 
     let mut server = server_with(AfterFailure::GoOn, &["sasl"]);
     let mut client = server.connect();
-    let heard = ask(&mut server, &mut client, TICKET, &refused);
-    assert_eq!(heard[0].err(), -124);
+    let received = ask(&mut server, &mut client, TICKET, &refused);
+    assert_eq!(received[0].err(), -124);
     assert!(server.closed.contains(&client.conn));
 }
 
 #[test]
-fn an_answer_without_a_question_changes_nothing() {
+fn an_unsolicited_kerberos_answer_is_ignored() {
     let mut server = server();
     let mut client = server.connect();
     let alice = KerberosAnswer::Proven("alice@EXAMPLE.ORG".to_owned());
@@ -131,5 +131,5 @@ fn an_answer_without_a_question_changes_nothing() {
         answer: alice,
     });
     server.run();
-    assert!(server.hear(&mut client).is_empty());
+    assert!(server.receive(&mut client).is_empty());
 }

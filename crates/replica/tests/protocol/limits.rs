@@ -1,4 +1,4 @@
-//! What one client may ask for, keep waiting and leave unread.
+//! Throttling, and the limits on a client's requests and unread replies.
 
 use crate::support::*;
 use replica::io::Input;
@@ -25,7 +25,7 @@ fn a_small_request_for_gigabytes_is_refused() {
 }
 
 #[test]
-fn replies_behind_a_write_wait_for_a_client_that_reads_slowly() {
+fn replies_after_a_write_wait_for_a_slow_reader() {
     let mut server = Standalone::start();
     let mut client = server.connect();
     let data = vec![7; 1_000_000];
@@ -38,36 +38,33 @@ fn replies_behind_a_write_wait_for_a_client_that_reads_slowly() {
     for _ in 0..200 {
         bytes.extend(client.encode(&get("/big", false)));
     }
-    server.input(Input::ClientBytes {
-        conn: client.conn,
-        bytes: &bytes,
-    });
+    server.deliver(client.conn, &bytes);
     server.run();
-    let mut heard = 0;
+    let mut received = 0;
     for _ in 0..200 {
-        let batch = server.hear(&mut client);
+        let batch = server.receive(&mut client);
         assert!(batch.len() < 10, "{} replies at once", batch.len());
-        heard += batch.len();
+        received += batch.len();
         server.input(Input::ClientSent {
             conn: client.conn,
             bytes: 8_000_000,
         });
         server.run();
     }
-    assert_eq!(heard, 201);
+    assert_eq!(received, 201);
 }
 
 #[test]
-fn whoever_takes_a_long_answer_slowly_keeps_its_session() {
+fn a_slow_reader_keeps_its_session() {
     let mut server = Standalone::start();
     let mut client = server.connect();
     let data = vec![7; 1_000_000];
     server.ask(&mut client, &create("/big", &data, 0));
     let requests: Vec<Request<'_>> = (0..10).map(|_| get("/big", false)).collect();
     send(&mut server, &mut client, &requests);
-    // The server reads nothing from the client meanwhile, so the leader does not hear of the session either.
+    // The connection is paused, so pings could not keep the session alive.
     for _ in 0..20 {
-        server.pass(Duration::from_secs(2));
+        server.advance(Duration::from_secs(2));
         server.input(Input::ClientSent {
             conn: client.conn,
             bytes: 10_000,
@@ -77,7 +74,7 @@ fn whoever_takes_a_long_answer_slowly_keeps_its_session() {
     assert_eq!(server.closed, []);
 }
 
-/// A node with so many children.
+/// Creates `/p` with `count` children.
 fn with_children(server: &mut Standalone, client: &mut Client, count: usize) {
     server.ask(client, &create("/p", b"", 0));
     let paths: Vec<String> = (0..count).map(|at| format!("/p/{at}")).collect();
@@ -86,49 +83,49 @@ fn with_children(server: &mut Standalone, client: &mut Client, count: usize) {
         send(server, client, some);
         server.run();
     }
-    server.hear(client);
+    server.receive(client);
 }
 
-fn counted() -> Request<'static> {
+fn count_children() -> Request<'static> {
     Request::GetAllChildrenNumber {
         path: Some("/p".into()),
     }
 }
 
 #[test]
-fn reads_that_look_at_many_nodes_wait_for_other_clients() {
+fn expensive_reads_yield_to_other_clients() {
     let mut server = Standalone::start();
     let (mut many, mut other) = (server.connect(), server.connect());
     with_children(&mut server, &mut many, 2_000);
-    send(&mut server, &mut many, &vec![counted(); 400]);
+    send(&mut server, &mut many, &vec![count_children(); 400]);
     send(&mut server, &mut other, &[get("/p", false)]);
     server.input(Input::BatchEnd);
     assert_eq!(codes(&mut server, &mut other), [0]);
-    let mut answered = server.hear(&mut many).len();
+    let mut answered = server.receive(&mut many).len();
     while answered < 400 {
         server.input(Input::Timeout);
         server.input(Input::BatchEnd);
-        let more = server.hear(&mut many).len();
+        let more = server.receive(&mut many).len();
         assert!((1..200).contains(&more), "{more} at once");
         answered += more;
     }
 }
 
 #[test]
-fn reads_that_look_at_many_nodes_see_no_write_behind_them() {
+fn expensive_reads_do_not_see_later_writes() {
     let mut server = Standalone::start();
     let mut client = server.connect();
     with_children(&mut server, &mut client, 2_000);
     let mut requests = vec![create("/before", b"", 0)];
-    requests.extend(vec![counted(); 400]);
-    requests.extend([create("/p/more", b"", 0), counted()]);
+    requests.extend(vec![count_children(); 400]);
+    requests.extend([create("/p/more", b"", 0), count_children()]);
     send(&mut server, &mut client, &requests);
     server.run();
-    let heard = server.hear(&mut client);
-    let counts: Vec<i32> = heard
+    let received = server.receive(&mut client);
+    let counts: Vec<i32> = received
         .iter()
-        .filter_map(|heard| {
-            if let Response::Number(number) = heard.response() {
+        .filter_map(|received| {
+            if let Response::Number(number) = received.response() {
                 Some(number)
             } else {
                 None
@@ -140,12 +137,12 @@ fn reads_that_look_at_many_nodes_see_no_write_behind_them() {
 }
 
 #[test]
-fn whoever_keeps_others_waiting_by_reads_before_a_write_is_left() {
+fn too_many_expensive_reads_before_a_write_close_the_connection() {
     let mut server = Standalone::start();
     let mut client = server.connect();
     with_children(&mut server, &mut client, 20_000);
     let mut requests = vec![create("/before", b"", 0)];
-    requests.extend(vec![counted(); 900]);
+    requests.extend(vec![count_children(); 900]);
     requests.push(create("/behind", b"", 0));
     send(&mut server, &mut client, &requests);
     server.run();
@@ -156,15 +153,15 @@ fn whoever_keeps_others_waiting_by_reads_before_a_write_is_left() {
 fn more_identities_than_a_request_may_carry_are_refused() {
     let mut server = Standalone::start();
     let mut client = server.connect();
-    let proof = vec![b'u'; 70_000];
-    let heard = server.ask(
+    let credentials = vec![b'u'; 70_000];
+    let received = server.ask(
         &mut client,
         &Request::Auth(AuthPacket {
             scheme: Some("digest".into()),
-            auth: Some(proof.into()),
+            auth: Some(credentials.into()),
         }),
     );
-    assert_eq!(heard[0].err(), -115);
+    assert_eq!(received[0].err(), -115);
 }
 
 fn limited(limits: Limits) -> Standalone {
@@ -172,22 +169,19 @@ fn limited(limits: Limits) -> Standalone {
     Standalone::start_on(MemoryDisk::default(), config)
 }
 
-/// Hands several requests over at once, and nothing else.
+/// Sends pipelined requests, without ending the batch or running the disk.
 fn send(server: &mut Standalone, client: &mut Client, requests: &[Request<'_>]) {
     let encoded = requests.iter().map(|request| client.encode(request));
     let bytes: Vec<u8> = encoded.flatten().collect();
-    server.input(Input::ClientBytes {
-        conn: client.conn,
-        bytes: &bytes,
-    });
+    server.deliver(client.conn, &bytes);
 }
 
 fn codes(server: &mut Standalone, client: &mut Client) -> Vec<i32> {
-    server.hear(client).iter().map(Heard::err).collect()
+    server.receive(client).iter().map(Received::err).collect()
 }
 
 #[test]
-fn a_session_without_tokens_for_it_is_closed_without_a_word() {
+fn a_rate_limited_handshake_is_closed_without_a_reply() {
     let mut server = limited(Limits {
         connects: Some(ConnectLimits {
             tokens_max: 6,
@@ -202,10 +196,10 @@ fn a_session_without_tokens_for_it_is_closed_without_a_word() {
     });
     let first = server.connect();
     server.connect();
-    let (refused, sent) = server.greet(first.session, &first.password);
+    let (refused, sent) = server.handshake(first.session, &first.password);
     assert!(sent.is_empty());
     assert_eq!(server.closed, [refused]);
-    server.pass(Duration::from_millis(1_100));
+    server.advance(Duration::from_millis(1_100));
     assert!(server.connect_as(first.session, &first.password).is_some());
     let metrics = server.four_letters("mntr");
     assert!(metrics.contains("zk_connection_rejected\t1\n"), "{metrics}");
@@ -241,7 +235,7 @@ fn requests_above_the_limit_wait_and_are_carried_out_in_their_order() {
 }
 
 #[test]
-fn what_waited_too_long_is_refused_but_for_what_keeps_or_ends_a_session() {
+fn requests_throttled_too_long_fail_except_ping_and_close() {
     let mut server = limited(Limits {
         requests_max: 1,
         throttled_wait_max: Duration::from_millis(100),
@@ -269,7 +263,7 @@ fn what_waited_too_long_is_refused_but_for_what_keeps_or_ends_a_session() {
 }
 
 #[test]
-fn what_waited_longer_than_its_session_may_be_silent_closes_its_connection() {
+fn a_request_throttled_beyond_the_session_timeout_closes_its_connection() {
     let mut server = limited(Limits {
         requests_max: 1,
         when_stale: WhenStale::Close,
@@ -285,7 +279,7 @@ fn what_waited_longer_than_its_session_may_be_silent_closes_its_connection() {
 }
 
 #[test]
-fn a_closed_connection_takes_what_waits_of_it_along() {
+fn closing_a_connection_drops_its_throttled_requests() {
     let mut server = limited(Limits {
         requests_max: 1,
         ..Limits::default()
@@ -304,7 +298,7 @@ fn a_closed_connection_takes_what_waits_of_it_along() {
 }
 
 #[test]
-fn a_write_that_waited_for_others_does_not_overtake_a_read() {
+fn a_throttled_write_does_not_overtake_a_read() {
     let mut server = limited(Limits {
         requests_max: 1,
         ..Limits::default()
@@ -322,8 +316,8 @@ fn a_write_that_waited_for_others_does_not_overtake_a_read() {
         let Some(sent) = server.sent.remove(&slow.conn) else {
             break;
         };
-        for heard in slow.decode(&sent) {
-            if let Response::Data { data, .. } = heard.response() {
+        for received in slow.decode(&sent) {
+            if let Response::Data { data, .. } = received.response() {
                 lengths.push(data.map(|data| data.len()));
             }
         }
@@ -336,29 +330,29 @@ fn a_write_that_waited_for_others_does_not_overtake_a_read() {
 }
 
 #[test]
-fn who_does_not_read_keeps_nobody_else_waiting() {
+fn a_stalled_client_does_not_block_others() {
     let mut server = limited(Limits {
         requests_max: 1,
         ..Limits::default()
     });
     let data = vec![7; 1 << 19];
-    let (mut deaf, mut other) = (server.connect(), server.connect());
-    send(&mut server, &mut deaf, &[create("/large", &data, 0)]);
+    let (mut stalled, mut other) = (server.connect(), server.connect());
+    send(&mut server, &mut stalled, &[create("/large", &data, 0)]);
     server.run();
     let reads: Vec<_> = std::iter::repeat_with(|| get("/large", false))
         .take(50)
         .collect();
     send(&mut server, &mut other, &[create("/a", b"", 0)]);
-    send(&mut server, &mut deaf, &reads);
+    send(&mut server, &mut stalled, &reads);
     server.run();
     assert_eq!(codes(&mut server, &mut other), [0]);
     let metrics = server.four_letters("mntr");
     assert!(metrics.contains("zk_request_throttle_queue_size\t0\n"));
     let mut answers = 0;
-    while let Some(sent) = server.sent.remove(&deaf.conn) {
-        answers += deaf.decode(&sent).len();
+    while let Some(sent) = server.sent.remove(&stalled.conn) {
+        answers += stalled.decode(&sent).len();
         server.input(Input::ClientSent {
-            conn: deaf.conn,
+            conn: stalled.conn,
             bytes: sent.len(),
         });
         server.run();
@@ -367,7 +361,7 @@ fn who_does_not_read_keeps_nobody_else_waiting() {
 }
 
 #[test]
-fn one_large_request_too_many_costs_its_sender_the_connection() {
+fn exceeding_the_large_request_limit_closes_the_connection() {
     let mut server = limited(Limits {
         large_requests: Some(LargeRequestLimits {
             above_bytes: 1_000,
@@ -400,20 +394,20 @@ fn one_large_request_too_many_costs_its_sender_the_connection() {
 }
 
 #[test]
-fn the_time_to_greet_is_the_configured_one() {
+fn the_handshake_timeout_is_configurable() {
     let mut server = limited(Limits {
         greeting: Duration::from_millis(300),
         ..Limits::default()
     });
     let conn = server.connect_raw();
-    server.pass(Duration::from_millis(299));
+    server.advance(Duration::from_millis(299));
     assert!(server.closed.is_empty());
-    server.pass(Duration::from_millis(1));
+    server.advance(Duration::from_millis(1));
     assert_eq!(server.closed, [conn]);
 }
 
 #[test]
-fn what_can_be_written_can_be_read_by_a_client_with_the_same_limit() {
+fn the_largest_writable_data_fits_in_a_reply() {
     let mut server = Standalone::start();
     let mut client = server.connect();
     server.ask(&mut client, &create("/a", b"", 0));
@@ -430,10 +424,7 @@ fn what_can_be_written_can_be_read_by_a_client_with_the_same_limit() {
     );
     let conn = client.conn;
     let request = client.encode(&get("/a", false));
-    server.input(Input::ClientBytes {
-        conn,
-        bytes: &request,
-    });
+    server.deliver(conn, &request);
     server.run();
     let frame_bytes = server.sent[&conn].len() - 4;
     assert_eq!(frame_bytes, bytes_max);

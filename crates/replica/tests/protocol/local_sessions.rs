@@ -3,7 +3,7 @@
 use crate::support::*;
 use replica::LocalSessions;
 use zk_proto::Request;
-use zk_types::{Op, SessionId};
+use zk_types::Op;
 
 fn three(local: LocalSessions) -> Ensemble {
     let storage = Storage {
@@ -11,14 +11,8 @@ fn three(local: LocalSessions) -> Ensemble {
         window_bytes_max: 1 << 20,
     };
     let mut ensemble = Ensemble::start_with(3, storage, 1, |config| config.sessions.local = local);
-    ensemble.pass(TICK);
+    ensemble.advance(TICK);
     ensemble
-}
-
-fn connect(ensemble: &mut Ensemble, index: usize) -> Client {
-    ensemble
-        .connect(index, SessionId::NONE, &[0; 16])
-        .expect("a new session is granted")
 }
 
 #[test]
@@ -28,8 +22,8 @@ fn a_local_session_takes_no_zxid_to_begin_and_none_to_end_and_may_write() {
         let before = ensemble.applied();
         let mut client = connect(&mut ensemble, index);
         assert_eq!(ensemble.applied(), before);
-        let heard = ensemble.ask(index, &mut client, &create(&format!("/{index}"), b"", 0));
-        assert_eq!(heard[0].err(), 0);
+        let received = ensemble.ask(index, &mut client, &create(&format!("/{index}"), b"", 0));
+        assert_eq!(received[0].err(), 0);
         let after = before.successor().expect("a zxid");
         let end = ensemble.ask(index, &mut client, &Request::Write(Op::CloseSession));
         assert_eq!((end[0].err(), end[0].zxid()), (0, after));
@@ -39,7 +33,7 @@ fn a_local_session_takes_no_zxid_to_begin_and_none_to_end_and_may_write() {
 }
 
 #[test]
-fn a_local_session_is_unknown_elsewhere_and_resumed_at_home() {
+fn a_local_session_resumes_only_on_its_own_server() {
     let mut ensemble = three(LocalSessions::Always);
     let client = connect(&mut ensemble, 0);
     let elsewhere = ensemble.connect(1, client.session, &client.password);
@@ -54,8 +48,8 @@ fn a_session_that_stays_local_owns_no_ephemeral_node() {
     for index in 0..3 {
         let mut client = connect(&mut ensemble, index);
         for flags in [1, 3] {
-            let heard = ensemble.ask(index, &mut client, &create("/e", b"", flags));
-            assert_eq!(heard[0].err(), -120);
+            let received = ensemble.ask(index, &mut client, &create("/e", b"", flags));
+            assert_eq!(received[0].err(), -120);
         }
         assert!(ensemble.is_open(index, client.conn));
     }
@@ -68,8 +62,8 @@ fn a_session_becomes_global_with_its_first_ephemeral_node_and_moves_from_then_on
         let mut client = connect(&mut ensemble, index);
         let before = ensemble.applied();
         let path = format!("/e{index}");
-        let heard = ensemble.ask(index, &mut client, &create(&path, b"", 1));
-        assert_eq!(heard[0].err(), 0);
+        let received = ensemble.ask(index, &mut client, &create(&path, b"", 1));
+        assert_eq!(received[0].err(), 0);
         assert_eq!(
             ensemble.applied().0,
             before.0 + 2,
@@ -85,13 +79,13 @@ fn a_session_becomes_global_with_its_first_ephemeral_node_and_moves_from_then_on
         let mut moved = ensemble
             .connect(to, client.session, &client.password)
             .expect("it is known there now");
-        let heard = ensemble.ask(to, &mut moved, &get(&path, false));
-        assert_eq!(heard[0].err(), 0);
+        let received = ensemble.ask(to, &mut moved, &get(&path, false));
+        assert_eq!(received[0].err(), 0);
     }
 }
 
 #[test]
-fn what_a_session_asked_before_it_became_global_is_carried_out_in_its_order() {
+fn requests_before_a_session_upgrade_keep_their_order() {
     let mut ensemble = three(LocalSessions::UntilEphemeral);
     for index in 0..3 {
         let mut client = connect(&mut ensemble, index);
@@ -100,8 +94,8 @@ fn what_a_session_asked_before_it_became_global_is_carried_out_in_its_order() {
         bytes.extend(client.encode(&create(&second, b"", 1)));
         ensemble.send(index, client.conn, &bytes);
         ensemble.run();
-        let heard = ensemble.hear(index, &mut client);
-        let codes: Vec<_> = heard.iter().map(Heard::err).collect();
+        let received = ensemble.receive(index, &mut client);
+        let codes: Vec<_> = received.iter().map(Received::err).collect();
         assert_eq!(codes, [0, 0]);
     }
 }

@@ -1,13 +1,14 @@
-//! Answers and events that a client of a single server observes, in the order of the reference.
+//! Client protocol tests against in-memory servers.
 
 mod acl;
 mod audit;
+mod authentication;
+mod bootstrap;
 mod check_order;
 mod digests;
 mod durability;
 mod ensemble;
 mod finish;
-mod founding;
 mod four_letter;
 mod framing;
 mod growing;
@@ -27,7 +28,6 @@ mod operators;
 mod ordering;
 mod pages;
 mod peer_auth;
-mod proofs;
 mod read_only;
 mod reconfig;
 mod released_data;

@@ -85,7 +85,7 @@ fn a_full_server_warns_refuses_growth_and_starts_with_a_smaller_limit() {
         create("/c", b"", 0),
     ] {
         assert_eq!(
-            server.ask(&mut client, &request).last().map(Heard::err),
+            server.ask(&mut client, &request).last().map(Received::err),
             Some(0)
         );
     }
@@ -167,7 +167,7 @@ fn the_watches_of_a_closed_connection_go_in_steps_and_make_room_for_its_successo
     assert_eq!(server.replica.observe().watches, (8_000, 1));
     server.input(Input::ClientClosed { conn: second.conn });
     server.input(Input::BatchEnd);
-    server.pass(Duration::ZERO);
+    server.advance(Duration::ZERO);
     assert_eq!(server.replica.observe().watches, (0, 0));
 }
 
@@ -198,10 +198,7 @@ fn large_requests_take_turns_and_stalled_ones_are_closed() {
     for _ in 0..10 {
         let mut client = server.connect();
         let bytes = client.encode(&set("/", &value, -1));
-        server.input(Input::ClientBytes {
-            conn: client.conn,
-            bytes: &bytes[..60_000],
-        });
+        server.deliver(client.conn, &bytes[..60_000]);
         stalled.push((client.conn, bytes));
     }
     let mut client = server.connect();
@@ -214,8 +211,8 @@ fn large_requests_take_turns_and_stalled_ones_are_closed() {
             .ask(&mut client, &create("/large", &[0; 5_000], 0))
             .is_empty()
     );
-    server.pass(Duration::from_millis(300));
-    assert_eq!(server.hear(&mut client)[0].err(), 0);
+    server.advance(Duration::from_millis(300));
+    assert_eq!(server.receive(&mut client)[0].err(), 0);
     assert_eq!(server.closed, []);
     for (conn, bytes) in stalled {
         server.send(conn, &bytes[60_000..990_000]);
@@ -254,7 +251,7 @@ fn the_smallest_voter_sets_the_limit_even_while_it_is_down() {
         ensemble.set_memory_limit(server, limit);
         ensemble.start_server(server);
         ensemble.wait_until_all_serve();
-        ensemble.pass(Duration::from_secs(2));
+        ensemble.advance(Duration::from_secs(2));
     };
     let write = |ensemble: &mut Ensemble, bytes| {
         let leader = ensemble.leader();
@@ -268,7 +265,7 @@ fn the_smallest_voter_sets_the_limit_even_while_it_is_down() {
     assert_eq!(write(&mut ensemble, 6_000), QUOTA_EXCEEDED);
     assert_eq!(write(&mut ensemble, 3_000), 0);
     ensemble.stop_server(small);
-    ensemble.pass(Duration::from_secs(2));
+    ensemble.advance(Duration::from_secs(2));
     assert_eq!(write(&mut ensemble, 6_000), QUOTA_EXCEEDED);
     restart_with(&mut ensemble, small, None);
     assert_eq!(write(&mut ensemble, 6_000), 0);

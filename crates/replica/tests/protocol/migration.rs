@@ -1,4 +1,4 @@
-//! Servers that take over from a running ensemble of Apache's (`migrate.from`), and their clients. Source: `operations.md` §12, `client-protocol.md` §3.3.
+//! Migration from a running Apache ensemble (`migrate.from`). Source: `operations.md` §12, `client-protocol.md` §3.3.
 
 use crate::support::*;
 use apache_peer::{Kind, Packet};
@@ -16,7 +16,7 @@ use znode_tree::{Pending, Requester, Tree, TreeConfig};
 
 const EPOCH: Epoch = Epoch(5);
 
-/// The server, and the leader that it follows.
+/// A migrating server, and the mock Apache leader that it follows.
 struct Migrating {
     server: Standalone,
     tree: Tree,
@@ -28,7 +28,7 @@ impl Migrating {
         Migrating::start_at(Some(b""))
     }
 
-    /// With a leader that states these members; release 3.4 states none.
+    /// `members` is the payload of NEWLEADER. Release 3.4 sends none.
     fn start_at(members: Option<&[u8]>) -> Migrating {
         let mut settings = Settings::from(config());
         settings.migrate_from = vec![("old".into(), 2888)];
@@ -42,7 +42,7 @@ impl Migrating {
         let link = migrating.server.dialled.expect("it dials the leader");
         migrating.server.input(Input::PeerConnected { link });
         let version = 0x1_0000_i32.to_be_bytes();
-        migrating.tell(&[
+        migrating.send_from_leader(&[
             Packet::new(Kind::LeaderInfo, epoch, Some(&version)),
             Packet::new(Kind::Diff, Zxid::ZERO, None),
             Packet::new(Kind::NewLeader, epoch, members),
@@ -52,7 +52,7 @@ impl Migrating {
         migrating
     }
 
-    fn tell(&mut self, packets: &[Packet<'_>]) {
+    fn send_from_leader(&mut self, packets: &[Packet<'_>]) {
         let link = self.server.dialled.expect("it dials the leader");
         let mut bytes = Vec::new();
         for packet in packets {
@@ -99,20 +99,20 @@ impl Migrating {
         self.last = zxid;
         let mut payload = Vec::new();
         encode_txn(&header, &txn, &mut payload);
-        self.tell(&[Packet::new(Kind::Inform, zxid, Some(&payload))]);
+        self.send_from_leader(&[Packet::new(Kind::Inform, zxid, Some(&payload))]);
     }
 
     fn connect(&mut self) -> Client {
         let conn = self.server.connect_raw();
-        let bytes = &greeting(SessionId::NONE, &[0; 16])[..];
+        let bytes = &connect_request(SessionId::NONE, &[0; 16])[..];
         self.server.input(Input::ClientBytes { conn, bytes });
         self.run();
         let sent = self.server.sent.remove(&conn).expect("an answer");
-        Client::welcomed(conn, &sent).expect("a new session is granted")
+        Client::from_response(conn, &sent).expect("a new session is granted")
     }
 
-    /// Sends requests at once, and returns everything heard until all is quiet.
-    fn ask(&mut self, client: &mut Client, requests: &[Request<'_>]) -> Vec<Heard> {
+    /// Sends pipelined requests, runs until idle, and returns the received frames.
+    fn ask(&mut self, client: &mut Client, requests: &[Request<'_>]) -> Vec<Received> {
         let mut bytes = Vec::new();
         for request in requests {
             bytes.extend(client.encode(request));
@@ -120,7 +120,7 @@ impl Migrating {
         let (conn, bytes) = (client.conn, &bytes[..]);
         self.server.input(Input::ClientBytes { conn, bytes });
         self.run();
-        self.server.hear(client)
+        self.server.receive(client)
     }
 }
 
@@ -129,14 +129,14 @@ fn the_event_of_a_write_comes_before_its_answer_and_the_next_watch() {
     let mut migrating = Migrating::start();
     let mut client = migrating.connect();
     migrating.ask(&mut client, &[create("/a", b"", 0), get("/a", true)]);
-    let heard = migrating.ask(&mut client, &[set("/a", b"x", -1), get("/a", true)]);
-    assert_eq!(heard.len(), 3);
-    assert_eq!(event_of(&heard[0]), "NodeDataChanged /a");
-    assert_eq!((heard[1].err(), heard[2].err()), (0, 0));
+    let received = migrating.ask(&mut client, &[set("/a", b"x", -1), get("/a", true)]);
+    assert_eq!(received.len(), 3);
+    assert_eq!(event_of(&received[0]), "NodeDataChanged /a");
+    assert_eq!((received[1].err(), received[2].err()), (0, 0));
 }
 
 #[test]
-fn what_apache_refuses_is_not_announced() {
+fn keeper_extensions_are_hidden_during_a_migration() {
     let mut migrating = Migrating::start();
     let mut client = migrating.connect();
     for path in [
@@ -144,15 +144,15 @@ fn what_apache_refuses_is_not_announced() {
         "/keeper/api_version",
         "/keeper/max_request_size",
     ] {
-        let heard = migrating.ask(&mut client, &[get(path, false)]);
-        assert_eq!(heard[0].err(), -101, "{path}");
+        let received = migrating.ask(&mut client, &[get(path, false)]);
+        assert_eq!(received[0].err(), -101, "{path}");
     }
-    let heard = migrating.ask(&mut client, &[get("/vivarium/features", false)]);
-    assert_eq!(heard[0].err(), 0, "reads are answered here");
+    let received = migrating.ask(&mut client, &[get("/vivarium/features", false)]);
+    assert_eq!(received[0].err(), 0, "reads are answered here");
 }
 
 #[test]
-fn a_leader_of_release_3_4_is_asked_for_what_it_knows() {
+fn a_3_4_leader_gets_only_opcodes_that_it_supports() {
     let mut migrating = Migrating::start_at(None);
     let mut client = migrating.connect();
     let created = |call, path: &'static str, flags| {
@@ -170,16 +170,16 @@ fn a_leader_of_release_3_4_is_asked_for_what_it_knows() {
         created(CreateCall::Container, "/b", 4),
         get("/a", false),
     ];
-    let heard = migrating.ask(&mut client, &requests);
-    let codes: Vec<i32> = heard.iter().map(Heard::err).collect();
+    let received = migrating.ask(&mut client, &requests);
+    let codes: Vec<i32> = received.iter().map(Received::err).collect();
     assert_eq!(codes, [0, ErrorCode::Unimplemented.code(), 0]);
 }
 
 #[test]
-fn what_no_leader_can_read_is_not_forwarded() {
+fn a_malformed_request_is_not_forwarded() {
     let mut migrating = Migrating::start();
     let conn = migrating.connect().conn;
-    // The access list is missing, but for its length.
+    // The request ends after the ACL's length.
     let record = [text("/a"), text(""), int(1)];
     let bytes = &frame(1, OpCode::Create.code(), &record)[..];
     migrating.server.input(Input::ClientBytes { conn, bytes });
@@ -189,7 +189,7 @@ fn what_no_leader_can_read_is_not_forwarded() {
 }
 
 #[test]
-fn the_old_leader_hears_the_timeout_that_a_client_was_granted_last() {
+fn the_old_leader_gets_the_latest_negotiated_timeout() {
     let mut migrating = Migrating::start();
     let client = migrating.connect();
     let mut bytes = Vec::new();
@@ -207,19 +207,19 @@ fn the_old_leader_hears_the_timeout_that_a_client_was_granted_last() {
     migrating.run();
     let session = client.session.0.to_be_bytes();
     let valid = [&session[..], &[1]].concat();
-    migrating.tell(&[Packet::new(Kind::Revalidate, Zxid(u64::MAX), Some(&valid))]);
+    migrating.send_from_leader(&[Packet::new(Kind::Revalidate, Zxid(u64::MAX), Some(&valid))]);
     migrating.run();
-    migrating.server.pass(Duration::from_secs(2));
+    migrating.server.advance(Duration::from_secs(2));
     migrating.server.to_peers.clear();
     let ping = Packet::new(Kind::Ping, migrating.last, None);
-    migrating.tell(&[ping]);
+    migrating.send_from_leader(&[ping]);
     let sent = std::mem::take(&mut migrating.server.to_peers);
     let answer = Packet::read(&mut &sent[..]).expect("a learner sends packets");
     let expected = [&session[..], &20_000_i32.to_be_bytes()].concat();
     assert_eq!(answer.expect("it is whole").data, Some(&expected[..]));
 }
 
-/// The creation of a node, as the old leader tells of it.
+/// A create transaction, as the old leader encodes it.
 fn created(zxid: u64, time: i64, path: &str) -> Vec<u8> {
     let header = TxnHeader {
         session: SessionId(9),
@@ -241,16 +241,16 @@ fn created(zxid: u64, time: i64, path: &str) -> Vec<u8> {
 }
 
 #[test]
-fn later_writes_at_the_old_ensemble_count_before_the_new_one_serves() {
+fn writes_after_the_cutover_are_counted_while_bootstrapping() {
     let mut migrating = Migrating::start();
     let first = migrating.last.0 + 1;
-    let (mark, late) = (
+    let (cutover, late) = (
         created(first, 0, CUTOVER_ZNODE),
         created(first + 1, 60_000, "/late"),
     );
     // Both come before the disk has the data.
-    migrating.tell(&[
-        Packet::new(Kind::Inform, Zxid(first), Some(&mark)),
+    migrating.send_from_leader(&[
+        Packet::new(Kind::Inform, Zxid(first), Some(&cutover)),
         Packet::new(Kind::Inform, Zxid(first + 1), Some(&late)),
     ]);
     migrating.server.run();
@@ -259,28 +259,28 @@ fn later_writes_at_the_old_ensemble_count_before_the_new_one_serves() {
 }
 
 #[test]
-fn a_mark_that_the_old_ensemble_may_still_lose_ends_nothing() {
+fn an_uncommitted_cutover_has_no_effect() {
     let mut migrating = Migrating::start();
     let link = migrating.server.dialled.expect("it dialled the leader");
     migrating.server.input(Input::PeerClosed { link });
-    migrating.server.pass(Duration::from_millis(100));
+    migrating.server.advance(Duration::from_millis(100));
     let link = migrating.server.dialled.expect("it dials the next leader");
     migrating.server.input(Input::PeerConnected { link });
     let (epoch, zxid) = (migrating.last, Zxid(migrating.last.0 + 1));
-    let mark = created(zxid.0, 0, CUTOVER_ZNODE);
+    let cutover = created(zxid.0, 0, CUTOVER_ZNODE);
     let version = 0x1_0000_i32.to_be_bytes();
-    migrating.tell(&[
+    migrating.send_from_leader(&[
         Packet::new(Kind::LeaderInfo, epoch, Some(&version)),
         Packet::new(Kind::Diff, zxid, None),
-        Packet::new(Kind::Proposal, zxid, Some(&mark)),
+        Packet::new(Kind::Proposal, zxid, Some(&cutover)),
         Packet::new(Kind::Commit, zxid, None),
         Packet::new(Kind::NewLeader, epoch, Some(b"")),
     ]);
     migrating.server.run();
     let shown = migrating.server.replica.migration();
     assert_eq!(shown.as_deref(), Some("apart"));
-    // A quorum has the mark.
-    migrating.tell(&[Packet::new(Kind::UpToDate, epoch, None)]);
+    // UPTODATE shows that a quorum has the cutover.
+    migrating.send_from_leader(&[Packet::new(Kind::UpToDate, epoch, None)]);
     migrating.server.run();
     let shown = migrating.server.replica.migration();
     assert_eq!(shown.as_deref(), Some("over, 0 writes left behind"));
@@ -304,7 +304,7 @@ fn after_a_migration_a_server_with_a_new_disk_asks_the_others_for_the_data() {
     let follower = (ensemble.leader() + 1) % 3;
     ensemble.stop_server(follower);
     *ensemble.disk(follower) = MemoryDisk::default();
-    ensemble.name_old_ensemble(follower);
+    ensemble.set_migrate_from(follower);
     ensemble.start_server(follower);
     ensemble.wait_until_all_serve();
 }
@@ -315,11 +315,11 @@ fn after_a_migration_an_observer_with_a_new_disk_finds_the_leader() {
         snapshot_txns: 100,
         window_bytes_max: 1_000,
     };
-    let mut ensemble = Ensemble::start_observed((3, 1), storage, 1);
+    let mut ensemble = Ensemble::start_with_observers(3, 1, storage, 1);
     let observer = 3;
     ensemble.stop_server(observer);
     *ensemble.disk(observer) = MemoryDisk::default();
-    ensemble.name_old_ensemble(observer);
+    ensemble.set_migrate_from(observer);
     ensemble.start_server(observer);
     ensemble.wait_until_all_serve();
 }
@@ -348,7 +348,7 @@ fn promised() -> MemoryDisk {
 }
 
 #[test]
-fn a_server_that_stopped_before_it_had_the_old_data_takes_them_again() {
+fn a_crash_before_the_data_is_durable_restarts_the_migration() {
     for disk in [MemoryDisk::default(), promised()] {
         let mut settings = Settings::from(config());
         settings.migrate_from = vec![("old".to_owned(), 2888)];

@@ -23,8 +23,8 @@ fn a_failed_multi_reports_each_part_and_changes_nothing() {
             version: -1,
         },
     ]));
-    let heard = server.ask(&mut client, &multi);
-    let Response::Multi(results) = heard[0].response() else {
+    let received = server.ask(&mut client, &multi);
+    let Response::Multi(results) = received[0].response() else {
         panic!("results")
     };
     let text = format!("{results:?}");
@@ -55,7 +55,7 @@ fn results(body: &[u8]) -> Vec<(i32, i32)> {
         let (kind, done, err) = (int_at(body, at), body[at + 4], int_at(body, at + 5));
         at += 9;
         if done != 0 {
-            assert_eq!((kind, err, at), (-1, -1, body.len()), "the end is the end");
+            assert_eq!((kind, err, at), (-1, -1, body.len()), "the terminator");
             return results;
         }
         let length = |at: usize| usize::try_from(int_at(body, at)).unwrap_or(0);
@@ -84,10 +84,10 @@ fn an_empty_multi_is_answered_with_its_end_and_takes_a_zxid() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
     let before = server.replica.applied();
-    let reply = server.call(conn, 14, &[end()]);
+    let reply = server.call(conn, MULTI, &[end()]);
     assert_eq!((reply.err, reply.body), (0, end()));
     assert_eq!(Some(server.replica.applied()), before.successor());
-    let reply = server.call(conn, 22, &[end()]);
+    let reply = server.call(conn, MULTI_READ, &[end()]);
     assert_eq!((reply.err, reply.body), (0, end()));
 }
 
@@ -116,11 +116,11 @@ fn the_type_of_a_result_follows_its_operation_and_kind() {
         expected.push((kind, 0));
     }
     record.push(end());
-    let reply = server.call(conn, 14, &record);
+    let reply = server.call(conn, MULTI, &record);
     assert_eq!(reply.err, 0);
     assert_eq!(results(&reply.body), expected);
     for path in ["/19", "/1-4", "/15-4", "/21", "/21-0", "/21-4"] {
-        let shown = server.call(conn, 3, &[text(path), vec![0]]).body;
+        let shown = server.call(conn, EXISTS, &[text(path), vec![0]]).body;
         assert_eq!(long_at(&shown, 44), 0, "{path} has no owner");
     }
 }
@@ -131,44 +131,44 @@ fn the_error_field_of_a_header_is_ignored() {
     let conn = server.connect().conn;
     let header = [int(1), vec![0], int(77)].concat();
     let last = [int(99), vec![1], int(77)].concat();
-    let reply = server.call(conn, 14, &[header, creation("/a", 0), last]);
+    let reply = server.call(conn, MULTI, &[header, creation("/a", 0), last]);
     assert_eq!(results(&reply.body), [(1, 0)]);
 }
 
 #[test]
-fn what_spoils_a_whole_multi_is_a_marshalling_error_without_a_body() {
+fn a_malformed_operation_fails_the_whole_multi_without_a_body() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
     let before = server.replica.applied();
     let null_list = [text("/x"), text(""), null(), int(0)].concat();
-    let spoilers = [
-        [head(4), text("/"), vec![0]].concat(),
-        [head(8), text("/"), vec![0]].concat(),
-        [head(3), text("/"), vec![0]].concat(),
-        [head(7), text("/"), open(), int(-1)].concat(),
-        [head(14), end()].concat(),
+    let bad_parts = [
+        [head(GET_DATA), text("/"), vec![0]].concat(),
+        [head(GET_CHILDREN), text("/"), vec![0]].concat(),
+        [head(EXISTS), text("/"), vec![0]].concat(),
+        [head(SET_ACL), text("/"), open(), int(-1)].concat(),
+        [head(MULTI), end()].concat(),
         [head(20), text("/")].concat(),
-        [head(-11)].concat(),
+        [head(CLOSE_SESSION)].concat(),
         [head(99)].concat(),
-        [head(1), creation("/x", 7)].concat(),
-        [head(1), creation("/x", 5)].concat(),
-        [head(15), creation("/x", 6)].concat(),
-        [head(1), null_list].concat(),
-        [head(1), text("/x")].concat(),
-        [head(2), null(), int(-1)].concat(),
+        [head(CREATE), creation("/x", 7)].concat(),
+        [head(CREATE), creation("/x", 5)].concat(),
+        [head(CREATE2), creation("/x", 6)].concat(),
+        [head(CREATE), null_list].concat(),
+        [head(CREATE), text("/x")].concat(),
+        [head(DELETE), null(), int(-1)].concat(),
     ];
-    for spoiler in spoilers {
-        let record = [head(1), creation("/a", 0), spoiler.clone(), end()];
-        let reply = server.call(conn, 14, &record);
-        assert_eq!((reply.err, reply.body), (-5, vec![]), "{spoiler:?}");
+    for bad_part in bad_parts {
+        let record = [head(CREATE), creation("/a", 0), bad_part.clone(), end()];
+        let reply = server.call(conn, MULTI, &record);
+        assert_eq!((reply.err, reply.body), (-5, vec![]), "{bad_part:?}");
     }
     assert_eq!(server.replica.applied(), before);
     let bad_flags = [creation("/x", 9), long(-1)].concat();
-    let reply = server.call(conn, 14, &[head(21), bad_flags, end()]);
+    let reply = server.call(conn, MULTI, &[head(CREATE_TTL), bad_flags, end()]);
     assert_eq!(
         results(&reply.body),
         [(-1, -8)],
-        "but this is its own part's"
+        "this fails only its own operation"
     );
 }
 
@@ -177,21 +177,21 @@ fn each_operation_sees_those_before_it() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
     let record = [
-        head(1),
+        head(CREATE),
         creation("/p", 0),
-        head(1),
+        head(CREATE),
         creation("/p/s-", 2),
-        head(1),
+        head(CREATE),
         creation("/p/s-", 2),
-        head(5),
+        head(SET_DATA),
         [text("/p"), text("x"), int(0)].concat(),
-        head(2),
+        head(DELETE),
         [text("/p/s-0000000000"), int(0)].concat(),
-        head(1),
+        head(CREATE),
         creation("/p/s-0000000000", 0),
         end(),
     ];
-    let reply = server.call(conn, 14, &record);
+    let reply = server.call(conn, MULTI, &record);
     let kinds: Vec<i32> = results(&reply.body).iter().map(|(kind, _)| *kind).collect();
     assert_eq!(kinds, [1, 1, 1, 5, 2, 1]);
     let zxid = Zxid(u64::try_from(reply.zxid).expect("a zxid"));
@@ -206,22 +206,22 @@ fn an_ephemeral_of_the_same_multi_may_have_no_children() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
     let record = [
-        head(1),
+        head(CREATE),
         creation("/e", 1),
-        head(1),
+        head(CREATE),
         creation("/e/x", 0),
         end(),
     ];
-    let reply = server.call(conn, 14, &record);
+    let reply = server.call(conn, MULTI, &record);
     assert_eq!(results(&reply.body), [(-1, 0), (-1, -108)]);
 }
 
 #[test]
-fn the_reads_of_a_multi_read_fail_one_by_one_and_only_reads_may_stand_in_it() {
+fn multi_read_operations_fail_individually_and_must_be_reads() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
     let secret = [text("/s"), text(""), acl(&[(2, "world", "anyone")]), int(0)];
-    assert_eq!(server.code(conn, 1, &secret), 0);
+    assert_eq!(server.code(conn, CREATE, &secret), 0);
     let before = server.replica.applied();
     let read = |opcode, path: &str| [head(opcode), text(path), vec![0]].concat();
     let record = [
@@ -232,13 +232,13 @@ fn the_reads_of_a_multi_read_fail_one_by_one_and_only_reads_may_stand_in_it() {
         read(8, "/none"),
         end(),
     ];
-    let reply = server.call(conn, 22, &record);
+    let reply = server.call(conn, MULTI_READ, &record);
     assert_eq!(reply.err, 0);
     let expected = [(-1, -101), (8, 0), (-1, -102), (4, 0), (-1, -101)];
     assert_eq!(results(&reply.body), expected);
     assert_eq!(server.replica.applied(), before, "it takes no zxid");
-    for spoiler in [creation("/x", 0), vec![]] {
-        let record = [read(8, "/"), head(1), spoiler, end()];
-        assert_eq!(server.code(conn, 22, &record), -5);
+    for bad_part in [creation("/x", 0), vec![]] {
+        let record = [read(8, "/"), head(CREATE), bad_part, end()];
+        assert_eq!(server.code(conn, MULTI_READ, &record), -5);
     }
 }

@@ -8,7 +8,7 @@ use std::panic::catch_unwind;
 const KILLERS: [(&str, fn()); 13] = [
     (
         "marker-confirms-a-refusal",
-        holding::a_deposed_leader_keeps_its_clients_and_takes_back_its_refusals,
+        holding::a_deposed_leader_keeps_its_clients_and_resubmits_rejected_writes,
     ),
     (
         "move-not-logged",
@@ -16,7 +16,7 @@ const KILLERS: [(&str, fn()); 13] = [
     ),
     (
         "refusal-by-a-deposed-leader",
-        ensemble::a_leader_that_was_deposed_refuses_nothing_by_what_it_remembers,
+        ensemble::a_deposed_leader_sends_no_errors_based_on_stale_state,
     ),
     (
         "member-hints-ignored",
@@ -24,7 +24,7 @@ const KILLERS: [(&str, fn()); 13] = [
     ),
     (
         "unknown-voters-never-heard",
-        stale_members::a_member_that_was_down_forms_a_quorum_with_a_voter_that_it_never_heard_of,
+        stale_members::a_member_that_was_down_forms_a_quorum_with_an_unknown_new_voter,
     ),
     (
         "members-sent-to-old-releases",
@@ -32,7 +32,7 @@ const KILLERS: [(&str, fn()); 13] = [
     ),
     (
         "any-introduction-believed",
-        stale_members::an_unknown_server_is_heard_only_with_newer_members_that_name_both,
+        stale_members::an_unknown_server_needs_a_newer_membership_that_lists_both,
     ),
     (
         "unlisted-observer-never-serves",

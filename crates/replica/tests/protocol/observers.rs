@@ -3,7 +3,6 @@
 use crate::support::*;
 use replica::{Need, Notice};
 use zab_core::Role;
-use zk_types::SessionId;
 
 const STORAGE: Storage = Storage {
     snapshot_txns: 20,
@@ -12,16 +11,10 @@ const STORAGE: Storage = Storage {
 
 /// Three voters and an observer, which is the last.
 fn observed() -> Ensemble {
-    Ensemble::start_observed((3, 1), STORAGE, 1)
+    Ensemble::start_with_observers(3, 1, STORAGE, 1)
 }
 
 const OBSERVER: usize = 3;
-
-fn connect(ensemble: &mut Ensemble, index: usize) -> Client {
-    ensemble
-        .connect(index, SessionId::NONE, &[0; 16])
-        .expect("a new session is granted")
-}
 
 #[test]
 fn an_observer_serves_reads_writes_watches_and_sessions() {
@@ -36,7 +29,7 @@ fn an_observer_serves_reads_writes_watches_and_sessions() {
         0
     );
     assert_eq!(ensemble.ask(leader, &mut other, &delete("/e"))[0].err(), 0);
-    let event = &ensemble.hear(OBSERVER, &mut client)[0];
+    let event = &ensemble.receive(OBSERVER, &mut client)[0];
     assert!(event.is_event());
     let back = ensemble.connect(leader, client.session, &client.password);
     assert!(back.is_some(), "its sessions are known to all");
@@ -47,14 +40,14 @@ fn an_observer_and_a_voter_are_no_quorum() {
     let mut ensemble = observed();
     ensemble.stop_server(0);
     ensemble.stop_server(1);
-    ensemble.pass(TICK * 60);
+    ensemble.advance(TICK * 60);
     let roles: Vec<_> = ensemble.replicas().map(replica::Replica::role).collect();
     assert_eq!(roles, [zab_core::Role::Looking; 2]);
     let Some(Notice::Waiting {
         unreachable, need, ..
     }) = ensemble.notices(OBSERVER).pop()
     else {
-        panic!("it says that it waits");
+        panic!("expected a Waiting notice");
     };
     assert_eq!((unreachable.len(), need), (2, Need::Leader));
     ensemble.start_server(0);
@@ -62,7 +55,7 @@ fn an_observer_and_a_voter_are_no_quorum() {
 }
 
 #[test]
-fn an_ensemble_is_founded_without_its_observers_and_does_not_wait_for_them() {
+fn an_ensemble_bootstraps_without_its_observers() {
     let mut ensemble = observed();
     for index in 0..4 {
         ensemble.stop_server(index);
@@ -80,7 +73,7 @@ fn an_ensemble_is_founded_without_its_observers_and_does_not_wait_for_them() {
     }
     ensemble.start_server(OBSERVER);
     ensemble.wait_until_all_serve();
-    ensemble.pass(TICK * 4);
+    ensemble.advance(TICK * 4);
     ensemble.applied();
 }
 
@@ -93,7 +86,7 @@ fn a_wiped_voter_is_readmitted_while_an_observer_is_away() {
     *ensemble.disk(wiped) = MemoryDisk::default();
     ensemble.start_server(wiped);
     ensemble.wait_until_all_serve();
-    ensemble.pass(TICK * 4);
+    ensemble.advance(TICK * 4);
     let standings = ensemble
         .replicas()
         .map(|replica| replica.summary().standing);
@@ -104,10 +97,10 @@ fn a_wiped_voter_is_readmitted_while_an_observer_is_away() {
 fn four_letter_words_tell_observers_from_followers() {
     let mut ensemble = observed();
     let leader = ensemble.leader();
-    let mut says = |index: usize, word: &[u8]| ensemble.word(index, word);
-    assert!(says(OBSERVER, b"srvr").contains("\nMode: observer\n"));
-    assert!(says(OBSERVER, b"stat").contains("\nMode: observer\n"));
-    let of_itself = says(OBSERVER, b"mntr");
+    let mut command = |index: usize, word: &[u8]| ensemble.word(index, word);
+    assert!(command(OBSERVER, b"srvr").contains("\nMode: observer\n"));
+    assert!(command(OBSERVER, b"stat").contains("\nMode: observer\n"));
+    let of_itself = command(OBSERVER, b"mntr");
     for line in [
         "zk_server_state\tobserver\n",
         "zk_peer_state\tobserving - broadcast\n",
@@ -115,13 +108,13 @@ fn four_letter_words_tell_observers_from_followers() {
     ] {
         assert!(of_itself.contains(line), "{line}: {of_itself}");
     }
-    let conf = says(OBSERVER, b"conf");
+    let conf = command(OBSERVER, b"conf");
     assert!(conf.contains("\npeerType=1\n"), "{conf}");
     assert!(
         conf.contains("\nserver.4=host3:2888:3888:observer\n"),
         "{conf}"
     );
-    let of_all = says(leader, b"mntr");
+    let of_all = command(leader, b"mntr");
     for line in [
         "zk_learners\t3\n",
         "zk_synced_followers\t2\n",
@@ -131,7 +124,7 @@ fn four_letter_words_tell_observers_from_followers() {
     }
 }
 
-/// As [`observed`], and followers may feed the observer.
+/// Like [`observed`], with observer masters enabled.
 pub(crate) fn fed() -> Ensemble {
     let mut ensemble = observed();
     ensemble.use_observer_masters();
@@ -145,17 +138,17 @@ pub(crate) fn fed() -> Ensemble {
     ensemble
 }
 
-/// Whom the observer follows, as an index.
+/// The index of the server that the observer follows.
 pub(crate) fn master(ensemble: &Ensemble) -> usize {
     let observer = ensemble.replicas().nth(OBSERVER).expect("all run");
     let Role::Following { leader, .. } = observer.role() else {
-        panic!("it follows somebody: {:?}", observer.role());
+        panic!("it is not following: {:?}", observer.role());
     };
     usize::try_from(leader.0).expect("a small number") - 1
 }
 
 #[test]
-fn an_observer_of_a_follower_serves_all_that_others_do_and_costs_the_leader_nothing() {
+fn an_observer_behind_a_master_serves_without_a_link_to_the_leader() {
     let mut ensemble = fed();
     let (leader, master) = (ensemble.leader(), master(&ensemble));
     assert_ne!(leader, master);
@@ -164,13 +157,13 @@ fn an_observer_of_a_follower_serves_all_that_others_do_and_costs_the_leader_noth
     let created = ensemble.ask(OBSERVER, &mut client, &create("/e", b"x", 1));
     assert_eq!(created[0].err(), 0);
     let refused = ensemble.ask(OBSERVER, &mut client, &create("/e", b"x", 1));
-    assert_eq!(refused[0].err(), -110, "the leader's refusal finds its way");
+    assert_eq!(refused[0].err(), -110, "the leader's error is relayed");
     let watched = ensemble.ask(OBSERVER, &mut client, &get("/e", true));
     assert_eq!(watched[0].err(), 0);
     assert_eq!(ensemble.ask(leader, &mut other, &delete("/e"))[0].err(), 0);
     // Its own clients were answered while the clock stood still. Changes by others come with the master's next round.
-    ensemble.pass(TICK / 8);
-    assert!(ensemble.hear(OBSERVER, &mut client)[0].is_event());
+    ensemble.advance(TICK / 8);
+    assert!(ensemble.receive(OBSERVER, &mut client)[0].is_event());
     for (index, learners) in [(leader, 2), (master, 1)] {
         let summary = ensemble.replicas().nth(index).expect("all run").summary();
         assert_eq!(summary.learners.len(), learners);
@@ -184,12 +177,12 @@ fn an_observer_of_a_follower_serves_all_that_others_do_and_costs_the_leader_noth
     let line = format!("zk_observer_master_id\t{}\n", master + 1);
     assert!(of_the_observer.contains(&line), "{of_the_observer}");
     for _ in 0..30 {
-        ensemble.pass(TICK);
+        ensemble.advance(TICK);
         let read = ensemble.ask(OBSERVER, &mut client, &get("/", false));
         assert_eq!(read[0].err(), 0);
     }
     let again = ensemble.ask(OBSERVER, &mut client, &create("/f", b"x", 0));
-    assert_eq!(again[0].err(), 0, "the leader hears that its session lives");
+    assert_eq!(again[0].err(), 0, "session activity reaches the leader");
 }
 
 #[test]
@@ -201,7 +194,7 @@ fn clients_of_an_observer_wait_neither_for_a_round_nor_for_the_disk_of_its_maste
     ensemble.set_hung(Some(master));
     for number in 0..20 {
         let request = create(format!("/{number}").leak(), b"x", 0);
-        // The clock stands still, and the other client's write is under way.
+        // The clock stands still, and the other client's write is in progress.
         let bytes = other.encode(&request);
         ensemble.send(leader, other.conn, &bytes);
         let refused = ensemble.ask(OBSERVER, &mut client, &request);
@@ -219,7 +212,7 @@ fn an_observer_goes_to_another_server_when_its_master_or_the_leader_dies() {
         let mut ensemble = fed();
         let victim = kill(&ensemble);
         ensemble.stop_server(victim);
-        ensemble.pass(TICK * 20);
+        ensemble.advance(TICK * 20);
         let mut client = connect(&mut ensemble, OBSERVER);
         let created = ensemble.ask(OBSERVER, &mut client, &create("/n", b"x", 0));
         assert_eq!(created[0].err(), 0);

@@ -1,4 +1,4 @@
-//! What operators ask of a running server: commands, views, and the way back to a backup.
+//! Admin commands, connection statistics and restores.
 
 use crate::support::*;
 use replica::io::Input;
@@ -40,7 +40,7 @@ fn restore(ensemble: &mut Ensemble, index: usize, backup: &Tree) -> Result<Zxid,
 }
 
 #[test]
-fn a_backup_becomes_one_transaction_on_every_server_whoever_is_asked() {
+fn a_restore_through_any_server_is_one_transaction() {
     for asked in 0..3 {
         let mut ensemble = Ensemble::start(3, STORAGE, 7);
         let mut client = ensemble.connect(0, SessionId::NONE, &[0; 16]).unwrap();
@@ -48,11 +48,11 @@ fn a_backup_becomes_one_transaction_on_every_server_whoever_is_asked() {
             ensemble.ask(0, &mut client, &create(path, b"", 0));
         }
         ensemble.ask(0, &mut client, &set("/a", b"one", -1));
-        ensemble.pass(Duration::from_millis(50));
+        ensemble.advance(Duration::from_millis(50));
         let backup = ensemble.replicas().next().unwrap().tree().clone();
         ensemble.ask(0, &mut client, &set("/a", b"two", -1));
         ensemble.ask(0, &mut client, &create("/surplus", b"", 0));
-        ensemble.pass(Duration::from_millis(50));
+        ensemble.advance(Duration::from_millis(50));
         let before = ensemble.applied();
         let restored = restore(&mut ensemble, asked, &backup);
         assert!(matches!(restored, Ok(zxid) if zxid.0 == before.0 + 1));
@@ -66,13 +66,13 @@ fn a_backup_becomes_one_transaction_on_every_server_whoever_is_asked() {
 }
 
 #[test]
-fn steps_that_cannot_be_taken_change_nothing() {
+fn a_rejected_restore_changes_nothing() {
     let mut ensemble = Ensemble::start(3, STORAGE, 7);
     let mut client = ensemble.connect(0, SessionId::NONE, &[0; 16]).unwrap();
     for path in ["/a", "/a/b"] {
         ensemble.ask(0, &mut client, &create(path, b"", 0));
     }
-    ensemble.pass(Duration::from_millis(50));
+    ensemble.advance(Duration::from_millis(50));
     let mut backup = Restoration::new(ensemble.replicas().next().unwrap().tree().clone(), "/a/b");
     let backup = backup.as_mut().unwrap();
     while !backup.is_over() {
@@ -85,7 +85,7 @@ fn steps_that_cannot_be_taken_change_nothing() {
     for path in ["/a/b", "/a"] {
         ensemble.ask(0, &mut client, &delete(path));
     }
-    ensemble.pass(Duration::from_millis(50));
+    ensemble.advance(Duration::from_millis(50));
     let rejected = Err(RestoreError::Rejected(ErrorCode::NoNode));
     assert_eq!(ensemble.restore(asked, steps[1..].to_vec()), rejected);
     assert_eq!(ensemble.applied().0, before.0 + 2);
@@ -108,7 +108,7 @@ fn a_snapshot_is_written_when_it_is_asked_for() {
 }
 
 #[test]
-fn a_server_that_is_given_a_snapshot_may_be_asked_for_its_own_at_any_moment() {
+fn take_snapshot_is_safe_while_a_snapshot_is_being_received() {
     let storage = Storage {
         snapshot_txns: 20,
         window_bytes_max: 1_000,
@@ -127,7 +127,7 @@ fn a_server_that_is_given_a_snapshot_may_be_asked_for_its_own_at_any_moment() {
     let mut asked = 0;
     while !matches!(ensemble.replica(late).role(), Role::Following { .. }) {
         ensemble.input(late, Input::Command(Command::TakeSnapshot));
-        ensemble.pass(Duration::from_millis(10));
+        ensemble.advance(Duration::from_millis(10));
         ensemble.run();
         asked += 1;
         assert!(asked < 3_000, "it catches up");
@@ -136,7 +136,7 @@ fn a_server_that_is_given_a_snapshot_may_be_asked_for_its_own_at_any_moment() {
     ensemble.run();
     let mut client = ensemble.connect(leader, SessionId::NONE, &[0; 16]).unwrap();
     ensemble.ask(leader, &mut client, &create("/last", b"", 0));
-    ensemble.pass(Duration::from_millis(50));
+    ensemble.advance(Duration::from_millis(50));
     ensemble.input(late, Input::Command(Command::TakeSnapshot));
     ensemble.run();
     let newest = ensemble.replica(late).newest_snapshot().unwrap();
@@ -144,7 +144,7 @@ fn a_server_that_is_given_a_snapshot_may_be_asked_for_its_own_at_any_moment() {
 }
 
 #[test]
-fn a_client_by_tls_is_shown_as_one_although_it_waited_for_its_place() {
+fn a_connection_that_waited_for_a_slot_keeps_its_tls_flag() {
     let config = Config {
         connections_per_ip_max: 1,
         ..config()
@@ -206,7 +206,7 @@ fn a_session_and_its_watches_are_shown() {
 }
 
 #[test]
-fn neither_a_ping_nor_a_proof_hides_the_last_request_of_a_connection() {
+fn pings_and_auth_packets_do_not_change_the_last_cxid() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
     let shown = |server: &Standalone| {
@@ -217,9 +217,9 @@ fn neither_a_ping_nor_a_proof_hides_the_last_request_of_a_connection() {
     };
     assert_eq!(shown(&server), ("SESS", 0));
     server.make(conn, "/a");
-    let proof = [int(0), text("digest"), text("a:b")];
-    server.send(conn, &frame(-4, 100, &proof));
+    let credentials = [int(0), text("digest"), text("a:b")];
+    server.send(conn, &frame(-4, AUTH, &credentials));
     assert_eq!(shown(&server), ("CREA", 1));
-    server.send(conn, &frame(-2, 11, &[]));
+    server.send(conn, &frame(-2, PING, &[]));
     assert_eq!(shown(&server), ("PING", 1));
 }

@@ -26,8 +26,8 @@ fn a_directory_is_listed_in_pages_with_a_watch() {
             before: end.0,
             after: end.1.map(|name: String| name.into()),
         });
-        let heard = server.ask(&mut client, &request);
-        let Response::Page(page) = heard[0].response() else {
+        let received = server.ask(&mut client, &request);
+        let Response::Page(page) = received[0].response() else {
             panic!("a page")
         };
         assert_eq!(page.stat.num_children, 10);
@@ -39,12 +39,12 @@ fn a_directory_is_listed_in_pages_with_a_watch() {
     }
     let latest_first: Vec<String> = (0..10).rev().map(|at| at.to_string()).collect();
     assert_eq!(listed, latest_first);
-    let heard = server.ask(&mut client, &create("/d/new", b"", 0));
-    assert_eq!(event_of(&heard[0]), "NodeChildrenChanged /d");
+    let received = server.ask(&mut client, &create("/d/new", b"", 0));
+    assert_eq!(event_of(&received[0]), "NodeChildrenChanged /d");
 }
 
 #[test]
-fn pages_are_unknown_to_who_has_not_asked() {
+fn paging_is_unknown_until_the_features_znode_is_read() {
     let mut server = Standalone::start();
     let mut client = server.connect();
     server.ask(&mut client, &get("/keeper/feature_flags", false));
@@ -55,8 +55,8 @@ fn pages_are_unknown_to_who_has_not_asked() {
         before: 0,
         after: None,
     });
-    let heard = server.ask(&mut client, &request);
-    assert_eq!(heard[0].err(), -6);
-    assert_eq!(heard[0].zxid(), ReplyHeader::NO_ZXID);
+    let received = server.ask(&mut client, &request);
+    assert_eq!(received[0].err(), -6);
+    assert_eq!(received[0].zxid(), ReplyHeader::NO_ZXID);
     assert!(server.closed.contains(&client.conn));
 }

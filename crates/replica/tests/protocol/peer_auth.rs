@@ -33,7 +33,7 @@ const STORAGE: Storage = Storage {
 };
 
 #[test]
-fn an_ensemble_begins_to_demand_a_password_server_by_server() {
+fn passwords_can_be_enforced_by_rolling_restarts() {
     let mut ensemble = Ensemble::start(3, STORAGE, 1);
     for rules in [
         rules(None, false),
@@ -60,10 +60,10 @@ fn assert_stays_empty(ensemble: &mut Ensemble, rules: PeerAuthRules) {
     *ensemble.disk(2) = MemoryDisk::default();
     ensemble.set_peer_auth(2, rules);
     ensemble.start_server(2);
-    ensemble.pass(Duration::from_secs(10));
-    let stranger = ensemble.replicas().nth(2).expect("all run");
+    ensemble.advance(Duration::from_secs(10));
+    let outsider = ensemble.replicas().nth(2).expect("all run");
     assert_eq!(
-        (stranger.role(), stranger.applied()),
+        (outsider.role(), outsider.applied()),
         (Role::Looking, Zxid::ZERO)
     );
     let mut served = ensemble.replicas().take(2);
@@ -78,16 +78,16 @@ fn an_ensemble_goes_from_passwords_to_tickets_server_by_server() {
         rules.realm = Some("R".to_owned());
         rules
     };
-    let mut showing = accepting_both(None);
-    showing.service = Some("zkquorum/_HOST@R".to_owned());
-    let mut demanding = showing.clone();
-    demanding.users.clear();
+    let mut sending_tickets = accepting_both(None);
+    sending_tickets.service = Some("zkquorum/_HOST@R".to_owned());
+    let mut requiring_tickets = sending_tickets.clone();
+    requiring_tickets.users.clear();
     for rules in [
         rules(None, false),
         rules(Some("secret"), false),
         accepting_both(Some("secret")),
-        showing,
-        demanding.clone(),
+        sending_tickets,
+        requiring_tickets.clone(),
     ] {
         for index in 0..3 {
             restart(&mut ensemble, index, rules.clone());
@@ -95,18 +95,18 @@ fn an_ensemble_goes_from_passwords_to_tickets_server_by_server() {
         }
     }
 
-    // Neither a password nor the ticket of another host opens the others.
+    // The others accept neither a password nor another host's ticket.
     assert_stays_empty(&mut ensemble, rules(Some("secret"), false));
     ensemble.set_principal(2, "zkquorum/elsewhere@R");
-    assert_stays_empty(&mut ensemble, demanding.clone());
+    assert_stays_empty(&mut ensemble, requiring_tickets.clone());
     ensemble.set_principal(2, "zkquorum/host2@R");
-    restart(&mut ensemble, 2, demanding);
+    restart(&mut ensemble, 2, requiring_tickets);
     ensemble.wait_until_all_serve();
 }
 
-/// Without a proof anybody may be at the other end, and may send a part of a frame and wait.
+/// Otherwise an unauthenticated peer could tie up memory by sending part of a large frame.
 #[test]
-fn frames_of_whoever_dials_are_as_short_as_what_there_is_to_say() {
+fn inbound_links_have_tight_frame_limits() {
     let mut settings = Settings::from(config());
     let members = Membership::parse("server.1=a:1:2\nserver.2=b:1:2");
     settings.members = members.expect("they are well formed");
@@ -119,7 +119,7 @@ fn frames_of_whoever_dials_are_as_short_as_what_there_is_to_say() {
         closes.count() > 0
     };
     closes(&mut replica);
-    for (number, (port, greets, length, is_refused)) in (0..).zip([
+    for (number, (port, sends_handshake, length, is_refused)) in (0..).zip([
         (PortKind::Election, false, 2_000_u32, true),
         (PortKind::Quorum, false, 2_000, true),
         (PortKind::Election, true, 2_000, true),
@@ -127,7 +127,7 @@ fn frames_of_whoever_dials_are_as_short_as_what_there_is_to_say() {
         (PortKind::Quorum, true, 1 << 20, false),
     ]) {
         let mut bytes = Vec::new();
-        if greets {
+        if sends_handshake {
             let hello = Hello {
                 sender: ServerId(2),
                 storage: 7,
@@ -159,7 +159,7 @@ fn frames_of_whoever_dials_are_as_short_as_what_there_is_to_say() {
 }
 
 #[test]
-fn a_voter_that_is_an_observer_here_is_told_apart_from_a_stranger() {
+fn a_rejection_distinguishes_observers_from_non_members() {
     let mut settings = Settings::from(config());
     let members = Membership::parse("server.1=a:1:2\nserver.2=b:1:2:observer\nserver.3=c:1:2");
     settings.members = members.expect("they are well formed");
@@ -190,14 +190,17 @@ fn a_voter_that_is_an_observer_here_is_told_apart_from_a_stranger() {
         let bytes = &bytes;
         replica.step(now, wall(now), Input::PeerBytes { link, bytes });
         let outputs = std::iter::from_fn(|| replica.poll());
-        let said = outputs.filter_map(|output| {
+        let reported = outputs.filter_map(|output| {
             if let Output::Notice(Notice::PeerRejected { why: what, .. }) = output {
                 Some(what)
             } else {
                 None
             }
         });
-        let said: Vec<String> = said.collect();
-        assert!(said.len() == 1 && said[0].contains(cause), "{said:?}");
+        let reported: Vec<String> = reported.collect();
+        assert!(
+            reported.len() == 1 && reported[0].contains(cause),
+            "{reported:?}"
+        );
     }
 }

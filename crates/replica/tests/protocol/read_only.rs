@@ -6,7 +6,7 @@ use std::time::Duration;
 use zk_proto::{ConnectRequest, ConnectResponse, Request, Response};
 use zk_types::{Op, SessionId, Zxid};
 
-/// Longer than a leader takes to notice that its quorum is gone, and then to be patient.
+/// Long enough for a leader to notice the loss of its quorum and enter read-only mode.
 const UNTIL_READ_ONLY: Duration = Duration::from_secs(12);
 
 struct Survivor {
@@ -17,7 +17,7 @@ struct Survivor {
 }
 
 impl Survivor {
-    /// Three servers with a node `/a` of one byte, of which two are stopped.
+    /// Starts three servers, creates `/a`, and stops both followers.
     fn new(mode: ReadOnlyMode) -> Self {
         let storage = Storage {
             snapshot_txns: 100_000,
@@ -25,16 +25,14 @@ impl Survivor {
         };
         let mut ensemble =
             Ensemble::start_with(3, storage, 1, |config| config.sessions.read_only = mode);
-        ensemble.pass(TICK);
+        ensemble.advance(TICK);
         let index = ensemble.leader();
-        let mut client = ensemble
-            .connect(index, SessionId::NONE, &[0; 16])
-            .expect("a new session is granted");
+        let mut client = connect(&mut ensemble, index);
         ensemble.ask(index, &mut client, &create("/a", b"1", 0));
         for other in [(index + 1) % 3, (index + 2) % 3] {
             ensemble.stop_server(other);
         }
-        ensemble.pass(UNTIL_READ_ONLY);
+        ensemble.advance(UNTIL_READ_ONLY);
         assert!(!ensemble.is_open(index, client.conn), "it lost its quorum");
         Survivor {
             ensemble,
@@ -43,20 +41,20 @@ impl Survivor {
         }
     }
 
-    fn greet(&mut self, request: ConnectRequest<'_>) -> (ConnId, Vec<u8>) {
+    fn handshake(&mut self, request: ConnectRequest<'_>) -> (ConnId, Vec<u8>) {
         let mut bytes = Vec::new();
         request.encode(&mut bytes);
-        self.ensemble.greet(self.index, &bytes)
+        self.ensemble.handshake(self.index, &bytes)
     }
 
     fn reader(&mut self) -> Client {
-        let (conn, answer) = self.greet(reading());
+        let (conn, answer) = self.handshake(reading());
         let response = ConnectResponse::decode(&answer[4..]).expect("a connect response");
         assert_eq!(response.read_only, Some(true));
-        Client::welcomed(conn, &answer).expect("a reader is served")
+        Client::from_response(conn, &answer).expect("a reader is served")
     }
 
-    fn ask(&mut self, client: &mut Client, request: &Request<'_>) -> Vec<Heard> {
+    fn ask(&mut self, client: &mut Client, request: &Request<'_>) -> Vec<Received> {
         self.ensemble.ask(self.index, client, request)
     }
 }
@@ -73,9 +71,9 @@ fn reading() -> ConnectRequest<'static> {
 }
 
 #[test]
-fn without_the_mode_nobody_is_served() {
+fn no_client_is_served_if_read_only_mode_is_off() {
     let mut survivor = Survivor::new(ReadOnlyMode::Off);
-    let (conn, answer) = survivor.greet(reading());
+    let (conn, answer) = survivor.handshake(reading());
     assert_eq!(answer, b"");
     assert!(!survivor.ensemble.is_open(survivor.index, conn));
     assert_eq!(survivor.ensemble.word(survivor.index, b"isro"), "null");
@@ -85,19 +83,23 @@ fn without_the_mode_nobody_is_served() {
 fn a_reader_reads_what_was_applied_and_writes_nothing() {
     let mut survivor = Survivor::new(ReadOnlyMode::On);
     let mut client = survivor.reader();
-    let heard = survivor.ask(&mut client, &get("/a", true));
-    let Response::Data { data, .. } = heard[0].response() else {
+    let received = survivor.ask(&mut client, &get("/a", true));
+    let Response::Data { data, .. } = received[0].response() else {
         panic!("data")
     };
     assert_eq!(data.as_deref(), Some(&b"1"[..]));
-    let at = heard[0].zxid();
+    let at = received[0].zxid();
     let sync = Request::Sync {
         path: Some("/".into()),
     };
     let multi = Request::Write(Op::Multi(Vec::new()));
     for request in [create("/b", b"", 0), set("/a", b"2", -1), sync, multi] {
-        let heard = survivor.ask(&mut client, &request);
-        assert_eq!((heard[0].err(), heard[0].zxid()), (-119, at), "{request:?}");
+        let received = survivor.ask(&mut client, &request);
+        assert_eq!(
+            (received[0].err(), received[0].zxid()),
+            (-119, at),
+            "{request:?}"
+        );
     }
     assert_eq!(survivor.ask(&mut client, &Request::Ping)[0].err(), 0);
     assert_eq!(survivor.ask(&mut client, &Request::WhoAmI)[0].err(), 0);
@@ -107,21 +109,21 @@ fn a_reader_reads_what_was_applied_and_writes_nothing() {
 }
 
 #[test]
-fn a_server_that_has_a_new_disk_shows_nobody_an_empty_tree() {
+fn a_wiped_server_does_not_enter_read_only_mode() {
     let mut survivor = Survivor::new(ReadOnlyMode::On);
     let index = survivor.index;
     survivor.ensemble.stop_server(index);
     *survivor.ensemble.disk(index) = MemoryDisk::default();
     survivor.ensemble.start_server(index);
-    survivor.ensemble.pass(UNTIL_READ_ONLY);
-    let (conn, answer) = survivor.greet(reading());
+    survivor.ensemble.advance(UNTIL_READ_ONLY);
+    let (conn, answer) = survivor.handshake(reading());
     assert_eq!(answer, b"");
     assert!(!survivor.ensemble.is_open(index, conn));
     assert_eq!(survivor.ensemble.word(index, b"isro"), "null");
 }
 
 #[test]
-fn whoever_wants_to_write_or_has_a_session_or_has_seen_more_is_closed_without_a_word() {
+fn writers_global_sessions_and_clients_that_are_ahead_are_closed() {
     let mut survivor = Survivor::new(ReadOnlyMode::On);
     let (session, password) = survivor.known.clone();
     let writer = ConnectRequest {
@@ -142,14 +144,14 @@ fn whoever_wants_to_write_or_has_a_session_or_has_seen_more_is_closed_without_a_
         ..reading()
     };
     for request in [writer, old_client, known, ahead] {
-        let (conn, answer) = survivor.greet(request);
+        let (conn, answer) = survivor.handshake(request);
         assert_eq!(answer, b"");
         assert!(!survivor.ensemble.is_open(survivor.index, conn));
     }
 }
 
 #[test]
-fn a_reader_comes_back_with_its_password_and_a_stranger_is_refused() {
+fn a_read_only_session_resumes_only_with_its_password() {
     let mut survivor = Survivor::new(ReadOnlyMode::On);
     let client = survivor.reader();
     let again = ConnectRequest {
@@ -157,7 +159,7 @@ fn a_reader_comes_back_with_its_password_and_a_stranger_is_refused() {
         password: Some(&client.password),
         ..reading()
     };
-    let (_, answer) = survivor.greet(again);
+    let (_, answer) = survivor.handshake(again);
     let response = ConnectResponse::decode(&answer[4..]).expect("a connect response");
     assert_eq!(
         (response.session, response.read_only),
@@ -169,12 +171,12 @@ fn a_reader_comes_back_with_its_password_and_a_stranger_is_refused() {
         (client.session, vec![7; 16]),
         (SessionId(77), client.password.clone()),
     ] {
-        let stranger = ConnectRequest {
+        let outsider = ConnectRequest {
             session,
             password: Some(&password),
             ..reading()
         };
-        let (_, answer) = survivor.greet(stranger);
+        let (_, answer) = survivor.handshake(outsider);
         let response = ConnectResponse::decode(&answer[4..]).expect("a connect response");
         assert!(response.is_refusal());
         assert_eq!(response.read_only, Some(true));
@@ -192,34 +194,32 @@ fn a_local_session_goes_on_at_its_server_without_a_quorum_and_writes_again_with_
         config.sessions.local = LocalSessions::Always;
         config.session_timeout_max = Duration::from_secs(40);
     });
-    ensemble.pass(TICK);
+    ensemble.advance(TICK);
     let index = ensemble.leader();
-    let client = ensemble
-        .connect(index, SessionId::NONE, &[0; 16])
-        .expect("a new session is granted");
+    let client = connect(&mut ensemble, index);
     let known = (client.session, client.password);
     for other in [(index + 1) % 3, (index + 2) % 3] {
         ensemble.stop_server(other);
     }
-    ensemble.pass(UNTIL_READ_ONLY);
+    ensemble.advance(UNTIL_READ_ONLY);
     let mut survivor = Survivor {
         ensemble,
         index,
         known: known.clone(),
     };
-    let (conn, answer) = survivor.greet(ConnectRequest {
+    let (conn, answer) = survivor.handshake(ConnectRequest {
         session: known.0,
         password: Some(&known.1),
         ..reading()
     });
-    let mut reader = Client::welcomed(conn, &answer).expect("the session goes on");
+    let mut reader = Client::from_response(conn, &answer).expect("the session goes on");
     assert_eq!(reader.session, known.0);
     for _ in 0..3 {
-        survivor.ensemble.pass(Duration::from_millis(3_000));
+        survivor.ensemble.advance(Duration::from_millis(3_000));
         assert_eq!(survivor.ask(&mut reader, &Request::Ping)[0].err(), 0);
     }
-    let heard = survivor.ask(&mut reader, &create("/b", b"", 0));
-    assert_eq!(heard[0].err(), -119);
+    let received = survivor.ask(&mut reader, &create("/b", b"", 0));
+    assert_eq!(received[0].err(), -119);
 
     let ensemble = &mut survivor.ensemble;
     ensemble.start_server((index + 1) % 3);
@@ -228,22 +228,22 @@ fn a_local_session_goes_on_at_its_server_without_a_quorum_and_writes_again_with_
     let mut writer = ensemble
         .connect(index, known.0, &known.1)
         .expect("the session goes on");
-    let heard = ensemble.ask(index, &mut writer, &create("/b", b"", 0));
-    assert_eq!(heard[0].err(), 0);
+    let received = ensemble.ask(index, &mut writer, &create("/b", b"", 0));
+    assert_eq!(received[0].err(), 0);
 }
 
 #[test]
 fn a_silent_reader_is_closed_after_its_timeout() {
     let mut survivor = Survivor::new(ReadOnlyMode::On);
     let client = survivor.reader();
-    survivor.ensemble.pass(Duration::from_millis(3_900));
+    survivor.ensemble.advance(Duration::from_millis(3_900));
     assert!(survivor.ensemble.is_open(survivor.index, client.conn));
-    survivor.ensemble.pass(Duration::from_millis(1_000));
+    survivor.ensemble.advance(Duration::from_millis(1_000));
     assert!(!survivor.ensemble.is_open(survivor.index, client.conn));
 }
 
 #[test]
-fn readers_are_sent_away_when_the_quorum_returns_and_their_sessions_are_nothing_then() {
+fn read_only_sessions_end_when_the_quorum_returns() {
     let mut survivor = Survivor::new(ReadOnlyMode::On);
     let client = survivor.reader();
     let (index, ensemble) = (survivor.index, &mut survivor.ensemble);
@@ -256,12 +256,12 @@ fn readers_are_sent_away_when_the_quorum_returns_and_their_sessions_are_nothing_
     let mut writer = ensemble
         .connect(index, survivor.known.0, &survivor.known.1)
         .expect("the session of before is still there");
-    let heard = ensemble.ask(index, &mut writer, &create("/b", b"", 0));
-    assert_eq!(heard[0].err(), 0);
+    let received = ensemble.ask(index, &mut writer, &create("/b", b"", 0));
+    assert_eq!(received[0].err(), 0);
 }
 
 #[test]
-fn words_say_that_the_server_is_read_only() {
+fn four_letter_words_report_read_only_mode() {
     let mut survivor = Survivor::new(ReadOnlyMode::On);
     let _client = survivor.reader();
     let (index, ensemble) = (survivor.index, &mut survivor.ensemble);

@@ -1,4 +1,4 @@
-//! Members that come and go while clients are served. Source: `client-protocol.md` §4.1; `zab.md` §13.
+//! Reconfiguration while clients are served. Source: `client-protocol.md` §4.1; `zab.md` §13.
 
 use crate::support::*;
 use replica::{Notice, Replica, Settings, StoredState};
@@ -14,20 +14,15 @@ const STORAGE: Storage = Storage {
     window_bytes_max: 1_000,
 };
 
-pub(crate) fn connect(ensemble: &mut Ensemble, index: usize) -> Client {
-    ensemble
-        .connect(index, SessionId::NONE, &[0; 16])
-        .expect("a new session is granted")
-}
-
 pub(crate) fn joining(number: usize, role: &str) -> String {
     format!("server.{number}=host{}:2888:3888:{role};2181", number - 1)
 }
 
-/// Asks for a change, and gives the code of the answer and the text of the new members.
+/// Sends a `reconfig`, and returns the error code and the new membership as text.
 pub(crate) fn change(
     ensemble: &mut Ensemble,
-    (index, client): (usize, &mut Client),
+    index: usize,
+    client: &mut Client,
     joining: Option<&str>,
     leaving: Option<&str>,
 ) -> (i32, String) {
@@ -37,8 +32,8 @@ pub(crate) fn change(
         members: None,
         config_version: -1,
     });
-    let heard = ensemble.ask(index, client, &request);
-    let answer = heard.iter().find(|heard| !heard.is_event());
+    let received = ensemble.ask(index, client, &request);
+    let answer = received.iter().find(|received| !received.is_event());
     let answer = answer.expect("it is answered");
     if answer.err() != 0 {
         return (answer.err(), String::new());
@@ -54,12 +49,12 @@ pub(crate) fn change(
     (0, String::from_utf8(data.to_vec()).expect("text"))
 }
 
-/// A server becomes a voter as soon as it has caught up; gives the text of the new members.
+/// Adds a voter, retrying until it has caught up. Returns the new membership as text.
 pub(crate) fn admit(ensemble: &mut Ensemble, index: usize, client: &mut Client) -> String {
     let line = joining(index + 1, "participant");
     for _ in 0..30 {
-        match change(ensemble, (0, client), Some(&line), None) {
-            (-13, _) => ensemble.pass(TICK),
+        match change(ensemble, 0, client, Some(&line), None) {
+            (-13, _) => ensemble.advance(TICK),
             (code, text) => {
                 assert_eq!(code, 0);
                 return text;
@@ -76,30 +71,31 @@ pub(crate) fn admit(ensemble: &mut Ensemble, index: usize, client: &mut Client) 
 }
 
 pub(crate) fn write(ensemble: &mut Ensemble, index: usize, client: &mut Client, path: &str) {
-    let heard = ensemble.ask(index, client, &create(path, b"", 0));
-    assert_eq!(heard[0].err(), 0, "{path}");
+    let received = ensemble.ask(index, client, &create(path, b"", 0));
+    assert_eq!(received[0].err(), 0, "{path}");
 }
 
 #[test]
 fn one_server_becomes_three_and_the_first_can_leave() {
-    for turns in 0..10 {
-        let mut ensemble = Ensemble::start_growing(1, 3, STORAGE, turns);
+    for seed in 0..10 {
+        let mut ensemble = Ensemble::start_growing(1, 3, STORAGE, seed);
         let mut client = connect(&mut ensemble, 0);
         for number in 0..50 {
             write(&mut ensemble, 0, &mut client, &format!("/a{number}"));
         }
         for index in [1, 2] {
             ensemble.start_server(index);
-            ensemble.pass(TICK * 6);
-            let (_, answer) = ensemble.greet(index, &greeting(SessionId::NONE, &[0; 16]));
-            assert!(answer.is_empty(), "who is no member serves nobody");
+            ensemble.advance(TICK * 6);
+            let (_, answer) =
+                ensemble.handshake(index, &connect_request(SessionId::NONE, &[0; 16]));
+            assert!(answer.is_empty(), "a non-member serves no clients");
             let text = admit(&mut ensemble, index, &mut client);
             assert!(text.contains(&format!("server.{}=", index + 1)), "{text}");
             write(&mut ensemble, 0, &mut client, &format!("/b{index}"));
             ensemble.wait_until_all_serve();
             connect(&mut ensemble, index);
         }
-        let (code, text) = change(&mut ensemble, (0, &mut client), None, Some("1"));
+        let (code, text) = change(&mut ensemble, 0, &mut client, None, Some("1"));
         assert_eq!(code, 0);
         assert!(!text.contains("server.1="), "{text}");
         ensemble.wait_until_all_serve();
@@ -115,7 +111,7 @@ fn one_server_becomes_three_and_the_first_can_leave() {
         write(&mut ensemble, 1, &mut client, "/c");
         ensemble.stop_server(0);
         write(&mut ensemble, 1, &mut client, "/d");
-        ensemble.pass(TICK * 4);
+        ensemble.advance(TICK * 4);
         ensemble.applied();
     }
 }
@@ -126,14 +122,14 @@ fn a_removed_follower_answers_for_one_more_tick() {
     let gone = (ensemble.leader() + 1) % 3;
     let mut client = connect(&mut ensemble, gone);
     let leaving = (gone + 1).to_string();
-    let (code, _) = change(&mut ensemble, (gone, &mut client), None, Some(&leaving));
+    let (code, _) = change(&mut ensemble, gone, &mut client, None, Some(&leaving));
     assert_eq!(code, 0);
     write(&mut ensemble, gone, &mut client, "/a");
     assert!(!ensemble.notices(gone).contains(&Notice::Removed));
-    ensemble.pass(TICK * 2);
+    ensemble.advance(TICK * 2);
     assert!(!ensemble.is_open(gone, client.conn));
     assert!(ensemble.notices(gone).contains(&Notice::Removed));
-    let (_, answer) = ensemble.greet(gone, &greeting(SessionId::NONE, &[0; 16]));
+    let (_, answer) = ensemble.handshake(gone, &connect_request(SessionId::NONE, &[0; 16]));
     assert!(answer.is_empty());
 }
 
@@ -144,9 +140,9 @@ fn the_last_of_two_starts_again_without_the_other() {
     let (kept, gone) = (ensemble.leader(), 1 - ensemble.leader());
     let mut client = connect(&mut ensemble, kept);
     let leaving = (gone + 1).to_string();
-    let (code, _) = change(&mut ensemble, (kept, &mut client), None, Some(&leaving));
+    let (code, _) = change(&mut ensemble, kept, &mut client, None, Some(&leaving));
     assert_eq!(code, 0);
-    ensemble.pass(TICK);
+    ensemble.advance(TICK);
     ensemble.stop_server(gone);
     ensemble.stop_server(kept);
     ensemble.start_server(kept);
@@ -174,7 +170,7 @@ fn members_survive_restarts_of_all_and_a_snapshot() {
             ensemble.stop_server(index);
         }
         ensemble.start_server(0);
-        ensemble.pass(TICK * 20);
+        ensemble.advance(TICK * 20);
         let roles: Vec<_> = ensemble.replicas().map(Replica::role).collect();
         assert_eq!(roles, [Role::Looking], "one of three is no majority");
         ensemble.start_server(1);
@@ -186,7 +182,7 @@ fn members_survive_restarts_of_all_and_a_snapshot() {
 }
 
 #[test]
-fn the_others_send_the_first_server_what_its_disk_lost_though_its_file_names_it_alone() {
+fn peers_repair_a_corrupt_log_even_if_the_config_file_lists_none() {
     let storage = Storage {
         snapshot_txns: 100_000,
         window_bytes_max: 1 << 20,
@@ -202,25 +198,25 @@ fn the_others_send_the_first_server_what_its_disk_lost_though_its_file_names_it_
         write(&mut ensemble, 0, &mut client, &format!("/{number}"));
     }
     ensemble.stop_server(0);
-    // Behind the members.
-    ensemble.disk(0).rot_the_log(3_000);
+    // This offset is after the configuration records.
+    ensemble.disk(0).corrupt_log(3_000);
     ensemble.start_server(0);
     ensemble.wait_until_all_serve();
-    ensemble.pass(TICK);
+    ensemble.advance(TICK);
     ensemble.applied();
 }
 
 #[test]
-fn whoever_watches_the_members_is_told_and_a_wrong_version_is_refused() {
+fn reconfig_fires_watches_and_checks_the_version() {
     let mut ensemble = Ensemble::start_growing(3, 4, STORAGE, 1);
     let follower = (ensemble.leader() + 1) % 3;
     let mut watcher = connect(&mut ensemble, follower);
     let mut client = connect(&mut ensemble, 0);
     ensemble.ask(follower, &mut watcher, &get("/zookeeper/config", true));
     let line = joining(4, "observer");
-    let (code, text) = change(&mut ensemble, (0, &mut client), Some(&line), None);
+    let (code, text) = change(&mut ensemble, 0, &mut client, Some(&line), None);
     assert_eq!(code, 0);
-    let event = &ensemble.hear(follower, &mut watcher)[0];
+    let event = &ensemble.receive(follower, &mut watcher)[0];
     assert_eq!(event_of(event), "NodeDataChanged /zookeeper/config");
     let (_, version) = text.rsplit_once("version=").expect("it has one");
     let version = i64::from_str_radix(version, 16).expect("it is hexadecimal");
@@ -242,11 +238,11 @@ fn whoever_watches_the_members_is_told_and_a_wrong_version_is_refused() {
 fn members_that_can_change_begin_with_the_version_of_the_first_epoch() {
     let mut ensemble = Ensemble::start_growing(3, 4, STORAGE, 1);
     let mut client = connect(&mut ensemble, 0);
-    let heard = ensemble.ask(0, &mut client, &get("/zookeeper/config", false));
+    let received = ensemble.ask(0, &mut client, &get("/zookeeper/config", false));
     let Response::Data {
         data: Some(data),
         stat,
-    } = heard[0].response()
+    } = received[0].response()
     else {
         panic!("data")
     };
@@ -263,14 +259,14 @@ fn members_that_can_change_begin_with_the_version_of_the_first_epoch() {
 }
 
 #[test]
-fn a_majority_of_new_members_has_to_be_there() {
+fn reconfig_needs_a_quorum_of_the_new_members() {
     let mut ensemble = Ensemble::start_growing(1, 3, STORAGE, 1);
     let mut client = connect(&mut ensemble, 0);
     let line = joining(2, "participant");
-    let (code, _) = change(&mut ensemble, (0, &mut client), Some(&line), None);
+    let (code, _) = change(&mut ensemble, 0, &mut client, Some(&line), None);
     assert_eq!(code, -13);
     write(&mut ensemble, 0, &mut client, "/still-there");
-    let (code, _) = change(&mut ensemble, (0, &mut client), None, Some("1"));
+    let (code, _) = change(&mut ensemble, 0, &mut client, None, Some("1"));
     assert_eq!(code, -8, "the last voter stays");
 }
 
@@ -280,18 +276,13 @@ fn a_new_machine_takes_the_place_of_a_dead_one() {
     let dead = (ensemble.leader() + 1) % 3;
     ensemble.stop_server(dead);
     ensemble.start_server(3);
-    ensemble.pass(TICK * 6);
+    ensemble.advance(TICK * 6);
     let server = ensemble.leader();
     let mut client = connect(&mut ensemble, server);
     let (line, gone) = (joining(4, "participant"), (dead + 1).to_string());
-    let (code, _) = change(
-        &mut ensemble,
-        (server, &mut client),
-        Some(&line),
-        Some(&gone),
-    );
+    let (code, _) = change(&mut ensemble, server, &mut client, Some(&line), Some(&gone));
     assert_eq!(code, 0);
-    ensemble.pass(TICK * 4);
+    ensemble.advance(TICK * 4);
     let new = ensemble.replicas().last().expect("it runs").summary();
     assert_eq!((new.me, new.standing), (ServerId(4), Standing::Member));
     // The new server counts as a voter: together with one old server it forms a quorum.
@@ -303,15 +294,15 @@ fn a_new_machine_takes_the_place_of_a_dead_one() {
 }
 
 #[test]
-fn a_server_that_stands_alone_serves_with_the_log_of_an_ensemble() {
+fn a_standalone_server_starts_from_an_ensembles_log() {
     let mut ensemble = Ensemble::start_growing(1, 2, STORAGE, 1);
     let mut client = connect(&mut ensemble, 0);
     ensemble.start_server(1);
     admit(&mut ensemble, 1, &mut client);
-    ensemble.pass(TICK);
+    ensemble.advance(TICK);
     ensemble.stop_server(1);
     ensemble.stop_server(0);
-    // The configuration file names no servers any more.
+    // The config file names no servers any more.
     let disk = std::mem::take(ensemble.disk(0));
     let mut server = Standalone::start_on(disk, config());
     for _ in 0..2 {
@@ -323,7 +314,7 @@ fn a_server_that_stands_alone_serves_with_the_log_of_an_ensemble() {
 
 #[test]
 #[expect(deprecated, reason = "this also tests the released getters")]
-fn who_founds_an_ensemble_looks_for_the_others_where_its_configuration_says() {
+fn a_refounded_server_uses_the_addresses_in_its_config_file() {
     let mut ensemble = Ensemble::start_growing(1, 2, STORAGE, 1);
     let mut client = connect(&mut ensemble, 0);
     ensemble.start_server(1);
@@ -349,7 +340,7 @@ fn who_founds_an_ensemble_looks_for_the_others_where_its_configuration_says() {
     };
     let of_the_log = (Some("host1".to_owned()), Some(2181));
     assert_eq!(stated(&mut disk), of_the_log);
-    Wal::refound(&mut disk, ServerId(1)).expect("its data is whole");
+    Wal::refound(&mut disk, ServerId(1)).expect("its data is intact");
     assert_eq!(stated(&mut disk), (None, None));
 }
 
@@ -367,7 +358,7 @@ fn an_observer_of_a_follower_becomes_a_voter_while_another_voter_is_down() {
     let leader = ensemble.leader();
     let mut client = connect(&mut ensemble, leader);
     let line = joining(4, "observer");
-    let (code, _) = change(&mut ensemble, (leader, &mut client), Some(&line), None);
+    let (code, _) = change(&mut ensemble, leader, &mut client, Some(&line), None);
     assert_eq!(code, 0);
     ensemble.start_server(3);
     ensemble.wait_until_all_serve();
@@ -376,7 +367,7 @@ fn an_observer_of_a_follower_becomes_a_voter_while_another_voter_is_down() {
     for path in ["/a", "/b"] {
         write(&mut ensemble, leader, &mut client, path);
     }
-    ensemble.pass(TICK);
+    ensemble.advance(TICK);
     ensemble.stop_server(3);
     ensemble.start_server(3);
     ensemble.wait_until_all_serve();
@@ -387,7 +378,7 @@ fn an_observer_of_a_follower_becomes_a_voter_while_another_voter_is_down() {
     assert_ne!(master, leader);
     let down = (0..3).find(|index| ![leader, master].contains(index));
     ensemble.stop_server(down.expect("one is left"));
-    ensemble.pass(TICK * 2);
+    ensemble.advance(TICK * 2);
     let mut client = connect(&mut ensemble, leader);
     let line = joining(4, "participant");
     let request = Request::Reconfig(Reconfig {
@@ -396,11 +387,11 @@ fn an_observer_of_a_follower_becomes_a_voter_while_another_voter_is_down() {
         members: None,
         config_version: -1,
     });
-    let mut heard = ensemble.ask(leader, &mut client, &request);
+    let mut received = ensemble.ask(leader, &mut client, &request);
     // The new voter has to follow the leader itself before its vote counts.
-    ensemble.pass(TICK * 4);
-    heard.extend(ensemble.hear(leader, &mut client));
-    assert_eq!(heard[0].err(), 0);
+    ensemble.advance(TICK * 4);
+    received.extend(ensemble.receive(leader, &mut client));
+    assert_eq!(received[0].err(), 0);
     let learners = ensemble.replica(leader).summary().learners;
     assert!(learners.iter().any(|learner| learner.server == ServerId(4)));
 }
@@ -410,13 +401,13 @@ fn a_stopped_server_shows_the_members_as_it_did_while_it_ran() {
     let mut ensemble = Ensemble::start_growing(1, 2, STORAGE, 1);
     let mut client = connect(&mut ensemble, 0);
     let line = joining(2, "observer");
-    let (code, _) = change(&mut ensemble, (0, &mut client), Some(&line), None);
+    let (code, _) = change(&mut ensemble, 0, &mut client, Some(&line), None);
     assert_eq!(code, 0);
     let shown = ensemble.replica(0).observe().tree.stat("/zookeeper/config");
     assert_ne!(shown.map(|stat| stat.mtime.0), Some(0));
     ensemble.stop_server(0);
     let stored = StoredState::read(ensemble.disk(0), TreeConfig::new([0; 2]));
-    let stored = stored.expect("its data is whole");
+    let stored = stored.expect("its data is intact");
     assert_eq!(stored.tree.stat("/zookeeper/config"), shown);
 }
 
@@ -424,7 +415,7 @@ fn a_stopped_server_shows_the_members_as_it_did_while_it_ran() {
 fn a_new_server_finds_the_leader_within_half_a_second() {
     let mut ensemble = Ensemble::start_growing(3, 4, STORAGE, 1);
     ensemble.start_server(3);
-    ensemble.pass(Duration::from_millis(500));
+    ensemble.advance(Duration::from_millis(500));
     let role = ensemble.replica(3).role();
     assert!(matches!(role, Role::Following { .. }), "{role:?}");
 }

@@ -1,4 +1,4 @@
-//! Data that a released version wrote is opened whole.
+//! Data directories from released versions open without loss.
 
 use crate::support::*;
 use std::fs;
@@ -38,17 +38,17 @@ fn released() -> MemoryDisk {
 }
 
 #[test]
-fn a_directory_of_0_1_0_opens_whole_and_is_written_on() {
+fn a_0_1_0_directory_opens_and_accepts_writes() {
     let mut server = Standalone::start_on(released(), config());
     assert_eq!(server.replica.findings(), []);
     let mut client = server.connect();
     for n in 0..60 {
-        let heard = server.ask(&mut client, &get(&format!("/app/n{n:02}"), false));
+        let received = server.ask(&mut client, &get(&format!("/app/n{n:02}"), false));
         if n >= 50 {
-            assert_eq!(heard[0].err(), -101, "it was deleted");
+            assert_eq!(received[0].err(), -101, "it was deleted");
             continue;
         }
-        let Response::Data { data, stat } = heard[0].response() else {
+        let Response::Data { data, stat } = received[0].response() else {
             panic!("a node's data")
         };
         let is_changed = n % 7 == 0;
@@ -56,8 +56,8 @@ fn a_directory_of_0_1_0_opens_whole_and_is_written_on() {
         assert_eq!(data.as_deref(), Some(format!("{word} {n}").as_bytes()));
         assert_eq!(stat.version, i32::from(is_changed));
     }
-    let heard = server.ask(&mut client, &create("/app/new", b"new", 0));
-    assert_eq!(heard[0].err(), 0);
+    let received = server.ask(&mut client, &create("/app/new", b"new", 0));
+    assert_eq!(received[0].err(), 0);
     let digest = server.replica.tree().digest();
     let server = server.restart(config());
     assert_eq!(server.replica.tree().digest(), digest);

@@ -1,4 +1,4 @@
-//! How a session lives and ends. Source: `client-protocol.md` §2.4 to §2.7.
+//! Session lifetime, expiry and closing. Source: `client-protocol.md` §2.4 to §2.7.
 
 use crate::support::*;
 use replica::Notice;
@@ -20,10 +20,10 @@ fn closing_a_session_removes_its_ephemerals_and_the_connection() {
             watch: true,
         },
     );
-    let heard = server.ask(&mut owner, &Request::Write(Op::CloseSession));
-    assert_eq!(heard[0].err(), 0);
+    let received = server.ask(&mut owner, &Request::Write(Op::CloseSession));
+    assert_eq!(received[0].err(), 0);
     assert!(server.closed.contains(&owner.conn));
-    assert_eq!(event_of(&server.hear(&mut other)[0]), "NodeDeleted /e");
+    assert_eq!(event_of(&server.receive(&mut other)[0]), "NodeDeleted /e");
     assert!(
         server.connect_as(owner.session, &owner.password).is_none(),
         "the session is over"
@@ -41,14 +41,14 @@ fn a_silent_session_expires_after_its_timeout_and_not_before() {
         watch: false,
     };
     for _ in 0..3 {
-        server.pass(Duration::from_secs(3));
+        server.advance(Duration::from_secs(3));
         assert_eq!(
             server.ask(&mut other, &exists)[0].err(),
             0,
             "within the timeout"
         );
     }
-    server.pass(Duration::from_secs(5));
+    server.advance(Duration::from_secs(5));
     assert_eq!(
         server.ask(&mut other, &exists)[0].err(),
         -101,
@@ -63,7 +63,7 @@ fn a_silent_session_expires_after_its_timeout_and_not_before() {
 }
 
 #[test]
-fn a_client_that_is_only_told_things_expires_all_the_same() {
+fn receiving_events_does_not_keep_a_session_alive() {
     let mut server = Standalone::start();
     let mut owner = server.connect();
     let mut other = server.connect();
@@ -75,7 +75,7 @@ fn a_client_that_is_only_told_things_expires_all_the_same() {
     };
     server.ask(&mut owner, &watch);
     for _ in 0..15 {
-        server.pass(Duration::from_secs(1));
+        server.advance(Duration::from_secs(1));
         server.ask(&mut other, &set("/busy", b"", -1));
         let sent = server.sent.remove(&owner.conn).unwrap_or_default();
         server.input(Input::ClientSent {
@@ -88,19 +88,19 @@ fn a_client_that_is_only_told_things_expires_all_the_same() {
 }
 
 #[test]
-fn a_server_that_was_stopped_for_long_hears_its_clients_before_it_expires_them() {
+fn a_process_pause_does_not_expire_active_sessions() {
     let mut server = Standalone::start();
     let mut client = server.connect();
     server.now += Duration::from_secs(60);
     server.input(Input::Timeout);
     server.run();
     assert_eq!(server.ask(&mut client, &Request::Ping)[0].err(), 0);
-    server.pass(Duration::from_secs(8));
+    server.advance(Duration::from_secs(8));
     assert!(
         !server.closed.contains(&client.conn),
-        "it spoke as soon as it was heard"
+        "it pinged right after the pause"
     );
-    server.pass(Duration::from_secs(5));
+    server.advance(Duration::from_secs(5));
     assert!(
         server.closed.contains(&client.conn),
         "it was silent for its timeout since"
@@ -112,15 +112,15 @@ fn a_ping_in_time_keeps_a_session_whatever_else_is_due_meanwhile() {
     let mut server = Standalone::start();
     let mut client = server.connect();
     for _ in 0..20 {
-        server.pass(Duration::from_millis(9_700));
+        server.advance(Duration::from_millis(9_700));
         server.ask(&mut client, &Request::Ping);
     }
-    server.pass(Duration::from_millis(100));
+    server.advance(Duration::from_millis(100));
     assert!(!server.closed.contains(&client.conn));
 }
 
 #[test]
-fn what_is_pipelined_behind_the_end_of_a_session_is_neither_answered_nor_carried_out() {
+fn requests_pipelined_after_close_session_are_dropped() {
     let mut server = Standalone::start();
     let mut client = server.connect();
     let before = server.replica.applied();
@@ -135,11 +135,11 @@ fn what_is_pipelined_behind_the_end_of_a_session_is_neither_answered_nor_carried
 }
 
 #[test]
-fn the_end_of_a_session_may_be_asked_for_with_any_xid() {
+fn close_session_accepts_any_xid() {
     let mut server = Standalone::start();
     let conn = server.connect().conn;
     let zxid = i64::try_from(server.replica.applied().0).expect("a small zxid") + 1;
-    let sent = server.send(conn, &frame(0, -11, &[]));
+    let sent = server.send(conn, &frame(0, CLOSE_SESSION, &[]));
     let reply = &replies(&sent)[0];
     assert_eq!((reply.xid, reply.zxid, reply.err), (0, zxid, 0));
     assert_eq!(reply.body, []);
@@ -152,11 +152,14 @@ fn a_session_outlives_its_connection_and_its_watches_do_not() {
     let client = server.connect();
     let other = server.connect().conn;
     let ephemeral = [text("/e"), text(""), open(), int(1)];
-    assert_eq!(server.code(client.conn, 1, &ephemeral), 0);
-    assert_eq!(server.code(client.conn, 4, &[text("/e"), vec![1]]), 0);
+    assert_eq!(server.code(client.conn, CREATE, &ephemeral), 0);
+    assert_eq!(
+        server.code(client.conn, GET_DATA, &[text("/e"), vec![1]]),
+        0
+    );
     server.input(Input::ClientClosed { conn: client.conn });
-    server.pass(Duration::from_secs(3));
-    assert_eq!(server.code(other, 3, &[text("/e"), vec![0]]), 0);
+    server.advance(Duration::from_secs(3));
+    assert_eq!(server.code(other, EXISTS, &[text("/e"), vec![0]]), 0);
     let back = server
         .connect_as(client.session, &client.password)
         .expect("it is resumed");
@@ -165,18 +168,21 @@ fn a_session_outlives_its_connection_and_its_watches_do_not() {
 }
 
 #[test]
-fn a_session_that_expires_is_just_closed_and_others_hear_of_its_nodes() {
+fn expiry_closes_the_connection_and_fires_watches_on_ephemerals() {
     let mut server = Standalone::start();
     let owner = server.connect();
     let other = server.connect();
     let ephemeral = [text("/e"), text(""), open(), int(1)];
-    assert_eq!(server.code(owner.conn, 1, &ephemeral), 0);
-    assert_eq!(server.code(owner.conn, 8, &[text("/"), vec![1]]), 0);
-    assert_eq!(server.code(other.conn, 4, &[text("/e"), vec![1]]), 0);
-    let mut heard = Vec::new();
+    assert_eq!(server.code(owner.conn, CREATE, &ephemeral), 0);
+    assert_eq!(
+        server.code(owner.conn, GET_CHILDREN, &[text("/"), vec![1]]),
+        0
+    );
+    assert_eq!(server.code(other.conn, GET_DATA, &[text("/e"), vec![1]]), 0);
+    let mut received = Vec::new();
     for _ in 0..7 {
-        server.pass(Duration::from_secs(2));
-        heard.extend(server.send(other.conn, &frame(-2, 11, &[])));
+        server.advance(Duration::from_secs(2));
+        received.extend(server.send(other.conn, &frame(-2, PING, &[])));
     }
     assert!(server.is_closed(owner.conn));
     let last = server.sent.remove(&owner.conn).unwrap_or_default();
@@ -185,7 +191,7 @@ fn a_session_that_expires_is_just_closed_and_others_hear_of_its_nodes() {
         "its own events at most"
     );
     let deleted = [int(2), int(3), text("/e")].concat();
-    let events: Vec<_> = replies(&heard)
+    let events: Vec<_> = replies(&received)
         .into_iter()
         .filter(|reply| reply.xid == -1)
         .collect();
@@ -198,8 +204,8 @@ fn every_request_keeps_a_session_alive() {
     let mut server = Standalone::start();
     let client = server.connect();
     for _ in 0..8 {
-        server.pass(Duration::from_secs(8));
-        assert_eq!(server.code(client.conn, 3, &[text("/"), vec![0]]), 0);
+        server.advance(Duration::from_secs(8));
+        assert_eq!(server.code(client.conn, EXISTS, &[text("/"), vec![0]]), 0);
     }
     assert!(!server.is_closed(client.conn));
 }
@@ -209,9 +215,9 @@ fn sessions_have_their_full_timeout_after_a_restart() {
     let server = Standalone::start();
     let mut server = server.restart(config());
     let client = server.connect();
-    server.pass(Duration::from_secs(9));
+    server.advance(Duration::from_secs(9));
     let mut server = server.restart(config());
-    server.pass(Duration::from_secs(9));
+    server.advance(Duration::from_secs(9));
     assert!(server.replica.sessions().contains(client.session));
     assert!(
         server
@@ -227,6 +233,6 @@ fn a_session_that_is_closed_by_its_new_connection_is_over() {
     let new = server
         .connect_as(client.session, &client.password)
         .expect("it is resumed");
-    assert_eq!(server.code(new.conn, -11, &[]), 0);
+    assert_eq!(server.code(new.conn, CLOSE_SESSION, &[]), 0);
     assert!(!server.replica.sessions().contains(client.session));
 }

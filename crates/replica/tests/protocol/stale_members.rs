@@ -1,6 +1,6 @@
 //! Servers whose members are outdated, and observers that only their own config file lists.
 
-use crate::reconfig::{admit, change, connect, joining, write};
+use crate::reconfig::{admit, change, joining, write};
 use crate::support::*;
 use quorum_proto::{Decoder, Handshake, Hello, PeerFrame, PortKind};
 use replica::io::{Input, Output};
@@ -22,12 +22,12 @@ pub(crate) fn listing(voters: &[usize], observers: &[usize]) -> Membership {
 fn reconfigure(ensemble: &mut Ensemble, joins: Option<&str>, leaves: Option<&str>) {
     let leader = ensemble.leader();
     let mut client = connect(ensemble, leader);
-    assert_eq!(change(ensemble, (leader, &mut client), joins, leaves).0, 0);
-    ensemble.pass(TICK * 4);
+    assert_eq!(change(ensemble, leader, &mut client, joins, leaves).0, 0);
+    ensemble.advance(TICK * 4);
 }
 
 fn serves(ensemble: &mut Ensemble, index: usize) -> bool {
-    let (_, answer) = ensemble.greet(index, &greeting(SessionId::NONE, &[0; 16]));
+    let (_, answer) = ensemble.handshake(index, &connect_request(SessionId::NONE, &[0; 16]));
     !answer.is_empty()
 }
 
@@ -62,7 +62,7 @@ pub(crate) fn servers_that_were_down_find_a_leader_that_joined_meanwhile() {
 }
 
 #[test]
-pub(crate) fn a_member_that_was_down_forms_a_quorum_with_a_voter_that_it_never_heard_of() {
+pub(crate) fn a_member_that_was_down_forms_a_quorum_with_an_unknown_new_voter() {
     let mut ensemble = led_by_a_newcomer();
     ensemble.stop_server(1);
     ensemble.start_server(0);
@@ -136,7 +136,7 @@ fn a_joining_observer_keeps_its_clients_when_it_becomes_a_voter() {
     assert!(ensemble.notices(1).contains(&Notice::Admitted));
 }
 
-/// What server 1 of 1, 2 and 3 does when these frames arrive on its election port.
+/// How server 1 of three reacts to frames on its election port.
 #[derive(Debug, Default, PartialEq)]
 struct Reaction {
     sent: Vec<PeerFrame>,
@@ -222,7 +222,7 @@ pub(crate) fn members_are_sent_only_to_a_server_that_states_an_older_version() {
 }
 
 #[test]
-pub(crate) fn an_unknown_server_is_heard_only_with_newer_members_that_name_both() {
+pub(crate) fn an_unknown_server_needs_a_newer_membership_that_lists_both() {
     let members = |voters: &[usize], version| PeerFrame::Members(versioned(voters, version));
     let outcome = |reconfig, frames: &[PeerFrame]| {
         let reaction = react(reconfig, frames);

@@ -17,7 +17,7 @@ const STORAGE: Storage = Storage {
 const SECOND: Duration = Duration::from_secs(1);
 
 fn login(user_and_password: &str) -> Vec<u8> {
-    frame(-4, 100, &[int(0), text("digest"), text(user_and_password)])
+    frame(-4, AUTH, &[int(0), text("digest"), text(user_and_password)])
 }
 
 fn client(ensemble: &mut Ensemble, index: usize, user_and_password: &str) -> Client {
@@ -30,7 +30,7 @@ fn client(ensemble: &mut Ensemble, index: usize, user_and_password: &str) -> Cli
 }
 
 fn view(ensemble: &mut Ensemble, index: usize) -> EnsembleView {
-    let (conn, answer) = ensemble.greet(index, ENSEMBLE_QUERY);
+    let (conn, answer) = ensemble.handshake(index, ENSEMBLE_QUERY);
     assert!(!ensemble.is_open(index, conn));
     EnsembleView::from_frame(&answer).expect("it is a view")
 }
@@ -40,8 +40,8 @@ fn roles(view: &EnsembleView) -> Vec<&'static str> {
 }
 
 fn read_top(ensemble: &mut Ensemble, index: usize, client: &mut Client) -> Option<Top> {
-    let heard = ensemble.ask(index, client, &get(TOP_PATH, false));
-    let Response::Data { data, .. } = heard[0].response() else {
+    let received = ensemble.ask(index, client, &get(TOP_PATH, false));
+    let Response::Data { data, .. } = received[0].response() else {
         panic!("it is a read");
     };
     wire::decode(&data?)
@@ -54,7 +54,7 @@ fn evict(ensemble: &mut Ensemble, index: usize, by: &mut Client, session: Sessio
 
 #[test]
 fn every_server_knows_every_member_even_behind_an_observer_master() {
-    let mut ensemble = Ensemble::start_observed((3, 2), STORAGE, 1);
+    let mut ensemble = Ensemble::start_with_observers(3, 2, STORAGE, 1);
     (0..5).for_each(|index| ensemble.stop_server(index));
     ensemble.use_observer_masters();
     (0..5).for_each(|index| ensemble.start_server(index));
@@ -72,7 +72,7 @@ fn every_server_knows_every_member_even_behind_an_observer_master() {
     }
     let mut writer = client(&mut ensemble, 4, "a:b");
     ensemble.ask(4, &mut writer, &create("/a", b"", 0));
-    ensemble.pass(3 * SECOND);
+    ensemble.advance(3 * SECOND);
     let applied = ensemble.applied();
     for member in view(&mut ensemble, 3).members {
         assert_eq!((member.zxid, member.lag), (Some(applied), Some(0)));
@@ -88,11 +88,11 @@ fn every_server_knows_every_member_even_behind_an_observer_master() {
 }
 
 #[test]
-fn a_server_without_a_leader_says_so_and_vouches_for_nobody() {
+fn a_server_without_a_leader_shows_other_roles_as_unknown() {
     let mut ensemble = Ensemble::start(3, STORAGE, 1);
     let first = ensemble.leader();
     ensemble.stop_server(first);
-    ensemble.pass(2 * SECOND);
+    ensemble.advance(2 * SECOND);
     let second = ensemble.leader();
     let last = 3 - first - second;
     let seen = view(&mut ensemble, last);
@@ -101,7 +101,7 @@ fn a_server_without_a_leader_says_so_and_vouches_for_nobody() {
     assert!(leaders.eq([second as u64 + 1, first as u64 + 1]));
     ensemble.stop_server(second);
     ensemble.run();
-    ensemble.pass(5 * SECOND);
+    ensemble.advance(5 * SECOND);
     ensemble.run();
     let seen = view(&mut ensemble, last);
     assert_eq!((seen.leader, seen.leaderless_ms), (None, Some(5_000)));
@@ -120,7 +120,7 @@ fn a_follower_with_a_hung_disk_shows_its_lag() {
     for _ in 0..7 {
         ensemble.ask(leader, &mut writer, &set("/", b"", -1));
     }
-    ensemble.pass(SECOND * 3 / 2);
+    ensemble.advance(SECOND * 3 / 2);
     assert_eq!(view(&mut ensemble, other).members[slow].lag, Some(7));
 }
 
@@ -173,8 +173,8 @@ fn one_noisy_client_among_500_on_another_server_is_named_with_its_path_within_fi
             .flat_map(|_| noisy.encode(&get("/hot", false)))
             .collect();
         ensemble.send(there, noisy.conn, &reads);
-        ensemble.hear(there, &mut noisy);
-        ensemble.pass(SECOND / 2);
+        ensemble.receive(there, &mut noisy);
+        ensemble.advance(SECOND / 2);
         assert!(ensemble.now.since(began) <= 5 * SECOND);
     };
     let first = &top.sessions[0];
@@ -203,8 +203,8 @@ fn one_noisy_client_among_500_on_another_server_is_named_with_its_path_within_fi
         (top.servers[there].sessions, top.sessions.len()),
         (500, 200)
     );
-    // Sampling ends when nobody looks any more.
-    ensemble.pass(12 * SECOND);
+    // Sampling stops when `top` is no longer read.
+    ensemble.advance(12 * SECOND);
     for index in 0..3 {
         assert!(
             ensemble
@@ -230,8 +230,8 @@ fn a_large_tree_is_surveyed_in_steps_and_a_small_one_exactly() {
             op
         };
         let parts = paths.iter().map(|path| part(path)).collect();
-        let heard = server.ask(&mut client, &Request::Write(zk_types::Op::Multi(parts)));
-        assert_eq!(heard[0].err(), 0);
+        let received = server.ask(&mut client, &Request::Write(zk_types::Op::Multi(parts)));
+        assert_eq!(received[0].err(), 0);
     };
     let size_of = |top: &Top, path: &str| {
         let subtree = top.subtrees.iter().find(|it| it.path == path).unwrap();
@@ -258,7 +258,7 @@ fn a_large_tree_is_surveyed_in_steps_and_a_small_one_exactly() {
         !server.replica.top().subtrees_estimated,
         "the survey has only begun"
     );
-    server.pass(SECOND / 10);
+    server.advance(SECOND / 10);
     let top = server.replica.top();
     assert!(top.subtrees_estimated && top.subtrees.len() <= 50);
     for path in ["/a", "/b"] {
@@ -280,14 +280,14 @@ fn only_the_super_user_sees_the_load_or_evicts_even_without_acls() {
         let evicted = evict(&mut ensemble, 1, &mut other, victim.session);
         assert_eq!([read, evicted], [ErrorCode::NoAuth.code(); 2]);
     }
-    ensemble.pass(2 * SECOND);
+    ensemble.advance(2 * SECOND);
     assert!(ensemble.is_open(0, victim.conn));
     assert!(ensemble.replica(1).top().sessions.is_empty());
     let mut operator = client(&mut ensemble, 1, "super:secret");
     for name in ["0x999", "0x0", "0x", "0x+1", "7", "0x11111111111111111"] {
         let path = format!("{SESSIONS_PATH}{name}");
-        let heard = ensemble.ask(1, &mut operator, &delete(&path));
-        assert_eq!(heard[0].err(), ErrorCode::NoNode.code(), "{name}");
+        let received = ensemble.ask(1, &mut operator, &delete(&path));
+        assert_eq!(received[0].err(), ErrorCode::NoNode.code(), "{name}");
     }
 }
 
@@ -395,7 +395,7 @@ fn the_stages_of_a_write_and_the_traffic_per_namespace_are_measured() {
     ] {
         ensemble.ask(leader, &mut writer, &request);
     }
-    ensemble.pass(Duration::from_millis(40));
+    ensemble.advance(Duration::from_millis(40));
     ensemble.set_hung(None);
     ensemble.run();
     let ack = format!("max_{}_ack_latency", slow + 1);

@@ -1,13 +1,11 @@
-//! Four-letter words beside those of Apache 3.9.5, line by line: the names of keys and the forms
-//! of lines, not the numbers in them.
+//! Compares four-letter words with Apache 3.9.5 line by line, ignoring the numbers.
 //!
-//! `transcripts/apache.txt` holds what Apache's servers answered while one session owned `/e` and
-//! watched the data of `/a` and `/a/b` and the children of `/a`, with every number as `#`.
+//! `transcripts/apache.txt` has Apache's responses, with every number replaced by `#`. During the recording, one session owned `/e`, and watched
+//! the data of `/a` and `/a/b` and the children of `/a`.
 
 use crate::support::*;
 use std::collections::{BTreeMap, BTreeSet};
 use zk_proto::Request;
-use zk_types::SessionId;
 
 const APACHE: &str = include_str!("transcripts/apache.txt");
 
@@ -70,13 +68,13 @@ fn apache() -> BTreeMap<(String, String), String> {
         .collect()
 }
 
-/// A server in the state of Apache's servers at the recording, and the server's answers.
-struct Scene {
+/// A server in the same state as Apache's during the recording.
+struct Fixture {
     ensemble: Ensemble,
     index: usize,
 }
 
-impl Scene {
+impl Fixture {
     fn new(server: &str) -> Self {
         let storage = Storage {
             snapshot_txns: 100_000,
@@ -84,14 +82,12 @@ impl Scene {
         };
         let count = if server == "alone" { 1 } else { 3 };
         let mut ensemble = Ensemble::start(count, storage, 1);
-        ensemble.pass(TICK);
+        ensemble.advance(TICK);
         let index = match server {
             "follower" => (ensemble.leader() + 1) % 3,
             _ => ensemble.leader(),
         };
-        let mut client = ensemble
-            .connect(index, SessionId::NONE, &[0; 16])
-            .expect("a new session is granted");
+        let mut client = connect(&mut ensemble, index);
         let data = |path: &'static str| Request::GetData {
             path: Some(path.into()),
             watch: true,
@@ -109,10 +105,10 @@ impl Scene {
             data("/a/b"),
         ];
         for request in &requests {
-            let heard = ensemble.ask(index, &mut client, request);
-            assert_eq!(heard.last().expect("an answer").err(), 0);
+            let received = ensemble.ask(index, &mut client, request);
+            assert_eq!(received.last().expect("an answer").err(), 0);
         }
-        Scene { ensemble, index }
+        Fixture { ensemble, index }
     }
 
     fn word(&mut self, word: &str) -> String {
@@ -120,7 +116,7 @@ impl Scene {
     }
 }
 
-/// The form of an answer: without numbers, dates, names of machines and places.
+/// Normalises a response by masking numbers, dates, host names and paths.
 fn form(word: &str, text: &str) -> String {
     let mut lines: Vec<String> = text.split('\n').map(form_of_line).collect();
     if word == "cons" {
@@ -155,7 +151,7 @@ fn form_of_line(line: &str) -> String {
     }
 }
 
-/// Each number, decimal fraction, dotted address and hexadecimal number as one sign.
+/// Replaces each integer, decimal, dotted address and hexadecimal number with `#`.
 fn without_numbers(line: &str) -> String {
     let mut form = String::new();
     let mut rest = line;
@@ -186,23 +182,23 @@ fn without_numbers(line: &str) -> String {
 }
 
 #[test]
-fn every_word_has_the_form_it_has_at_apache() {
+fn every_four_letter_word_matches_apaches_format() {
     let apache = apache();
     for server in ["alone", "leader", "follower"] {
-        let mut scene = Scene::new(server);
+        let mut fixture = Fixture::new(server);
         for word in [
             "srvr", "stat", "conf", "cons", "dump", "wchs", "wchc", "wchp", "dirs", "gtmk", "isro",
             "ruok", "hash", "crst", "srst",
         ] {
             let expected = &apache[&(word.to_owned(), server.to_owned())];
-            let answer = form(word, &scene.word(word));
+            let answer = form(word, &fixture.word(word));
             assert_eq!(&answer, expected, "{word} of the server that is {server}");
         }
     }
 }
 
 #[test]
-fn mntr_has_the_keys_of_apache_in_their_forms() {
+fn mntr_has_apaches_keys_and_value_types() {
     let apache = apache();
     for server in ["alone", "leader", "follower"] {
         let mut known = BTreeMap::new();
@@ -225,7 +221,7 @@ fn mntr_has_the_keys_of_apache_in_their_forms() {
                 }
             }
         }
-        let text = Scene::new(server).word("mntr");
+        let text = Fixture::new(server).word("mntr");
         let mut shown = BTreeSet::new();
         for line in text.lines() {
             let (key, value) = line.split_once('\t').expect("a tab");

@@ -1,4 +1,4 @@
-//! What an operator is told of a server that does not serve.
+//! The notices that explain why a server is not serving.
 
 use crate::support::*;
 use replica::{Need, Notice};
@@ -10,7 +10,7 @@ const STORAGE: Storage = Storage {
     window_bytes_max: 1_000,
 };
 
-/// Three servers that stand still, on empty disks.
+/// Three stopped servers with empty disks.
 fn new_ensemble() -> Ensemble {
     let mut ensemble = Ensemble::start(3, STORAGE, 1);
     for index in 0..3 {
@@ -20,7 +20,7 @@ fn new_ensemble() -> Ensemble {
     ensemble
 }
 
-/// The last notice of a server, which is one of waiting.
+/// The fields of a server's last notice, which must be `Waiting`.
 fn last(ensemble: &mut Ensemble, index: usize) -> (Duration, Vec<u64>, Need) {
     match ensemble.notices(index).pop() {
         Some(Notice::Waiting {
@@ -37,7 +37,7 @@ fn a_new_ensemble_waits_for_each_of_its_servers() {
     let mut ensemble = new_ensemble();
     ensemble.start_server(0);
     ensemble.start_server(1);
-    ensemble.pass(TICK * 60);
+    ensemble.advance(TICK * 60);
     for index in 0..2 {
         let (waited, unreachable, need) = last(&mut ensemble, index);
         assert!(waited >= TICK * 30, "{waited:?}");
@@ -46,8 +46,8 @@ fn a_new_ensemble_waits_for_each_of_its_servers() {
     ensemble.start_server(2);
     ensemble.wait_until_all_serve();
     ensemble.notices(0);
-    ensemble.pass(TICK * 1_000);
-    assert_eq!(ensemble.notices(0), [], "who serves waits for nobody");
+    ensemble.advance(TICK * 1_000);
+    assert_eq!(ensemble.notices(0), [], "a serving server is quiet");
 }
 
 #[test]
@@ -55,14 +55,14 @@ fn a_server_without_a_majority_names_those_out_of_reach() {
     let mut ensemble = Ensemble::start(3, STORAGE, 1);
     ensemble.stop_server(0);
     ensemble.stop_server(1);
-    ensemble.pass(TICK * 60);
+    ensemble.advance(TICK * 60);
     let (_, unreachable, need) = last(&mut ensemble, 2);
     assert_eq!(unreachable, [1, 2]);
     assert_eq!(need, Need::Majority { missing: 1 });
 }
 
 #[test]
-fn where_too_few_have_kept_their_data_one_that_has_must_refound() {
+fn losing_a_majority_of_disks_suggests_refound() {
     let mut ensemble = new_ensemble();
     let mut intact = Ensemble::start(3, STORAGE, 1);
     intact.stop_server(0);
@@ -70,7 +70,7 @@ fn where_too_few_have_kept_their_data_one_that_has_must_refound() {
     for index in 0..3 {
         ensemble.start_server(index);
     }
-    ensemble.pass(TICK * 60);
+    ensemble.advance(TICK * 60);
     for index in 0..3 {
         let (_, unreachable, need) = last(&mut ensemble, index);
         let intact = vec![ServerId(1)];
@@ -86,7 +86,7 @@ fn a_server_whose_disk_hangs_waits_for_its_disk() {
     ensemble.set_hung(Some(follower));
     let client = ensemble.connect(leader, SessionId::NONE, &[0; 16]);
     assert!(client.is_some(), "the others are a majority");
-    ensemble.pass(TICK * 30);
+    ensemble.advance(TICK * 30);
     let (_, _, need) = last(&mut ensemble, follower);
     assert!(
         matches!(need, Need::Disk { hangs } if hangs > TICK * 10),
@@ -100,11 +100,11 @@ fn a_server_whose_disk_hangs_waits_for_its_disk() {
 fn a_wait_is_repeated_with_growing_pauses() {
     let mut ensemble = new_ensemble();
     ensemble.start_server(0);
-    let mut said = Vec::new();
+    let mut reported = Vec::new();
     for tick in 0..3_000 {
-        ensemble.pass(TICK);
-        said.extend(ensemble.notices(0).iter().map(|_| tick));
+        ensemble.advance(TICK);
+        reported.extend(ensemble.notices(0).iter().map(|_| tick));
     }
-    assert!((10..20).contains(&said.len()), "{said:?}");
-    assert!(said[0] < 10 && said[1] < 20, "{said:?}");
+    assert!((10..20).contains(&reported.len()), "{reported:?}");
+    assert!(reported[0] < 10 && reported[1] < 20, "{reported:?}");
 }

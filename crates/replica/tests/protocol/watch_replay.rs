@@ -20,8 +20,8 @@ fn resume_from_now(server: &Standalone) -> SetWatches<'static> {
 
 fn replayed(server: &mut Standalone, watches: SetWatches<'_>) -> Vec<String> {
     let mut client = server.connect();
-    let heard = server.ask(&mut client, &Request::SetWatches(watches));
-    let (reply, events) = heard.split_last().expect("a reply");
+    let received = server.ask(&mut client, &Request::SetWatches(watches));
+    let (reply, events) = received.split_last().expect("a reply");
     assert_eq!(reply.err(), 0);
     events.iter().map(|event| event_of(event).into()).collect()
 }
@@ -77,15 +77,18 @@ fn a_replayed_event_also_fires_the_one_shot_watches_on_its_path() {
 }
 
 #[test]
-fn the_acl_at_the_time_of_a_change_decides_who_is_told() {
+fn the_acl_at_the_time_of_a_change_filters_its_replay() {
     let mut server = Standalone::start();
     let writer = server.connect().conn;
     server.make(writer, "/p");
     let watches = resume_from_now(&server);
     let unreadable = acl(&[(30, "world", "anyone")]);
     let create = [text("/p/s"), text(""), unreadable, int(0)];
-    assert_eq!(server.code(writer, 1, &create), 0);
-    assert_eq!(server.code(writer, 7, &[text("/p/s"), open(), int(-1)]), 0);
+    assert_eq!(server.code(writer, CREATE, &create), 0);
+    assert_eq!(
+        server.code(writer, SET_ACL, &[text("/p/s"), open(), int(-1)]),
+        0
+    );
     server.put(writer, "/p/s", "x");
     assert_eq!(replayed(&mut server, watches), ["NodeDataChanged /p/s"]);
 }

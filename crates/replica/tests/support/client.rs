@@ -1,4 +1,4 @@
-//! A client that speaks in bytes.
+//! A minimal client that encodes requests and decodes replies.
 
 use replica::ConnId;
 use std::collections::VecDeque;
@@ -8,7 +8,7 @@ use zk_proto::{
 };
 use zk_types::{SessionId, Zxid};
 
-/// A client that speaks in bytes and remembers only decoded answers.
+/// One connection's session and codec state.
 pub(crate) struct Client {
     pub(crate) conn: ConnId,
     pub(crate) session: SessionId,
@@ -18,9 +18,9 @@ pub(crate) struct Client {
     xid: i32,
 }
 
-/// One frame from the server, decoded as far as tests look.
+/// A partly decoded frame from the server.
 #[derive(Clone, Debug)]
-pub(crate) enum Heard {
+pub(crate) enum Received {
     Reply {
         header: ReplyHeader,
         body: Vec<u8>,
@@ -32,8 +32,8 @@ pub(crate) enum Heard {
     },
 }
 
-/// The first frame of a client that wants to resume `session`, or wants a new session.
-pub(crate) fn greeting(session: SessionId, password: &[u8]) -> Vec<u8> {
+/// Encodes a connect request. `SessionId::NONE` asks for a new session.
+pub(crate) fn connect_request(session: SessionId, password: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::new();
     ConnectRequest {
         last_zxid_seen: Zxid::ZERO,
@@ -55,8 +55,8 @@ impl Client {
         bytes
     }
 
-    /// The client that the server's answer describes; `None` if the server refused the session.
-    pub(crate) fn welcomed(conn: ConnId, answer: &[u8]) -> Option<Client> {
+    /// Builds a client from a connect response; `None` if the session was rejected.
+    pub(crate) fn from_response(conn: ConnId, answer: &[u8]) -> Option<Client> {
         let response = ConnectResponse::decode(&answer[4..]).expect("a connect response");
         (!response.is_refusal()).then(|| Client {
             conn,
@@ -68,59 +68,58 @@ impl Client {
         })
     }
 
-    /// What the server said with these bytes.
-    pub(crate) fn decode(&mut self, mut bytes: &[u8]) -> Vec<Heard> {
-        let mut heard = Vec::new();
+    pub(crate) fn decode(&mut self, mut bytes: &[u8]) -> Vec<Received> {
+        let mut received = Vec::new();
         while let Some(Incoming::Frame(frame)) = self.decoder.next(&mut bytes).expect("frames") {
             let (header, body) = ReplyHeader::decode(frame).expect("a reply");
-            heard.push(if header.xid == Xid::NOTIFICATION {
+            received.push(if header.xid == Xid::NOTIFICATION {
                 let event = WatcherEvent::decode(body).expect("an event");
-                Heard::Event {
+                Received::Event {
                     event: format!("{:?} {}", event.kind, event.path),
                     zxid: header.zxid,
                 }
             } else {
-                let opcode = self.opcodes.pop_front().expect("an answer to a question");
-                Heard::Reply {
+                let opcode = self.opcodes.pop_front().expect("a reply has a request");
+                Received::Reply {
                     header,
                     body: body.to_vec(),
                     opcode,
                 }
             });
         }
-        heard
+        received
     }
 }
 
-impl Heard {
+impl Received {
     /// The error code of a reply.
     pub(crate) fn err(&self) -> i32 {
         match self {
-            Heard::Reply { header, .. } => header.err,
-            Heard::Event { event, .. } => panic!("an event is no reply: {event}"),
+            Received::Reply { header, .. } => header.err,
+            Received::Event { event, .. } => panic!("an event is no reply: {event}"),
         }
     }
 
     /// The zxid in its header.
     pub(crate) fn zxid(&self) -> Zxid {
         match self {
-            Heard::Reply { header, .. } => header.zxid,
-            Heard::Event { zxid, .. } => *zxid,
+            Received::Reply { header, .. } => header.zxid,
+            Received::Event { zxid, .. } => *zxid,
         }
     }
 
     pub(crate) fn is_event(&self) -> bool {
-        matches!(self, Heard::Event { .. })
+        matches!(self, Received::Event { .. })
     }
 
     /// The decoded body of a successful reply.
     pub(crate) fn response(&self) -> Response<'_> {
         match self {
-            Heard::Reply { body, opcode, .. } => {
+            Received::Reply { body, opcode, .. } => {
                 let opcode = OpCode::from_code(*opcode).expect("a known operation");
                 Response::decode(opcode, body).expect("a body of that operation")
             }
-            Heard::Event { event, .. } => panic!("an event is no reply: {event}"),
+            Received::Event { event, .. } => panic!("an event is no reply: {event}"),
         }
     }
 }

@@ -1,19 +1,32 @@
-//! A disk in memory.
+//! An in-memory disk. `fuzz-targets` and `recording`'s tests include this file too.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use wal::{Disk, DiskOp, File};
 use zk_types::Zxid;
 
-/// Files in memory that keep written bytes.
+/// A disk that never fails, and never loses a write.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub(crate) struct MemoryDisk {
-    files: BTreeMap<File, Vec<u8>>,
+    pub(crate) files: Files,
+    is_strict: bool,
 }
 
+/// The contents of each file.
+pub(crate) type Files = BTreeMap<File, Vec<u8>>;
+
+/// The largest allocation and write offset on a strict disk.
+const FILE_BYTES_MAX: u64 = 1 << 20;
+
 impl MemoryDisk {
+    /// A disk for fuzzing, which panics if a file grows very large or a missing file is renamed.
+    pub(crate) fn strict(files: Files) -> Self {
+        let is_strict = true;
+        MemoryDisk { files, is_strict }
+    }
+
     /// Inverts one byte of the first log segment.
-    pub(crate) fn rot_the_log(&mut self, offset: usize) {
+    pub(crate) fn corrupt_log(&mut self, offset: usize) {
         let (_, content) = self
             .files
             .iter_mut()
@@ -36,6 +49,7 @@ impl FromIterator<(File, Vec<u8>)> for MemoryDisk {
     fn from_iter<I: IntoIterator<Item = (File, Vec<u8>)>>(files: I) -> Self {
         MemoryDisk {
             files: files.into_iter().collect(),
+            is_strict: false,
         }
     }
 }
@@ -53,6 +67,13 @@ impl Disk for MemoryDisk {
 
     fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, Infallible> {
         match op {
+            DiskOp::Allocate { file, bytes: end }
+            | DiskOp::Write {
+                file, offset: end, ..
+            } if self.is_strict && *end > FILE_BYTES_MAX => panic!("{file:?} grows to {end} bytes"),
+            DiskOp::Rename { from, .. } if self.is_strict && !self.files.contains_key(from) => {
+                panic!("{from:?} is renamed, but does not exist")
+            }
             DiskOp::Allocate { file, bytes } => {
                 self.files.insert(
                     file.clone(),
@@ -72,7 +93,7 @@ impl Disk for MemoryDisk {
             DiskOp::Sync { .. } | DiskOp::SyncDirectory { .. } => {}
             DiskOp::Truncate { file, bytes } => {
                 let length = usize::try_from(*bytes).expect("it fits");
-                let content = self.files.get_mut(file).expect("what ends is there");
+                let content = self.files.get_mut(file).expect("the file exists");
                 content.truncate(length);
             }
             DiskOp::Rename { from, to } | DiskOp::Recycle { from, to } => {
@@ -88,7 +109,7 @@ impl Disk for MemoryDisk {
                 offset,
                 bytes_max,
             } => {
-                let content = self.files.get(file).cloned().unwrap_or_default();
+                let content = self.files.get(file).map_or(&[][..], Vec::as_slice);
                 let start = usize::try_from(*offset)
                     .expect("it fits")
                     .min(content.len());

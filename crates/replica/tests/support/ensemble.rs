@@ -1,7 +1,6 @@
-//! Whole servers in memory: connected by wires that lose nothing, on disks that keep everything,
-//! taking turns as a number decides.
+//! An in-memory ensemble with reliable links and disks. A seed decides the order in which servers run.
 
-use super::{Client, Heard, MemoryDisk, config, greeting, is_routine, wall};
+use super::{Client, MemoryDisk, Received, config, connect_request, is_routine, wall};
 use replica::auth::{AuthRules, PeerAuthRules};
 use replica::io::{Input, Output, RestoreError};
 use replica::{
@@ -26,26 +25,26 @@ pub(crate) struct Storage {
     pub(crate) window_bytes_max: usize,
 }
 
-/// Servers with the wires between them, and one clock.
+/// The servers, their links, and a shared clock.
 pub(crate) struct Ensemble {
     servers: Vec<Server>,
-    /// The two ends of each wire, by either.
-    wires: BTreeMap<(usize, LinkId), (usize, LinkId)>,
+    /// Maps each end of a link to the other end.
+    links: BTreeMap<(usize, LinkId), (usize, LinkId)>,
     /// A server that is cut off from the rest.
-    away: Option<usize>,
-    /// A server whose disk does a single task per step of time, beside writing the log.
+    partitioned: Option<usize>,
+    /// See [`Ensemble::set_slow`].
     slow: Option<usize>,
     /// A server whose disk does nothing.
     hung: Option<usize>,
     pub(crate) now: Instant,
     next_conn: u64,
-    turns: u64,
+    seed: u64,
 }
 
 struct Server {
     config: Config,
     peer_auth: PeerAuthRules,
-    /// Who it is by Kerberos.
+    /// Its Kerberos principal.
     principal: String,
     has_masters: bool,
     holds_connections: bool,
@@ -80,38 +79,45 @@ enum Arrival {
 }
 
 impl Ensemble {
-    /// As many servers as asked for, started on empty disks; one alone is a standalone server.
-    pub(crate) fn start(count: usize, storage: Storage, turns: u64) -> Self {
-        Ensemble::start_with(count, storage, turns, |_| ())
+    /// Starts `count` servers on empty disks. A single server runs standalone.
+    pub(crate) fn start(count: usize, storage: Storage, seed: u64) -> Self {
+        Ensemble::start_with(count, storage, seed, |_| ())
     }
 
     /// As [`Ensemble::start`], with other settings.
     pub(crate) fn start_with(
         count: usize,
         storage: Storage,
-        turns: u64,
+        seed: u64,
         configure: impl Fn(&mut Config),
     ) -> Self {
-        Ensemble::build((count, 0), storage, turns, configure)
+        Ensemble::build(count, 0, storage, seed, configure)
     }
 
-    /// As [`Ensemble::start`], with as many observers behind the voters.
-    pub(crate) fn start_observed(counts: (usize, usize), storage: Storage, turns: u64) -> Self {
-        Ensemble::build(counts, storage, turns, |_| ())
+    /// Like [`Ensemble::start`]. The observers have the highest indexes.
+    pub(crate) fn start_with_observers(
+        voters: usize,
+        observers: usize,
+        storage: Storage,
+        seed: u64,
+    ) -> Self {
+        Ensemble::build(voters, observers, storage, seed, |_| ())
     }
 
     fn build(
-        counts: (usize, usize),
+        voters: usize,
+        observers: usize,
         storage: Storage,
-        turns: u64,
+        seed: u64,
         configure: impl Fn(&mut Config),
     ) -> Self {
-        let servers = Ensemble::stopped(counts, storage, &configure);
-        Ensemble::of(servers, counts.0 + counts.1, turns)
+        let servers = Ensemble::stopped(voters, observers, storage, &configure);
+        Ensemble::of(servers, voters + observers, seed)
     }
 
     fn stopped(
-        (voters, observers): (usize, usize),
+        voters: usize,
+        observers: usize,
         storage: Storage,
         configure: &dyn Fn(&mut Config),
     ) -> Vec<Server> {
@@ -175,10 +181,10 @@ impl Ensemble {
         servers
     }
 
-    /// Running voters, and stopped servers that join later. Everybody may change the members.
-    pub(crate) fn start_growing(voters: usize, count: usize, storage: Storage, turns: u64) -> Self {
+    /// Creates `count` servers, and starts the first `voters`; the rest can join later. Any client may reconfigure.
+    pub(crate) fn start_growing(voters: usize, count: usize, storage: Storage, seed: u64) -> Self {
         let line = |index: usize| format!("server.{}=host{index}:2888:3888;2181\n", index + 1);
-        let mut servers = Ensemble::stopped((count, 0), storage, &|config| {
+        let mut servers = Ensemble::stopped(count, 0, storage, &|config| {
             config.reconfig = ReconfigRules::Checked { voters_min: 1 };
             config.skip_acl = true;
         });
@@ -187,19 +193,19 @@ impl Ensemble {
             let text: String = others.map(line).collect();
             server.members = Membership::parse(&text).expect("it is well formed");
         }
-        Ensemble::of(servers, voters, turns)
+        Ensemble::of(servers, voters, seed)
     }
 
-    fn of(servers: Vec<Server>, started: usize, turns: u64) -> Self {
+    fn of(servers: Vec<Server>, started: usize, seed: u64) -> Self {
         let mut ensemble = Ensemble {
             servers,
-            wires: BTreeMap::new(),
-            away: None,
+            links: BTreeMap::new(),
+            partitioned: None,
             slow: None,
             hung: None,
             now: Instant::from_millis(1_000),
             next_conn: 0,
-            turns,
+            seed,
         };
         for index in 0..started {
             ensemble.start_server(index);
@@ -213,7 +219,6 @@ impl Ensemble {
         self.servers.len()
     }
 
-    /// The server that leads.
     pub(crate) fn leader(&self) -> usize {
         let leads = |index: &usize| self.servers[*index].replica.as_ref().is_some_and(leads);
         (0..self.len()).find(leads).expect("one of them leads")
@@ -232,7 +237,7 @@ impl Ensemble {
     ) -> Result<Zxid, RestoreError> {
         self.input(index, Input::Restore(steps));
         self.run();
-        self.pass(Duration::from_millis(50));
+        self.advance(Duration::from_millis(50));
         self.servers[index]
             .restored
             .take()
@@ -243,14 +248,12 @@ impl Ensemble {
         self.servers[index].replica.is_some()
     }
 
-    /// The servers that run.
     pub(crate) fn replicas(&self) -> impl Iterator<Item = &Replica> {
         self.servers
             .iter()
             .filter_map(|server| server.replica.as_ref())
     }
 
-    /// A running server.
     pub(crate) fn replica(&mut self, index: usize) -> &mut Replica {
         self.servers[index].replica.as_mut().expect("it runs")
     }
@@ -306,22 +309,22 @@ impl Ensemble {
         self.servers[index].memory_limit = limit;
     }
 
-    /// The settings of a server name an old ensemble, which is stopped, from the next start on.
-    pub(crate) fn name_old_ensemble(&mut self, index: usize) {
+    /// Makes a server migrate from an unreachable ensemble, from its next start on.
+    pub(crate) fn set_migrate_from(&mut self, index: usize) {
         self.servers[index].migrate_from = vec![("old".to_owned(), 2888)];
     }
 
-    /// The proof that a server gives to its peers and demands of them, from the next start on.
+    /// A server's peer authentication, from its next start on.
     pub(crate) fn set_peer_auth(&mut self, index: usize, rules: PeerAuthRules) {
         self.servers[index].peer_auth = rules;
     }
 
-    /// Who a server is by Kerberos, from now on.
+    /// Changes a server's Kerberos principal immediately.
     pub(crate) fn set_principal(&mut self, index: usize, principal: &str) {
         principal.clone_into(&mut self.servers[index].principal);
     }
 
-    /// Kills a server: its wires and connections break, but the disk stays.
+    /// Kills a server. Its links and connections close, and its disk is kept.
     pub(crate) fn stop_server(&mut self, index: usize) {
         let server = &mut self.servers[index];
         server.replica = None;
@@ -334,9 +337,9 @@ impl Ensemble {
     }
 
     /// Cuts a server off from the rest, or reconnects the server that was cut off.
-    pub(crate) fn set_away(&mut self, away: Option<usize>) {
-        self.away = away;
-        if let Some(index) = away {
+    pub(crate) fn set_partitioned(&mut self, partitioned: Option<usize>) {
+        self.partitioned = partitioned;
+        if let Some(index) = partitioned {
             let ends = self.cut_all(index);
             let inbox = &mut self.servers[index].inbox;
             inbox.extend(ends.into_iter().map(Arrival::Closed));
@@ -344,7 +347,7 @@ impl Ensemble {
         }
     }
 
-    /// Stops a server in the middle of its work: the server hears nothing, and does not notice the passing of time.
+    /// Freezes a server: it receives no inputs or timeouts, and its peers see its links close.
     pub(crate) fn suspend(&mut self, index: usize) -> Suspended {
         let ends = self.cut_all(index);
         let replica = self.servers[index].replica.take();
@@ -361,12 +364,12 @@ impl Ensemble {
         server.inbox = suspended.ends.into_iter().map(Arrival::Closed).collect();
     }
 
-    /// Lets the disk of a server do one thing each time that time passes, beside writing the log.
+    /// Limits a server's disk to one background task per call of `advance`. Log writes are not delayed.
     pub(crate) fn set_slow(&mut self, slow: Option<usize>) {
         self.slow = slow;
     }
 
-    /// Lets the disk of a server finish nothing any more.
+    /// Stops a server's disk from completing any task.
     pub(crate) fn set_hung(&mut self, hung: Option<usize>) {
         self.hung = hung;
     }
@@ -378,7 +381,7 @@ impl Ensemble {
         &mut server.disk
     }
 
-    /// Lets time pass until every running server takes clients.
+    /// Advances time until every running server leads or follows.
     pub(crate) fn wait_until_all_serve(&mut self) {
         for _ in 0..600 {
             self.run();
@@ -386,14 +389,14 @@ impl Ensemble {
             if leaders == 1 && self.replicas().all(serves) {
                 return;
             }
-            self.pass(Duration::from_millis(50));
+            self.advance(Duration::from_millis(50));
         }
         let roles: Vec<Role> = self.replicas().map(Replica::role).collect();
         panic!("no quorum within 30 seconds: {roles:?}");
     }
 
-    /// Lets time pass, with every deadline kept.
-    pub(crate) fn pass(&mut self, time: Duration) {
+    /// Advances the clock, and fires every timeout on the way.
+    pub(crate) fn advance(&mut self, time: Duration) {
         let until = self.now + time;
         if let Some(slow) = self.slow.take() {
             self.run_disk(slow);
@@ -417,7 +420,7 @@ impl Ensemble {
         self.now = until;
     }
 
-    /// Runs everything until nothing is left to do, the servers in changing turns.
+    /// Runs the servers in pseudo-random order until all are idle.
     pub(crate) fn run(&mut self) {
         for index in 0..self.len() {
             self.input(index, Input::BatchEnd);
@@ -431,8 +434,8 @@ impl Ensemble {
             if busy.is_empty() {
                 return;
             }
-            let index = busy[self.turn(busy.len())];
-            let (arrivals, tasks) = (self.turn(4), self.turn(3) + 1);
+            let index = busy[self.random_below(busy.len())];
+            let (arrivals, tasks) = (self.random_below(4), self.random_below(3) + 1);
             for _ in 0..arrivals {
                 self.arrive(index);
             }
@@ -451,12 +454,12 @@ impl Ensemble {
         session: SessionId,
         password: &[u8],
     ) -> Option<Client> {
-        let (conn, answer) = self.greet(index, &greeting(session, password));
-        Client::welcomed(conn, &answer)
+        let (conn, answer) = self.handshake(index, &connect_request(session, password));
+        Client::from_response(conn, &answer)
     }
 
-    /// A connection with these first bytes, and the answer to them; empty for none.
-    pub(crate) fn greet(&mut self, index: usize, bytes: &[u8]) -> (ConnId, Vec<u8>) {
+    /// Opens a connection, sends `bytes`, and returns the response, which may be empty.
+    pub(crate) fn handshake(&mut self, index: usize, bytes: &[u8]) -> (ConnId, Vec<u8>) {
         self.next_conn += 1;
         let conn = ConnId(self.next_conn);
         self.servers[index].open.insert(conn);
@@ -467,18 +470,18 @@ impl Ensemble {
         (conn, self.sent(index, conn))
     }
 
-    /// What a connection was sent since the last call.
+    /// The bytes sent to a connection since the last call.
     pub(crate) fn sent(&mut self, index: usize, conn: ConnId) -> Vec<u8> {
         let sent = self.servers[index].sent.remove(&conn);
         sent.unwrap_or_default()
     }
 
-    /// Hands bytes of a client to its server, cut somewhere, and ends the batch there.
+    /// Delivers a client's bytes, split at a random point, and ends the batch.
     pub(crate) fn send(&mut self, index: usize, conn: ConnId, bytes: &[u8]) {
-        let (head, tail) = bytes.split_at(self.turn(bytes.len() + 1));
+        let (head, tail) = bytes.split_at(self.random_below(bytes.len() + 1));
         for bytes in [head, tail] {
             self.input(index, Input::ClientBytes { conn, bytes });
-            if self.turn(2) == 0 {
+            if self.random_below(2) == 0 {
                 self.input(index, Input::BatchEnd);
             }
         }
@@ -489,27 +492,27 @@ impl Ensemble {
         self.servers[index].open.contains(&conn)
     }
 
-    /// The client goes away without a word.
+    /// Drops a connection without closing its session.
     pub(crate) fn disconnect(&mut self, index: usize, conn: ConnId) {
         if self.servers[index].open.remove(&conn) {
             self.input(index, Input::ClientClosed { conn });
         }
     }
 
-    /// Sends one request, and returns everything heard until all servers are at rest.
+    /// Sends one request, runs until idle, and returns the received frames.
     pub(crate) fn ask(
         &mut self,
         index: usize,
         client: &mut Client,
         request: &Request<'_>,
-    ) -> Vec<Heard> {
+    ) -> Vec<Received> {
         let bytes = client.encode(request);
         self.send(index, client.conn, &bytes);
         self.run();
-        self.hear(index, client)
+        self.receive(index, client)
     }
 
-    /// The first bytes of a connection that is no client's, and the answer to them.
+    /// Runs a four-letter word.
     pub(crate) fn word(&mut self, index: usize, bytes: &[u8]) -> String {
         self.next_conn += 1;
         let conn = ConnId(self.next_conn);
@@ -522,7 +525,7 @@ impl Ensemble {
     }
 
     /// The frames sent to the client since the last call.
-    pub(crate) fn hear(&mut self, index: usize, client: &mut Client) -> Vec<Heard> {
+    pub(crate) fn receive(&mut self, index: usize, client: &mut Client) -> Vec<Received> {
         let sent = self.servers[index].sent.remove(&client.conn);
         let sent = sent.unwrap_or_default();
         self.input(
@@ -607,17 +610,17 @@ impl Ensemble {
                 Output::Disk(task) => server.tasks.push_back(task),
                 Output::PeerDial { link, to, port, .. } => self.dial((index, link), to, port),
                 Output::PeerSend { link, bytes } => {
-                    if let Some(&(other, theirs)) = self.wires.get(&(index, link)) {
+                    if let Some(&(other, theirs)) = self.links.get(&(index, link)) {
                         let inbox = &mut self.servers[other].inbox;
                         inbox.push_back(Arrival::Bytes(theirs, bytes));
                     }
                 }
                 Output::PeerClose { link } => self.cut((index, link)),
-                Output::PeerKerberos(asked) => {
-                    let answer = kerberos(&server.principal, &asked);
+                Output::PeerKerberos(token) => {
+                    let answer = kerberos(&server.principal, &token);
                     server
                         .inbox
-                        .push_back(Arrival::Kerberos(asked.link, answer));
+                        .push_back(Arrival::Kerberos(token.link, answer));
                 }
                 Output::Restored(outcome) => server.restored = Some(outcome),
                 Output::Notice(notice) if !is_routine(&notice) => server.notices.push(notice),
@@ -629,7 +632,10 @@ impl Ensemble {
     fn dial(&mut self, from: (usize, LinkId), to: ServerId, port: PeerPort) {
         let target = usize::try_from(to.0 - 1).expect("few servers");
         let is_old = is_old_server(to);
-        if is_old || !self.is_running(target) || [Some(target), Some(from.0)].contains(&self.away) {
+        if is_old
+            || !self.is_running(target)
+            || [Some(target), Some(from.0)].contains(&self.partitioned)
+        {
             self.servers[from.0]
                 .inbox
                 .push_back(Arrival::Closed(from.1));
@@ -642,14 +648,14 @@ impl Ensemble {
         self.servers[from.0]
             .inbox
             .push_back(Arrival::Connected(from.1));
-        self.wires.insert(from, (target, link));
-        self.wires.insert((target, link), from);
+        self.links.insert(from, (target, link));
+        self.links.insert((target, link), from);
     }
 
-    /// Cuts every wire of a server, and returns its own ends.
+    /// Breaks all of a server's links, and returns its own ends.
     fn cut_all(&mut self, index: usize) -> Vec<LinkId> {
         let ends: Vec<LinkId> = self
-            .wires
+            .links
             .range((index, LinkId(0))..=(index, LinkId(u64::MAX)))
             .map(|((_, link), _)| *link)
             .collect();
@@ -660,27 +666,27 @@ impl Ensemble {
     }
 
     fn cut(&mut self, end: (usize, LinkId)) {
-        if let Some(other) = self.wires.remove(&end) {
-            self.wires.remove(&other);
+        if let Some(other) = self.links.remove(&end) {
+            self.links.remove(&other);
             self.servers[other.0]
                 .inbox
                 .push_back(Arrival::Closed(other.1));
         }
     }
 
-    /// A number below `bound`, another each time.
-    fn turn(&mut self, bound: usize) -> usize {
-        self.turns = self
-            .turns
+    /// A pseudo-random number below `bound`.
+    fn random_below(&mut self, bound: usize) -> usize {
+        self.seed = self
+            .seed
             .wrapping_mul(6_364_136_223_846_793_005)
             .wrapping_add(1_442_695_040_888_963_407);
-        usize::try_from(self.turns >> 33).expect("31 bits") % bound
+        usize::try_from(self.seed >> 33).expect("31 bits") % bound
     }
 }
 
-/// A made-up library of Kerberos: the ticket is the name of its service behind the tag of an application.
-fn kerberos(principal: &str, asked: &PeerKerberosToken) -> PeerKerberosAnswer {
-    match (&asked.service, &asked.token[..]) {
+/// A mock Kerberos library. A ticket is the GSSAPI tag followed by the service name.
+fn kerberos(principal: &str, token: &PeerKerberosToken) -> PeerKerberosAnswer {
+    match (&token.service, &token.token[..]) {
         (Some(service), _) => PeerKerberosAnswer::Token([b"\x60", service.as_bytes()].concat()),
         (None, [b'\x60', service @ ..]) if service == principal.as_bytes() => {
             PeerKerberosAnswer::Token(b"layers".to_vec())
@@ -689,6 +695,13 @@ fn kerberos(principal: &str, asked: &PeerKerberosToken) -> PeerKerberosAnswer {
         (None, [b'\x60', ..]) => PeerKerberosAnswer::Refused("it is for another service".into()),
         (None, name) => PeerKerberosAnswer::Proven(String::from_utf8_lossy(name).into_owned()),
     }
+}
+
+/// Opens a new session at a server.
+pub(crate) fn connect(ensemble: &mut Ensemble, index: usize) -> Client {
+    ensemble
+        .connect(index, SessionId::NONE, &[0; 16])
+        .expect("a new session is granted")
 }
 
 fn leads(replica: &Replica) -> bool {

@@ -1,4 +1,4 @@
-//! One standalone server on a disk in memory, spoken to in bytes.
+//! Test fixtures. This file has a standalone server on an in-memory disk.
 #![allow(dead_code, unused_imports, reason = "each test file uses its part")]
 
 mod client;
@@ -35,7 +35,7 @@ pub(crate) struct Standalone {
     pub(crate) evicted: Vec<Result<(), replica::io::EvictError>>,
     /// Kerberos tokens of clients.
     pub(crate) tokens: VecDeque<replica::KerberosToken>,
-    /// The link that was dialled last, and what was sent on links. Only a guest of another ensemble has one.
+    /// The last dialled link, and the bytes sent to peers. Only a migrating server has any.
     pub(crate) dialled: Option<LinkId>,
     pub(crate) to_peers: Vec<u8>,
     next_conn: u64,
@@ -98,7 +98,7 @@ impl Standalone {
         self.disk
     }
 
-    /// Stops without a word and starts again from the disk.
+    /// Crashes, and restarts from the disk.
     pub(crate) fn restart(self, config: Config) -> Self {
         Standalone::start_on(self.disk, config)
     }
@@ -132,8 +132,8 @@ impl Standalone {
         }
     }
 
-    /// Lets time pass, with every deadline kept.
-    pub(crate) fn pass(&mut self, time: Duration) {
+    /// Advances the clock, and fires every timeout on the way.
+    pub(crate) fn advance(&mut self, time: Duration) {
         let until = self.now + time;
         while let Some(at) = self.replica.next_deadline().filter(|at| *at <= until) {
             self.now = self.now.max(at);
@@ -159,41 +159,46 @@ impl Standalone {
             .expect("a new session is granted")
     }
 
-    /// Greets for a session, and says what the server sends, which is nothing when it closes.
-    pub(crate) fn greet(&mut self, session: SessionId, password: &[u8]) -> (ConnId, Vec<u8>) {
+    /// Sends a connect request, and returns the response. It is empty if the server just closes the connection.
+    pub(crate) fn handshake(&mut self, session: SessionId, password: &[u8]) -> (ConnId, Vec<u8>) {
         let conn = self.connect_raw();
-        let bytes = greeting(session, password);
+        let bytes = connect_request(session, password);
         (conn, self.send(conn, &bytes))
     }
 
     /// A client with a session, or `None` when the session was refused.
     pub(crate) fn connect_as(&mut self, session: SessionId, password: &[u8]) -> Option<Client> {
-        let (conn, sent) = self.greet(session, password);
-        Client::welcomed(conn, &sent)
+        let (conn, sent) = self.handshake(session, password);
+        Client::from_response(conn, &sent)
     }
 
-    /// Hands bytes to the server as one batch, and returns the bytes sent until the server was quiet.
+    /// Delivers a client's bytes, without ending the batch.
+    pub(crate) fn deliver(&mut self, conn: ConnId, bytes: &[u8]) {
+        self.input(Input::ClientBytes { conn, bytes });
+    }
+
+    /// Delivers bytes as one batch, runs until idle, and returns the server's output.
     pub(crate) fn send(&mut self, conn: ConnId, bytes: &[u8]) -> Vec<u8> {
         self.input(Input::ClientBytes { conn, bytes });
         self.run();
         self.sent.remove(&conn).unwrap_or_default()
     }
 
-    /// Sends a request and returns everything heard until the server is quiet.
-    pub(crate) fn ask(&mut self, client: &mut Client, request: &Request<'_>) -> Vec<Heard> {
+    /// Sends one request, runs until idle, and returns the received frames.
+    pub(crate) fn ask(&mut self, client: &mut Client, request: &Request<'_>) -> Vec<Received> {
         let bytes = client.encode(request);
         let sent = self.send(client.conn, &bytes);
         client.decode(&sent)
     }
 
-    /// What the server says to a four-letter word.
+    /// Runs a four-letter word.
     pub(crate) fn four_letters(&mut self, word: &str) -> String {
         let conn = self.connect_raw();
         String::from_utf8(self.send(conn, word.as_bytes())).expect("text")
     }
 
     /// The frames sent to the client since the last call.
-    pub(crate) fn hear(&mut self, client: &mut Client) -> Vec<Heard> {
+    pub(crate) fn receive(&mut self, client: &mut Client) -> Vec<Received> {
         let sent = self.sent.remove(&client.conn).unwrap_or_default();
         client.decode(&sent)
     }

@@ -4,7 +4,36 @@ use super::Standalone;
 use replica::ConnId;
 use std::fmt::Write as _;
 
-/// The bytes of a dump; white space and bars are for readers.
+// Opcodes, written out so that these tests do not rely on the product's table.
+pub(crate) const CREATE: i32 = 1;
+pub(crate) const DELETE: i32 = 2;
+pub(crate) const EXISTS: i32 = 3;
+pub(crate) const GET_DATA: i32 = 4;
+pub(crate) const SET_DATA: i32 = 5;
+pub(crate) const GET_ACL: i32 = 6;
+pub(crate) const SET_ACL: i32 = 7;
+pub(crate) const GET_CHILDREN: i32 = 8;
+pub(crate) const SYNC: i32 = 9;
+pub(crate) const PING: i32 = 11;
+pub(crate) const GET_CHILDREN2: i32 = 12;
+pub(crate) const MULTI: i32 = 14;
+pub(crate) const CREATE2: i32 = 15;
+pub(crate) const RECONFIG: i32 = 16;
+pub(crate) const CHECK_WATCHES: i32 = 17;
+pub(crate) const REMOVE_WATCHES: i32 = 18;
+pub(crate) const CREATE_CONTAINER: i32 = 19;
+pub(crate) const CREATE_TTL: i32 = 21;
+pub(crate) const MULTI_READ: i32 = 22;
+pub(crate) const AUTH: i32 = 100;
+pub(crate) const SET_WATCHES: i32 = 101;
+pub(crate) const SASL: i32 = 102;
+pub(crate) const GET_EPHEMERALS: i32 = 103;
+pub(crate) const COUNT_CHILDREN: i32 = 104;
+pub(crate) const ADD_WATCH: i32 = 106;
+pub(crate) const WHO_AM_I: i32 = 107;
+pub(crate) const CLOSE_SESSION: i32 = -11;
+
+/// Parses a hex dump, ignoring separators.
 pub(crate) fn hex(dump: &str) -> Vec<u8> {
     let digits: String = dump.chars().filter(char::is_ascii_hexdigit).collect();
     assert_eq!(digits.len() % 2, 0, "two digits are a byte: {dump}");
@@ -14,17 +43,16 @@ pub(crate) fn hex(dump: &str) -> Vec<u8> {
         .collect()
 }
 
-/// Bytes as digits.
-pub(crate) fn digits(bytes: &[u8]) -> String {
+pub(crate) fn to_hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("a string takes everything");
+        write!(text, "{byte:02x}").expect("a String can grow");
         text
     })
 }
 
 /// Asserts that the server sent exactly the bytes of the dump.
-pub(crate) fn assert_said(sent: &[u8], dump: &str) {
-    assert_eq!(digits(sent), digits(&hex(dump)), "expected {dump}");
+pub(crate) fn assert_bytes(sent: &[u8], dump: &str) {
+    assert_eq!(to_hex(sent), to_hex(&hex(dump)), "expected {dump}");
 }
 
 pub(crate) fn int(value: i32) -> Vec<u8> {
@@ -48,7 +76,7 @@ pub(crate) fn null() -> Vec<u8> {
     int(-1)
 }
 
-/// The list that grants everything to everybody.
+/// The ACL `world:anyone` with all permissions.
 pub(crate) fn open() -> Vec<u8> {
     acl(&[(31, "world", "anyone")])
 }
@@ -75,7 +103,7 @@ pub(crate) struct Reply {
     pub(crate) body: Vec<u8>,
 }
 
-/// The frames in what a server sent.
+/// Splits a server's output into frames.
 pub(crate) fn replies(mut sent: &[u8]) -> Vec<Reply> {
     let mut replies = Vec::new();
     while !sent.is_empty() {
@@ -114,16 +142,16 @@ impl Standalone {
         self.call(conn, opcode, record).err
     }
 
-    /// Creates a node that is open to everybody.
+    /// Creates a znode with the open ACL.
     pub(crate) fn make(&mut self, conn: ConnId, path: &str) {
         let record = [text(path), text(""), open(), int(0)];
-        assert_eq!(self.code(conn, 1, &record), 0, "{path} is created");
+        assert_eq!(self.code(conn, CREATE, &record), 0, "{path} is created");
     }
 
-    /// Sets data of whatever version.
+    /// Sets a znode's data, without a version check.
     pub(crate) fn put(&mut self, conn: ConnId, path: &str, data: &str) {
         let record = [text(path), text(data), int(-1)];
-        assert_eq!(self.code(conn, 5, &record), 0, "{path} is set");
+        assert_eq!(self.code(conn, SET_DATA, &record), 0, "{path} is set");
     }
 
     pub(crate) fn is_closed(&self, conn: ConnId) -> bool {

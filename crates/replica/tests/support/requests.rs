@@ -1,6 +1,6 @@
-//! Short ways to write requests down.
+//! Shorthand constructors for requests.
 
-use super::Heard;
+use super::Received;
 use zk_proto::Request;
 use zk_types::{CreateCall, CreateOp, Op, Perms, RawAcl};
 
@@ -45,9 +45,9 @@ pub(crate) fn get(path: &str, watch: bool) -> Request<'_> {
     }
 }
 
-pub(crate) fn event_of(heard: &Heard) -> &str {
-    match heard {
-        Heard::Event { event, .. } => event,
-        Heard::Reply { .. } => panic!("an event is expected: {heard:?}"),
+pub(crate) fn event_of(received: &Received) -> &str {
+    match received {
+        Received::Event { event, .. } => event,
+        Received::Reply { .. } => panic!("an event is expected: {received:?}"),
     }
 }

@@ -1,9 +1,9 @@
-//! The bucket of tokens that new and resumed sessions take from.
+//! The token bucket that rate-limits new and resumed sessions.
 
 use crate::limits::{ConnectLimits, RandomDrops};
 use zk_types::Instant;
 
-/// A whole, in the unit of shares.
+/// 100 %, in parts per million.
 const WHOLE_PPM: u32 = 1_000_000;
 
 /// Tokens for sessions, and the share of connections that is dropped at random.
@@ -13,31 +13,31 @@ pub(in crate::clients) struct Bucket {
     tokens: u64,
     filled: Instant,
     dropped_ppm: u32,
-    judged: Instant,
+    adjusted_at: Instant,
 }
 
 impl Bucket {
-    /// A full one.
     pub(in crate::clients) fn new(limits: ConnectLimits, now: Instant) -> Self {
         Bucket {
             tokens: limits.tokens_max,
             filled: now,
             dropped_ppm: 0,
-            judged: now,
+            adjusted_at: now,
             limits,
         }
     }
 
-    /// Takes `tokens` tokens, or takes nothing and returns false. `chance` is drawn afresh.
-    pub(in crate::clients) fn take(&mut self, now: Instant, tokens: u64, chance: u32) -> bool {
+    /// Takes `tokens` tokens, or takes none and returns `false`. `random` must be a fresh random number.
+    pub(in crate::clients) fn take(&mut self, now: Instant, tokens: u64, random: u32) -> bool {
         self.fill(now);
         if let Some(drops) = &self.limits.drops {
             let missing = self.deficit();
-            if now.since(self.judged) > drops.freeze {
-                self.judged = now;
-                self.dropped_ppm = share(drops, self.dropped_ppm, missing, self.limits.tokens_max);
+            if now.since(self.adjusted_at) > drops.freeze {
+                self.adjusted_at = now;
+                self.dropped_ppm =
+                    next_drop_rate(drops, self.dropped_ppm, missing, self.limits.tokens_max);
             }
-            if chance % WHOLE_PPM < self.dropped_ppm {
+            if random % WHOLE_PPM < self.dropped_ppm {
                 return false;
             }
         }
@@ -76,7 +76,7 @@ impl Bucket {
     }
 }
 
-fn share(drops: &RandomDrops, before: u32, missing: u64, all: u64) -> u32 {
+fn next_drop_rate(drops: &RandomDrops, before: u32, missing: u64, all: u64) -> u32 {
     let enough = u128::from(all) * u128::from(drops.full_enough_ppm);
     let is_full_enough = u128::from(missing) * u128::from(WHOLE_PPM) <= enough;
     if missing == all {
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn the_share_that_is_dropped_grows_while_the_bucket_is_empty_and_shrinks_when_it_is_full() {
+    fn the_drop_rate_rises_while_the_bucket_is_empty_and_falls_when_it_is_full() {
         let mut bucket = Bucket::new(
             ConnectLimits {
                 tokens_max: 1,

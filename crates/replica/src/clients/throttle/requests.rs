@@ -1,5 +1,5 @@
-//! The queue before requests: when too many requests are under way, later requests wait in order,
-//! and some are refused after too long a wait. Source: ZooKeeper `RequestThrottler`. Linearizable reads wait here too.
+//! The request throttle: while too many requests are in progress, later ones wait in order, and may fail if they wait too long. Linearizable reads
+//! wait here too. Source: ZooKeeper `RequestThrottler`.
 
 use super::ReadRounds;
 use crate::api::ConnId;
@@ -13,17 +13,14 @@ use core::time::Duration;
 use zk_proto::{OpCode, RequestHeader};
 use zk_types::{Instant, SessionId};
 
-/// Throttled requests of all connections. The requests of one connection count against the room of
-/// its queue.
+/// The throttled requests of all connections. Each also counts against its connection's queue limit.
 #[derive(Clone)]
 pub(in crate::clients) struct ThrottleQueue {
     waiting: VecDeque<Throttled>,
-    /// Bytes of all of them.
     bytes: usize,
-    /// Where in the queue the search for a request that may be taken goes on.
+    /// The index at which [`ThrottleQueue::pop`] continues its search.
     next: usize,
-    /// Connections without room in this search: a later request of theirs must not be taken before
-    /// an earlier one.
+    /// The connections skipped in this search. Their later requests are skipped too, to preserve the order.
     full: BTreeSet<ConnId>,
     /// The latest read round that a request has waited for.
     last_round: u64,
@@ -41,7 +38,6 @@ pub(crate) struct Throttled {
 }
 
 impl ThrottleQueue {
-    /// Nothing waits.
     pub(in crate::clients) fn new() -> Self {
         ThrottleQueue {
             waiting: VecDeque::new(),
@@ -52,12 +48,10 @@ impl ThrottleQueue {
         }
     }
 
-    /// How many wait.
     pub(in crate::clients) fn len(&self) -> usize {
         self.waiting.len()
     }
 
-    /// Bytes of all that wait.
     pub(in crate::clients) fn bytes(&self) -> usize {
         self.bytes
     }
@@ -79,7 +73,6 @@ impl ThrottleQueue {
         self.lengths().filter(|length| *length > bytes).sum()
     }
 
-    /// Lets a request wait.
     pub(in crate::clients) fn push(&mut self, throttled: Throttled) {
         self.bytes += throttled.frame.len();
         self.last_round = self.last_round.max(throttled.round);
@@ -95,7 +88,7 @@ impl ThrottleQueue {
         }
     }
 
-    /// Begins a search for requests that may be taken.
+    /// Restarts the search at the front of the queue.
     pub(in crate::clients) fn begin_search(&mut self) {
         self.next = 0;
         self.full.clear();
@@ -127,7 +120,7 @@ impl ThrottleQueue {
 }
 
 impl Clients {
-    /// Begins to take requests that waited because too many were under way.
+    /// Must precede a series of calls to [`Clients::release`].
     pub(crate) fn begin_release(&mut self) {
         self.throttled.begin_search();
     }
@@ -145,7 +138,7 @@ impl Clients {
         Some(throttled)
     }
 
-    /// Takes a request that waited, unless it did for too long.
+    /// Processes a released request, or rejects it if it has waited too long.
     pub(crate) fn on_released<'r>(
         &'r mut self,
         now: Instant,
@@ -178,7 +171,7 @@ impl Clients {
         match OpCode::from_code(header.opcode) {
             Some(op) if waited_too_long && may_be_refused(op) && self.is_admitted(conn) => {
                 self.counts.throttled_refused += 1;
-                let refuse = Effect::RefuseThrottled(conn, (header, op), frame.len(), since);
+                let refuse = Effect::RefuseThrottled(conn, header, op, frame.len(), since);
                 self.effects.push_back(refuse);
                 None
             }
@@ -187,7 +180,7 @@ impl Clients {
     }
 }
 
-/// Whether no other client can see that the request was carried out.
+/// Whether the request is neither a write nor a sync.
 fn is_read(frame: &[u8]) -> bool {
     let header = RequestHeader::decode(frame);
     let op = header
@@ -196,8 +189,7 @@ fn is_read(frame: &[u8]) -> bool {
     op.is_some_and(|op| op != OpCode::Sync && !is_update(op))
 }
 
-/// Requests that keep a session alive, end it, prove an identity or arm watches are carried out
-/// however late: no client looks whether that failed.
+/// Pings, session requests, authentication and `setWatches` run however late they are, because clients do not check them for errors.
 fn may_be_refused(op: OpCode) -> bool {
     !matches!(
         op,

@@ -59,7 +59,7 @@ fn replacing(members: &str) -> Reconfig<'_> {
     }
 }
 
-struct Question<'q> {
+struct Case<'q> {
     rules: ReconfigRules,
     members: Membership,
     is_changing: bool,
@@ -69,10 +69,10 @@ struct Question<'q> {
     request: Reconfig<'q>,
 }
 
-impl<'q> Question<'q> {
-    /// A request of the super user to an ensemble in which everybody is in sync.
+impl<'q> Case<'q> {
+    /// A request from the super user, with all followers in sync.
     fn of(request: Reconfig<'q>) -> Self {
-        Question {
+        Case {
             rules: CHECKED,
             members: members(),
             is_changing: false,
@@ -86,7 +86,7 @@ impl<'q> Question<'q> {
         }
     }
 
-    /// The code of a refusal; none if the request is right.
+    /// The error code, or `None` if the request is valid.
     fn refusal(&self) -> Option<ErrorCode> {
         self.next().err()
     }
@@ -98,26 +98,26 @@ impl<'q> Question<'q> {
             me: ServerId(1),
             learners: &self.learners,
         };
-        let asker = Asker {
+        let caller = Caller {
             tree: &Tree::new(TreeConfig::new([1, 2])),
             pending: &Pending::new(),
             identities: &self.identities,
             session_check: self.session_check,
         };
-        next(self.rules, &ensemble, &asker, &self.request)
+        next(self.rules, &ensemble, &caller, &self.request)
     }
 }
 
-fn answer(request: Reconfig<'_>) -> Option<ErrorCode> {
-    Question::of(request).refusal()
+fn error_of(request: Reconfig<'_>) -> Option<ErrorCode> {
+    Case::of(request).refusal()
 }
 
-const RIGHT: &str = "server.999=0.0.0.0:1234:2345:observer;3456";
+const VALID: &str = "server.999=0.0.0.0:1234:2345:observer;3456";
 
 #[test]
-fn a_request_without_a_fault_gives_the_next_members() {
+fn valid_requests_are_accepted() {
     for request in [
-        joining(RIGHT),
+        joining(VALID),
         joining("server.4=g:1:2;3, server.5=g:4:5;6"),
         leaving("3"),
         leaving("77"),
@@ -129,7 +129,7 @@ fn a_request_without_a_fault_gives_the_next_members() {
             "server.1=h1:1:2,server.2=h2:1:2,server.9=h9:1:2,group.1=1:2,group.2=9,weight.9=0",
         ),
     ] {
-        assert_eq!(answer(request.clone()), None, "{request:?}");
+        assert_eq!(error_of(request.clone()), None, "{request:?}");
     }
 }
 
@@ -137,7 +137,7 @@ fn a_request_without_a_fault_gives_the_next_members() {
 fn the_next_members_are_the_present_ones_with_the_changes() {
     let mut request = joining("server.4=g:1:2:observer;3,server.2=h2:7:8;9");
     request.leaving = Some("3".into());
-    let next = Question::of(request).next().unwrap();
+    let next = Case::of(request).next().unwrap();
     let expected = "server.1=h1:1:2:participant;0.0.0.0:3\n\
                     server.2=h2:7:8:participant;0.0.0.0:9\n\
                     server.4=g:1:2:observer;0.0.0.0:3\nversion=0";
@@ -147,18 +147,18 @@ fn the_next_members_are_the_present_ones_with_the_changes() {
 #[test]
 fn an_ensemble_with_several_addresses_for_a_member_keeps_them_and_accepts_more() {
     let several = "server.4=g:1:2|i:1:2;3";
-    assert_eq!(answer(joining(several)), Some(ErrorCode::BadArguments));
-    let mut question = Question::of(joining(several));
-    question.members = Membership::parse(&MEMBERS.replace("h1:1:2", "h1:1:2|k:1:2")).unwrap();
-    let next = question.next().unwrap();
+    assert_eq!(error_of(joining(several)), Some(ErrorCode::BadArguments));
+    let mut case = Case::of(joining(several));
+    case.members = Membership::parse(&MEMBERS.replace("h1:1:2", "h1:1:2|k:1:2")).unwrap();
+    let next = case.next().unwrap();
     let addresses: Vec<usize> = next.iter().map(|(_, one)| one.addresses.len()).collect();
     assert_eq!(addresses, [2, 1, 1, 2]);
-    question.request = joining("server.4=g:1:2|k:2:5;3");
-    assert_eq!(question.refusal(), Some(ErrorCode::BadArguments));
+    case.request = joining("server.4=g:1:2|k:2:5;3");
+    assert_eq!(case.refusal(), Some(ErrorCode::BadArguments));
 }
 
 #[test]
-fn a_member_that_is_not_spelled_right_is_a_bad_argument() {
+fn a_malformed_member_is_a_bad_argument() {
     for request in [
         joining("some thing"),
         joining("server.4=g:1:2"),
@@ -174,7 +174,7 @@ fn a_member_that_is_not_spelled_right_is_a_bad_argument() {
         replacing(""),
     ] {
         assert_eq!(
-            answer(request.clone()),
+            error_of(request.clone()),
             Some(ErrorCode::BadArguments),
             "{request:?}"
         );
@@ -182,31 +182,31 @@ fn a_member_that_is_not_spelled_right_is_a_bad_argument() {
 }
 
 #[test]
-fn one_server_alone_does_not_join_or_leave_where_there_are_groups() {
-    let mut question = Question::of(leaving("3"));
-    question.members = Membership::parse(&[MEMBERS, "group.1=1:2:3"].concat()).unwrap();
-    assert_eq!(question.refusal(), Some(ErrorCode::BadArguments));
-    question.request = replacing("server.1=h1:1:2;3,server.2=h2:1:2;3");
-    assert_eq!(question.refusal(), None);
+fn incremental_changes_are_rejected_with_groups() {
+    let mut case = Case::of(leaving("3"));
+    case.members = Membership::parse(&[MEMBERS, "group.1=1:2:3"].concat()).unwrap();
+    assert_eq!(case.refusal(), Some(ErrorCode::BadArguments));
+    case.request = replacing("server.1=h1:1:2;3,server.2=h2:1:2;3");
+    assert_eq!(case.refusal(), None);
 }
 
 #[test]
-fn a_number_that_is_none_is_a_marshalling_error() {
-    assert_eq!(answer(leaving("two")), Some(ErrorCode::MarshallingError));
+fn an_invalid_number_is_a_marshalling_error() {
+    assert_eq!(error_of(leaving("two")), Some(ErrorCode::MarshallingError));
     assert_eq!(
-        answer(joining("server.x=g:1:2;3")),
+        error_of(joining("server.x=g:1:2;3")),
         Some(ErrorCode::MarshallingError)
     );
     assert_eq!(
-        answer(replacing("server.1=h1:1:2,server.2=h2:1:2,version=now")),
+        error_of(replacing("server.1=h1:1:2,server.2=h2:1:2,version=now")),
         Some(ErrorCode::MarshallingError)
     );
 }
 
 #[test]
 fn too_few_voters_are_a_bad_argument() {
-    assert_eq!(answer(leaving("2,3")), Some(ErrorCode::BadArguments));
-    let mut alone = Question::of(leaving("2,3"));
+    assert_eq!(error_of(leaving("2,3")), Some(ErrorCode::BadArguments));
+    let mut alone = Case::of(leaving("2,3"));
     alone.rules = ReconfigRules::Checked { voters_min: 1 };
     assert_eq!(alone.refusal(), None);
     alone.request = leaving("1,2,3");
@@ -215,57 +215,57 @@ fn too_few_voters_are_a_bad_argument() {
 
 #[test]
 fn a_new_quorum_has_to_be_in_sync() {
-    let mut question = Question::of(joining("server.4=g:1:2;3,server.5=g:4:5;6"));
-    question.learners.pop();
-    assert_eq!(question.refusal(), Some(ErrorCode::NewConfigNoQuorum));
-    question.learners.push(learner(3, LearnerState::Transfer));
-    assert_eq!(question.refusal(), Some(ErrorCode::NewConfigNoQuorum));
-    question.learners.push(learner(4, LearnerState::Synced));
-    assert_eq!(question.refusal(), None);
+    let mut case = Case::of(joining("server.4=g:1:2;3,server.5=g:4:5;6"));
+    case.learners.pop();
+    assert_eq!(case.refusal(), Some(ErrorCode::NewConfigNoQuorum));
+    case.learners.push(learner(3, LearnerState::Transfer));
+    assert_eq!(case.refusal(), Some(ErrorCode::NewConfigNoQuorum));
+    case.learners.push(learner(4, LearnerState::Synced));
+    assert_eq!(case.refusal(), None);
     let groups = "server.1=h1:1:2,server.2=h2:1:2,server.9=h9:1:2,group.1=1:2,group.2=9";
     assert_eq!(
-        answer(replacing(groups)),
+        error_of(replacing(groups)),
         Some(ErrorCode::NewConfigNoQuorum)
     );
-    let strangers = "server.4=g:1:2;3,server.5=g:4:5;6";
+    let unknown_servers = "server.4=g:1:2;3,server.5=g:4:5;6";
     assert_eq!(
-        answer(replacing(strangers)),
+        error_of(replacing(unknown_servers)),
         Some(ErrorCode::NewConfigNoQuorum)
     );
 }
 
 #[test]
-fn the_first_fault_is_named() {
-    let mut question = Question::of(joining("some thing"));
-    question.identities.clear();
-    question.session_check = Err(ErrorCode::SessionExpired);
-    question.members = Membership::default();
-    question.request.config_version = 7;
-    question.rules = ReconfigRules::Disabled;
-    assert_eq!(question.refusal(), Some(ErrorCode::ReconfigDisabled));
-    question.rules = CHECKED;
-    assert_eq!(question.refusal(), Some(ErrorCode::SessionExpired));
-    question.session_check = Ok(());
-    assert_eq!(question.refusal(), Some(ErrorCode::Unimplemented));
-    question.members = members();
-    question.is_changing = true;
-    assert_eq!(question.refusal(), Some(ErrorCode::ReconfigInProgress));
-    question.is_changing = false;
-    assert_eq!(question.refusal(), Some(ErrorCode::BadVersion));
-    question.request.config_version = 0x1_0000_0000;
-    assert_eq!(question.refusal(), Some(ErrorCode::BadArguments));
-    question.request = joining("server.4=g:1:2;3,server.5=g:4:5;6,server.6=g:7:8;9");
-    question.learners.clear();
-    assert_eq!(question.refusal(), Some(ErrorCode::NewConfigNoQuorum));
-    question.request = joining(RIGHT);
-    question.learners = vec![learner(2, LearnerState::Synced)];
-    assert_eq!(question.refusal(), Some(ErrorCode::NoAuth));
-    question.identities = super_user();
-    assert_eq!(question.refusal(), None);
+fn errors_are_checked_in_apaches_order() {
+    let mut case = Case::of(joining("some thing"));
+    case.identities.clear();
+    case.session_check = Err(ErrorCode::SessionExpired);
+    case.members = Membership::default();
+    case.request.config_version = 7;
+    case.rules = ReconfigRules::Disabled;
+    assert_eq!(case.refusal(), Some(ErrorCode::ReconfigDisabled));
+    case.rules = CHECKED;
+    assert_eq!(case.refusal(), Some(ErrorCode::SessionExpired));
+    case.session_check = Ok(());
+    assert_eq!(case.refusal(), Some(ErrorCode::Unimplemented));
+    case.members = members();
+    case.is_changing = true;
+    assert_eq!(case.refusal(), Some(ErrorCode::ReconfigInProgress));
+    case.is_changing = false;
+    assert_eq!(case.refusal(), Some(ErrorCode::BadVersion));
+    case.request.config_version = 0x1_0000_0000;
+    assert_eq!(case.refusal(), Some(ErrorCode::BadArguments));
+    case.request = joining("server.4=g:1:2;3,server.5=g:4:5;6,server.6=g:7:8;9");
+    case.learners.clear();
+    assert_eq!(case.refusal(), Some(ErrorCode::NewConfigNoQuorum));
+    case.request = joining(VALID);
+    case.learners = vec![learner(2, LearnerState::Synced)];
+    assert_eq!(case.refusal(), Some(ErrorCode::NoAuth));
+    case.identities = super_user();
+    assert_eq!(case.refusal(), None);
 }
 
 #[test]
-fn whoever_may_not_even_read_the_members_learns_nothing_else() {
+fn a_client_without_read_permission_only_gets_no_auth() {
     let mut tree = Tree::new(TreeConfig::new([1, 2]));
     let acl = zk_types::Acl {
         perms: Perms::ALL,
@@ -290,7 +290,7 @@ fn whoever_may_not_even_read_the_members_learns_nothing_else() {
         me: ServerId(1),
         learners: &[],
     };
-    let asker = Asker {
+    let caller = Caller {
         tree: &tree,
         pending: &Pending::new(),
         identities: &[],
@@ -298,6 +298,6 @@ fn whoever_may_not_even_read_the_members_learns_nothing_else() {
     };
     let mut request = joining("some thing");
     request.config_version = 7;
-    let code = next(CHECKED, &ensemble, &asker, &request);
+    let code = next(CHECKED, &ensemble, &caller, &request);
     assert_eq!(code, Err(ErrorCode::NoAuth));
 }

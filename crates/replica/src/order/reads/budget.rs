@@ -1,16 +1,14 @@
-//! Limits on the cost of one read: a small request may ask for a large node often.
+//! Limits the cost of one read: a small `multiRead` can request a large znode many times.
 
 use zk_types::ErrorCode;
 
-/// Bytes of an answer that is bounded. ClickHouse asks for all entries of a queue at once, and would
-/// ask again for ever.
+/// The reply size limit. It is high because ClickHouse reads a whole queue at once, and would retry for ever.
 pub(crate) const BYTES_MAX: usize = 128 << 20;
 
-/// Bytes of names in one answer: its length has 31 bits.
+/// The limit on the names in one reply, whose length field has 31 bits.
 pub(crate) const NAMES_BYTES_MAX: usize = 1 << 30;
 
-/// Bytes of a `multiRead` of a client that takes this server for ClickHouse Keeper, which has no limit:
-/// some 500 000 paths of a queue.
+/// The request size limit for a `multiRead` from a ClickHouse Keeper client: about 500,000 paths. Keeper itself has no limit.
 pub(crate) const READ_BYTES_MAX: usize = 64 << 20;
 
 /// Children that one `multiRead` may visit, whether or not the answer contains them: the visits take time.
@@ -32,7 +30,7 @@ pub(crate) struct Budget {
 }
 
 impl Budget {
-    /// A `multiRead`'s, on a server that has memory for a reply of `bytes_max`.
+    /// The budget of a `multiRead`, on a server that has memory for a reply of `bytes_max`.
     pub(crate) fn of_multi_read(bytes_max: usize) -> Self {
         Budget {
             visited: 0,
@@ -42,13 +40,12 @@ impl Budget {
         }
     }
 
-    /// The budget of a single list request, which visits the children of its node once. A list of mere names is as free
-    /// as Apache's lists.
-    pub(crate) fn of_list(tells_more_than_names: bool) -> Self {
+    /// The budget of a single listing, which visits each child once. Without stats or data, it has the same limit as `getChildren`.
+    pub(crate) fn of_list(has_details: bool) -> Self {
         Budget {
             visited: 0,
             children_max: usize::MAX,
-            bytes: if tells_more_than_names {
+            bytes: if has_details {
                 BYTES_MAX
             } else {
                 NAMES_BYTES_MAX
@@ -57,44 +54,42 @@ impl Budget {
         }
     }
 
-    /// Before a part of a `multiRead`, whether or not the part succeeds.
+    /// Charges for one operation of a `multiRead`, whether or not it succeeds.
     pub(crate) fn begin_part(&mut self) -> Result<(), ErrorCode> {
         self.visit()?;
-        self.tell(PART_BYTES)
+        self.add_bytes(PART_BYTES)
     }
 
-    /// Before a child is looked at.
+    /// Charges for visiting one child.
     pub(crate) fn visit(&mut self) -> Result<(), ErrorCode> {
         self.is_spent |= self.visited == self.children_max;
         self.visited += 1;
         self.checked()
     }
 
-    /// How many more children may be looked at.
     pub(crate) fn visits_left(&self) -> usize {
         self.children_max.saturating_sub(self.visited)
     }
 
-    /// After nodes were looked at; `are_more` says whether that was too few.
+    /// Charges for a tree walk. `are_more` means that it ran out of budget before the end.
     pub(crate) fn visit_all(&mut self, nodes: usize, are_more: bool) -> Result<(), ErrorCode> {
         self.visited += nodes;
         self.is_spent |= are_more;
         self.checked()
     }
 
-    /// Before so many bytes are answered.
-    pub(crate) fn tell(&mut self, bytes: usize) -> Result<(), ErrorCode> {
+    /// Charges for reply bytes.
+    pub(crate) fn add_bytes(&mut self, bytes: usize) -> Result<(), ErrorCode> {
         self.is_spent |= self.bytes < bytes;
         self.bytes = self.bytes.saturating_sub(bytes);
         self.checked()
     }
 
-    /// The number of visited nodes.
     pub(crate) fn visited(&self) -> usize {
         self.visited
     }
 
-    /// Fails once it is spent.
+    /// Fails if the budget is spent.
     pub(crate) fn checked(&self) -> Result<(), ErrorCode> {
         if self.is_spent {
             Err(ErrorCode::MarshallingError)

@@ -1,4 +1,4 @@
-//! What ClickHouse Keeper adds: announcements for clients, and reads.
+//! ClickHouse Keeper's read operations, and the virtual znodes that advertise extensions.
 //!
 //! Source: `docs/extensions.md`.
 
@@ -13,28 +13,27 @@ use zk_proto::{
 };
 use zk_types::{CreateCall, ErrorCode, Op, RawPath, SessionId, Stat, WallTime, Zxid};
 
-/// The data of a node that is read where no such node exists, and that no list shows.
+/// The data of a znode that can be read, but is not in the tree and appears in no listing.
 #[derive(Clone)]
-pub(crate) struct Announcement(pub(crate) Cow<'static, [u8]>);
+pub(crate) struct VirtualNode(pub(crate) Cow<'static, [u8]>);
 
-/// The extensions that a client has asked for. Requests of other extensions are answered as unknown, as by any other
-/// server.
+/// The extensions that a client has enabled by reading their virtual znodes. Other extensions' opcodes are unknown, as in Apache.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Extensions {
-    /// What ClickHouse Keeper adds.
+    /// ClickHouse Keeper's extensions.
     pub(crate) keeper: bool,
-    /// What this project adds.
+    /// Vivarium's own extensions.
     features: bool,
 }
 
 impl Extensions {
-    /// Notes that the client has read the announcement at this path.
+    /// Records that the client has read the virtual znode at `path`.
     pub(crate) fn note(&mut self, path: &str) {
         self.keeper |= path.starts_with("/keeper/");
         self.features |= path.starts_with("/vivarium/");
     }
 
-    /// Whether the client knows of the operation, or any client does.
+    /// Whether the operation is standard, or belongs to an enabled extension.
     pub(crate) fn knows(self, op: OpCode) -> bool {
         match op.code() {
             500..=507 => self.keeper,
@@ -60,27 +59,26 @@ impl Extensions {
     }
 }
 
-/// The announcement at exactly `path`. The parents of announcements are not shown: a client that saw a parent would not
-/// create the parent, and then could create nothing below.
-fn announced(path: &str, frame_bytes_max: usize) -> Option<Announcement> {
+/// The virtual znode at exactly `path`. Its parents do not appear to exist: a client that saw one would not create it, and then could not create
+/// children under it.
+fn virtual_node(path: &str, frame_bytes_max: usize) -> Option<VirtualNode> {
     let data: &'static [u8] = match path {
         "/keeper/api_version" => API_VERSION,
         "/keeper/feature_flags" => &FEATURE_FLAGS,
         "/keeper/max_request_size" => {
             let bytes_max = frame_bytes_max.max(READ_BYTES_MAX);
-            return Some(Announcement(Cow::Owned(bytes_max.to_string().into())));
+            return Some(VirtualNode(Cow::Owned(bytes_max.to_string().into())));
         }
         "/vivarium/features" => FEATURES,
         _ => return None,
     };
-    Some(Announcement(Cow::Borrowed(data)))
+    Some(VirtualNode(Cow::Borrowed(data)))
 }
 
-/// What clients older than the flags understand: with filtered lists, reads in a multi, and checks
-/// that a node does not exist.
+/// For clients that predate the feature flags. Version 3 has filtered lists, multi-read and check-not-exists.
 const API_VERSION: &[u8] = b"3";
 
-/// Features of this server alone, a line for each; `docs/extensions.md`.
+/// Vivarium's own features, one per line; see `docs/extensions.md`.
 const FEATURES: &[u8] = b"children-pages\n";
 
 /// A bit for each feature, the first one the highest of the first byte: filtered list, multi-read,
@@ -89,7 +87,7 @@ const FEATURES: &[u8] = b"children-pages\n";
 /// containers, the longest request, list with options (not implemented).
 const FEATURE_FLAGS: [u8; 2] = [0b1111_1111, 0b1111_1110];
 
-impl Announcement {
+impl VirtualNode {
     pub(crate) fn stat(&self) -> Stat {
         Stat {
             czxid: Zxid::ZERO,
@@ -108,11 +106,10 @@ impl Announcement {
 }
 
 impl<'t> Reads<'_, 't> {
-    /// The announcement at exactly `path`. As long as Apache's servers take the writes, what ClickHouse Keeper adds to them
-    /// is not announced: a client that knew of it would use it, and be refused.
-    pub(super) fn announced(&self, path: &str) -> Option<Announcement> {
-        let is_true = !self.is_migrating || !path.starts_with("/keeper/");
-        announced(path, self.frame_bytes_max).filter(|_| is_true)
+    /// The virtual znode at `path`. Keeper's extensions are hidden during a migration, because Apache's leader would reject their writes.
+    pub(super) fn virtual_node(&self, path: &str) -> Option<VirtualNode> {
+        let is_visible = !self.is_migrating || !path.starts_with("/keeper/");
+        virtual_node(path, self.frame_bytes_max).filter(|_| is_visible)
     }
 
     pub(crate) fn keeper(&mut self, xid: Xid, read: &KeeperRead<'_>, out: &mut Vec<u8>) -> Answer {
@@ -122,7 +119,7 @@ impl<'t> Reads<'_, 't> {
                 watch,
                 filter,
             } => {
-                let details = self.list_alone(path, *filter, (false, false))?;
+                let details = self.list_alone(path, *filter, false, false)?;
                 self.watch_children(path, *watch)?;
                 reply::names_stat(out, xid, self.applied, details.names, &details.stat);
             }
@@ -133,11 +130,11 @@ impl<'t> Reads<'_, 't> {
                 stats,
                 data,
             } => {
-                let details = self.list_alone(path, *filter, (*stats, *data))?;
+                let details = self.list_alone(path, *filter, *stats, *data)?;
                 self.watch_children(path, *watch)?;
                 reply::details(out, xid, self.applied, &details);
             }
-            KeeperRead::ListRecursive { .. } => unreachable!("it may take several turns"),
+            KeeperRead::ListRecursive { .. } => unreachable!("`list_descendants` handles this"),
             KeeperRead::CheckNotExists { path, version } => {
                 self.check_not_exists(required(path)?, *version)?;
                 reply::void(out, xid, self.applied);
@@ -158,10 +155,11 @@ impl<'t> Reads<'_, 't> {
         &mut self,
         path: &RawPath<'_>,
         filter: ListFilter,
-        (with_stats, with_data): (bool, bool),
+        with_stats: bool,
+        with_data: bool,
     ) -> Result<ChildrenDetails<'t>, ErrorCode> {
         let mut budget = Budget::of_list(with_stats || with_data);
-        let details = self.list(path, filter, (with_stats, with_data), &mut budget);
+        let details = self.list(path, filter, with_stats, with_data, &mut budget);
         self.looked_at += budget.visited();
         details
     }
@@ -174,7 +172,7 @@ impl<'t> Reads<'_, 't> {
     ) -> Result<OpResult<'t>, ErrorCode> {
         match read {
             KeeperRead::List { path, filter, .. } => {
-                let details = self.list(path, *filter, (false, false), budget)?;
+                let details = self.list(path, *filter, false, false, budget)?;
                 Ok(OpResult::GetChildren2 {
                     children: details.names,
                     stat: details.stat,
@@ -187,7 +185,7 @@ impl<'t> Reads<'_, 't> {
                 data,
                 ..
             } => {
-                let details = self.list(path, *filter, (*stats, *data), budget)?;
+                let details = self.list(path, *filter, *stats, *data, budget)?;
                 let result = KeeperResult::ListWithStatsAndData(details);
                 Ok(OpResult::Keeper(result))
             }
@@ -198,7 +196,7 @@ impl<'t> Reads<'_, 't> {
                 let paths_max = usize::try_from(*paths_max).unwrap_or(usize::MAX);
                 let mut each = |path: &str| {
                     let is_listed =
-                        children.len() < paths_max && budget.tell(path.len() + 4).is_ok();
+                        children.len() < paths_max && budget.add_bytes(path.len() + 4).is_ok();
                     if is_listed {
                         children.push(Cow::Owned(path.to_string()));
                     }
@@ -215,19 +213,19 @@ impl<'t> Reads<'_, 't> {
         }
     }
 
-    /// Whatever tells more of a child than its name takes READ on the child, and one without
-    /// fails the whole.
+    /// Lists children. Stats, data and filters need READ on every listed child, or the whole request fails.
     fn list(
         &self,
         path: &RawPath<'_>,
         filter: ListFilter,
-        (with_stats, with_data): (bool, bool),
+        with_stats: bool,
+        with_data: bool,
         budget: &mut Budget,
     ) -> Result<ChildrenDetails<'t>, ErrorCode> {
         let path = required(path)?;
         let (children, stat) = self.tree.children_in_full(path, self.identities)?;
         let mut reader = self.tree.reader(self.identities);
-        let tells_more = with_stats || with_data || filter != ListFilter::All;
+        let has_details = with_stats || with_data || filter != ListFilter::All;
         let mut details: ChildrenDetails<'t> = ChildrenDetails {
             names: Vec::new(),
             stat,
@@ -244,17 +242,17 @@ impl<'t> Reads<'_, 't> {
             if !is_listed {
                 continue;
             }
-            if tells_more && !reader.may_read(child) {
+            if has_details && !reader.may_read(child) {
                 return Err(ErrorCode::NoAuth);
             }
-            budget.tell(child.name().len() + 4)?;
+            budget.add_bytes(child.name().len() + 4)?;
             details.names.push(Cow::Borrowed(child.name()));
             if with_stats {
-                budget.tell(STAT_BYTES)?;
+                budget.add_bytes(STAT_BYTES)?;
                 details.stats.push(child.stat());
             }
             if with_data {
-                budget.tell(child.data().map_or(0, |data| data.len()) + 4)?;
+                budget.add_bytes(child.data().map_or(0, |data| data.len()) + 4)?;
                 let data = child.data().map(|data| Cow::Borrowed(&**data));
                 details.data.push(data);
             }

@@ -1,4 +1,4 @@
-//! `setWatches`: a client that has reconnected is told what it missed, and its watches are set again.
+//! `setWatches`: restores a reconnected client's watches, and sends the events that it missed.
 //!
 //! Source: `client-protocol.md` §7.4. Apache replays nothing for persistent watches.
 
@@ -123,7 +123,7 @@ impl Reads<'_, '_> {
         out: &mut Vec<u8>,
     ) {
         match (is_changed, table) {
-            (None, _) if self.announced(path).is_none() => {
+            (None, _) if self.virtual_node(path).is_none() => {
                 self.fire(EventKind::NodeDeleted, path, out);
             }
             (Some(true), Table::Data) => self.fire(EventKind::NodeDataChanged, path, out),

@@ -8,7 +8,7 @@ use crate::api::ConnId;
 use watch::{RemoveKind, WatchTable};
 use zk_types::ErrorCode;
 
-/// A client has few watches if they take at most one part in so many of the memory for watches.
+/// A client has few watches if they use at most 1/128 of the memory for watches.
 const FEW_PARTS: usize = 128;
 
 impl Reads<'_, '_> {

@@ -1,5 +1,4 @@
-//! Proofs of clients, and the proofs that are demanded. Source: `client-protocol.md` §8.5, §8.7 and
-//! §8.8.
+//! Auth packets, SASL, and enforced authentication. Source: `client-protocol.md` §8.5, §8.7 and §8.8.
 
 use super::{Clients, Effect};
 use crate::api::{ConnId, Unproven};
@@ -15,13 +14,13 @@ use zk_proto::{AuthPacket, OpCode, RequestHeader, reply};
 use zk_types::{ErrorCode, Zxid};
 
 impl Clients {
-    /// See [`crate::Replica::client_digest`].
+    /// See [`crate::Hooks::client_digest`].
     pub(crate) fn on_digest(&mut self, conn: ConnId, id: &str) {
         let digests = self.digests.entry(conn).or_default();
         digests.push_back(id.to_owned());
     }
 
-    /// The digest that was told for this packet.
+    /// The digest id that a replay has supplied for this packet.
     fn take_digest(&mut self, conn: ConnId, scheme: Option<&str>) -> Option<String> {
         if self.digests.is_empty() || scheme != Some("digest") {
             return None;
@@ -29,7 +28,7 @@ impl Clients {
         self.digests.get_mut(&conn)?.pop_front()
     }
 
-    /// A proven identity holds for all later requests at once; the answer waits for its turn.
+    /// Handles an auth packet. The identity applies to later requests at once, while the reply is sent in order.
     pub(super) fn on_auth<N>(
         &mut self,
         conn: ConnId,
@@ -44,31 +43,31 @@ impl Clients {
             Some(id) => self.authenticator.of_digest_id(id),
             None => self.authenticator.of_packet(scheme, proof, connection.ip),
         };
-        // The certificate came before the first request; to name it again is no fault.
+        // The TLS handshake has already authenticated the certificate, so an `x509` packet is not an error.
         let is_certified = scheme == Some("x509")
             && connection
                 .identities
                 .iter()
                 .any(|identity| identity.scheme == "x509");
-        let is_proven = match proof {
-            Proof::Proven(identities) => connection.learn(identities),
+        let is_authenticated = match proof {
+            Proof::Proven(identities) => connection.add_identities(identities),
             Proof::Nothing => is_certified,
             Proof::Ensemble(verdict) => {
                 self.counts.ensemble.count(verdict);
                 if verdict == EnsembleVerdict::Wrong {
-                    self.note_unproven(conn, Unproven::Ensemble);
-                    return self.close_in_turn(conn);
+                    self.report_auth_failure(conn, Unproven::Ensemble);
+                    return self.close_after_replies(conn);
                 }
                 true
             }
         };
         let mut reply = Vec::new();
-        let after = if is_proven {
+        let after = if is_authenticated {
             reply::void(&mut reply, header.xid, Zxid::ZERO);
             AfterAnswer::KeepOpen
         } else {
             self.counts.auth_failed += 1;
-            self.note_unproven(conn, Unproven::Packet);
+            self.report_auth_failure(conn, Unproven::Packet);
             reply::error(&mut reply, header.xid, Zxid::ZERO, ErrorCode::AuthFailed);
             AfterAnswer::Close
         };
@@ -82,7 +81,7 @@ impl Clients {
         self.answer(conn, answered)
     }
 
-    /// One step of a SASL exchange. A null token is no step: the connection is closed.
+    /// Handles one step of a SASL exchange. A null token closes the connection.
     pub(super) fn on_sasl<N>(
         &mut self,
         conn: ConnId,
@@ -90,7 +89,7 @@ impl Clients {
         token: Option<&[u8]>,
     ) -> Option<N> {
         let Some(token) = token else {
-            return self.close_in_turn(conn);
+            return self.close_after_replies(conn);
         };
         if self.take_kerberos(conn, header.xid, token) {
             return None;
@@ -110,7 +109,7 @@ impl Clients {
                 AfterAnswer::KeepOpen
             }
             SaslAnswer::Proven { token, identities } => {
-                if connection.learn(identities) {
+                if connection.add_identities(identities) {
                     reply::sasl(&mut reply, xid, Zxid::ZERO, Some(&token));
                     AfterAnswer::KeepOpen
                 } else {
@@ -125,7 +124,7 @@ impl Clients {
         };
         if after == AfterAnswer::Close {
             self.counts.auth_failed += 1;
-            self.note_unproven(conn, Unproven::Sasl);
+            self.report_auth_failure(conn, Unproven::Sasl);
         }
         let answered = Answered {
             header,
@@ -137,15 +136,19 @@ impl Clients {
         self.answer(conn, answered)
     }
 
-    /// Whether the connection has proven what is demanded.
+    /// Whether the connection has authenticated with an enforced scheme, or none is enforced.
     pub(crate) fn is_admitted(&self, conn: ConnId) -> bool {
         let connection = self.connections.get(conn);
         connection.is_some_and(|connection| self.authenticator.admits(&connection.identities))
     }
 
-    /// Answers any request of a connection that must prove something first, and closes it.
-    pub(super) fn refuse_unproven<N>(&mut self, conn: ConnId, header: RequestHeader) -> Option<N> {
-        self.note_unproven(conn, Unproven::Demanded);
+    /// Fails a request from a client that had to authenticate first, and closes the connection.
+    pub(super) fn reject_unauthenticated<N>(
+        &mut self,
+        conn: ConnId,
+        header: RequestHeader,
+    ) -> Option<N> {
+        self.report_auth_failure(conn, Unproven::Demanded);
         let mut reply = Vec::new();
         let code = ErrorCode::SessionClosedRequireSaslAuth;
         reply::error(&mut reply, header.xid, Zxid::ZERO, code);
@@ -159,11 +162,11 @@ impl Clients {
         self.answer(conn, answered)
     }
 
-    fn note_unproven(&mut self, conn: ConnId, what: Unproven) {
+    fn report_auth_failure(&mut self, conn: ConnId, what: Unproven) {
         if let Some(connection) = self.connections.get(conn) {
             let ip = connection.ip;
             let event = Output::Notice(Notice::ClientAuthFailed { ip, what });
-            self.effects.push_back(Effect::World(event));
+            self.effects.push_back(Effect::Output(event));
         }
     }
 }

@@ -1,31 +1,36 @@
-//! Expected events.
+//! Derives the expected watch events from the model.
 
 use crate::reference::{Asked, Model};
 use zk_types::{Acl, Op, Zxid};
 
-/// Something that watchers of the whole tree hear of, if they may read the node.
+/// An event that a recursive watch on the root receives, if its client may read the znode.
 #[derive(Clone, Debug)]
-pub(crate) struct Happened {
+pub(crate) struct Event {
     pub(crate) zxid: Zxid,
     pub(crate) event: String,
     pub(crate) acl: Vec<Acl>,
 }
 
 /// Notes the events of a write that succeeds in `state`.
-pub(crate) fn note(happened: &mut Vec<Happened>, mut state: Model, asked: Asked<'_>, op: &Op<'_>) {
+pub(crate) fn record_events(
+    events: &mut Vec<Event>,
+    mut state: Model,
+    context: Asked<'_>,
+    op: &Op<'_>,
+) {
     if let Op::Multi(ops) = op {
-        let asked = Asked {
+        let context = Asked {
             in_multi: true,
-            ..asked
+            ..context
         };
         for op in ops {
-            note(happened, state.clone(), asked, op);
-            state.request(asked, op).unwrap();
+            record_events(events, state.clone(), context, op);
+            state.request(context, op).unwrap();
         }
         return;
     }
     let before = state.nodes.clone();
-    state.request(asked, op).unwrap();
+    state.request(context, op).unwrap();
     let after = &state.nodes;
     let mut gone: Vec<&String> = before
         .keys()
@@ -34,20 +39,20 @@ pub(crate) fn note(happened: &mut Vec<Happened>, mut state: Model, asked: Asked<
     if !matches!(op, Op::CloseSession) {
         gone.reverse();
     }
-    let mut tell = |kind: &str, path: &str, acl: &[Acl]| {
-        happened.push(Happened {
-            zxid: asked.zxid,
+    let mut push = |kind: &str, path: &str, acl: &[Acl]| {
+        events.push(Event {
+            zxid: context.zxid,
             event: format!("{kind} {path}"),
             acl: acl.to_vec(),
         });
     };
     for path in gone {
-        tell("NodeDeleted", path, &before[path].acl);
+        push("NodeDeleted", path, &before[path].acl);
     }
     for (path, node) in after {
         match before.get(path) {
-            None => tell("NodeCreated", path, &node.acl),
-            Some(old) if old.version != node.version => tell("NodeDataChanged", path, &node.acl),
+            None => push("NodeCreated", path, &node.acl),
+            Some(old) if old.version != node.version => push("NodeDataChanged", path, &node.acl),
             Some(_) => {}
         }
     }

@@ -1,9 +1,9 @@
-//! One connection: queued requests, and unsent bytes.
+//! One connection's pipeline: its queued requests and its unsent replies.
 
 use super::cost::ReadCost;
 use super::reads::keeper::Extensions;
 use crate::api::ConnId;
-use crate::between::{ForwardedRequest, RequestTag};
+use crate::messages::{ForwardedRequest, RequestTag};
 use crate::report::Answers;
 use crate::request::{AfterAnswer, Backlog};
 use alloc::collections::VecDeque;
@@ -33,7 +33,7 @@ const OUT_BYTES_AHEAD_MAX: usize = 16 << 10;
 
 /// The requests and answers of one connection.
 #[derive(Clone)]
-pub(super) struct Line {
+pub(super) struct Pipeline {
     pub(super) conn: ConnId,
     pub(super) queue: VecDeque<Entry>,
     /// Bytes of requests in the queue.
@@ -41,15 +41,15 @@ pub(super) struct Line {
     /// Answers and events that were not handed to the socket.
     pub(super) out: Vec<u8>,
     pub(super) flush: Flush,
-    /// How much was handed over last: about as much comes next.
+    /// The size of the last flush, as an estimate for the next.
     out_bytes_before: usize,
     /// Bytes in the socket's queue.
     pub(super) unsent: usize,
-    /// The number of the last hand-over that found the socket's queue nearly empty.
+    /// The number of the last flush that found the socket's queue nearly empty.
     pub(super) kept_up_at: u64,
-    /// Whether requests were kept back until this connection has room for them.
+    /// Whether the connection's input is buffered until this pipeline has room.
     pub(super) is_paused: bool,
-    /// The question to the leader whether the connection gets its session.
+    /// The pending request that creates or revalidates the session.
     pub(super) opening: Option<RequestTag>,
     pub(super) extensions: Extensions,
     pub(super) own_writes: OwnWrites,
@@ -57,7 +57,7 @@ pub(super) struct Line {
     pub(super) answers: Answers,
     /// The time of the last answer that `crst` has removed from `answers`.
     pub(super) answered_before_reset: Instant,
-    /// Whether the answer to the client's first frame has left.
+    /// Whether the connect response has been sent.
     pub(super) has_connect_reply: bool,
     /// Set while the connection waits for the next leader.
     pub(super) held: Option<Held>,
@@ -77,13 +77,12 @@ pub(super) struct Held {
 /// Whether the writes that the session sent over earlier connections are applied here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OwnWrites {
-    /// All of them are.
     Applied,
-    /// Some may not be: reads wait.
-    UnderWay,
+    /// Some may be unapplied, so reads wait.
+    Pending,
 }
 
-/// One request in the order of answers.
+/// A queued request.
 #[derive(Clone)]
 pub(super) struct Entry {
     pub(super) xid: Xid,
@@ -93,24 +92,24 @@ pub(super) struct Entry {
     pub(super) waiting: Waiting,
 }
 
-/// What a request waits for.
+/// The state of a queued request. The last four variants wait only for earlier replies.
 #[derive(Clone)]
 pub(super) enum Waiting {
-    /// The transaction, or the refusal of the leader. The request is kept in case the leader is lost.
+    /// Awaits its transaction or error. The request is kept in case the leader is lost.
     Write(ForwardedRequest),
-    /// The leader's confirmation that earlier writes are applied here; then the path is echoed.
+    /// Awaits the leader's reply to the sync. `body` has the path to echo.
     Sync { tag: RequestTag, body: Vec<u8> },
-    /// The answers before the sync; earlier writes are applied.
+    /// A completed sync.
     Synced { body: Vec<u8> },
-    /// The answers before a read.
-    Turn {
+    /// A read, which runs when it reaches the front of the queue.
+    Read {
         session: SessionId,
         identities: Arc<[Identity]>,
         body: Vec<u8>,
     },
-    /// The answers before a refusal.
+    /// A request that this server has rejected.
     Refused { code: ErrorCode },
-    /// The answers before a known answer.
+    /// A request whose reply is already encoded.
     Answered {
         reply: Vec<u8>,
         zxid: Zxid,
@@ -122,14 +121,12 @@ pub(super) enum Waiting {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Flush {
     Done,
-    /// The connection is in the list of those that are flushed next.
     Due,
 }
 
-impl Line {
-    /// A connection that has asked for nothing.
+impl Pipeline {
     pub(super) fn new(conn: ConnId) -> Self {
-        Line {
+        Pipeline {
             conn,
             queue: VecDeque::new(),
             queued_bytes: 0,
@@ -150,8 +147,7 @@ impl Line {
         }
     }
 
-    /// Whether another request may be taken now; an overloaded server takes none of a connection
-    /// that has one waiting.
+    /// Whether another request may be queued. An overloaded server allows only one per connection.
     pub(super) fn has_room(
         &self,
         backlog: Backlog,
@@ -168,7 +164,7 @@ impl Line {
             && self.unread_bytes() < unsent_max
     }
 
-    /// Whether a request that waited for others may be taken now.
+    /// Whether a request from the throttle queue may be queued.
     pub(super) fn has_room_for_throttled(&self) -> bool {
         !self.is_held() && self.may_be_followed() && self.queue.len() < QUEUE_MAX
     }
@@ -194,72 +190,69 @@ impl Line {
             Waiting::Write(request) => Some(request),
             Waiting::Sync { .. }
             | Waiting::Synced { .. }
-            | Waiting::Turn { .. }
+            | Waiting::Read { .. }
             | Waiting::Refused { .. }
             | Waiting::Answered { .. } => None,
         })
     }
 
-    /// Whether a read is held back: a write that is taken now could be applied before it.
+    /// Whether a postponed read is at the front. A write accepted now could be applied before it.
     pub(super) fn reads_later(&self) -> bool {
         let front = self.queue.front().map(|entry| &entry.waiting);
-        matches!(front, Some(Waiting::Turn { .. }))
+        matches!(front, Some(Waiting::Read { .. }))
     }
 
-    /// Bytes that the client has not taken yet.
+    /// The bytes that the client has not read yet.
     pub(super) fn unread_bytes(&self) -> usize {
         self.unsent + self.out.len()
     }
 
-    /// Whether the read at the front has to wait: until earlier writes of the session are applied
-    /// here, or until the client has taken more. A read before a write does not wait for the
-    /// client, because it must not see the write.
+    /// Whether the read at the front must wait, for the session's earlier writes or for the client to read its replies. A read that precedes a
+    /// write never waits for the client, because it must not see that write.
     pub(super) fn holds_reads_back(&self, unsent_max: usize) -> bool {
-        let takes_too_little = self.unread_bytes() >= unsent_max;
-        self.own_writes == OwnWrites::UnderWay || takes_too_little && self.may_read_later()
+        let is_slow_reader = self.unread_bytes() >= unsent_max;
+        self.own_writes == OwnWrites::Pending || is_slow_reader && self.may_read_later()
     }
 
-    /// Whether no write is under way whose change a waiting read must not see.
+    /// Whether reads can be postponed safely: no write or sync is queued whose effect they must not see.
     pub(super) fn may_read_later(&self) -> bool {
         let is_change =
             |entry: &Entry| matches!(entry.waiting, Waiting::Write(_) | Waiting::Sync { .. });
         !self.queue.iter().any(is_change)
     }
 
-    /// Whether a request may stand behind the last one. No request may follow an answer that closes
-    /// the connection. None may behind a sync under way either: a write there could be applied
-    /// before the sync is answered, and reads between them would see it.
+    /// Whether another request may be queued after the last one. Not if that one closes the connection, and not after a pending sync: a later write
+    /// could be applied before the sync is answered, and reads between the two would see it.
     fn may_be_followed(&self) -> bool {
         self.queue.back().is_none_or(|last| match last.waiting {
             Waiting::Sync { .. } => false,
             Waiting::Answered { after, .. } => after == AfterAnswer::KeepOpen && !closes(last.op),
             Waiting::Write(_)
             | Waiting::Synced { .. }
-            | Waiting::Turn { .. }
+            | Waiting::Read { .. }
             | Waiting::Refused { .. } => !closes(last.op),
         })
     }
 
-    /// Drops what is to be handed over, and says how many bytes that were.
+    /// Discards the output buffer, and returns its length.
     pub(super) fn drop_out(&mut self) -> usize {
         core::mem::take(&mut self.out).len()
     }
 
-    /// Takes what is to be handed over.
+    /// Takes the output buffer for sending.
     pub(super) fn take_out(&mut self) -> Vec<u8> {
         self.flush = Flush::Done;
         self.out_bytes_before = self.out.len().min(OUT_BYTES_AHEAD_MAX);
         core::mem::take(&mut self.out)
     }
 
-    /// Reserves capacity for answers, so that growing answers are not moved.
+    /// Preallocates the output buffer, to avoid reallocations.
     pub(super) fn make_room(&mut self) {
         if self.out.capacity() == 0 {
             self.out.reserve(self.out_bytes_before);
         }
     }
 
-    /// Puts a request at the end of the order.
     pub(super) fn enqueue(
         &mut self,
         header: RequestHeader,
@@ -278,8 +271,7 @@ impl Line {
         });
     }
 
-    /// Takes the write with this tag off the queue if its answer is the next to be sent, and the
-    /// client takes answers.
+    /// Pops the write with this tag, if it is at the front and the client is within its limit of unread bytes.
     pub(super) fn take_next_write(&mut self, wanted: RequestTag) -> Option<Entry> {
         let is_next = self.unread_bytes() <= UNREAD_BYTES_MAX
             && self.queue.front().is_some_and(
@@ -301,7 +293,7 @@ impl Line {
                 tag == wanted
             }
             Waiting::Synced { .. }
-            | Waiting::Turn { .. }
+            | Waiting::Read { .. }
             | Waiting::Refused { .. }
             | Waiting::Answered { .. } => false,
         })

@@ -1,11 +1,10 @@
-//! What clients ask for.
+//! The calls that test clients make.
 
 use zk_proto::Request;
 use zk_types::{CreateCall, CreateOp, Op};
 
-/// What a client asks for.
 #[derive(Clone, Debug)]
-pub(crate) enum Ask {
+pub(crate) enum Call {
     Write(Op<'static>),
     Exists(String),
     GetData(String),
@@ -13,30 +12,29 @@ pub(crate) enum Ask {
     Sync,
 }
 
-impl Ask {
+impl Call {
     pub(crate) fn request(&self) -> Request<'_> {
         match self {
-            Ask::Write(op) => Request::Write(op.clone()),
-            Ask::Exists(path) => Request::Exists {
+            Call::Write(op) => Request::Write(op.clone()),
+            Call::Exists(path) => Request::Exists {
                 path: Some(path.into()),
                 watch: false,
             },
-            Ask::GetData(path) => Request::GetData {
+            Call::GetData(path) => Request::GetData {
                 path: Some(path.into()),
                 watch: false,
             },
-            Ask::GetChildren2(path) => Request::GetChildren2 {
+            Call::GetChildren2(path) => Request::GetChildren2 {
                 path: Some(path.into()),
                 watch: false,
             },
-            Ask::Sync => Request::Sync {
+            Call::Sync => Request::Sync {
                 path: Some("/".into()),
             },
         }
     }
 
-    /// Whether the request is refused only to local sessions: it creates an ephemeral node by an operation for which no
-    /// session becomes global.
+    /// Whether the call fails only on local sessions: it creates an ephemeral node with an opcode that does not trigger an upgrade.
     pub(crate) fn is_only_for_global(&self) -> bool {
         self.creations().iter().any(|create| {
             matches!(create.call, CreateCall::Container | CreateCall::Ttl)
@@ -50,19 +48,19 @@ impl Ask {
             !matches!(create.call, CreateCall::Container | CreateCall::Ttl)
                 && matches!(create.flags, 1 | 3)
         };
-        let spoils_a_multi = |create: &&CreateOp<'_>| {
+        let invalidates_multi = |create: &&CreateOp<'_>| {
             create.call != CreateCall::Ttl && !(0..=4).contains(&create.flags)
         };
-        let is_multi = matches!(self, Ask::Write(Op::Multi(_)));
+        let is_multi = matches!(self, Call::Write(Op::Multi(_)));
         let creations = self.creations();
-        creations.iter().any(is_wanted) && !(is_multi && creations.iter().any(spoils_a_multi))
+        creations.iter().any(is_wanted) && !(is_multi && creations.iter().any(invalidates_multi))
     }
 
     fn creations(&self) -> Vec<&CreateOp<'static>> {
         let ops = match self {
-            Ask::Write(Op::Multi(ops)) => &ops[..],
-            Ask::Write(op) => std::slice::from_ref(op),
-            Ask::Exists(_) | Ask::GetData(_) | Ask::GetChildren2(_) | Ask::Sync => &[],
+            Call::Write(Op::Multi(ops)) => &ops[..],
+            Call::Write(op) => std::slice::from_ref(op),
+            Call::Exists(_) | Call::GetData(_) | Call::GetChildren2(_) | Call::Sync => &[],
         };
         let mut creations = Vec::new();
         for op in ops {
@@ -74,6 +72,6 @@ impl Ask {
     }
 
     pub(crate) fn ends_the_session(&self) -> bool {
-        matches!(self, Ask::Write(Op::CloseSession))
+        matches!(self, Call::Write(Op::CloseSession))
     }
 }

@@ -1,5 +1,4 @@
-//! Proofs of identity, and requests without one. Source: `client-protocol.md` §8.3, §8.5, §8.7 and
-//! §8.8.
+//! Client authentication, and its enforcement. Source: `client-protocol.md` §8.3, §8.5, §8.7 and §8.8.
 
 use crate::support::*;
 use md5::{Digest, Md5};
@@ -26,10 +25,10 @@ fn with_users() -> AuthRules {
     }
 }
 
-fn auth<'a>(scheme: &'a str, proof: &'a [u8]) -> Request<'a> {
+fn auth<'a>(scheme: &'a str, credentials: &'a [u8]) -> Request<'a> {
     Request::Auth(AuthPacket {
         scheme: Some(scheme.into()),
-        auth: Some(proof.into()),
+        auth: Some(credentials.into()),
     })
 }
 
@@ -74,24 +73,29 @@ fn response(challenge: &[u8], user: &str, password: &str) -> Vec<u8> {
     .into_bytes()
 }
 
-fn token_of(heard: &Heard) -> Option<Vec<u8>> {
-    let Response::Sasl(token) = heard.response() else {
-        panic!("a token is expected: {heard:?}");
+fn token_of(received: &Received) -> Option<Vec<u8>> {
+    let Response::Sasl(token) = received.response() else {
+        panic!("a token is expected: {received:?}");
     };
     token.map(|token| token.to_vec())
 }
 
-/// Speaks with the server until it says yes or no.
-fn authenticate(server: &mut Standalone, client: &mut Client, user: &str, password: &str) -> Heard {
+/// Runs a DIGEST-MD5 exchange, and returns the last reply.
+fn authenticate(
+    server: &mut Standalone,
+    client: &mut Client,
+    user: &str,
+    password: &str,
+) -> Received {
     let challenge = token_of(&server.ask(client, &sasl(b""))[0]).expect("a challenge");
     let response = response(&challenge, user, password);
     server.ask(client, &sasl(&response)).remove(0)
 }
 
 fn schemes(server: &mut Standalone, client: &mut Client) -> Vec<(String, String)> {
-    let heard = server.ask(client, &Request::WhoAmI);
-    let Response::WhoAmI(infos) = heard[0].response() else {
-        panic!("identities are expected: {heard:?}");
+    let received = server.ask(client, &Request::WhoAmI);
+    let Response::WhoAmI(infos) = received[0].response() else {
+        panic!("identities are expected: {received:?}");
     };
     let mut pairs: Vec<_> = infos
         .iter()
@@ -106,13 +110,17 @@ fn pair(scheme: &str, user: &str) -> (String, String) {
 }
 
 #[test]
-fn a_user_with_its_password_gains_its_identity_and_what_is_kept_for_it() {
+fn a_sasl_user_gains_its_identity_and_its_permissions() {
     let mut server = server(with_users());
     let mut bob = server.connect();
-    let heard = authenticate(&mut server, &mut bob, "bob", "bobpw");
-    assert!(token_of(&heard).expect("a proof").starts_with(b"rspauth="));
-    let proven = schemes(&mut server, &mut bob);
-    assert_eq!(proven, [pair("ip", "127.0.0.1"), pair("sasl", "bob")]);
+    let received = authenticate(&mut server, &mut bob, "bob", "bobpw");
+    assert!(
+        token_of(&received)
+            .expect("a token")
+            .starts_with(b"rspauth=")
+    );
+    let identities = schemes(&mut server, &mut bob);
+    assert_eq!(identities, [pair("ip", "127.0.0.1"), pair("sasl", "bob")]);
     assert_eq!(
         server.ask(&mut bob, &guarded("/b", "sasl", "bob"))[0].err(),
         0
@@ -126,27 +134,27 @@ fn a_user_with_its_password_gains_its_identity_and_what_is_kept_for_it() {
         -114
     );
     assert_eq!(server.ask(&mut bob, &get("/b", false))[0].err(), 0);
-    let mut stranger = server.connect();
-    assert_eq!(server.ask(&mut stranger, &get("/b", false))[0].err(), -102);
+    let mut anonymous = server.connect();
+    assert_eq!(server.ask(&mut anonymous, &get("/b", false))[0].err(), -102);
 }
 
 #[test]
-fn a_super_user_of_sasl_is_super() {
+fn a_sasl_super_user_gains_the_super_identity() {
     let mut server = server(with_users());
     let mut root = server.connect();
-    let heard = authenticate(&mut server, &mut root, "root", "rootpw");
-    assert_eq!(heard.err(), 0);
-    let proven = schemes(&mut server, &mut root);
-    assert!(proven.contains(&pair("super", "")), "{proven:?}");
+    let received = authenticate(&mut server, &mut root, "root", "rootpw");
+    assert_eq!(received.err(), 0);
+    let identities = schemes(&mut server, &mut root);
+    assert!(identities.contains(&pair("super", "")), "{identities:?}");
 }
 
 #[test]
-fn a_wrong_password_costs_the_connection() {
+fn a_wrong_password_closes_the_connection() {
     let mut server = server(with_users());
     let mut eve = server.connect();
-    let heard = authenticate(&mut server, &mut eve, "bob", "wrong");
-    let Heard::Reply { header, body, .. } = heard else {
-        panic!("a reply is expected: {heard:?}");
+    let received = authenticate(&mut server, &mut eve, "bob", "wrong");
+    let Received::Reply { header, body, .. } = received else {
+        panic!("a reply is expected: {received:?}");
     };
     assert_eq!((header.err, header.zxid.0), (-115, 0));
     assert_eq!(body, [0xff; 4], "a null token");
@@ -171,24 +179,24 @@ fn a_server_without_sasl_gives_no_token_once_and_then_closes() {
     assert_eq!(server.ask(&mut client, &get("/", false))[0].err(), 0);
     assert_eq!(server.ask(&mut client, &sasl(b""))[0].err(), -115);
     assert_eq!(server.closed, [client.conn]);
-    let heard = {
+    let received = {
         let mut client = server.connect();
         server.ask(&mut client, &guarded("/s", "sasl", "bob"))
     };
-    assert_eq!(heard[0].err(), -114);
+    assert_eq!(received[0].err(), -114);
 }
 
 #[test]
-fn a_null_token_costs_the_connection_without_a_word() {
+fn a_null_token_closes_without_a_reply() {
     let mut server = server(with_users());
     let mut client = server.connect();
-    let heard = server.ask(&mut client, &Request::Sasl { token: None });
-    assert!(heard.is_empty(), "{heard:?}");
+    let received = server.ask(&mut client, &Request::Sasl { token: None });
+    assert!(received.is_empty(), "{received:?}");
     assert_eq!(server.closed, [client.conn]);
 }
 
 #[test]
-fn whoever_must_authenticate_is_answered_nothing_else_before() {
+fn enforced_authentication_rejects_all_earlier_requests() {
     let rules = AuthRules {
         enforced_schemes: vec!["sasl".to_owned()],
         ..with_users()
@@ -203,9 +211,9 @@ fn whoever_must_authenticate_is_answered_nothing_else_before() {
     for request in requests {
         let mut server = server(rules.clone());
         let mut client = server.connect();
-        let heard = server.ask(&mut client, &request);
-        let Heard::Reply { header, body, .. } = &heard[0] else {
-            panic!("a reply is expected: {heard:?}");
+        let received = server.ask(&mut client, &request);
+        let Received::Reply { header, body, .. } = &received[0] else {
+            panic!("a reply is expected: {received:?}");
         };
         assert_eq!((header.err, header.zxid.0), (-124, 0), "{request:?}");
         assert!(body.is_empty());
@@ -217,13 +225,13 @@ fn whoever_must_authenticate_is_answered_nothing_else_before() {
     assert_eq!(authenticate(&mut server, &mut bob, "bob", "bobpw").err(), 0);
     assert_eq!(server.ask(&mut bob, &get("/", false))[0].err(), 0);
     let mut eve = server.connect();
-    let heard = authenticate(&mut server, &mut eve, "bob", "wrong");
-    assert_eq!(heard.err(), -124);
+    let received = authenticate(&mut server, &mut eve, "bob", "wrong");
+    assert_eq!(received.err(), -124);
     assert_eq!(server.closed, [eve.conn]);
 }
 
 #[test]
-fn what_is_sent_behind_a_proof_in_one_batch_is_admitted() {
+fn requests_pipelined_after_authentication_are_accepted() {
     let mut server = server(AuthRules {
         enforced_schemes: vec!["digest".to_owned()],
         ..AuthRules::default()
@@ -231,17 +239,18 @@ fn what_is_sent_behind_a_proof_in_one_batch_is_admitted() {
     let mut client = server.connect();
     let mut bytes = client.encode(&auth("digest", b"a:b"));
     bytes.extend(client.encode(&get("/", false)));
-    server.input(Input::ClientBytes {
-        conn: client.conn,
-        bytes: &bytes,
-    });
+    server.deliver(client.conn, &bytes);
     server.run();
-    let codes: Vec<i32> = server.hear(&mut client).iter().map(Heard::err).collect();
+    let codes: Vec<i32> = server
+        .receive(&mut client)
+        .iter()
+        .map(Received::err)
+        .collect();
     assert_eq!(codes, [0, 0]);
 }
 
 #[test]
-fn the_hash_of_digests_is_the_configured_one() {
+fn the_digest_algorithm_is_configurable() {
     let mut server = server(AuthRules {
         digest: Some(DigestAlgorithm::Sha256),
         ..AuthRules::default()
@@ -261,7 +270,7 @@ fn the_hash_of_digests_is_the_configured_one() {
 }
 
 #[test]
-fn a_scheme_that_is_off_proves_nothing_and_stands_in_no_list() {
+fn a_disabled_scheme_is_rejected_in_auth_packets_and_acls() {
     let mut server = server(AuthRules {
         digest: None,
         ..AuthRules::default()
@@ -279,7 +288,7 @@ fn a_scheme_that_is_off_proves_nothing_and_stands_in_no_list() {
 }
 
 #[test]
-fn a_client_of_another_ensemble_is_closed_on_without_a_word() {
+fn a_wrong_ensemble_name_closes_without_a_reply() {
     let mut server = server(AuthRules {
         ensemble: EnsembleNames::Only(["east".to_owned()].into()),
         ..AuthRules::default()
@@ -290,8 +299,8 @@ fn a_client_of_another_ensemble_is_closed_on_without_a_word() {
         0
     );
     let mut wrong = server.connect();
-    let heard = server.ask(&mut wrong, &auth("ensemble", b"west"));
-    assert!(heard.is_empty(), "{heard:?}");
+    let received = server.ask(&mut wrong, &auth("ensemble", b"west"));
+    assert!(received.is_empty(), "{received:?}");
     assert_eq!(server.closed, [wrong.conn]);
     assert_eq!(
         server.ask(&mut right, &guarded("/e", "ensemble", "east"))[0].err(),
@@ -306,7 +315,7 @@ fn a_client_of_another_ensemble_is_closed_on_without_a_word() {
 }
 
 #[test]
-fn a_certificate_counts_for_a_client_that_waited_for_its_place() {
+fn a_connection_that_waited_for_a_slot_keeps_its_certificate() {
     let mut settings = Settings::from(Config {
         connections_per_ip_max: 1,
         ..config()
@@ -320,14 +329,14 @@ fn a_certificate_counts_for_a_client_that_waited_for_its_place() {
         subject: "CN=app",
     });
     server.input(Input::ClientClosed { conn: before });
-    let answer = server.send(conn, &greeting(SessionId::NONE, &[0; 16]));
-    let mut client = Client::welcomed(conn, &answer).expect("a session");
+    let answer = server.send(conn, &connect_request(SessionId::NONE, &[0; 16]));
+    let mut client = Client::from_response(conn, &answer).expect("a session");
     let known = schemes(&mut server, &mut client);
     assert!(known.contains(&pair("x509", "CN=app")), "{known:?}");
 }
 
 #[test]
-fn an_operator_hears_of_every_client_that_proves_nothing() {
+fn every_authentication_failure_is_reported() {
     let mut server = server(AuthRules {
         ensemble: EnsembleNames::Only(["east".to_owned()].into()),
         enforced_schemes: vec!["sasl".to_owned()],
@@ -339,7 +348,7 @@ fn an_operator_hears_of_every_client_that_proves_nothing() {
     server.ask(&mut clients[1], &auth("ensemble", b"west"));
     authenticate(&mut server, &mut clients[2], "bob", "wrong");
     server.ask(&mut clients[3], &get("/", false));
-    let told: Vec<Unproven> = server
+    let reported: Vec<Unproven> = server
         .events
         .iter()
         .filter_map(|event| {
@@ -356,21 +365,21 @@ fn an_operator_hears_of_every_client_that_proves_nothing() {
         Unproven::Sasl,
         Unproven::Demanded,
     ];
-    assert_eq!(told, all);
+    assert_eq!(reported, all);
 }
 
 #[test]
-fn a_client_may_name_its_certificate_and_only_if_it_has_one() {
+fn an_x509_auth_packet_needs_a_certificate() {
     let mut settings = Settings::from(config());
     settings.certificates.offered = true;
     let mut server = Standalone::start_on(MemoryDisk::default(), settings);
-    let (mut bob, mut stranger) = (server.connect(), server.connect());
+    let (mut bob, mut anonymous) = (server.connect(), server.connect());
     server.input(Input::ClientCertificate {
         conn: bob.conn,
         subject: "CN=bob",
     });
     let naming = auth("x509", b"");
     assert_eq!(server.ask(&mut bob, &naming)[0].err(), 0);
-    assert_eq!(server.ask(&mut stranger, &naming)[0].err(), -115);
-    assert_eq!(server.closed, [stranger.conn]);
+    assert_eq!(server.ask(&mut anonymous, &naming)[0].err(), -115);
+    assert_eq!(server.closed, [anonymous.conn]);
 }

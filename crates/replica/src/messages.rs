@@ -1,5 +1,5 @@
-//! Messages between replicas beside ZAB itself: requests on their way to the leader, refusals on
-//! their way back, and sessions that live, move or die. Carried opaque by `zab-core`.
+//! Application messages between a server and its leader: forwarded writes, their errors, and session tracking. `zab-core` carries them as opaque
+//! bytes.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -9,25 +9,25 @@ use zk_proto::OpCode;
 use zk_types::{Bytes, Epoch, ErrorCode, Identity, Op, SessionId, Zxid};
 use znode_tree::Refusal;
 
-/// Names one request at the server it came to; never used twice, across restarts either.
+/// Identifies a request at the server that received it. Tags are never reused, even across restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct RequestTag(pub(crate) u64);
 
 impl RequestTag {
-    /// Names the transactions that no client awaits.
+    /// The tag of transactions that no client awaits.
     pub(crate) const NONE: RequestTag = RequestTag(0);
 }
 
 /// A write request on its way to the leader.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct ForwardedRequest {
-    /// How its origin will recognise the outcome.
+    /// Matches the outcome to the request.
     pub(crate) tag: RequestTag,
     /// The session of the request, or the session to be opened.
     pub(crate) session: SessionId,
-    /// Which servers know the session.
+    /// Whether the session is global or local.
     pub(crate) scope: Scope,
-    /// The client's number for the request.
+    /// The client's xid.
     pub(crate) cxid: i32,
     /// The requested operation, perhaps plus [`TTL_NODES`].
     pub(crate) opcode: i32,
@@ -71,17 +71,15 @@ impl ForwardedRequest {
     }
 }
 
-/// Added to a forwarded opcode: TTL nodes may be created, whatever `extendedTypesEnabled` says, because
-/// ClickHouse Keeper's flag `CREATE_TTL` told the client so. A leader from before this does not know
-/// such opcodes, and answers `Unimplemented`.
+/// Added to a forwarded opcode to allow TTL nodes regardless of `extendedTypesEnabled`, because the client has read ClickHouse Keeper's
+/// `CREATE_TTL` flag. An older leader answers `Unimplemented`.
 pub(crate) const TTL_NODES: i32 = 1 << 30;
 
-/// The forwarded opcode of steps towards a backup, a list of [`znode_tree::RestoreStep`]. No client can send
-/// it. A leader from before this does not know it, and answers `Unimplemented`.
+/// The internal opcode for a batch of [`znode_tree::RestoreStep`]s. Clients cannot send it. An older leader answers `Unimplemented`.
 pub(crate) const RESTORE: i32 = -1_000;
 
 /// The forwarded opcode with which a server begins a term. The body lists the sessions of its held connections, each
-/// with its timeout in milliseconds. A leader that does not log the moves of sessions answers `Unimplemented`.
+/// with its timeout in milliseconds. A leader that does not log session moves answers `Unimplemented`.
 pub(crate) const REJOIN: i32 = -1_001;
 
 /// The session that an operation evicts, if it is the delete of that session's virtual znode.
@@ -96,91 +94,77 @@ pub(crate) fn evicted_by(op: &Op<'_>) -> Option<SessionId> {
 /// Which servers know a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Scope {
-    /// Every server, or will before the request is looked at.
+    /// Every server knows it, or will before the request is processed.
     Global,
-    /// The server alone that the request came to.
+    /// Only the server that received the request knows it.
     Local,
 }
 
-/// To the leader.
+/// A message from any server to its leader.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum ToLeader {
-    /// A client wants something changed.
+    /// A client's write.
     Request(ForwardedRequest),
-    /// A client resumes a session here; may the session go on?
+    /// Asks whether a reconnecting client may resume its session.
     Revalidate {
-        /// How the origin will recognise the answer.
+        /// Matches the reply to this request.
         tag: RequestTag,
-        /// The session.
         session: SessionId,
         /// Its newly negotiated timeout in milliseconds.
         timeout_ms: i32,
-        /// Which servers know the session. A local session is valid if its own server says so.
+        /// A local session is validated by its own server.
         scope: Scope,
     },
-    /// Clients of these sessions spoke since the last such message.
-    Touched {
-        /// The sessions.
-        sessions: Vec<SessionId>,
-    },
+    /// The sessions that were active since the last such message.
+    Touched { sessions: Vec<SessionId> },
 }
 
 /// From the leader to the server a request came from.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum FromLeader {
-    /// The request changes nothing.
+    /// The request failed, and has no transaction.
     Refused {
-        /// Which request.
         tag: RequestTag,
-        /// Why.
         refusal: WireRefusal,
-        /// The refusal is right once everything through here is applied.
+        /// The error may be sent to the client once this zxid is applied.
         after: Zxid,
     },
-    /// Whether a session may go on.
+    /// The reply to [`ToLeader::Revalidate`].
     Revalidated {
-        /// Which question.
         tag: RequestTag,
-        /// The answer.
         verdict: Verdict,
-        /// The last record that the session asked for, or a later one.
+        /// The zxid of the session's last write, or a later one.
         after: Zxid,
     },
     /// Another server serves this session now.
-    Moved {
-        /// The session.
-        session: SessionId,
-    },
+    Moved { session: SessionId },
     /// The answer to [`REJOIN`]: the sessions are renewed.
     Rejoined {
-        /// Which request.
         tag: RequestTag,
-        /// This leader, and all leaders since this epoch, log the moves of sessions.
+        /// This leader, and all leaders since this epoch, log session moves.
         logged_since: Epoch,
         /// The last record that was proposed.
         after: Zxid,
     },
 }
 
-/// Whether a session may go on.
+/// Whether a session may be resumed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Verdict {
-    /// The session lives.
     Valid,
     /// The session is over, or never existed.
     Expired,
 }
 
-/// A refusal as numbers.
+/// The wire form of a [`Refusal`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum WireRefusal {
-    /// One error.
     Error(i32),
-    /// One code for the parts of a multi.
+    /// One code for each operation of a multi.
     Multi(Vec<i32>),
 }
 
-/// A number that is no error code of the protocol.
+/// An error code that the protocol does not define.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0} is no error code")]
 pub(crate) struct UnknownCode(i32);
@@ -222,14 +206,12 @@ impl TryFrom<WireRefusal> for Refusal {
     }
 }
 
-/// The bytes of a message.
 pub(crate) fn encode<T: Serialize>(message: &T) -> Bytes {
     postcard::to_allocvec(message)
         .expect("these messages are always encodable")
         .into()
 }
 
-/// The message of the bytes.
 pub(crate) fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, postcard::Error> {
     postcard::from_bytes(bytes)
 }

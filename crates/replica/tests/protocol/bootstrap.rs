@@ -1,17 +1,17 @@
-//! Ensembles founded on the data of a single server. Source: `zab.md` §17.
+//! Bootstrapping an ensemble from one server's data (`refound`). Source: `zab.md` §17.
 
 use crate::support::*;
 use replica::Command;
 use replica::io::Input;
 use wal::{RefoundError, Wal};
-use zk_types::{ServerId, SessionId};
+use zk_types::ServerId;
 
 const STORAGE: Storage = Storage {
     snapshot_txns: 5,
     window_bytes_max: 1_000,
 };
 
-/// An ensemble with some nodes, standing still.
+/// A stopped ensemble with some znodes.
 fn stopped(count: usize) -> Ensemble {
     let mut ensemble = Ensemble::start(count, STORAGE, 1);
     write(&mut ensemble, 0, "/before");
@@ -21,20 +21,14 @@ fn stopped(count: usize) -> Ensemble {
     ensemble
 }
 
-/// Creates 20 nodes at a server; `path` is the beginning of their names.
+/// Creates 20 znodes with the prefix `path`.
 fn write(ensemble: &mut Ensemble, index: usize, path: &str) {
     let mut client = connect(ensemble, index);
     for number in 0..20 {
         let path = format!("{path}-{number}");
-        let heard = ensemble.ask(index, &mut client, &create(&path, b"", 0));
-        assert_eq!(heard[0].err(), 0, "{path}");
+        let received = ensemble.ask(index, &mut client, &create(&path, b"", 0));
+        assert_eq!(received[0].err(), 0, "{path}");
     }
-}
-
-fn connect(ensemble: &mut Ensemble, index: usize) -> Client {
-    ensemble
-        .connect(index, SessionId::NONE, &[0; 16])
-        .expect("a new session is granted")
 }
 
 fn start_all(ensemble: &mut Ensemble) {
@@ -44,7 +38,7 @@ fn start_all(ensemble: &mut Ensemble) {
         }
     }
     ensemble.wait_until_all_serve();
-    ensemble.pass(TICK * 4);
+    ensemble.advance(TICK * 4);
 }
 
 /// Checks that the servers have the nodes of `write` with this `path`.
@@ -53,8 +47,8 @@ fn assert_all_have(ensemble: &mut Ensemble, path: &str) {
         let mut client = connect(ensemble, index);
         for number in 0..20 {
             let path = format!("{path}-{number}");
-            let heard = ensemble.ask(index, &mut client, &get(&path, false));
-            assert_eq!(heard[0].err(), 0, "{path} at server {index}");
+            let received = ensemble.ask(index, &mut client, &get(&path, false));
+            assert_eq!(received[0].err(), 0, "{path} at server {index}");
         }
     }
 }
@@ -70,14 +64,14 @@ fn assert_survives_each(ensemble: &mut Ensemble) {
 }
 
 #[test]
-fn where_a_majority_of_disks_is_lost_the_last_one_founds_a_new_ensemble() {
+fn the_last_surviving_disk_can_bootstrap_a_new_ensemble() {
     for survivor in 0..3 {
         let mut ensemble = stopped(3);
         for index in (0..3).filter(|index| *index != survivor) {
             *ensemble.disk(index) = MemoryDisk::default();
         }
         let me = ServerId(u64::try_from(survivor).expect("few") + 1);
-        Wal::refound(ensemble.disk(survivor), me).expect("its data is whole");
+        Wal::refound(ensemble.disk(survivor), me).expect("its data is intact");
         start_all(&mut ensemble);
         assert_all_have(&mut ensemble, "/before");
         assert_survives_each(&mut ensemble);
@@ -93,14 +87,14 @@ fn a_server_that_ran_alone_becomes_one_of_three() {
         *ensemble.disk(index) = MemoryDisk::default();
     }
     *ensemble.disk(0) = disk;
-    Wal::refound(ensemble.disk(0), ServerId(1)).expect("its data is whole");
+    Wal::refound(ensemble.disk(0), ServerId(1)).expect("its data is intact");
     start_all(&mut ensemble);
     assert_all_have(&mut ensemble, "/before");
     assert_survives_each(&mut ensemble);
 }
 
 #[test]
-fn of_several_that_found_an_ensemble_the_one_with_most_is_followed() {
+fn the_longest_of_several_refounded_logs_wins() {
     let mut ensemble = Ensemble::start(3, STORAGE, 1);
     ensemble.stop_server(0);
     ensemble.wait_until_all_serve();
@@ -110,18 +104,18 @@ fn of_several_that_found_an_ensemble_the_one_with_most_is_followed() {
     *ensemble.disk(2) = MemoryDisk::default();
     for index in 0..2 {
         let me = ServerId(u64::try_from(index).expect("few") + 1);
-        Wal::refound(ensemble.disk(index), me).expect("its data is whole");
+        Wal::refound(ensemble.disk(index), me).expect("its data is intact");
     }
     start_all(&mut ensemble);
     assert_all_have(&mut ensemble, "/late");
 }
 
 #[test]
-fn a_founder_whose_ensemble_is_still_there_is_a_member_of_it_as_before() {
+fn a_refounded_server_rejoins_its_ensemble_if_that_still_runs() {
     let mut ensemble = Ensemble::start(3, STORAGE, 1);
     write(&mut ensemble, 0, "/before");
     ensemble.stop_server(2);
-    Wal::refound(ensemble.disk(2), ServerId(3)).expect("its data is whole");
+    Wal::refound(ensemble.disk(2), ServerId(3)).expect("its data is intact");
     write(&mut ensemble, 0, "/meanwhile");
     start_all(&mut ensemble);
     assert_all_have(&mut ensemble, "/before");
@@ -130,7 +124,7 @@ fn a_founder_whose_ensemble_is_still_there_is_a_member_of_it_as_before() {
 }
 
 #[test]
-fn no_client_has_seen_the_epochs_of_a_new_ensemble() {
+fn a_refounded_ensemble_skips_the_epochs_that_clients_have_seen() {
     let mut ensemble = stopped(3);
     let backup = ensemble.disk(0).clone();
     for _ in 0..3 {
@@ -142,13 +136,13 @@ fn no_client_has_seen_the_epochs_of_a_new_ensemble() {
     (0..3).for_each(|index| ensemble.stop_server(index));
     (0..3).for_each(|index| *ensemble.disk(index) = MemoryDisk::default());
     *ensemble.disk(0) = backup;
-    Wal::refound(ensemble.disk(0), ServerId(1)).expect("its data is whole");
+    Wal::refound(ensemble.disk(0), ServerId(1)).expect("its data is intact");
     start_all(&mut ensemble);
     assert!(ensemble.applied() > seen);
 }
 
 #[test]
-fn what_is_damaged_stays_as_it_is() {
+fn refound_rejects_a_corrupt_log_and_leaves_it_unchanged() {
     let storage = Storage {
         snapshot_txns: 1_000,
         ..STORAGE
@@ -156,7 +150,7 @@ fn what_is_damaged_stays_as_it_is() {
     let mut alone = Ensemble::start(1, storage, 1);
     write(&mut alone, 0, "/before");
     alone.stop_server(0);
-    alone.disk(0).rot_the_log(200);
+    alone.disk(0).corrupt_log(200);
     let before = alone.disk(0).clone();
     let refused = Wal::refound(alone.disk(0), ServerId(1));
     assert!(
@@ -167,7 +161,7 @@ fn what_is_damaged_stays_as_it_is() {
 }
 
 #[test]
-fn nothing_is_founded_on_an_empty_disk_or_one_that_forgot() {
+fn refound_rejects_an_empty_or_amnesiac_disk() {
     let mut ensemble = Ensemble::start(3, STORAGE, 1);
     ensemble.stop_server(2);
     *ensemble.disk(2) = MemoryDisk::default();
@@ -175,13 +169,13 @@ fn nothing_is_founded_on_an_empty_disk_or_one_that_forgot() {
     assert_eq!(refound(&mut ensemble), Err(RefoundError::Empty));
     ensemble.stop_server(1);
     ensemble.start_server(2);
-    ensemble.pass(TICK * 4);
+    ensemble.advance(TICK * 4);
     ensemble.stop_server(2);
     assert_eq!(refound(&mut ensemble), Err(RefoundError::NotWhole));
 }
 
 #[test]
-fn nothing_is_founded_by_a_server_that_waited_on_a_new_disk() {
+fn refound_rejects_a_server_that_never_joined() {
     for is_backed_up in [false, true] {
         let mut ensemble = stopped(3);
         *ensemble.disk(2) = MemoryDisk::default();
@@ -189,7 +183,7 @@ fn nothing_is_founded_by_a_server_that_waited_on_a_new_disk() {
         if is_backed_up {
             ensemble.input(2, Input::Command(Command::TakeSnapshot));
         }
-        ensemble.pass(TICK * 4);
+        ensemble.advance(TICK * 4);
         let snapshot = ensemble.replica(2).newest_snapshot();
         assert_eq!(snapshot.is_some(), is_backed_up);
         ensemble.stop_server(2);
