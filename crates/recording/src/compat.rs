@@ -26,14 +26,14 @@ pub enum Lent<'a> {
 /// # Errors
 /// If the recording cannot be read.
 #[deprecated(note = "use `for_each_event`")]
-pub fn lend(run: &Path, mut see: impl FnMut(Lent<'_>)) -> Result<(), ReplayError> {
+pub fn lend(run: &Path, mut visit: impl FnMut(Lent<'_>)) -> Result<(), ReplayError> {
     for_each_event(run, |event| match event {
         Event::Input(now, wall, input) => {
             if let Ok(input) = input.try_into() {
-                see(Lent::Input(now, wall, input));
+                visit(Lent::Input(now, wall, input));
             }
         }
-        Event::Output(seen) => see(Lent::Output(seen)),
+        Event::Output(seen) => visit(Lent::Output(seen)),
     })
 }
 
@@ -214,7 +214,7 @@ impl Recorder {
     /// Records a batch of restore operations.
     #[deprecated(note = "use `record_input`")]
     pub fn restored(&mut self, steps: &[RestoreStep]) {
-        let steps = postcard::to_allocvec(steps).expect("a vector takes every step");
+        let steps = postcard::to_allocvec(steps).expect("encoding into a Vec cannot fail");
         self.push(&Entry::Restored(&steps));
     }
 }

@@ -10,25 +10,31 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 #[expect(clippy::wildcard_enum_match_arm, reason = "`Kind` never grows")]
 pub(crate) fn seen(output: &Output) -> Option<(Seen, u64)> {
     let (kind, about, bytes, hash) = match output {
-        Output::ClientSend { conn, bytes } => {
-            (Kind::ClientSend, conn.0, bytes.len(), of(conn.0, bytes))
-        }
+        Output::ClientSend { conn, bytes } => (
+            Kind::ClientSend,
+            conn.0,
+            bytes.len(),
+            hash_bytes(conn.0, bytes),
+        ),
         Output::ClientClose { conn } | Output::ClientCut { conn } => {
-            (Kind::ClientClose, conn.0, 0, of(conn.0, &[]))
+            (Kind::ClientClose, conn.0, 0, hash_bytes(conn.0, &[]))
         }
         Output::ClientReading { conn, reading } => {
             let resumed = *reading == Reading::Resumed;
-            let hash = of(conn.0, &[u8::from(resumed)]);
+            let hash = hash_bytes(conn.0, &[u8::from(resumed)]);
             (Kind::ClientReading, conn.0, 0, hash)
         }
         Output::PeerDial { link, to, port, .. } => {
-            let on = number(of(link.0, &[port_number(*port)]), to.0);
+            let on = hash_number(hash_bytes(link.0, &[port_number(*port)]), to.0);
             (Kind::PeerDial, link.0, 0, on)
         }
-        Output::PeerSend { link, bytes } => {
-            (Kind::PeerSend, link.0, bytes.len(), of(link.0, bytes))
-        }
-        Output::PeerClose { link } => (Kind::PeerClose, link.0, 0, of(link.0, &[])),
+        Output::PeerSend { link, bytes } => (
+            Kind::PeerSend,
+            link.0,
+            bytes.len(),
+            hash_bytes(link.0, bytes),
+        ),
+        Output::PeerClose { link } => (Kind::PeerClose, link.0, 0, hash_bytes(link.0, &[])),
         Output::Disk(task) => {
             let length = match &task.op {
                 DiskOp::Write { bytes, .. } => bytes.len(),
@@ -56,15 +62,15 @@ pub(crate) fn seen(output: &Output) -> Option<(Seen, u64)> {
             | Notice::QuotaPassed(_)
             | Notice::ClientAuthFailed { .. }
             | Notice::PeerRejected { .. },
-        ) => (Kind::Event, 0, 0, of(0, text(output).as_bytes())),
+        ) => (Kind::Event, 0, 0, hash_bytes(0, text(output).as_bytes())),
         _ => return None,
     };
-    let hash = number(hash, kind as u64);
+    let hash = hash_number(hash, kind as u64);
     let seen = Seen {
         kind,
         about,
         bytes: bytes as u64,
-        hash: u32::try_from(hash >> 32).expect("half of it"),
+        hash: u32::try_from(hash >> 32).expect("32 bits fit"),
     };
     Some((seen, hash))
 }
@@ -85,7 +91,7 @@ pub(crate) fn text(output: &Output) -> String {
 
 /// Adds the hash of an output to the hash of all earlier outputs.
 pub(crate) fn chained(chain: u64, hash: u64) -> u64 {
-    number(chain, hash)
+    hash_number(chain, hash)
 }
 
 fn disk_task(task: &DiskTask) -> u64 {
@@ -95,35 +101,38 @@ fn disk_task(task: &DiskTask) -> u64 {
         Lane::Background(Directory::Log) => 2,
     };
     let id = task.id.map_or(0, |id| id.0.wrapping_add(1));
-    number(number(op(&task.op), lane), id)
+    hash_number(hash_number(op(&task.op), lane), id)
 }
 
 /// The hash of a disk operation.
 pub(crate) fn op(op: &DiskOp) -> u64 {
     match op {
-        DiskOp::Allocate { file, bytes } => number(file_hash(0, file), *bytes),
+        DiskOp::Allocate { file, bytes } => hash_number(file_hash(0, file), *bytes),
         DiskOp::Write {
             file,
             offset,
             bytes,
-        } => of(number(file_hash(1, file), *offset), bytes),
+        } => hash_bytes(hash_number(file_hash(1, file), *offset), bytes),
         DiskOp::Sync { file } => file_hash(2, file),
         DiskOp::Rename { from, to } => file_hash(file_hash(3, from), to),
         DiskOp::Recycle { from, to } => file_hash(file_hash(7, from), to),
-        DiskOp::Truncate { file, bytes } => number(file_hash(8, file), *bytes),
+        DiskOp::Truncate { file, bytes } => hash_number(file_hash(8, file), *bytes),
         DiskOp::Remove { file } => file_hash(4, file),
-        DiskOp::SyncDirectory { directory } => of(5, &[directory_number(*directory)]),
+        DiskOp::SyncDirectory { directory } => hash_bytes(5, &[directory_number(*directory)]),
         DiskOp::Read {
             file,
             offset,
             bytes_max,
-        } => number(number(file_hash(6, file), *offset), u64::from(*bytes_max)),
+        } => hash_number(
+            hash_number(file_hash(6, file), *offset),
+            u64::from(*bytes_max),
+        ),
     }
 }
 
 fn file_hash(seed: u64, file: &File) -> u64 {
     let directory = directory_number(file.directory);
-    of(of(seed, &[directory]), file.name.as_bytes())
+    hash_bytes(hash_bytes(seed, &[directory]), file.name.as_bytes())
 }
 
 fn directory_number(directory: Directory) -> u8 {
@@ -140,10 +149,10 @@ fn port_number(port: PeerPort) -> u8 {
     }
 }
 
-fn number(seed: u64, number: u64) -> u64 {
-    of(seed, &number.to_be_bytes())
+fn hash_number(seed: u64, number: u64) -> u64 {
+    hash_bytes(seed, &number.to_be_bytes())
 }
 
-fn of(seed: u64, bytes: &[u8]) -> u64 {
+fn hash_bytes(seed: u64, bytes: &[u8]) -> u64 {
     xxh3_64_with_seed(bytes, seed)
 }

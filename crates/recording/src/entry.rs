@@ -12,43 +12,42 @@ use zab_core::LinkId;
 use zk_types::{Instant, SessionId, WallTime};
 
 /// The version of the entries. Readers accept earlier versions, too.
-pub(crate) const FORM: u32 = 5;
+pub(crate) const FORMAT_VERSION: u32 = 5;
 
-/// One thing that is recorded.
+/// One entry of a recording. The order of the variants is part of the format.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Entry<'a> {
-    /// The first of all in form 1.
+    /// The first entry in format 1.
     Begin {
         form: u32,
         moment: Moment,
         config: Box<Config>,
     },
-    /// What recovery was told of the files.
-    Listed { files: Vec<(Place, u64)> },
-    /// What an operation of recovery gave, without the zeros at its end, and a hash of the
-    /// operation: most of a log is zeros written ahead of need.
+    /// The files and lengths that recovery listed.
+    Listed { files: Vec<(FileKey, u64)> },
+    /// The hash and the result of a disk operation during recovery. Trailing zeros are only counted, because most of a log is preallocated.
     Ran {
         op: u64,
         zeros: usize,
         #[serde(borrow, with = "serde_bytes")]
         bytes: &'a [u8],
     },
-    /// What the disk said instead of an answer.
+    /// A disk error during recovery.
     DiskFailed { why: &'a str },
-    /// An input. Times are differences to the input before.
+    /// An input. The times are relative to the previous input.
     Input {
         local: i64,
         wall: i64,
         #[serde(borrow)]
-        told: Told<'a>,
+        recorded: RecordedInput<'a>,
     },
     /// An output of the start or of the last input.
     Output(Seen),
     /// A hash of all outputs before this entry.
     Chain(u64),
-    /// Nothing follows.
+    /// The last entry.
     End(Ending),
-    /// The first of all. The settings are JSON: a later version may add some.
+    /// The first entry in later formats. The settings are JSON, so that fields can be added.
     Start {
         form: u32,
         moment: Moment,
@@ -59,24 +58,23 @@ pub(crate) enum Entry<'a> {
     /// The subject of a client's certificate. This entry, and those for Kerberos, commands and restores, stand for calls
     /// of deprecated methods: see `compat.rs`.
     Certified(u64, &'a str),
-    /// What Kerberos says of a client's token: the next token, or the name of the client, or neither.
+    /// The result of a client's Kerberos token: the next token, the client's principal, or neither.
     Kerberos(
         u64,
         #[serde(borrow, with = "serde_bytes")] Option<&'a [u8]>,
         Option<&'a str>,
     ),
-    /// An operator told the server to do something.
+    /// An admin command.
     Commanded(Command),
-    /// Steps towards a backup, as postcard.
+    /// A batch of restore operations, encoded with postcard.
     Restored(#[serde(borrow, with = "serde_bytes")] &'a [u8]),
-    /// The digest of the user and the password in the packet that the next input ends. The recorded packet has
-    /// asterisks in the place of the password.
+    /// The digest id for the auth packet that the next input completes. The recorded packet has asterisks instead of the password.
     Digest(u64, &'a str),
-    /// What Kerberos says to a token of another server, by the link.
+    /// A link, and the result of its Kerberos token.
     PeerKerberos(u64, PeerKerberosAnswer),
 }
 
-/// When something happened, by both clocks: microseconds, and milliseconds since 1970.
+/// A reading of both clocks: monotonic microseconds, and milliseconds since 1970.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Moment {
     pub(crate) local: u64,
@@ -112,13 +110,13 @@ impl Moment {
 }
 
 /// A file: whether it is in the directory of snapshots, and its name.
-pub(crate) type Place = (bool, String);
+pub(crate) type FileKey = (bool, String);
 
-pub(crate) fn place(file: &File) -> Place {
+pub(crate) fn file_key(file: &File) -> FileKey {
     (file.directory == Directory::Data, file.name.clone())
 }
 
-pub(crate) fn file((is_data, name): &Place) -> File {
+pub(crate) fn file((is_data, name): &FileKey) -> File {
     let directory = if *is_data {
         Directory::Data
     } else {
@@ -130,9 +128,9 @@ pub(crate) fn file((is_data, name): &Place) -> File {
     }
 }
 
-/// An [`Input`] as it is written down.
+/// The serialised form of an [`Input`].
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum Told<'a> {
+pub(crate) enum RecordedInput<'a> {
     ClientConnected(u64, IpAddr, u16),
     ClientBytes(u64, #[serde(borrow, with = "serde_bytes")] &'a [u8]),
     ClientSent(u64, usize),
@@ -203,38 +201,44 @@ pub(crate) fn kerberos_answer(token: Option<&[u8]>, name: Option<&str>) -> Kerbe
     }
 }
 
-impl<'a> Told<'a> {
+impl<'a> RecordedInput<'a> {
     pub(crate) fn of(input: &'a Input<'_>) -> Self {
         match input {
-            Input::ClientConnected { conn, ip, port } => Told::ClientConnected(conn.0, *ip, *port),
-            Input::ClientBytes { conn, bytes } => Told::ClientBytes(conn.0, bytes),
-            Input::ClientSent { conn, bytes } => Told::ClientSent(conn.0, *bytes),
-            Input::ClientClosed { conn } => Told::ClientClosed(conn.0),
+            Input::ClientConnected { conn, ip, port } => {
+                RecordedInput::ClientConnected(conn.0, *ip, *port)
+            }
+            Input::ClientBytes { conn, bytes } => RecordedInput::ClientBytes(conn.0, bytes),
+            Input::ClientSent { conn, bytes } => RecordedInput::ClientSent(conn.0, *bytes),
+            Input::ClientClosed { conn } => RecordedInput::ClientClosed(conn.0),
             Input::PeerAccepted { link, port, ip } => match ip {
-                Some(ip) => Told::PeerAcceptedFrom(link.0, Port::of(*port), *ip),
-                None => Told::PeerAccepted(link.0, Port::of(*port)),
+                Some(ip) => RecordedInput::PeerAcceptedFrom(link.0, Port::of(*port), *ip),
+                None => RecordedInput::PeerAccepted(link.0, Port::of(*port)),
             },
-            Input::PeerConnected { link } => Told::PeerConnected(link.0),
-            Input::PeerBytes { link, bytes } => Told::PeerBytes(link.0, bytes),
-            Input::PeerClosed { link } => Told::PeerClosed(link.0),
-            Input::DiskDone { id, bytes } => Told::DiskDone(id.0, bytes),
-            Input::BatchEnd => Told::BatchEnd,
-            Input::Timeout => Told::Timeout,
+            Input::PeerConnected { link } => RecordedInput::PeerConnected(link.0),
+            Input::PeerBytes { link, bytes } => RecordedInput::PeerBytes(link.0, bytes),
+            Input::PeerClosed { link } => RecordedInput::PeerClosed(link.0),
+            Input::DiskDone { id, bytes } => RecordedInput::DiskDone(id.0, bytes),
+            Input::BatchEnd => RecordedInput::BatchEnd,
+            Input::Timeout => RecordedInput::Timeout,
             Input::Gauges {
                 descriptors: (open, limit),
-            } => Told::Gauges(*open, *limit),
-            Input::ClientEncrypted { conn } => Told::ClientEncrypted(conn.0),
-            Input::ClientCertificate { conn, subject } => Told::ClientCertificate(conn.0, subject),
+            } => RecordedInput::Gauges(*open, *limit),
+            Input::ClientEncrypted { conn } => RecordedInput::ClientEncrypted(conn.0),
+            Input::ClientCertificate { conn, subject } => {
+                RecordedInput::ClientCertificate(conn.0, subject)
+            }
             Input::ClientKerberos { conn, answer } => {
                 let (token, name) = kerberos_parts(answer);
-                Told::ClientKerberos(conn.0, token, name)
+                RecordedInput::ClientKerberos(conn.0, token, name)
             }
-            Input::PeerKerberos { link, answer } => Told::PeerKerberos(link.0, answer.clone()),
-            Input::DiskFull(free) => Told::DiskFull(free.to_bytes()),
-            Input::Command(command) => Told::Command(*command),
-            Input::Restore(steps) => Told::Restore(steps.clone()),
-            Input::FileUpdated { ticket, outcome } => Told::FileUpdated(*ticket, *outcome),
-            Input::Evict { session, user, ip } => Told::Evict(*session, user, *ip),
+            Input::PeerKerberos { link, answer } => {
+                RecordedInput::PeerKerberos(link.0, answer.clone())
+            }
+            Input::DiskFull(free) => RecordedInput::DiskFull(free.to_bytes()),
+            Input::Command(command) => RecordedInput::Command(*command),
+            Input::Restore(steps) => RecordedInput::Restore(steps.clone()),
+            Input::FileUpdated { ticket, outcome } => RecordedInput::FileUpdated(*ticket, *outcome),
+            Input::Evict { session, user, ip } => RecordedInput::Evict(*session, user, *ip),
             other => unreachable!("every input has a recorded form: {other:?}"),
         }
     }
@@ -242,100 +246,109 @@ impl<'a> Told<'a> {
     /// `None` if the entry is malformed.
     pub(crate) fn into_input(self) -> Option<Input<'a>> {
         Some(match self {
-            Told::ClientConnected(conn, ip, port) => Input::ClientConnected {
+            RecordedInput::ClientConnected(conn, ip, port) => Input::ClientConnected {
                 conn: ConnId(conn),
                 ip,
                 port,
             },
-            Told::ClientBytes(conn, bytes) => Input::ClientBytes {
+            RecordedInput::ClientBytes(conn, bytes) => Input::ClientBytes {
                 conn: ConnId(conn),
                 bytes,
             },
-            Told::ClientSent(conn, bytes) => Input::ClientSent {
+            RecordedInput::ClientSent(conn, bytes) => Input::ClientSent {
                 conn: ConnId(conn),
                 bytes,
             },
-            Told::ClientClosed(conn) => Input::ClientClosed { conn: ConnId(conn) },
-            Told::PeerAccepted(link, port) => port.accepted(link, None),
-            Told::PeerAcceptedFrom(link, port, ip) => port.accepted(link, Some(ip)),
-            Told::PeerConnected(link) => Input::PeerConnected { link: LinkId(link) },
-            Told::PeerBytes(link, bytes) => Input::PeerBytes {
+            RecordedInput::ClientClosed(conn) => Input::ClientClosed { conn: ConnId(conn) },
+            RecordedInput::PeerAccepted(link, port) => port.accepted(link, None),
+            RecordedInput::PeerAcceptedFrom(link, port, ip) => port.accepted(link, Some(ip)),
+            RecordedInput::PeerConnected(link) => Input::PeerConnected { link: LinkId(link) },
+            RecordedInput::PeerBytes(link, bytes) => Input::PeerBytes {
                 link: LinkId(link),
                 bytes,
             },
-            Told::PeerClosed(link) => Input::PeerClosed { link: LinkId(link) },
-            Told::DiskDone(id, bytes) => Input::DiskDone {
+            RecordedInput::PeerClosed(link) => Input::PeerClosed { link: LinkId(link) },
+            RecordedInput::DiskDone(id, bytes) => Input::DiskDone {
                 id: TaskId(id),
                 bytes: bytes.to_vec(),
             },
-            Told::BatchEnd => Input::BatchEnd,
-            Told::Timeout => Input::Timeout,
-            Told::Gauges(open, limit) => Input::Gauges {
+            RecordedInput::BatchEnd => Input::BatchEnd,
+            RecordedInput::Timeout => Input::Timeout,
+            RecordedInput::Gauges(open, limit) => Input::Gauges {
                 descriptors: (open, limit),
             },
-            Told::ClientEncrypted(conn) => Input::ClientEncrypted { conn: ConnId(conn) },
-            Told::ClientCertificate(conn, subject) => Input::ClientCertificate {
+            RecordedInput::ClientEncrypted(conn) => Input::ClientEncrypted { conn: ConnId(conn) },
+            RecordedInput::ClientCertificate(conn, subject) => Input::ClientCertificate {
                 conn: ConnId(conn),
                 subject,
             },
-            Told::ClientKerberos(conn, token, name) => Input::ClientKerberos {
+            RecordedInput::ClientKerberos(conn, token, name) => Input::ClientKerberos {
                 conn: ConnId(conn),
                 answer: kerberos_answer(token, name),
             },
-            Told::PeerKerberos(link, answer) => Input::PeerKerberos {
+            RecordedInput::PeerKerberos(link, answer) => Input::PeerKerberos {
                 link: LinkId(link),
                 answer,
             },
-            Told::DiskFull(free) => Input::DiskFull(FreeSpace::read(&free)?),
-            Told::Command(command) => Input::Command(command),
-            Told::Restore(steps) => Input::Restore(steps),
-            Told::Evict(session, user, ip) => Input::Evict { session, user, ip },
-            Told::FileUpdated(ticket, outcome) => Input::FileUpdated { ticket, outcome },
+            RecordedInput::DiskFull(free) => Input::DiskFull(FreeSpace::read(&free)?),
+            RecordedInput::Command(command) => Input::Command(command),
+            RecordedInput::Restore(steps) => Input::Restore(steps),
+            RecordedInput::Evict(session, user, ip) => Input::Evict { session, user, ip },
+            RecordedInput::FileUpdated(ticket, outcome) => Input::FileUpdated { ticket, outcome },
         })
     }
 }
 
-impl fmt::Display for Told<'_> {
+impl fmt::Display for RecordedInput<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Told::ClientConnected(conn, ip, port) => {
+            RecordedInput::ClientConnected(conn, ip, port) => {
                 write!(f, "client {conn} connected from {ip} port {port}")
             }
-            Told::ClientBytes(conn, bytes) => {
+            RecordedInput::ClientBytes(conn, bytes) => {
                 write!(f, "{} bytes of client {conn}", bytes.len())
             }
-            Told::ClientSent(conn, bytes) => write!(f, "client {conn} took {bytes} bytes"),
-            Told::ClientClosed(conn) => write!(f, "client {conn} is gone"),
-            Told::PeerAccepted(link, port) | Told::PeerAcceptedFrom(link, port, _) => {
+            RecordedInput::ClientSent(conn, bytes) => write!(f, "client {conn} took {bytes} bytes"),
+            RecordedInput::ClientClosed(conn) => write!(f, "client {conn} is gone"),
+            RecordedInput::PeerAccepted(link, port)
+            | RecordedInput::PeerAcceptedFrom(link, port, _) => {
                 let port = match port {
                     Port::Election => "election",
                     Port::Quorum => "quorum",
                 };
                 write!(f, "link {link} was accepted on the {port} port")
             }
-            Told::PeerConnected(link) => write!(f, "link {link} is up"),
-            Told::PeerBytes(link, bytes) => write!(f, "{} bytes of link {link}", bytes.len()),
-            Told::PeerClosed(link) => write!(f, "link {link} is gone"),
-            Told::DiskDone(id, bytes) => {
+            RecordedInput::PeerConnected(link) => write!(f, "link {link} is up"),
+            RecordedInput::PeerBytes(link, bytes) => {
+                write!(f, "{} bytes of link {link}", bytes.len())
+            }
+            RecordedInput::PeerClosed(link) => write!(f, "link {link} is gone"),
+            RecordedInput::DiskDone(id, bytes) => {
                 write!(f, "disk task {id} is done with {} bytes", bytes.len())
             }
-            Told::BatchEnd => f.write_str("the batch ends"),
-            Told::Timeout => f.write_str("the deadline is due"),
-            Told::Gauges(open, limit) => write!(f, "{open} of {limit} descriptors are open"),
-            Told::ClientEncrypted(conn) => write!(f, "client {conn} uses TLS"),
-            Told::ClientCertificate(conn, _) => write!(f, "the certificate of client {conn}"),
-            Told::ClientKerberos(conn, ..) => write!(f, "a Kerberos answer for client {conn}"),
-            Told::PeerKerberos(link, _) => write!(f, "a Kerberos answer for link {link}"),
-            Told::FileUpdated(..) => f.write_str("the outcome of a file update"),
-            Told::DiskFull(_) => f.write_str("the disk is full"),
-            Told::Evict(session, ..) => write!(f, "the eviction of session {session}"),
-            Told::Command(_) => f.write_str("an operator's command"),
-            Told::Restore(steps) => write!(f, "{} restore operations", steps.len()),
+            RecordedInput::BatchEnd => f.write_str("the batch ends"),
+            RecordedInput::Timeout => f.write_str("the deadline is due"),
+            RecordedInput::Gauges(open, limit) => {
+                write!(f, "{open} of {limit} descriptors are open")
+            }
+            RecordedInput::ClientEncrypted(conn) => write!(f, "client {conn} uses TLS"),
+            RecordedInput::ClientCertificate(conn, _) => {
+                write!(f, "the certificate of client {conn}")
+            }
+            RecordedInput::ClientKerberos(conn, ..) => {
+                write!(f, "a Kerberos answer for client {conn}")
+            }
+            RecordedInput::PeerKerberos(link, _) => write!(f, "a Kerberos answer for link {link}"),
+            RecordedInput::FileUpdated(..) => f.write_str("the outcome of a file update"),
+            RecordedInput::DiskFull(_) => f.write_str("the disk is full"),
+            RecordedInput::Evict(session, ..) => write!(f, "the eviction of session {session}"),
+            RecordedInput::Command(_) => f.write_str("an operator's command"),
+            RecordedInput::Restore(steps) => write!(f, "{} restore operations", steps.len()),
         }
     }
 }
 
-/// An output, as much of it as is recorded.
+/// The recorded summary of an output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Seen {
     /// What kind of output.
@@ -372,15 +385,15 @@ pub enum Kind {
     Event,
 }
 
-/// Why a recording is over.
+/// Why a recording ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ending {
     /// The server ended.
     ServerEnded,
     /// The server panicked.
     ServerPanicked,
-    /// As many bytes were recorded as were allowed.
+    /// The recording reached its size limit.
     Full,
-    /// Nothing was said: the process was killed, or the machine stopped.
+    /// There is no final entry: the process was killed, or the machine stopped.
     CutOff,
 }

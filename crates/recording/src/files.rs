@@ -1,5 +1,4 @@
-//! The files of recordings: a directory for each run of a server, parts of limited size in it, and
-//! frames with checksums in each part.
+//! Writes recordings to disk. Each run of a server has a directory of part files, and each part is a sequence of checksummed frames.
 
 use crate::entry::{Ending, Entry};
 use crate::recorder::{Pending, Recorder};
@@ -97,34 +96,34 @@ struct Writer {
 }
 
 impl Writer {
-    /// Writes until there is nothing more to write; why that was too early, if it was.
+    /// Writes until the recording ends. Returns the reason if it ends early.
     fn write(&mut self, pending: &Arc<Pending>) -> Option<String> {
         loop {
-            let (bytes, goes_on) = pending.take();
+            let (bytes, has_more) = pending.take();
             if !bytes.is_empty() {
                 if self.bytes + bytes.len() as u64 > self.bytes_max {
                     let end = postcard::to_allocvec(&Entry::End(Ending::Full))
-                        .expect("a vector takes every entry");
+                        .expect("encoding into a Vec cannot fail");
                     let full = format!(
                         "{} bytes are recorded, and more than {} are not allowed",
                         self.bytes, self.bytes_max
                     );
                     return Some(
                         self.frame(&end)
-                            .map_or_else(|error| self.sentence(&error), |()| full),
+                            .map_or_else(|error| self.error_message(&error), |()| full),
                     );
                 }
                 if let Err(error) = self.frame(&bytes) {
-                    return Some(self.sentence(&error));
+                    return Some(self.error_message(&error));
                 }
             }
-            if !goes_on {
+            if !has_more {
                 return None;
             }
         }
     }
 
-    fn sentence(&self, error: &io::Error) -> String {
+    fn error_message(&self, error: &io::Error) -> String {
         format!("{} cannot be written ({error})", self.run.display())
     }
 
@@ -149,8 +148,8 @@ impl Writer {
     }
 }
 
-/// What stands before the bytes of a frame, in big-endian numbers: a mark, the number of the frame
-/// in its run, its length, the checksum of its bytes, and the checksum of this.
+/// A frame header. It is encoded big-endian: the magic bytes, the frame's number in its run, the payload's length and checksum, and the header's
+/// checksum.
 pub(crate) struct Head {
     pub(crate) number: u64,
     pub(crate) bytes: u64,
@@ -160,7 +159,7 @@ pub(crate) struct Head {
 impl Head {
     pub(crate) fn encode(&self) -> [u8; HEAD_BYTES] {
         let mut head = [0; HEAD_BYTES];
-        head[..4].copy_from_slice(&MARK);
+        head[..4].copy_from_slice(&MAGIC);
         head[4..12].copy_from_slice(&self.number.to_be_bytes());
         head[12..20].copy_from_slice(&self.bytes.to_be_bytes());
         head[20..24].copy_from_slice(&self.checksum.to_be_bytes());
@@ -175,7 +174,7 @@ impl Head {
         let (mark, rest) = rest.split_first_chunk::<4>()?;
         let (number, rest) = rest.split_first_chunk::<8>()?;
         let (bytes, checksum) = rest.split_first_chunk::<8>()?;
-        let whole = *mark == MARK && crc32fast::hash(&head[..24]) == u32::from_be_bytes(*own);
+        let whole = *mark == MAGIC && crc32fast::hash(&head[..24]) == u32::from_be_bytes(*own);
         whole.then_some(Head {
             number: u64::from_be_bytes(*number),
             bytes: u64::from_be_bytes(*bytes),
@@ -185,6 +184,6 @@ impl Head {
 }
 
 pub(crate) const HEAD_BYTES: usize = 28;
-const MARK: [u8; 4] = *b"VREC";
-/// Length after which a part is followed by the next.
+const MAGIC: [u8; 4] = *b"VREC";
+/// The size at which a new part file is started.
 const PART_BYTES: u64 = 64 << 20;

@@ -4,8 +4,8 @@
 mod compat;
 mod digest;
 mod entry;
+mod events;
 mod files;
-mod lend;
 mod reader;
 mod recorded;
 mod recorder;
@@ -15,13 +15,13 @@ mod secrets;
 #[expect(deprecated, reason = "released names stay")]
 pub use compat::{Lent, lend};
 pub use entry::{Ending, Kind, Seen};
+pub use events::{Event, beginning_of, for_each_event, restart};
 pub use files::{RecordTo, record, runs};
-pub use lend::{Event, beginning_of, for_each_event, restart};
 pub use reader::{Damage, ReadError};
 pub use recorded::Recorded;
 pub use recorder::{Pending, Recorder};
 pub use replay::{Difference, ReplayError, Replayed, replay};
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#[allow(clippy::unwrap_used, reason = "a panic fails the test")]
 mod tests;

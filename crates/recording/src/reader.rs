@@ -9,12 +9,12 @@ use std::path::{Path, PathBuf};
 /// Why a recording cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// A file of it cannot be read.
+    /// A part file cannot be read.
     #[error("{path} cannot be read ({source}): check the path, and who may read it", path = .path.display())]
     Unreadable {
         /// The file.
         path: PathBuf,
-        /// What the system said.
+        /// The I/O error.
         source: io::Error,
     },
     /// A file of the recording is damaged.
@@ -24,24 +24,24 @@ pub enum ReadError {
         path: PathBuf,
         /// Where the frame begins.
         offset: u64,
-        /// What is wrong.
+        /// The kind of damage.
         what: Damage,
     },
 }
 
-/// What is wrong with a frame.
+/// How a frame is damaged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Damage {
-    /// Its head.
+    /// The header is corrupt.
     #[error("what says how long a frame is has a wrong checksum")]
     Head,
     /// The frame has a wrong number.
     #[error("a frame is missing or stands in a wrong place")]
     Order,
-    /// It ends too early, and yet a file follows.
+    /// The frame is truncated, although another part follows.
     #[error("a frame is cut off")]
     Cut,
-    /// Its bytes.
+    /// The payload is corrupt.
     #[error("a frame has a wrong checksum")]
     Checksum,
     /// An entry cannot be decoded: another version may have written the recording.
@@ -97,7 +97,7 @@ impl Entries {
         Ok(Some(entry))
     }
 
-    /// Reads the next frame; false when there is none, or the last of all is not whole.
+    /// Reads the next frame. Returns `false` at the end, or at a torn final frame.
     fn read_frame(&mut self) -> Result<bool, ReadError> {
         while self.offset == self.length {
             let next = self.part + 1;
@@ -139,8 +139,7 @@ impl Entries {
         Ok(true)
     }
 
-    /// A frame that is not whole was being written when the process was killed, or else it is
-    /// damage.
+    /// A truncated frame in the last part means that the process was killed. Anywhere else it is corruption.
     fn ends_torn(&mut self) -> Result<bool, ReadError> {
         if self.run.join(part_name(self.part + 1)).exists() {
             return Err(self.damaged(Damage::Cut));

@@ -1,4 +1,4 @@
-//! A replica that may be listened to.
+//! A replica with an optional recorder.
 
 use crate::recorder::Recorder;
 use replica::io::{Input, Output};
@@ -6,8 +6,7 @@ use replica::{Replica, Settings, StartError};
 use wal::Disk;
 use zk_types::{Instant, WallTime};
 
-/// A replica as a shell drives it. Whatever goes in or comes out passes here, and is recorded when
-/// there is a recorder.
+/// Wraps a replica, and records its inputs and outputs if there is a recorder.
 pub struct Recorded {
     pub(crate) replica: Replica,
     pub(crate) recorder: Option<Recorder>,
@@ -78,12 +77,12 @@ impl Recorded {
         self.replica.next_deadline()
     }
 
-    /// The replica itself, to look at.
+    /// The wrapped replica.
     pub fn replica(&self) -> &Replica {
         &self.replica
     }
 
-    /// Why it is recorded no more, said once.
+    /// Returns why recording has stopped, once.
     pub fn take_reason(&mut self) -> Option<String> {
         self.recorder.as_mut().and_then(Recorder::take_reason)
     }

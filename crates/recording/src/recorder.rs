@@ -1,7 +1,7 @@
 //! Writes entries into memory, from which another thread writes them to files.
 
 use crate::digest;
-use crate::entry::{Ending, Entry, FORM, Moment, Told, place};
+use crate::entry::{Ending, Entry, FORMAT_VERSION, Moment, RecordedInput, file_key};
 use crate::secrets::Secrets;
 use replica::io::{Input, Output};
 use replica::{Replica, Settings, StartError};
@@ -35,11 +35,11 @@ pub struct Pending {
 #[derive(Debug, Default)]
 struct State {
     bytes: Vec<u8>,
-    /// The recorder adds nothing any more.
+    /// The recorder has finished.
     complete: bool,
-    /// Nobody takes anything any more.
+    /// The writer thread has stopped.
     closed: bool,
-    /// Why the recording is over before the server is.
+    /// Why the recording ended early.
     stopped: Option<String>,
 }
 
@@ -60,7 +60,7 @@ impl Recorder {
         (recorder, pending)
     }
 
-    /// Why nothing is recorded any more, said once.
+    /// Returns why recording has stopped, once.
     pub fn take_reason(&mut self) -> Option<String> {
         if !self.is_over || self.said {
             return None;
@@ -86,7 +86,7 @@ impl Recorder {
         let settings = settings.into();
         self.begin(&settings, now, wall);
         let recorder = self;
-        Replica::start(settings, &mut Overheard { disk, recorder }, now, wall)
+        Replica::start(settings, &mut RecordingDisk { disk, recorder }, now, wall)
     }
 
     fn begin(&mut self, settings: &Settings, now: Instant, wall: WallTime) {
@@ -95,9 +95,9 @@ impl Recorder {
         let mut settings = settings.clone();
         settings.config.auth = settings.config.auth.without_passwords();
         settings.peer_auth = settings.peer_auth.without_passwords();
-        let settings = serde_json::to_string(&settings).expect("settings have names for keys");
+        let settings = serde_json::to_string(&settings).expect("settings are valid JSON");
         self.push(&Entry::Start {
-            form: FORM,
+            form: FORMAT_VERSION,
             moment: self.moment,
             settings: &settings,
         });
@@ -108,7 +108,7 @@ impl Recorder {
         let moment = Moment::new(now, wall);
         let (local, wall) = moment.since(self.moment);
         self.moment = moment;
-        let mut told = Told::of(input);
+        let mut recorded = RecordedInput::of(input);
         let hidden;
         if let Input::ClientClosed { conn } = *input {
             self.secrets.forget(conn);
@@ -122,10 +122,14 @@ impl Recorder {
             }
             hidden = without;
             if let Some(bytes) = &hidden {
-                told = Told::ClientBytes(conn.0, bytes);
+                recorded = RecordedInput::ClientBytes(conn.0, bytes);
             }
         }
-        self.push(&Entry::Input { local, wall, told });
+        self.push(&Entry::Input {
+            local,
+            wall,
+            recorded,
+        });
     }
 
     /// Records an output.
@@ -148,21 +152,21 @@ impl Recorder {
     /// Makes the recorded entries available to the writing thread.
     pub fn hand_over(&mut self) {
         let pending = Arc::clone(&self.pending);
-        self.hand(&pending, pending.lock());
+        self.enqueue(&pending, pending.lock());
     }
 
-    /// The same, while the server does not serve yet: waits a while when too much is pending.
-    fn hand_over_patiently(&mut self) {
+    /// The same during recovery, when it is acceptable to wait briefly for a full queue.
+    fn hand_over_blocking(&mut self) {
         let pending = Arc::clone(&self.pending);
         let full = |state: &mut State| state.bytes.len() > PENDING_MAX / 2 && !state.closed;
         let waited = pending
             .changed
-            .wait_timeout_while(pending.lock(), START_PATIENCE, full);
+            .wait_timeout_while(pending.lock(), START_TIMEOUT, full);
         let (state, _) = waited.unwrap_or_else(PoisonError::into_inner);
-        self.hand(&pending, state);
+        self.enqueue(&pending, state);
     }
 
-    fn hand(&mut self, pending: &Pending, mut state: MutexGuard<'_, State>) {
+    fn enqueue(&mut self, pending: &Pending, mut state: MutexGuard<'_, State>) {
         if state.closed {
             self.is_over = true;
         } else if state.bytes.len() + self.buffer.len() > PENDING_MAX {
@@ -186,7 +190,7 @@ impl Recorder {
             return;
         }
         let taken = std::mem::take(&mut self.buffer);
-        self.buffer = postcard::to_extend(entry, taken).expect("a vector takes every entry");
+        self.buffer = postcard::to_extend(entry, taken).expect("encoding into a Vec cannot fail");
     }
 }
 
@@ -210,7 +214,7 @@ impl Drop for Recorder {
         let unwritten = |state: &mut State| !state.closed;
         let _ = pending
             .changed
-            .wait_timeout_while(state, END_PATIENCE, unwritten);
+            .wait_timeout_while(state, SHUTDOWN_TIMEOUT, unwritten);
     }
 }
 
@@ -221,8 +225,7 @@ impl Pending {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits until there is much, or for a moment; takes what there is, and says whether more may
-    /// come. What is taken counts as pending no more.
+    /// Waits for [`WAKE_BYTES`] or for [`WRITE_EVERY`]. Returns the pending bytes, and whether more may follow.
     pub(crate) fn take(&self) -> (Vec<u8>, bool) {
         let little = |state: &mut State| state.bytes.len() < WAKE_BYTES && !state.complete;
         let waited = self
@@ -234,21 +237,21 @@ impl Pending {
         (bytes, !state.complete)
     }
 
-    /// Takes everything until nothing more may come.
+    /// Collects all bytes until the recorder has finished.
     #[cfg(test)]
     pub(crate) fn take_all(&self) -> Vec<u8> {
         let mut all = Vec::new();
         loop {
-            let (bytes, goes_on) = self.take();
+            let (bytes, has_more) = self.take();
             all.extend(bytes);
-            if !goes_on {
+            if !has_more {
                 self.close(None);
                 return all;
             }
         }
     }
 
-    /// Nothing is taken any more.
+    /// Called when the writer thread stops.
     pub(crate) fn close(&self, why: Option<String>) {
         let mut state = self.lock();
         state.closed = true;
@@ -258,13 +261,13 @@ impl Pending {
     }
 }
 
-/// A disk that is listened to while a server recovers from it.
-struct Overheard<'a, D> {
+/// Records a disk's results during recovery.
+struct RecordingDisk<'a, D> {
     disk: &'a mut D,
     recorder: &'a mut Recorder,
 }
 
-impl<D: Disk> Overheard<'_, D>
+impl<D: Disk> RecordingDisk<'_, D>
 where
     D::Error: core::fmt::Display,
 {
@@ -273,12 +276,12 @@ where
             let why = error.to_string();
             self.recorder.push(&Entry::DiskFailed { why: &why });
         }
-        self.recorder.hand_over_patiently();
+        self.recorder.hand_over_blocking();
         answer
     }
 }
 
-impl<D: Disk> Disk for Overheard<'_, D>
+impl<D: Disk> Disk for RecordingDisk<'_, D>
 where
     D::Error: core::fmt::Display,
 {
@@ -287,7 +290,7 @@ where
     fn list(&mut self) -> Result<Vec<(File, u64)>, D::Error> {
         let answer = self.disk.list();
         if let Ok(files) = &answer {
-            let files = files.iter().map(|(file, bytes)| (place(file), *bytes));
+            let files = files.iter().map(|(file, bytes)| (file_key(file), *bytes));
             self.recorder.push(&Entry::Listed {
                 files: files.collect(),
             });
@@ -316,11 +319,11 @@ where
 
 /// The interval of writes to the file. A killed process loses the entries of one interval.
 const WRITE_EVERY: Duration = Duration::from_millis(20);
-/// Bytes that are written at once.
+/// The queue size that wakes the writer thread early.
 const WAKE_BYTES: usize = 1 << 20;
 /// Bytes that may wait to be written.
 const PENDING_MAX: usize = 64 << 20;
-const START_PATIENCE: Duration = Duration::from_secs(2);
-const END_PATIENCE: Duration = Duration::from_millis(500);
-/// Outputs between two hashes of all.
+const START_TIMEOUT: Duration = Duration::from_secs(2);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(500);
+/// The number of outputs between two [`Entry::Chain`] entries.
 const CHAIN_EVERY: u32 = 1024;

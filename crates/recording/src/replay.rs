@@ -1,6 +1,6 @@
 //! Runs a recorded replica again.
 
-use crate::entry::{Ending, Entry, FORM, Moment, Seen, Told, file};
+use crate::entry::{Ending, Entry, FORMAT_VERSION, Moment, RecordedInput, Seen, file};
 use crate::reader::{Entries, ReadError};
 use crate::{compat, digest};
 use core::fmt;
@@ -11,10 +11,10 @@ use std::path::Path;
 use std::time::Duration;
 use wal::{Disk, DiskOp, File};
 
-/// What a replay came to.
+/// The result of a replay.
 #[derive(Debug)]
 pub struct Replayed {
-    /// What the recorded server called itself.
+    /// The recorded server's version.
     pub version: String,
     /// Operations of recovery that were repeated.
     pub disk_operations: u64,
@@ -28,24 +28,24 @@ pub struct Replayed {
     pub lasted: Duration,
     /// How the recording ends.
     pub ending: Ending,
-    /// What the replica panicked with, as the recorded one may have.
+    /// The panic message, if the replica panicked. The recorded server may have done so too.
     pub panicked: Option<String>,
-    /// Where the two part.
+    /// The first difference from the recording.
     pub difference: Option<Difference>,
 }
 
-/// Where a replay parts from its recording.
+/// The point where a replay diverges from its recording.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Difference {
     /// The number of the last input before it, from 1; 0 for the start.
     pub input: u64,
-    /// That input in words.
+    /// A description of that input.
     pub told: String,
     /// The number of the output among those of this input, from 1.
     pub output: u64,
-    /// What was recorded, in words.
+    /// A description of the recorded output.
     pub recorded: String,
-    /// What came now, in words.
+    /// A description of the replayed output.
     pub replayed: String,
 }
 
@@ -65,14 +65,14 @@ pub enum ReplayError {
     /// It cannot be read.
     #[error(transparent)]
     Read(#[from] ReadError),
-    /// It does not begin as recordings do.
+    /// It has no valid start entry.
     #[error(
         "the recording does not say what server it is of: it is empty, or cut off in its beginning"
     )]
     NoBeginning,
     /// Another version wrote it.
     #[error(
-        "the recording has form {0}, and this version reads forms up to {FORM}: replay it with the version \
+        "the recording has form {0}, and this version reads forms up to {FORMAT_VERSION}: replay it with the version \
          that wrote it"
     )]
     OtherForm(u32),
@@ -81,14 +81,13 @@ pub enum ReplayError {
     OutOfPlace(u64),
 }
 
-/// Runs the replica recorded in the directory `run` again.
+/// Replays the recording in the directory `run`.
 ///
 /// # Errors
-/// When the recording cannot be read. A replica that does otherwise than recorded is no error, but
-/// a [`Replayed::difference`].
+/// If the recording cannot be read. Divergence is not an error; see [`Replayed::difference`].
 pub fn replay(run: &Path) -> Result<Replayed, ReplayError> {
     let mut entries = Entries::open(run)?;
-    let (moment, settings) = beginning(&mut entries)?;
+    let (moment, settings) = read_start(&mut entries)?;
     let mut report = Replayed {
         version: settings.config.facts.version.clone(),
         disk_operations: 0,
@@ -101,19 +100,19 @@ pub fn replay(run: &Path) -> Result<Replayed, ReplayError> {
         difference: None,
     };
     if let Some(replica) = start(settings, moment, &mut entries, &mut report)? {
-        let mut again = Again {
+        let mut replayer = Replayer {
             replica,
             moment,
             begun: moment,
-            told: "the start".to_owned(),
+            last_input: "the start".to_owned(),
             compared: 0,
             outputs: VecDeque::new(),
             texts: VecDeque::new(),
             report: &mut report,
         };
-        again.collect();
+        replayer.collect();
         while let Some(entry) = entries.next()? {
-            if !again.take(entry)? {
+            if !replayer.take(entry)? {
                 break;
             }
         }
@@ -121,9 +120,9 @@ pub fn replay(run: &Path) -> Result<Replayed, ReplayError> {
     Ok(report)
 }
 
-pub(crate) fn beginning(entries: &mut Entries) -> Result<(Moment, Settings), ReplayError> {
+pub(crate) fn read_start(entries: &mut Entries) -> Result<(Moment, Settings), ReplayError> {
     match entries.next()? {
-        Some(Entry::Begin { form, .. } | Entry::Start { form, .. }) if form > FORM => {
+        Some(Entry::Begin { form, .. } | Entry::Start { form, .. }) if form > FORMAT_VERSION => {
             Err(ReplayError::OtherForm(form))
         }
         Some(Entry::Begin { moment, config, .. }) => Ok((moment, (*config).into())),
@@ -146,7 +145,7 @@ fn start(
     report: &mut Replayed,
 ) -> Result<Option<Replica>, ReplayError> {
     let (now, wall) = moment.clocks();
-    let mut disk = Remembered::new(entries);
+    let mut disk = ReplayDisk::new(entries);
     let started = catch_unwind(AssertUnwindSafe(|| {
         Replica::start(settings, &mut disk, now, wall)
     }));
@@ -158,7 +157,7 @@ fn start(
     match started {
         Ok(Ok(replica)) => Ok(Some(replica)),
         Ok(Err(_)) => {
-            // Whoever cannot start leaves no input.
+            // If the recorded server failed to start too, no input follows.
             match entries.next()? {
                 Some(Entry::Chain(_) | Entry::End(_)) | None => {}
                 Some(_) if report.difference.is_none() => {
@@ -169,7 +168,7 @@ fn start(
             Ok(None)
         }
         Err(panic) => {
-            report.panicked = Some(words_of(panic.as_ref()));
+            report.panicked = Some(panic_message(panic.as_ref()));
             Ok(None)
         }
     }
@@ -185,19 +184,19 @@ fn at_start(recorded: &str, replayed: &str) -> Difference {
     }
 }
 
-fn words_of(panic: &(dyn std::any::Any + Send)) -> String {
+fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     text.or_else(|| panic.downcast_ref::<&str>().copied())
         .unwrap_or("a panic without words")
         .to_owned()
 }
 
-/// The replica while it runs again.
-struct Again<'r> {
+/// A replay in progress.
+struct Replayer<'r> {
     replica: Replica,
     moment: Moment,
     begun: Moment,
-    told: String,
+    last_input: String,
     /// Compared outputs of the current input.
     compared: u64,
     outputs: VecDeque<Seen>,
@@ -206,18 +205,22 @@ struct Again<'r> {
     report: &'r mut Replayed,
 }
 
-impl Again<'_> {
-    /// Takes an entry; false when nothing after it matters.
+impl Replayer<'_> {
+    /// Replays one entry. Returns `false` when the replay is over.
     fn take(&mut self, entry: Entry<'_>) -> Result<bool, ReplayError> {
         match entry {
-            Entry::Input { local, wall, told } => {
+            Entry::Input {
+                local,
+                wall,
+                recorded,
+            } => {
                 if let Some(more) = self.outputs.pop_front() {
                     return Ok(self.differs("nothing", &more.to_string()));
                 }
                 if let Some(panic) = self.report.panicked.clone() {
                     return Ok(self.differs("a server that goes on", &panic));
                 }
-                self.input(self.moment.after(local, wall), told)?;
+                self.input(self.moment.after(local, wall), recorded)?;
                 Ok(true)
             }
             Entry::Output(recorded) => {
@@ -236,7 +239,7 @@ impl Again<'_> {
                 }
             }
             Entry::Chain(recorded) => {
-                // Outputs that were not recorded any more are in the one and not in the other.
+                // Outputs that are not compared yet are only in the replay's hash.
                 if self.outputs.is_empty() && recorded != self.report.chain {
                     let replayed = self.report.chain;
                     return Ok(self.differs(
@@ -282,24 +285,24 @@ impl Again<'_> {
         }
     }
 
-    fn input(&mut self, moment: Moment, told: Told<'_>) -> Result<(), ReplayError> {
+    fn input(&mut self, moment: Moment, input: RecordedInput<'_>) -> Result<(), ReplayError> {
         self.moment = moment;
         self.report.inputs += 1;
         let lasted = moment.local.saturating_sub(self.begun.local);
         self.report.lasted = Duration::from_micros(lasted);
-        self.told = format!(
-            "{told}, {:.6} s after the start",
+        self.last_input = format!(
+            "{input}, {:.6} s after the start",
             self.report.lasted.as_secs_f64()
         );
         self.compared = 0;
         let (now, wall) = moment.clocks();
-        let input = told
+        let input = input
             .into_input()
             .ok_or(ReplayError::OutOfPlace(self.report.inputs))?;
         let replica = &mut self.replica;
         let handled = catch_unwind(AssertUnwindSafe(|| replica.step(now, wall, input)));
         if let Err(panic) = handled {
-            self.report.panicked = Some(words_of(panic.as_ref()));
+            self.report.panicked = Some(panic_message(panic.as_ref()));
         }
         self.collect();
         Ok(())
@@ -320,7 +323,7 @@ impl Again<'_> {
     fn differs(&mut self, recorded: &str, replayed: &str) -> bool {
         self.report.difference = Some(Difference {
             input: self.report.inputs,
-            told: self.told.clone(),
+            told: self.last_input.clone(),
             output: self.compared,
             recorded: recorded.to_owned(),
             replayed: replayed.to_owned(),
@@ -330,21 +333,20 @@ impl Again<'_> {
 }
 
 /// A disk that returns the recorded answers.
-pub(crate) struct Remembered<'e> {
+pub(crate) struct ReplayDisk<'e> {
     entries: &'e mut Entries,
     operations: u64,
     error: Option<ReadError>,
     difference: Option<Difference>,
 }
 
-/// Why it does not answer.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub(crate) struct NoAnswer(String);
+pub(crate) struct DiskError(String);
 
-impl<'e> Remembered<'e> {
+impl<'e> ReplayDisk<'e> {
     pub(crate) fn new(entries: &'e mut Entries) -> Self {
-        Remembered {
+        ReplayDisk {
             entries,
             operations: 0,
             error: None,
@@ -352,36 +354,36 @@ impl<'e> Remembered<'e> {
         }
     }
 
-    fn differs(&mut self, asked: &str) -> NoAnswer {
+    fn differs(&mut self, asked: &str) -> DiskError {
         let recorded = format!("another operation of the disk, the {}th", self.operations);
         self.difference = Some(at_start(&recorded, asked));
-        NoAnswer("recovery asks for something else".to_owned())
+        DiskError("recovery asks for something else".to_owned())
     }
 
-    fn unreadable(&mut self, error: ReadError) -> NoAnswer {
+    fn unreadable(&mut self, error: ReadError) -> DiskError {
         self.error = Some(error);
-        NoAnswer("the recording cannot be read".to_owned())
+        DiskError("the recording cannot be read".to_owned())
     }
 }
 
-impl Disk for Remembered<'_> {
-    type Error = NoAnswer;
+impl Disk for ReplayDisk<'_> {
+    type Error = DiskError;
 
-    fn list(&mut self) -> Result<Vec<(File, u64)>, NoAnswer> {
+    fn list(&mut self) -> Result<Vec<(File, u64)>, DiskError> {
         self.operations += 1;
         match self.entries.next() {
             Ok(Some(Entry::Listed { files })) => Ok(files
                 .iter()
-                .map(|(place, bytes)| (file(place), *bytes))
+                .map(|(key, bytes)| (file(key), *bytes))
                 .collect()),
-            Ok(Some(Entry::DiskFailed { why })) => Err(NoAnswer(why.to_owned())),
-            Ok(None) => Err(NoAnswer("nothing more is recorded".to_owned())),
+            Ok(Some(Entry::DiskFailed { why })) => Err(DiskError(why.to_owned())),
+            Ok(None) => Err(DiskError("nothing more is recorded".to_owned())),
             Ok(Some(_)) => Err(self.differs("a list of files")),
             Err(error) => Err(self.unreadable(error)),
         }
     }
 
-    fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, NoAnswer> {
+    fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, DiskError> {
         self.operations += 1;
         match self.entries.next() {
             Ok(Some(Entry::Ran {
@@ -393,8 +395,8 @@ impl Disk for Remembered<'_> {
                 bytes.resize(bytes.len() + zeros, 0);
                 Ok(bytes)
             }
-            Ok(Some(Entry::DiskFailed { why })) => Err(NoAnswer(why.to_owned())),
-            Ok(None) => Err(NoAnswer("nothing more is recorded".to_owned())),
+            Ok(Some(Entry::DiskFailed { why })) => Err(DiskError(why.to_owned())),
+            Ok(None) => Err(DiskError("nothing more is recorded".to_owned())),
             Ok(Some(_)) => Err(self.differs(&format!("{op:?}"))),
             Err(error) => Err(self.unreadable(error)),
         }

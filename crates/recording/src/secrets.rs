@@ -1,25 +1,25 @@
-//! Passwords in what clients send. A recording has asterisks in their place, and the digests that they prove.
+//! Redacts passwords from client input. A recording has asterisks instead, and the resulting digest ids.
 
 use core::ops::Range;
 use replica::ConnId;
 use replica::auth::DigestAlgorithm;
 use std::collections::BTreeMap;
 
-/// Follows the frames of all clients.
+/// Tracks the frame boundaries of all connections.
 #[derive(Debug, Default)]
 pub(crate) struct Secrets {
     algorithm: Option<DigestAlgorithm>,
     streams: BTreeMap<ConnId, Stream>,
 }
 
-/// What one client sends.
+/// The parser state of one connection.
 #[derive(Debug, Default)]
 struct Stream {
-    /// The first frame is over. It opens the session and names no operation.
+    /// Whether the connect request, which has no opcode, has been seen.
     has_handshake: bool,
-    /// A frame as far as it has arrived, unless it is known to be no proof.
+    /// The current frame so far, while it may be an auth packet.
     frame: Vec<u8>,
-    /// Missing bytes of a frame that is no proof.
+    /// The remaining bytes of a frame that is being skipped.
     passing: usize,
 }
 
@@ -35,7 +35,7 @@ impl Secrets {
         self.streams.remove(&conn);
     }
 
-    /// The digests of the proofs that end in `bytes`; and the bytes without passwords, if they have any.
+    /// Returns the digest ids of the auth packets that end in `bytes`, and a redacted copy if `bytes` contains a secret.
     pub(crate) fn hide(&mut self, conn: ConnId, bytes: &[u8]) -> (Vec<String>, Option<Vec<u8>>) {
         let stream = self.streams.entry(conn).or_default();
         let (mut digests, mut hidden) = (Vec::new(), None);
@@ -45,10 +45,10 @@ impl Secrets {
                 let taken = stream.passing.min(bytes.len() - at);
                 stream.passing -= taken;
                 at += taken;
-            } else if !stream.is_proof() {
+            } else if !stream.is_auth_packet() {
                 stream.frame.push(bytes[at]);
                 at += 1;
-                stream.judge();
+                stream.skip_unless_auth();
             } else {
                 let before = stream.frame.len();
                 let missing = stream.length().saturating_sub(before);
@@ -73,52 +73,51 @@ impl Secrets {
 }
 
 impl Stream {
-    /// Whether the frame is known to be a proof.
-    fn is_proof(&self) -> bool {
-        self.has_handshake && self.frame.len() >= HEADER
+    fn is_auth_packet(&self) -> bool {
+        self.has_handshake && self.frame.len() >= HEADER_BYTES
     }
 
-    /// Lets the frame pass once it is known to be no proof. A four-letter word passes as a very long frame.
-    fn judge(&mut self) {
-        let known = if self.has_handshake { HEADER } else { 4 };
-        if self.frame.len() == known && number(&self.frame, OPERATION) != Some(PROOF) {
+    /// Starts skipping the frame once its header shows that it is not an auth packet. A four-letter word is skipped as a very long frame.
+    fn skip_unless_auth(&mut self) {
+        let known = if self.has_handshake { HEADER_BYTES } else { 4 };
+        if self.frame.len() == known && number(&self.frame, OPCODE_OFFSET) != Some(AUTH_OPCODE) {
             self.passing = self.length().saturating_sub(known);
             self.frame.clear();
             self.has_handshake = true;
         }
     }
 
-    /// The length of the frame, with the field that says it.
+    /// The frame's length, including its length prefix.
     fn length(&self) -> usize {
         number(&self.frame, 0).map_or(0, |length| length.cast_unsigned() as usize + 4)
     }
 }
 
-/// The scheme of a proof, and the place of its credentials as far as they have arrived.
+/// An auth packet's scheme, and the range of the credentials received so far.
 fn credentials(frame: &[u8]) -> Option<(&[u8], Range<usize>)> {
-    let scheme = SCHEME + 4..SCHEME + 4 + length(frame, SCHEME)?;
+    let scheme = SCHEME_OFFSET + 4..SCHEME_OFFSET + 4 + length(frame, SCHEME_OFFSET)?;
     let start = scheme.end + 4;
     let end = start + length(frame, scheme.end)?;
     Some((&frame[scheme], start..end.min(frame.len())))
 }
 
-/// The place of the password, as far as it has arrived.
+/// The range of the password received so far.
 fn secret(frame: &[u8]) -> Range<usize> {
     match credentials(frame) {
         None => 0..0,
         Some((b"ip" | b"ensemble", _)) => 0..0,
-        Some((b"digest", place)) => {
-            let user = frame[place.clone()].iter().position(|byte| *byte == b':');
-            user.map_or(0..0, |user| place.start + user + 1..place.end)
+        Some((b"digest", range)) => {
+            let user = frame[range.clone()].iter().position(|byte| *byte == b':');
+            user.map_or(0..0, |user| range.start + user + 1..range.end)
         }
-        Some((_, place)) => place,
+        Some((_, range)) => range,
     }
 }
 
 fn digest(algorithm: DigestAlgorithm, frame: &[u8]) -> Option<String> {
-    let (scheme, place) = credentials(frame)?;
-    let proof = String::from_utf8_lossy(&frame[place]);
-    (scheme == b"digest").then(|| algorithm.id_of(&proof))
+    let (scheme, range) = credentials(frame)?;
+    let auth = String::from_utf8_lossy(&frame[range]);
+    (scheme == b"digest").then(|| algorithm.id_of(&auth))
 }
 
 fn length(frame: &[u8], at: usize) -> Option<usize> {
@@ -131,12 +130,11 @@ fn number(frame: &[u8], at: usize) -> Option<i32> {
 }
 
 /// Length, xid and operation.
-const HEADER: usize = 12;
-const OPERATION: usize = 8;
-/// Where the name of the scheme begins, behind a number that means nothing.
-const SCHEME: usize = 16;
-/// The operation of packets that prove something.
-const PROOF: i32 = 100;
+const HEADER_BYTES: usize = 12;
+const OPCODE_OFFSET: usize = 8;
+/// The scheme follows the unused `type` field.
+const SCHEME_OFFSET: usize = 16;
+const AUTH_OPCODE: i32 = 100;
 
 #[cfg(test)]
 mod tests {
@@ -150,14 +148,14 @@ mod tests {
         [&length[..], &body].concat()
     }
 
-    fn proof(scheme: &str, credentials: &str) -> Vec<u8> {
+    fn auth(scheme: &str, credentials: &str) -> Vec<u8> {
         let scheme = frame(&[scheme.as_bytes()]);
         let credentials = frame(&[credentials.as_bytes()]);
-        let head = [-4, PROOF, 0].map(i32::to_be_bytes).concat();
+        let head = [-4, AUTH_OPCODE, 0].map(i32::to_be_bytes).concat();
         frame(&[&head, &scheme, &credentials])
     }
 
-    /// What is recorded of a client that sends everything in pieces of `size` bytes.
+    /// The digest ids and redacted bytes for input that arrives in chunks of `size` bytes.
     fn recorded(sent: &[u8], size: usize) -> (Vec<String>, Vec<u8>) {
         let mut secrets = Secrets::new(Some(DigestAlgorithm::Sha1));
         let (mut digests, mut recorded) = (Vec::new(), Vec::new());
@@ -174,8 +172,8 @@ mod tests {
         let handshake = frame(&[&[0; 44]]);
         let ping = frame(&[&[(-2), 11].map(i32::to_be_bytes).concat()]);
         let sent = |password: &str, token: &str| {
-            let digest = proof("digest", &format!("bob:{password}"));
-            let others = [proof("ensemble", "a:b"), proof("token", token)].concat();
+            let digest = auth("digest", &format!("bob:{password}"));
+            let others = [auth("ensemble", "a:b"), auth("token", token)].concat();
             [&handshake[..], &ping, &digest, &ping, &others, &ping].concat()
         };
         let bytes = sent("se:cret", "abc");
@@ -187,12 +185,14 @@ mod tests {
     }
 
     #[test]
-    fn words_and_frames_of_nonsense_pass() {
-        let no_scheme = [12, -4, PROOF, 0].map(i32::to_be_bytes).concat();
-        let null = [20, -4, PROOF, 0, -1, -1].map(i32::to_be_bytes).concat();
+    fn four_letter_words_and_malformed_frames_are_unchanged() {
+        let no_scheme = [12, -4, AUTH_OPCODE, 0].map(i32::to_be_bytes).concat();
+        let null = [20, -4, AUTH_OPCODE, 0, -1, -1]
+            .map(i32::to_be_bytes)
+            .concat();
         let handshake = frame(&[&[0; 44]]);
-        for nonsense in [b"ruok".to_vec(), vec![0; 40], no_scheme, null] {
-            for sent in [nonsense.clone(), [&handshake[..], &nonsense].concat()] {
+        for garbage in [b"ruok".to_vec(), vec![0; 40], no_scheme, null] {
+            for sent in [garbage.clone(), [&handshake[..], &garbage].concat()] {
                 assert_eq!(recorded(&sent, 7), (Vec::new(), sent));
             }
         }

@@ -1,18 +1,24 @@
+//! Records a short run, edits the recording, and checks what a replay reports.
+
+#[path = "../../replica/tests/support/disk.rs"]
+#[allow(dead_code, reason = "some methods are only for the replica's tests")]
+mod disk;
+
 use crate::entry::{Entry, Moment};
 use crate::files::{HEAD_BYTES, Head, part_name};
 use crate::{Ending, Recorded, Recorder, ReplayError, Replayed, replay};
+use disk::MemoryDisk;
 use replica::io::{Input, Output};
 use replica::{Config, ConnId, Facts, FourLetterWords, Settings};
-use std::collections::{BTreeMap, VecDeque};
-use std::convert::Infallible;
+use std::collections::VecDeque;
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
-use wal::{Disk, DiskOp, DiskTask, File};
+use wal::{Disk, DiskTask};
 use zk_types::{Instant, ServerId, WallTime};
 
 #[test]
-fn what_was_recorded_replays_without_a_difference() {
+fn a_recording_replays_without_a_difference() {
     let replayed = replay_of(&recorded_run()).unwrap();
     assert_eq!(replayed.difference, None);
     assert_eq!(replayed.ending, Ending::ServerEnded);
@@ -93,7 +99,7 @@ fn the_first_output_that_differs_is_named_with_its_input() {
 }
 
 #[test]
-fn a_server_that_behaves_otherwise_than_the_recorded_one_is_noticed() {
+fn changed_behaviour_is_reported_as_a_difference() {
     let mut entries = recorded_run();
     let mut conf_asked = Vec::new();
     let mut input = 0;
@@ -109,9 +115,12 @@ fn a_server_that_behaves_otherwise_than_the_recorded_one_is_noticed() {
             let mut settings: Settings = serde_json::from_str(settings).unwrap();
             settings.config.connections_per_ip_max = 1_000;
             *entry = begin(*form, *moment, settings);
-        } else if let Entry::Input { told, .. } = entry {
+        } else if let Entry::Input { recorded, .. } = entry {
             input += 1;
-            let asks = matches!(told, crate::entry::Told::ClientBytes(_, b"conf"));
+            let asks = matches!(
+                recorded,
+                crate::entry::RecordedInput::ClientBytes(_, b"conf")
+            );
             if asks {
                 conf_asked.push(input);
             }
@@ -123,7 +132,7 @@ fn a_server_that_behaves_otherwise_than_the_recorded_one_is_noticed() {
 }
 
 #[test]
-fn an_output_more_or_fewer_than_recorded_is_a_difference() {
+fn an_extra_or_missing_output_is_a_difference() {
     for drops in [true, false] {
         let entries = recorded_run();
         let mut kept = Vec::new();
@@ -155,7 +164,7 @@ fn a_recovery_that_asks_the_disk_for_something_else_is_a_difference() {
 }
 
 #[test]
-fn a_frame_cut_off_at_the_end_is_what_a_killed_server_leaves() {
+fn a_torn_final_frame_is_tolerated() {
     let home = tempfile::tempdir().unwrap();
     let run = home.path().join("run-000001");
     fs::create_dir(&run).unwrap();
@@ -184,11 +193,11 @@ fn a_missing_part_is_named() {
     fs::write(home.path().join(part_name(1)), frame(0, &entries)).unwrap();
     assert_eq!(replay(home.path()).unwrap().ending, Ending::CutOff);
     fs::write(home.path().join(part_name(3)), frame(2, &entries)).unwrap();
-    let told = replay(home.path()).unwrap_err().to_string();
-    assert!(told.contains(&part_name(2)), "{told}");
+    let error = replay(home.path()).unwrap_err().to_string();
+    assert!(error.contains(&part_name(2)), "{error}");
 }
 
-/// The beginning of a recording of form 1.
+/// The start entry of format 1.
 fn begin(form: u32, moment: Moment, settings: Settings) -> Entry<'static> {
     Entry::Begin {
         form,
@@ -197,14 +206,14 @@ fn begin(form: u32, moment: Moment, settings: Settings) -> Entry<'static> {
     }
 }
 
-/// The entries of a server that is asked words and restarts nothing.
+/// Records a server that answers four-letter words, and returns the encoded entries.
 fn recorded_run() -> Vec<u8> {
     let (recorder, pending) = Recorder::new();
-    let mut disk = Memory::default();
+    let mut disk = MemoryDisk::default();
     let (now, wall) = times(0);
     let mut replica = Recorded::start(config(), &mut disk, now, wall, Some(recorder)).unwrap();
     let mut done = VecDeque::new();
-    obey(&mut replica, &mut disk, &mut done);
+    run_disk_tasks(&mut replica, &mut disk, &mut done);
     for step in 1..40 {
         let (now, wall) = times(step);
         let conn = ConnId(step);
@@ -221,11 +230,11 @@ fn recorded_run() -> Vec<u8> {
         ];
         for input in inputs {
             replica.step(now, wall, input);
-            obey(&mut replica, &mut disk, &mut done);
+            run_disk_tasks(&mut replica, &mut disk, &mut done);
         }
         while let Some((id, bytes)) = done.pop_front() {
             replica.step(now, wall, Input::DiskDone { id, bytes });
-            obey(&mut replica, &mut disk, &mut done);
+            run_disk_tasks(&mut replica, &mut disk, &mut done);
         }
     }
     // The recorder waits for a reader of its last entries.
@@ -234,7 +243,11 @@ fn recorded_run() -> Vec<u8> {
     taken.join().unwrap()
 }
 
-fn obey(replica: &mut Recorded, disk: &mut Memory, done: &mut VecDeque<(wal::TaskId, Vec<u8>)>) {
+fn run_disk_tasks(
+    replica: &mut Recorded,
+    disk: &mut MemoryDisk,
+    done: &mut VecDeque<(wal::TaskId, Vec<u8>)>,
+) {
     while let Some(output) = replica.poll() {
         if let Output::Disk(DiskTask { op, id, .. }) = output {
             let Ok(bytes) = disk.run(&op);
@@ -264,10 +277,10 @@ fn frame(number: u64, entries: &[u8]) -> Vec<u8> {
     [&head.encode()[..], entries].concat()
 }
 
-fn for_each<'a>(mut entries: &'a [u8], mut see: impl FnMut(Entry<'a>, &'a [u8])) {
+fn for_each<'a>(mut entries: &'a [u8], mut visit: impl FnMut(Entry<'a>, &'a [u8])) {
     while !entries.is_empty() {
         let (entry, rest) = postcard::take_from_bytes(entries).unwrap();
-        see(entry, &entries[..entries.len() - rest.len()]);
+        visit(entry, &entries[..entries.len() - rest.len()]);
         entries = rest;
     }
 }
@@ -279,64 +292,6 @@ fn edit(entries: &mut Vec<u8>, mut change: impl FnMut(&mut Entry<'_>)) {
         edited.extend(postcard::to_allocvec(&entry).unwrap());
     });
     *entries = edited;
-}
-
-/// A disk of which nothing is ever lost.
-#[derive(Default)]
-struct Memory(BTreeMap<File, Vec<u8>>);
-
-impl Disk for Memory {
-    type Error = Infallible;
-
-    fn list(&mut self) -> Result<Vec<(File, u64)>, Infallible> {
-        let files = self.0.iter();
-        Ok(files
-            .map(|(file, bytes)| (file.clone(), bytes.len() as u64))
-            .collect())
-    }
-
-    fn run(&mut self, op: &DiskOp) -> Result<Vec<u8>, Infallible> {
-        match op {
-            DiskOp::Allocate { file, bytes } => {
-                let zeros = vec![0; usize::try_from(*bytes).unwrap()];
-                self.0.insert(file.clone(), zeros);
-            }
-            DiskOp::Write {
-                file,
-                offset,
-                bytes,
-            } => {
-                let old = self.0.entry(file.clone()).or_default();
-                let from = usize::try_from(*offset).unwrap();
-                let length = old.len().max(from + bytes.len());
-                old.resize(length, 0);
-                old[from..from + bytes.len()].copy_from_slice(bytes);
-            }
-            DiskOp::Truncate { file, bytes } => {
-                let length = usize::try_from(*bytes).unwrap();
-                self.0.get_mut(file).unwrap().truncate(length);
-            }
-            DiskOp::Rename { from, to } | DiskOp::Recycle { from, to } => {
-                if let Some(bytes) = self.0.remove(from) {
-                    self.0.insert(to.clone(), bytes);
-                }
-            }
-            DiskOp::Remove { file } => drop(self.0.remove(file)),
-            DiskOp::Read {
-                file,
-                offset,
-                bytes_max,
-            } => {
-                let bytes = self.0.get(file).map_or(&[][..], Vec::as_slice);
-                let from = usize::try_from(*offset).unwrap().min(bytes.len());
-                let most = usize::try_from(*bytes_max).unwrap();
-                let rest = &bytes[from..];
-                return Ok(rest[..most.min(rest.len())].to_vec());
-            }
-            DiskOp::Sync { .. } | DiskOp::SyncDirectory { .. } => {}
-        }
-        Ok(Vec::new())
-    }
 }
 
 fn config() -> Config {

@@ -1,10 +1,9 @@
-//! What a recording says, lent to whoever drives a replica by it in another way than
-//! [`crate::replay`].
+//! Access to a recording's contents, for tools that drive a replica themselves instead of using [`crate::replay`].
 
 use crate::entry::{Entry, Moment, Seen};
 use crate::reader::Entries;
 use crate::recorder::Recorder;
-use crate::replay::{Remembered, ReplayError, beginning};
+use crate::replay::{ReplayDisk, ReplayError, read_start};
 use crate::{ReadError, Recorded};
 use replica::Config;
 use replica::io::Input;
@@ -21,24 +20,30 @@ pub enum Event<'a> {
     Output(Seen),
 }
 
-/// Shows the inputs and outputs recorded in the directory `run`, in their order.
+/// Calls `visit` for each input and output recorded in the directory `run`, in order.
 ///
 /// # Errors
-/// When it cannot be read.
-pub fn for_each_event(run: &Path, mut see: impl FnMut(Event<'_>)) -> Result<(), ReplayError> {
+/// If the recording cannot be read.
+pub fn for_each_event(run: &Path, mut visit: impl FnMut(Event<'_>)) -> Result<(), ReplayError> {
     let mut entries = Entries::open(run)?;
-    let (mut moment, _) = beginning(&mut entries)?;
+    let (mut moment, _) = read_start(&mut entries)?;
     let mut inputs = 0;
     while let Some(entry) = entries.next()? {
         match entry {
-            Entry::Input { local, wall, told } => {
+            Entry::Input {
+                local,
+                wall,
+                recorded,
+            } => {
                 moment = moment.after(local, wall);
                 let (now, wall) = moment.clocks();
                 inputs += 1;
-                let input = told.into_input().ok_or(ReplayError::OutOfPlace(inputs))?;
-                see(Event::Input(now, wall, input));
+                let input = recorded
+                    .into_input()
+                    .ok_or(ReplayError::OutOfPlace(inputs))?;
+                visit(Event::Input(now, wall, input));
             }
-            Entry::Output(seen) => see(Event::Output(seen)),
+            Entry::Output(seen) => visit(Event::Output(seen)),
             Entry::Begin { .. }
             | Entry::Listed { .. }
             | Entry::Ran { .. }
@@ -58,12 +63,12 @@ pub fn for_each_event(run: &Path, mut see: impl FnMut(Event<'_>)) -> Result<(), 
     Ok(())
 }
 
-/// What a recorded server was started with.
+/// The recorded server's settings and start time.
 ///
 /// # Errors
-/// When the recording cannot be read.
+/// If the recording cannot be read.
 pub fn beginning_of(run: &Path) -> Result<(Config, Instant, WallTime), ReplayError> {
-    let (moment, settings) = beginning(&mut Entries::open(run)?)?;
+    let (moment, settings) = read_start(&mut Entries::open(run)?)?;
     let (now, wall) = Moment::clocks(moment);
     Ok((settings.config, now, wall))
 }
@@ -75,10 +80,10 @@ pub fn beginning_of(run: &Path) -> Result<(Config, Instant, WallTime), ReplayErr
 /// When the recording cannot be read.
 pub fn restart(run: &Path, recorder: Option<Recorder>) -> Result<Option<Recorded>, ReadError> {
     let mut entries = Entries::open(run)?;
-    let Ok((moment, settings)) = beginning(&mut entries) else {
+    let Ok((moment, settings)) = read_start(&mut entries) else {
         return Ok(None);
     };
     let (now, wall) = moment.clocks();
-    let mut disk = Remembered::new(&mut entries);
+    let mut disk = ReplayDisk::new(&mut entries);
     Ok(Recorded::start(settings, &mut disk, now, wall, recorder).ok())
 }
