@@ -1,11 +1,11 @@
-//! Files of Apache ZooKeeper, up to the tree that they make.
+//! Fuzzes the import of Apache ZooKeeper's logs and snapshots.
 
 use apache_files::{AccessLists, LogReader, LogWriter, Order, SnapshotWriter, read_snapshot};
 use zk_types::{Acl, StoredStat, Zxid};
 use znode_tree::{Adoption, Tree, TreeConfig};
 
-/// An odd first byte makes the rest one transaction with a correct checksum, an even one a whole log. What is
-/// read reads back after it was written, and changes a tree without a panic.
+/// If the first byte is odd, the rest is one transaction and gets a valid checksum; otherwise it is a whole log. Decoded entries must round-trip,
+/// and must apply to a tree without a panic.
 pub fn apache_log(bytes: &[u8]) {
     let Some((mode, rest)) = bytes.split_first() else {
         return;
@@ -26,7 +26,7 @@ pub fn apache_log(bytes: &[u8]) {
     let mut entries = Vec::new();
     for entry in log.by_ref().filter_map(Result::ok) {
         written.append(&entry.header, &entry.txn, entry.digest);
-        // A transaction without a place in the order may still be one that a tree has to stand.
+        // Apply out-of-order transactions too: the tree must tolerate them.
         let _ = order.admit(entry.header.zxid);
         if adoption.replay(&entry.header, &entry.txn).is_err() {
             return;
@@ -81,7 +81,7 @@ fn list_of(lists: &AccessLists, number: i64) -> Option<Vec<Acl>> {
     lists.get(number).map(std::borrow::Cow::into_owned)
 }
 
-/// A tree survives being written for Apache.
+/// Checks that a tree round-trips through Apache's snapshot format.
 fn snapshot_reads_back(tree: &Tree) {
     let mut lists = Vec::new();
     tree.each_stored(&mut |node| lists.push(node.acl.to_vec()));

@@ -1,21 +1,21 @@
-//! What a leader of Apache's, or whoever has its port, may say to an observer.
+//! Fuzzes the stream that an observer receives from an Apache leader.
 
 use apache_peer::{Input, Observer, Output, Settings};
 use std::time::Duration;
 use zk_types::{Instant, Zxid};
 use znode_tree::TreeConfig;
 
-/// The first byte says where the stream is cut: what follows does not depend on it.
+/// The first byte chooses where to split the stream. The observer's behaviour must not depend on it.
 pub fn apache_leader(bytes: &[u8]) {
     let Some((cut, stream)) = bytes.split_first() else {
         return;
     };
     let (head, tail) = stream.split_at(usize::from(*cut).min(stream.len()));
-    assert_eq!(listen(&[stream]), listen(&[head, tail]));
+    assert_eq!(feed(&[stream]), feed(&[head, tail]));
 }
 
-/// Lets an observer hear some bytes; its last transaction, and what it did.
-fn listen(pieces: &[&[u8]]) -> (Zxid, Vec<&'static str>) {
+/// Feeds the pieces to a new observer, and returns its last zxid and the kinds of its outputs.
+fn feed(pieces: &[&[u8]]) -> (Zxid, Vec<&'static str>) {
     let settings = Settings {
         id: 1,
         servers: 1,
@@ -27,12 +27,12 @@ fn listen(pieces: &[&[u8]]) -> (Zxid, Vec<&'static str>) {
     let now = Instant::from_millis(1);
     let mut observer = Observer::new(settings, now);
     let mut done = Vec::new();
-    let mut tell = |observer: &mut Observer, input: Input<'_>| {
+    let mut step = |observer: &mut Observer, input: Input<'_>| {
         observer.handle(now, input);
         while let Some(output) = observer.poll_output() {
             done.push(match output {
                 Output::Dial { .. } => "dials",
-                // Answers that wait together leave together.
+                // Replies are batched, so their number depends on the split.
                 Output::Send(_) => continue,
                 Output::Close => "closes",
                 Output::State(_) => "has a state",
@@ -44,10 +44,10 @@ fn listen(pieces: &[&[u8]]) -> (Zxid, Vec<&'static str>) {
             });
         }
     };
-    tell(&mut observer, Input::Timeout);
-    tell(&mut observer, Input::Connected);
+    step(&mut observer, Input::Timeout);
+    step(&mut observer, Input::Connected);
     for piece in pieces {
-        tell(&mut observer, Input::Bytes(piece));
+        step(&mut observer, Input::Bytes(piece));
     }
     (observer.last(), done)
 }

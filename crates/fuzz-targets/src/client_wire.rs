@@ -16,13 +16,13 @@ pub fn client_frames(bytes: &[u8]) {
     let seed = script.byte().unwrap_or(0);
     let stream = script.rest();
     for make in [FrameDecoder::for_requests, FrameDecoder::for_replies] {
-        let whole = cut(make(FRAME_BYTES_MAX), [stream]);
-        let pieced = cut(make(FRAME_BYTES_MAX), pieces(stream, seed));
-        assert_eq!(whole, pieced, "it does not matter where the network cuts");
+        let whole = decode_all(make(FRAME_BYTES_MAX), [stream]);
+        let pieced = decode_all(make(FRAME_BYTES_MAX), pieces(stream, seed));
+        assert_eq!(whole, pieced, "the result is the same for any split");
     }
 }
 
-fn cut<'a>(
+fn decode_all<'a>(
     mut decoder: FrameDecoder,
     pieces: impl IntoIterator<Item = &'a [u8]>,
 ) -> (Vec<String>, Option<FrameError>) {
@@ -39,13 +39,10 @@ fn cut<'a>(
                 Err(error) => return (units, Some(error)),
             }
         }
-        assert!(
-            piece.is_empty(),
-            "a decoder that wants more has taken everything"
-        );
+        assert!(piece.is_empty(), "the decoder consumes all input");
         assert!(
             decoder.held() <= FRAME_BYTES_MAX + 4,
-            "what is held has a bound"
+            "the buffer is bounded"
         );
     }
     (units, None)
@@ -108,7 +105,7 @@ pub fn requests(bytes: &[u8]) {
 }
 
 /// A multi decodes `createTTL` with other flags as a plain creation. With container flags or
-/// without an access list, this creation cannot be encoded again.
+/// without an ACL, this creation cannot be encoded again.
 fn has_no_encoding(request: &Request<'_>) -> bool {
     let Request::Write(Op::Multi(ops)) = request else {
         return false;

@@ -44,7 +44,7 @@ mod tests {
     use crate::seeds;
 
     #[test]
-    fn the_seeds_are_accepted_so_that_changes_to_them_reach_far() {
+    fn the_seeds_are_valid_inputs() {
         for seed in seeds::zoo_cfg() {
             let files: Vec<_> = seed.splitn(2, |byte| *byte == 0).collect();
             configure(files[0], files.get(1).unwrap_or(&&[][..])).unwrap();

@@ -30,11 +30,7 @@ pub fn jute_reader(bytes: &[u8]) {
     }
     let again = &mut Reader::new(&written, usize::MAX);
     for (primitive, value) in read {
-        assert_eq!(
-            take(again, primitive),
-            Ok(value),
-            "what was written is read again"
-        );
+        assert_eq!(take(again, primitive), Ok(value), "values round-trip");
     }
     assert_eq!(again.remaining(), 0, "nothing more was written");
 }

@@ -6,11 +6,13 @@ mod apache_leader;
 mod bytes;
 mod client_wire;
 mod config_files;
+#[path = "../../replica/tests/support/disk.rs"]
+#[allow(dead_code, reason = "some methods are only for the replica's tests")]
 mod disk;
 mod jute_wire;
 mod log;
 mod peer_wire;
-mod proofs;
+mod sasl;
 mod seeds;
 mod server;
 mod sessions;
@@ -30,7 +32,7 @@ pub use config_files::{jaas, zoo_cfg};
 pub use jute_wire::jute_reader;
 pub use log::log_recovery;
 pub use peer_wire::{election_port, quorum_port};
-pub use proofs::sasl_tokens;
+pub use sasl::sasl_tokens;
 pub use server::{client_port, guarded_client_port, peer_ports};
 pub use sessions::session_commands;
 pub use snapshot_file::snapshot_file;

@@ -1,7 +1,7 @@
 //! Recovery from a damaged directory.
 
 use crate::bytes::Script;
-use crate::disk::{Files, Memory};
+use crate::disk::{Files, MemoryDisk};
 use std::sync::OnceLock;
 use wal::{Finding, Recovered, RecoveryError, Repair, Ticket, Unread, Wal, WalConfig};
 use zk_types::{
@@ -9,13 +9,10 @@ use zk_types::{
     Standing, Zxid,
 };
 
-/// Five bytes are an edit of a valid directory: kind, file, position (two bytes), value. Recovery
-/// must succeed or return an error. A second recovery must find the same records, apart from
-/// records inside reported damage, and the log must accept new records.
+/// Each five bytes corrupt a valid directory: kind, file, position (two bytes), value. Recovery must succeed or return an error. A second recovery
+/// must find the same records, except within reported damage, and the log must accept new records.
 pub fn log_recovery(bytes: &[u8]) {
-    let mut disk = Memory {
-        files: image().clone(),
-    };
+    let mut disk = MemoryDisk::strict(image().clone());
     let mut script = Script::new(bytes);
     while let Some(command) = script.byte() {
         edit(&mut disk.files, command, &mut script);
@@ -24,12 +21,12 @@ pub fn log_recovery(bytes: &[u8]) {
         return;
     };
     check(&first);
-    let (mut wal, second) = recover(&mut disk).expect("what was recovered is recoverable");
+    let (mut wal, second) = recover(&mut disk).expect("a second recovery succeeds");
     if outline(&first) != outline(&second) {
-        let told = |recovered: &Recovered| recovered.findings.iter().any(is_loss);
+        let reports_loss = |recovered: &Recovered| recovered.findings.iter().any(is_loss);
         assert!(
-            told(&first) && told(&second),
-            "what is lost is said, and only damage loses"
+            reports_loss(&first) && reports_loss(&second),
+            "records are only lost to reported damage"
         );
     }
 
@@ -48,8 +45,8 @@ pub fn log_recovery(bytes: &[u8]) {
         .expect("the call is valid");
     wal.flush();
     settle(&mut wal, &mut disk);
-    let (_, third) = recover(&mut disk).expect("a log that went on is recoverable");
-    assert_eq!(third.records.last(), Some(&record), "what is durable stays");
+    let (_, third) = recover(&mut disk).expect("recovery succeeds after an append");
+    assert_eq!(third.records.last(), Some(&record), "the append survives");
 }
 
 fn edit(files: &mut Files, command: u8, script: &mut Script<'_>) {
@@ -137,7 +134,9 @@ fn outline(recovered: &Recovered) -> (&[Record], Option<&SnapshotMeta>, Promise)
     (&recovered.records, base, recovered.promise)
 }
 
-fn recover(disk: &mut Memory) -> Result<(Wal, Recovered), RecoveryError<std::convert::Infallible>> {
+fn recover(
+    disk: &mut MemoryDisk,
+) -> Result<(Wal, Recovered), RecoveryError<std::convert::Infallible>> {
     Wal::recover(config(), disk, 0x5eed, &mut Unread)
 }
 
@@ -156,7 +155,7 @@ fn config() -> WalConfig {
 pub(crate) fn image() -> &'static Files {
     static IMAGE: OnceLock<Files> = OnceLock::new();
     IMAGE.get_or_init(|| {
-        let mut disk = Memory::default();
+        let mut disk = MemoryDisk::strict(Files::new());
         let (mut wal, _) = recover(&mut disk).expect("an empty directory is recoverable");
         let promise = Promise {
             accepted: Epoch(2),
@@ -212,7 +211,7 @@ fn txn(bytes: &[u8]) -> RecordBody {
     RecordBody::Txn(Bytes::from(bytes))
 }
 
-fn settle(wal: &mut Wal, disk: &mut Memory) {
+fn settle(wal: &mut Wal, disk: &mut MemoryDisk) {
     while let Some(task) = wal.poll_task() {
         let bytes = wal::Disk::run(disk, &task.op).expect("memory does not fail");
         if let Some(id) = task.id {

@@ -27,16 +27,16 @@ fn port(port: PortKind, bytes: &[u8]) {
     } else {
         script.rest()
     };
-    let whole = cut(port, [stream]);
-    let pieced = cut(port, pieces(stream, seed));
-    assert_eq!(whole, pieced, "it does not matter where the network cuts");
+    let whole = decode_all(port, [stream]);
+    let pieced = decode_all(port, pieces(stream, seed));
+    assert_eq!(whole, pieced, "the result is the same for any split");
     for frame in &whole.0 {
         let mut wire = Vec::new();
         frame.encode(&mut wire);
         assert_eq!(
-            cut(port, [&wire[..]]),
+            decode_all(port, [&wire[..]]),
             (vec![frame.clone()], None),
-            "it is read again"
+            "frames round-trip"
         );
     }
 }
@@ -54,7 +54,7 @@ pub(crate) fn frame(payload: &[u8]) -> Vec<u8> {
     wire
 }
 
-fn cut<'a>(
+fn decode_all<'a>(
     port: PortKind,
     pieces: impl IntoIterator<Item = &'a [u8]>,
 ) -> (Vec<PeerFrame>, Option<DecodeError>) {

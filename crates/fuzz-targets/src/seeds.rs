@@ -99,9 +99,9 @@ pub(crate) fn peer_ports() -> Vec<Vec<u8>> {
         all.extend([8, frame, 15, 255, 24, frame, 13, 50]);
         let wire = &peer_stream()[usize::from(frame)];
         let payload = &wire[4..wire.len() - 4];
-        for (accept, greeting) in [(0, 0), (16, 1)] {
+        for (accept, handshake) in [(0, 0), (16, 1)] {
             let length = u8::try_from(payload.len()).expect("short frames");
-            let mut own = vec![accept, 0, 8, greeting, 15, 255, 5, length];
+            let mut own = vec![accept, 0, 8, handshake, 15, 255, 5, length];
             own.extend(payload);
             own.extend([15, 255, 13, 100]);
             seeds.push(own);

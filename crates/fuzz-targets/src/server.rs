@@ -1,7 +1,7 @@
 //! A whole server with arbitrary bytes on its ports.
 
 use crate::bytes::Script;
-use crate::disk::Memory;
+use crate::disk::{Files, MemoryDisk};
 use crate::{peer_wire, seeds};
 use replica::auth::{AfterFailure, AuthRules, EnsembleNames, Password, SaslRules};
 use replica::io::{Input, Output};
@@ -16,8 +16,7 @@ use wal::{Disk, DiskTask};
 use zab_core::LinkId;
 use zk_types::{Instant, ServerId, WallTime};
 
-/// A standalone server and its clients. Three bytes are a command: connection, action and payload
-/// length; the payload follows.
+/// Fuzzes a standalone server's client port. Each command is one byte for the connection and the action, one argument byte, and possibly a payload.
 pub fn client_port(bytes: &[u8]) {
     clients(Server::start(config(Vec::new())), bytes);
 }
@@ -69,7 +68,7 @@ fn clients(mut server: Server, bytes: &[u8]) {
                 server.client_bytes(conn, request);
             }
             10 => server.close(conn),
-            11 => server.pass(Duration::from_millis(u64::from(argument) * 40)),
+            11 => server.advance(Duration::from_millis(u64::from(argument) * 40)),
             12 => server.input(Input::ClientSent {
                 conn,
                 bytes: usize::from(argument),
@@ -78,8 +77,8 @@ fn clients(mut server: Server, bytes: &[u8]) {
         }
     }
     server.run_disk(usize::MAX);
-    server.pass(Duration::from_secs(60));
-    server.still_serves();
+    server.advance(Duration::from_secs(60));
+    server.assert_serves();
 }
 
 /// A server in an ensemble of three, with commands for its peer ports as in [`client_port`].
@@ -110,17 +109,17 @@ pub fn peer_ports(bytes: &[u8]) {
                 let frames = seeds::peer_stream();
                 server.peer_bytes(choice, &frames[usize::from(argument) % frames.len()]);
             }
-            13 => server.pass(Duration::from_millis(u64::from(argument) * 4)),
+            13 => server.advance(Duration::from_millis(u64::from(argument) * 4)),
             _ => server.run_disk(usize::from(argument)),
         }
     }
     server.run_disk(usize::MAX);
-    server.pass(Duration::from_secs(5));
+    server.advance(Duration::from_secs(5));
 }
 
 struct Server {
     replica: Replica,
-    disk: Memory,
+    disk: MemoryDisk,
     tasks: VecDeque<DiskTask>,
     now: Instant,
     open: BTreeSet<ConnId>,
@@ -132,16 +131,16 @@ struct Server {
     sent: usize,
 }
 
-/// Connections are numbered by generation, in steps of this.
-const PLACES: u64 = 4;
+/// The number of client slots. A connection's id is `generation * SLOTS + slot`.
+const SLOTS: u64 = 4;
 
 impl Server {
     fn start(config: Config) -> Self {
-        let mut disk = Memory::default();
+        let mut disk = MemoryDisk::strict(Files::new());
         let now = Instant::from_millis(1_000);
         let replica = Replica::start(config, &mut disk, now, wall(now));
         let Ok(replica) = replica else {
-            panic!("an empty disk is a good one")
+            panic!("a server starts on an empty disk")
         };
         let mut server = Server {
             replica,
@@ -199,7 +198,7 @@ impl Server {
         }
     }
 
-    fn pass(&mut self, time: Duration) {
+    fn advance(&mut self, time: Duration) {
         let until = self.now + time;
         while let Some(at) = self.replica.next_deadline().filter(|at| *at <= until) {
             self.now = self.now.max(at);
@@ -208,17 +207,17 @@ impl Server {
             let next = self.replica.next_deadline();
             assert!(
                 next.is_none_or(|next| next > self.now),
-                "a deadline that is met moves on"
+                "a timeout advances the deadline"
             );
         }
         self.now = until;
     }
 
-    /// Opens the connection of a place, if none is open there.
-    fn connect(&mut self, place: ConnId) {
-        if self.at(place).is_none() {
+    /// Opens a connection in a slot, unless it has one.
+    fn connect(&mut self, slot: ConnId) {
+        if self.at(slot).is_none() {
             self.generation += 1;
-            let conn = ConnId(self.generation * PLACES + place.0);
+            let conn = ConnId(self.generation * SLOTS + slot.0);
             self.open.insert(conn);
             self.input(Input::ClientConnected {
                 conn,
@@ -228,39 +227,39 @@ impl Server {
         }
     }
 
-    fn at(&self, place: ConnId) -> Option<ConnId> {
+    fn at(&self, slot: ConnId) -> Option<ConnId> {
         self.open
             .iter()
             .copied()
-            .find(|conn| conn.0 % PLACES == place.0)
+            .find(|conn| conn.0 % SLOTS == slot.0)
     }
 
-    fn client_bytes(&mut self, place: ConnId, bytes: &[u8]) {
-        if let Some(conn) = self.at(place) {
+    fn client_bytes(&mut self, slot: ConnId, bytes: &[u8]) {
+        if let Some(conn) = self.at(slot) {
             self.input(Input::ClientBytes { conn, bytes });
         }
     }
 
-    fn close(&mut self, place: ConnId) {
-        if let Some(conn) = self.at(place) {
+    fn close(&mut self, slot: ConnId) {
+        if let Some(conn) = self.at(slot) {
             self.open.remove(&conn);
             self.input(Input::ClientClosed { conn });
         }
     }
 
     /// Checks that a new client gets a session.
-    fn still_serves(&mut self) {
+    fn assert_serves(&mut self) {
         for conn in self.open.clone() {
             self.open.remove(&conn);
             self.input(Input::ClientClosed { conn });
         }
-        let place = ConnId(0);
-        self.connect(place);
+        let slot = ConnId(0);
+        self.connect(slot);
         self.sent = 0;
-        self.client_bytes(place, &seeds::client_stream()[0]);
+        self.client_bytes(slot, &seeds::client_stream()[0]);
         self.run_disk(usize::MAX);
         assert!(
-            self.at(place).is_some() && self.sent > 0,
+            self.at(slot).is_some() && self.sent > 0,
             "a newcomer is served"
         );
     }

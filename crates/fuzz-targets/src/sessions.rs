@@ -1,4 +1,4 @@
-//! Deadlines and owners, driven by bytes and compared with the model of their own tests.
+//! Fuzzes session expiry and ownership against the model in `session`'s tests.
 
 #[path = "../../session/tests/support/model.rs"]
 mod model;

@@ -11,11 +11,11 @@ pub fn snapshot_file(bytes: &[u8]) {
     let seed = script.byte().unwrap_or(0);
     let mut file = script.rest().to_vec();
     if seed % 2 == 1 {
-        sum_head(&mut file);
+        fix_header_checksum(&mut file);
     }
     let whole = read([&file[..]]);
     let pieced = read(pieces(&file, seed));
-    assert_eq!(whole, pieced, "it does not matter where the file is cut");
+    assert_eq!(whole, pieced, "the result is the same for any split");
 }
 
 #[derive(Debug, Default, PartialEq)]
@@ -43,11 +43,11 @@ fn read<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Outcome {
             break;
         }
     }
-    assert!(outcome.body.len() <= pushed, "nothing comes of nothing");
+    assert!(outcome.body.len() <= pushed, "the body fits in the input");
     assert_eq!(
         reader.meta().is_some(),
         !outcome.metas.is_empty(),
-        "the head is told once"
+        "the sink gets the header"
     );
     outcome.finished = reader.finished();
     outcome
@@ -78,7 +78,7 @@ impl SnapshotSink for Outcome {
 
 /// The header: 16 bytes, the last four of which are the length of the next fields, and the
 /// checksum.
-fn sum_head(file: &mut [u8]) {
+fn fix_header_checksum(file: &mut [u8]) {
     let Some(word) = file.get(12..16) else { return };
     let length = word
         .iter()

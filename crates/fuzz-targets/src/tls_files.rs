@@ -12,8 +12,8 @@ pub fn key_store(bytes: &[u8]) {
     }
 }
 
-/// A trusted certificate, revocation lists and a chain, each after its length in two bytes. With the CA of the seeds as the
-/// trusted one, no input may authenticate as anybody but the leaf of the seeds.
+/// The input is a trusted certificate, revocation lists and a chain, each with a two-byte length. When the seed CA is trusted, only the seed
+/// certificates may verify.
 pub fn certificates(bytes: &[u8]) {
     let [trusted, lists, chain @ ..] = &parts(bytes)[..] else {
         return;
@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_seeds_are_accepted_so_that_changes_to_them_reach_far() {
+    fn the_seeds_are_valid_inputs() {
         let parts = parts(seeds::CHAIN);
         assert!(verify(parts[0], &[], &parts[2..], NOW).is_ok());
         let refusal = verify(parts[0], parts[1], &parts[2..], NOW).unwrap_err();

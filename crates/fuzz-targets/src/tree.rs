@@ -1,4 +1,4 @@
-//! The tree: snapshots of it as bytes, and requests to it as a script.
+//! Fuzzes the tree's snapshot loader, and its request handling.
 
 use crate::bytes::{Script, pieces};
 use std::borrow::Cow;
@@ -18,17 +18,13 @@ pub fn tree_loader(bytes: &[u8]) {
     let pieced = load(pieces(script.rest(), seed));
     match (whole, pieced) {
         (Ok(mut whole), Ok(pieced)) => {
-            assert_eq!(
-                whole.digest(),
-                pieced.digest(),
-                "it does not matter where it is cut"
-            );
+            assert_eq!(whole.digest(), pieced.digest(), "the split does not matter");
             check_snapshot(&mut whole);
         }
         (Err(whole), Err(pieced)) => {
-            assert_eq!(whole, pieced, "it does not matter where it is cut");
+            assert_eq!(whole, pieced, "the split does not matter");
         }
-        (Ok(_), Err(error)) | (Err(error), Ok(_)) => panic!("only one way to cut says: {error}"),
+        (Ok(_), Err(error)) | (Err(error), Ok(_)) => panic!("only one split fails: {error}"),
     }
 }
 
@@ -43,21 +39,21 @@ fn load<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Result<Tree, LoadErro
 /// Five bytes are a command to a leader's tree: a request, a commit of prepared transactions, a
 /// part of a snapshot, or a change of leader. A second tree applies the same transactions.
 pub fn tree_commands(bytes: &[u8]) {
-    World::new().run(bytes);
+    Harness::new().run(bytes);
 }
 
 /// Snapshots of an empty tree and of scripted trees.
 pub(crate) fn samples() -> Vec<Vec<u8>> {
     let scripts: [&[u8]; 2] = [&[], SAMPLE_SCRIPT.as_flattened()];
     let snapshot = |script| {
-        let mut world = World::new();
-        world.run(script);
-        snapshot(&mut world.leader)
+        let mut harness = Harness::new();
+        harness.run(script);
+        snapshot(&mut harness.leader)
     };
     scripts.map(snapshot).to_vec()
 }
 
-/// Every kind of node, access lists, a quota.
+/// Every kind of node, ACLs, a quota.
 pub(crate) const SAMPLE_SCRIPT: [[u8; 5]; 11] = [
     [0, 0, 0, 0, 1],
     [1, 1, 1, 0, 1],
@@ -72,7 +68,7 @@ pub(crate) const SAMPLE_SCRIPT: [[u8; 5]; 11] = [
     [4, 0, 0, 0, 5],
 ];
 
-struct World {
+struct Harness {
     leader: Tree,
     follower: Tree,
     pending: Pending,
@@ -82,14 +78,14 @@ struct World {
     snapshot: Option<(u64, Zxid, Vec<u8>)>,
 }
 
-impl World {
+impl Harness {
     fn new() -> Self {
         let config = |key| TreeConfig {
             extended_types: true,
             enforce_quota: true,
             ..TreeConfig::new([key, 1])
         };
-        World {
+        Harness {
             leader: Tree::new(config(1)),
             follower: Tree::new(config(2)),
             pending: Pending::new(),
@@ -117,14 +113,14 @@ impl World {
                 }
                 9 | 10 => self.commit(argument % 32 + 1),
                 11 => self.change_leader(),
-                12 | 13 => self.go_on_with_snapshot(argument * 4 + 1),
+                12 | 13 => self.continue_snapshot(argument * 4 + 1),
                 14 => self.multi(path, detail, session, argument),
                 _ => self.request(session, detail, &Op::CloseSession),
             }
         }
         self.commit(self.prepared.len());
         while self.snapshot.is_some() {
-            self.go_on_with_snapshot(1 << 16);
+            self.continue_snapshot(1 << 16);
         }
         check_snapshot(&mut self.leader);
     }
@@ -185,7 +181,7 @@ impl World {
             };
             let mut bytes = Vec::new();
             encode_txn(&header, &txn, &mut bytes);
-            let read = decode_txn(&bytes).expect("what a leader logs is read by all");
+            let read = decode_txn(&bytes).expect("a prepared transaction decodes");
             self.prepared.push(read);
         }
     }
@@ -211,7 +207,7 @@ impl World {
         self.prepared.clear();
     }
 
-    fn go_on_with_snapshot(&mut self, bytes_max: usize) {
+    fn continue_snapshot(&mut self, bytes_max: usize) {
         let Some((digest, zxid, bytes)) = &mut self.snapshot else {
             self.leader.begin_snapshot();
             self.snapshot = Some((self.leader.digest(), self.leader.last_zxid(), Vec::new()));
@@ -220,7 +216,7 @@ impl World {
         match self.leader.snapshot_chunk(bytes_max) {
             Some(chunk) => bytes.extend(chunk),
             None => {
-                let loaded = load([&bytes[..]]).expect("an own snapshot is whole");
+                let loaded = load([&bytes[..]]).expect("a fresh snapshot loads");
                 assert_eq!(
                     (loaded.digest(), loaded.last_zxid()),
                     (*digest, *zxid),
@@ -233,12 +229,8 @@ impl World {
 }
 
 fn check_snapshot(tree: &mut Tree) {
-    let loaded = load([&snapshot(tree)[..]]).expect("an own snapshot is whole");
-    assert_eq!(
-        loaded.digest(),
-        tree.digest(),
-        "what is loaded is what was there"
-    );
+    let loaded = load([&snapshot(tree)[..]]).expect("a fresh snapshot loads");
+    assert_eq!(loaded.digest(), tree.digest(), "the snapshot round-trips");
     assert_eq!(loaded.last_zxid(), tree.last_zxid());
     assert_eq!(loaded.node_count(), tree.node_count());
     assert_eq!(loaded.ephemeral_count(), tree.ephemeral_count());
@@ -287,7 +279,7 @@ const DATA: [&[u8]; 7] = [
 ];
 
 fn op(kind: u8, path: &'static str, detail: u8, argument: usize) -> Op<'static> {
-    let number = i32::try_from(argument).expect("a byte and a little");
+    let number = i32::try_from(argument).expect("the argument is small");
     let raw = Some(Cow::Borrowed(path));
     let data = Some(Cow::Borrowed(DATA[argument % DATA.len()])).filter(|_| detail % 8 != 7);
     match kind {
@@ -336,7 +328,7 @@ fn op(kind: u8, path: &'static str, detail: u8, argument: usize) -> Op<'static> 
 }
 
 fn keeper_op(path: RawPath<'static>, detail: u8, argument: usize) -> KeeperOp<'static> {
-    let number = i32::try_from(argument).expect("a byte and a little");
+    let number = i32::try_from(argument).expect("the argument is small");
     let version = number % 5 - 1;
     match detail % 4 {
         0 => KeeperOp::CheckNotExists { path, version },
@@ -396,14 +388,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_sample_has_something_of_everything() {
-        let mut world = World::new();
-        world.run(SAMPLE_SCRIPT.as_flattened());
-        assert_eq!(world.leader.ephemeral_count(), 1);
+    fn the_sample_script_creates_all_its_znodes() {
+        let mut harness = Harness::new();
+        harness.run(SAMPLE_SCRIPT.as_flattened());
+        assert_eq!(harness.leader.ephemeral_count(), 1);
         assert_eq!(
-            world.leader.node_count(),
+            harness.leader.node_count(),
             Tree::new(TreeConfig::new([0, 0])).node_count() + 9
         );
-        assert!(world.leader.acl_count() > 1);
+        assert!(harness.leader.acl_count() > 1);
     }
 }

@@ -1,4 +1,4 @@
-//! The table of watches, driven by bytes and compared with the model of its own tests.
+//! Fuzzes the watch table against the model in `watch`'s tests.
 
 #[path = "../../watch/tests/support/model.rs"]
 mod model;

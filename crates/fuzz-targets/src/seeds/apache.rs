@@ -14,7 +14,7 @@ pub(crate) fn apache_log() -> Vec<Vec<u8>> {
     let mut log = LogWriter::new();
     for payload in super::transactions() {
         let (header, txn) = decode_txn(&payload).expect("a seed is valid");
-        // A multi of the seeds has transactions of ClickHouse Keeper.
+        // The seed multi contains ClickHouse Keeper transactions, which Apache's log cannot hold.
         if !matches!(txn, Txn::Keeper(_) | Txn::Multi(_)) {
             log.append(&header, &txn, Some(1));
         }
@@ -25,7 +25,7 @@ pub(crate) fn apache_log() -> Vec<Vec<u8>> {
     seeds
 }
 
-/// What a leader says to an observer: a snapshot, a transaction that was open, and then one of each kind.
+/// A leader's stream to an observer: a snapshot or diff, an outstanding proposal, and then one packet of each kind.
 pub(crate) fn apache_leader() -> Vec<Vec<u8>> {
     let epoch = Zxid::marker(Epoch(5));
     let at = |counter| Zxid::new(Epoch(5), counter);
@@ -42,22 +42,24 @@ pub(crate) fn apache_leader() -> Vec<Vec<u8>> {
         write_transaction(&header, &txn, Some(1))
     };
     let mut bytes = vec![100];
-    let mut say = |kind, zxid, data: Option<&[u8]>| Packet::new(kind, zxid, data).write(&mut bytes);
-    say(Kind::LeaderInfo, epoch, Some(&0x1_0000_i32.to_be_bytes()));
+    let mut send =
+        |kind, zxid, data: Option<&[u8]>| Packet::new(kind, zxid, data).write(&mut bytes);
+    send(Kind::LeaderInfo, epoch, Some(&0x1_0000_i32.to_be_bytes()));
     let mut diff = bytes.clone();
     Packet::new(Kind::Diff, epoch, None).write(&mut diff);
     Packet::new(Kind::Snap, at(1), None).write(&mut bytes);
     bytes.extend(small_tree().finish_for_learner());
     for stream in [&mut bytes, &mut diff] {
-        let mut say = |kind, zxid, data: Option<&[u8]>| Packet::new(kind, zxid, data).write(stream);
-        say(Kind::Proposal, at(2), Some(&transaction(2)));
-        say(Kind::Commit, at(2), None);
-        say(Kind::NewLeader, epoch, Some(b""));
-        say(Kind::UpToDate, epoch, None);
-        say(Kind::Ping, at(2), None);
-        say(Kind::Revalidate, at(2), Some(&[0, 0, 0, 0, 0, 0, 0, 7, 1]));
-        say(Kind::Sync, at(2), None);
-        say(Kind::Inform, at(3), Some(&transaction(3)));
+        let mut send =
+            |kind, zxid, data: Option<&[u8]>| Packet::new(kind, zxid, data).write(stream);
+        send(Kind::Proposal, at(2), Some(&transaction(2)));
+        send(Kind::Commit, at(2), None);
+        send(Kind::NewLeader, epoch, Some(b""));
+        send(Kind::UpToDate, epoch, None);
+        send(Kind::Ping, at(2), None);
+        send(Kind::Revalidate, at(2), Some(&[0, 0, 0, 0, 0, 0, 0, 7, 1]));
+        send(Kind::Sync, at(2), None);
+        send(Kind::Inform, at(3), Some(&transaction(3)));
     }
     vec![bytes, diff]
 }

@@ -47,12 +47,12 @@ fn notifications() -> [PeerFrame; 4] {
     })
 }
 
-/// Whole frames of both ports, the greetings first.
+/// Encoded frames for both ports, handshakes first.
 pub(crate) fn peer_stream() -> &'static [Vec<u8>] {
     static FRAMES: OnceLock<Vec<Vec<u8>>> = OnceLock::new();
     FRAMES.get_or_init(|| {
-        let greetings = [hello(PortKind::Quorum), hello(PortKind::Election)];
-        let frames = greetings
+        let handshakes = [hello(PortKind::Quorum), hello(PortKind::Election)];
+        let frames = handshakes
             .into_iter()
             .chain(notifications())
             .chain([members(), PeerFrame::MembersWanted]);

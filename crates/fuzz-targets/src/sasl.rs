@@ -1,4 +1,4 @@
-//! Credentials of clients.
+//! Fuzzes SASL authentication.
 
 use auth::{AuthRules, Authenticator, Conversation, NONCE_BYTES, Password, SaslAnswer, SaslRules};
 
