@@ -6,7 +6,7 @@
 use crate::answers::{refused_part, response_of};
 use crate::calls::Call;
 use crate::events::{Event, record_events};
-use crate::reference::{Asked, Model, may};
+use crate::reference::{Model, RequestContext, check_permission};
 use crate::requests::USER;
 use crate::support::{Client, Ensemble, Received, Storage, TICK, wall};
 use replica::LocalSessions;
@@ -56,11 +56,9 @@ struct User {
     seen: Zxid,
     /// Whether the client watches the whole tree.
     watches: bool,
-    /// Whether the session is global.
     is_global: bool,
 }
 
-/// One answered request.
 struct Answered<'a> {
     id: usize,
     call: &'a Call,
@@ -249,7 +247,7 @@ impl Checker {
         }
         assert!(passed > granted - TICK, "no session ends before its time");
         let time = self.ensemble.now;
-        let context = Asked {
+        let context = RequestContext {
             session,
             identities: &[],
             zxid: before.successor().unwrap(),
@@ -336,7 +334,7 @@ impl Checker {
         let context = user.context(Zxid::ZERO, self.ensemble.now);
         let expected = events
             .iter()
-            .filter(|one| user.watches && may(&one.acl, Perms::READ, context).is_ok());
+            .filter(|one| user.watches && check_permission(&one.acl, Perms::READ, context).is_ok());
         let mut received = stream.iter().filter(|one| one.is_event());
         let last = stream.last().map(Received::zxid);
         for one in expected {
@@ -451,7 +449,7 @@ impl Checker {
         let context = user.context(Zxid::ZERO, self.ensemble.now);
         let readable = |path: &str| match state.nodes.get(path) {
             None => Err(ErrorCode::NoNode),
-            Some(node) => may(&node.acl, Perms::READ, context).map(|()| node),
+            Some(node) => check_permission(&node.acl, Perms::READ, context).map(|()| node),
         };
         let expected = match one.call {
             Call::Exists(path) => readable(path).map(|_| Response::Stat(state.stat(path))),
@@ -546,8 +544,8 @@ impl User {
         }
     }
 
-    fn context(&self, zxid: Zxid, now: Instant) -> Asked<'_> {
-        Asked {
+    fn context(&self, zxid: Zxid, now: Instant) -> RequestContext<'_> {
+        RequestContext {
             session: self.client.session,
             identities: &self.identities,
             zxid,
