@@ -15,7 +15,7 @@ fn closing_a_session_deletes_what_it_owns_and_nothing_else() {
     assert_eq!(server.stat("/top").ephemeral_owner, ME);
     assert_eq!(server.tree.ephemeral_count(), 3);
     server.changes.clear();
-    assert_eq!(server.write(&Op::CloseSession), Ok(Told::Done));
+    assert_eq!(server.write(&Op::CloseSession), Ok(WriteOutcome::Done));
     assert_eq!(server.names("/p"), ["other"]);
     assert_eq!(server.names("/"), ["p", "zookeeper"]);
     assert_eq!(server.stat("/p").pzxid, Zxid(5));
@@ -92,7 +92,7 @@ fn a_new_session_changes_nothing_in_the_tree() {
     let mut server = Server::new();
     assert_eq!(
         server.write(&Op::CreateSession { timeout_ms: 4_000 }),
-        Ok(Told::Done)
+        Ok(WriteOutcome::Done)
     );
     assert_eq!(server.tree.last_zxid(), Zxid(1));
     assert_eq!(server.tree.digest(), 1_371_985_504);

@@ -13,4 +13,4 @@ mod restoration;
 mod semantics;
 mod support;
 
-use support::Told;
+use support::WriteOutcome;

@@ -15,7 +15,7 @@ pub(crate) mod requests;
 
 use crate::support::*;
 use proptest::prelude::*;
-use reference::{Asked, Model};
+use reference::{Model, RequestContext};
 use requests::{USER, op};
 use zk_types::{ErrorCode, Identity, Op, SessionId, Txn, TxnHeader, WallTime, Zxid};
 use znode_tree::{ReapLimits, Requester, Tree, TreeConfig};
@@ -55,7 +55,7 @@ struct RunningSnapshot {
 struct Harness {
     server: Server,
     model: Model,
-    expected: Vec<Told>,
+    expected: Vec<WriteOutcome>,
     sessions: [SessionId; 3],
     running: Option<RunningSnapshot>,
 }
@@ -123,7 +123,7 @@ impl Harness {
     }
 
     fn write_as(&mut self, session: SessionId, identities: &[Identity], op: &Op<'_>) {
-        let context = Asked {
+        let context = RequestContext {
             session,
             identities,
             zxid: Zxid(self.server.next),

@@ -29,14 +29,17 @@ fn each_operation_sees_the_ones_before_it() {
             create("/m/s", 2),
         ]))
         .unwrap();
-    let Told::Multi(parts) = reply else {
+    let WriteOutcome::Multi(parts) = reply else {
         panic!("{reply:?}")
     };
     assert_eq!(parts[0].path(), "/m");
     assert_eq!(parts[0].stat().num_children, 0);
     let stat = parts[2].stat();
     assert_eq!((stat.version, stat.cversion, stat.num_children), (1, 1, 1));
-    assert_eq!((&parts[3], &parts[4]), (&Told::Done, &Told::Done));
+    assert_eq!(
+        (&parts[3], &parts[4]),
+        (&WriteOutcome::Done, &WriteOutcome::Done)
+    );
     assert_eq!(parts[6].path(), "/m/s0000000002");
     assert_eq!(server.names("/m"), ["c", "s0000000002"]);
     assert_eq!(server.stat("/m/c").czxid, Zxid(1));
@@ -97,7 +100,7 @@ fn an_empty_multi_still_checks_the_session() {
     );
     assert_eq!(
         server.write(&multi(Vec::new())),
-        Ok(Told::Multi(Vec::new()))
+        Ok(WriteOutcome::Multi(Vec::new()))
     );
     assert_eq!(server.tree.last_zxid(), Zxid(1));
 }
@@ -163,7 +166,7 @@ fn a_create_ttl_with_other_flags_is_an_ordinary_creation_inside_a_multi() {
             create_ttl("/container", 4, -1),
         ]))
         .unwrap();
-    let Told::Multi(parts) = reply else {
+    let WriteOutcome::Multi(parts) = reply else {
         panic!("{reply:?}")
     };
     let with_stat: Vec<bool> = parts
@@ -171,7 +174,7 @@ fn a_create_ttl_with_other_flags_is_an_ordinary_creation_inside_a_multi() {
         .map(|part| {
             matches!(
                 part,
-                Told::Created {
+                WriteOutcome::Created {
                     with_stat: true,
                     ..
                 }
@@ -198,14 +201,14 @@ fn the_form_of_a_result_follows_opcode_and_kind() {
         let reply = server
             .write(&if in_multi { multi(vec![op]) } else { op })
             .unwrap();
-        let reply = if let Told::Multi(parts) = &reply {
+        let reply = if let WriteOutcome::Multi(parts) = &reply {
             parts[0].clone()
         } else {
             reply
         };
         matches!(
             reply,
-            Told::Created {
+            WriteOutcome::Created {
                 with_stat: true,
                 ..
             }

@@ -1,18 +1,18 @@
 //! Converts the model's results to the expected wire responses.
 
-use crate::Told;
+use crate::WriteOutcome;
 use zk_proto::{KeeperResult, OpResult, Response};
 use zk_types::{ErrorCode, KeeperOp, Op};
 
-pub(crate) fn response_of<'a>(op: &Op<'_>, expected: &'a Told) -> Response<'a> {
+pub(crate) fn response_of<'a>(op: &Op<'_>, expected: &'a WriteOutcome) -> Response<'a> {
     match (op, expected) {
-        (Op::Multi(ops), Told::Multi(parts)) => Response::Multi(
+        (Op::Multi(ops), WriteOutcome::Multi(parts)) => Response::Multi(
             ops.iter()
                 .zip(parts)
                 .map(|(op, expected)| part_of(op, expected))
                 .collect(),
         ),
-        (Op::Create(create), Told::Created { path, .. })
+        (Op::Create(create), WriteOutcome::Created { path, .. })
             if matches!(
                 create.call,
                 zk_types::CreateCall::Create | zk_types::CreateCall::IfNotExists
@@ -20,20 +20,20 @@ pub(crate) fn response_of<'a>(op: &Op<'_>, expected: &'a Told) -> Response<'a> {
         {
             Response::Path(Some(path.into()))
         }
-        (_, Told::Created { path, stat, .. }) => Response::PathStat {
+        (_, WriteOutcome::Created { path, stat, .. }) => Response::PathStat {
             path: path.into(),
             stat: *stat,
         },
-        (_, Told::Data(stat) | Told::Acl(stat)) => Response::Stat(*stat),
-        (Op::Create(create), Told::Done) => {
+        (_, WriteOutcome::Data(stat) | WriteOutcome::Acl(stat)) => Response::Stat(*stat),
+        (Op::Create(create), WriteOutcome::Done) => {
             Response::Path(create.path.as_deref().map(|path| path.to_owned().into()))
         }
-        (_, Told::Done) => Response::Void,
-        (_, Told::Multi(_)) => unreachable!("only a multi has parts"),
+        (_, WriteOutcome::Done) => Response::Void,
+        (_, WriteOutcome::Multi(_)) => unreachable!("only a multi has parts"),
     }
 }
 
-fn part_of<'a>(op: &Op<'_>, expected: &'a Told) -> OpResult<'a> {
+fn part_of<'a>(op: &Op<'_>, expected: &'a WriteOutcome) -> OpResult<'a> {
     let keeper = match op {
         Op::Create(create) if create.call == zk_types::CreateCall::IfNotExists => {
             let path = create.path.as_deref().expect("a path that was created");
@@ -58,7 +58,7 @@ fn part_of<'a>(op: &Op<'_>, expected: &'a Told) -> OpResult<'a> {
         return OpResult::Keeper(result);
     }
     match expected {
-        Told::Created {
+        WriteOutcome::Created {
             path,
             stat,
             with_stat: true,
@@ -66,11 +66,13 @@ fn part_of<'a>(op: &Op<'_>, expected: &'a Told) -> OpResult<'a> {
             path: path.into(),
             stat: *stat,
         },
-        Told::Created { path, .. } => OpResult::Create { path: path.into() },
-        Told::Data(stat) => OpResult::SetData { stat: *stat },
-        Told::Done if matches!(op, Op::Check { .. }) => OpResult::Check,
-        Told::Done => OpResult::Delete,
-        Told::Acl(_) | Told::Multi(_) => unreachable!("a multi cannot contain these"),
+        WriteOutcome::Created { path, .. } => OpResult::Create { path: path.into() },
+        WriteOutcome::Data(stat) => OpResult::SetData { stat: *stat },
+        WriteOutcome::Done if matches!(op, Op::Check { .. }) => OpResult::Check,
+        WriteOutcome::Done => OpResult::Delete,
+        WriteOutcome::Acl(_) | WriteOutcome::Multi(_) => {
+            unreachable!("a multi cannot contain these")
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Derives the expected watch events from the model.
 
-use crate::reference::{Asked, Model};
+use crate::reference::{Model, RequestContext};
 use zk_types::{Acl, Op, Zxid};
 
 /// An event that a recursive watch on the root receives, if its client may read the znode.
@@ -15,11 +15,11 @@ pub(crate) struct Event {
 pub(crate) fn record_events(
     events: &mut Vec<Event>,
     mut state: Model,
-    context: Asked<'_>,
+    context: RequestContext<'_>,
     op: &Op<'_>,
 ) {
     if let Op::Multi(ops) = op {
-        let context = Asked {
+        let context = RequestContext {
             in_multi: true,
             ..context
         };

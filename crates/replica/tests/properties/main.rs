@@ -5,6 +5,9 @@ mod answers;
 mod calls;
 mod checker;
 mod events;
+#[path = "../../../znode-tree/tests/model/outcome.rs"]
+#[allow(dead_code, unreachable_pub, reason = "each test uses its part")]
+mod outcome;
 #[path = "../../../znode-tree/tests/model/reference.rs"]
 #[allow(
     dead_code,
@@ -18,17 +21,14 @@ mod reference;
 mod requests;
 #[path = "../support/mod.rs"]
 mod support;
-#[path = "../../../znode-tree/tests/model/told.rs"]
-#[allow(dead_code, unreachable_pub, reason = "each test uses its part")]
-mod told;
 
 use calls::Call;
 use checker::{CLIENTS, CONFIG, Checker, Step};
+use outcome::WriteOutcome;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use requests::{op, path};
 use support::Storage;
-use told::Told;
 
 fn call(servers: usize) -> BoxedStrategy<Call> {
     prop_oneof![

@@ -1,6 +1,6 @@
 //! A simple reference model of ZooKeeper's tree, written from the documentation.
 
-use crate::Told;
+use crate::WriteOutcome;
 use std::collections::{BTreeMap, BTreeSet};
 use zk_types::{
     Acl, CreateCall, CreateOp, ErrorCode, Identity, KeeperOp, NodeKind, Op, Perms, RawAcl,
@@ -31,7 +31,7 @@ pub struct Model {
 
 /// The sender, zxid and time of a request.
 #[derive(Clone, Copy)]
-pub struct Asked<'a> {
+pub struct RequestContext<'a> {
     pub session: SessionId,
     pub identities: &'a [Identity],
     pub zxid: Zxid,
@@ -66,7 +66,11 @@ impl Model {
         }
     }
 
-    pub fn request(&mut self, context: Asked<'_>, op: &Op<'_>) -> Result<Told, Refusal> {
+    pub fn request(
+        &mut self,
+        context: RequestContext<'_>,
+        op: &Op<'_>,
+    ) -> Result<WriteOutcome, Refusal> {
         let Op::Multi(ops) = op else {
             return self.operation(context, op).map_err(Refusal::Error);
         };
@@ -81,7 +85,7 @@ impl Model {
             self.check_session(context).map_err(Refusal::Error)?;
         }
         let before = self.clone();
-        let context = Asked {
+        let context = RequestContext {
             in_multi: true,
             ..context
         };
@@ -98,10 +102,14 @@ impl Model {
                 }
             }
         }
-        Ok(Told::Multi(replies))
+        Ok(WriteOutcome::Multi(replies))
     }
 
-    fn operation(&mut self, context: Asked<'_>, op: &Op<'_>) -> Result<Told, ErrorCode> {
+    fn operation(
+        &mut self,
+        context: RequestContext<'_>,
+        op: &Op<'_>,
+    ) -> Result<WriteOutcome, ErrorCode> {
         match op {
             Op::Create(op) => self.create(context, op),
             Op::Delete { path, version } => {
@@ -111,7 +119,7 @@ impl Model {
                     return Err(ErrorCode::BadArguments);
                 }
                 let parent = self.node(parent(path))?;
-                may(&parent.acl, Perms::DELETE, context)?;
+                check_permission(&parent.acl, Perms::DELETE, context)?;
                 check_version(*version, self.node(path)?.version)?;
                 self.remove_childless(context, path)
             }
@@ -136,32 +144,32 @@ impl Model {
             } => {
                 self.check_session(context)?;
                 let path = validate_path(path.as_deref().unwrap())?;
-                may(&self.node(path)?.acl, Perms::WRITE, context)?;
+                check_permission(&self.node(path)?.acl, Perms::WRITE, context)?;
                 check_version(*version, self.node(path)?.version)?;
                 let node = self.nodes.get_mut(path).unwrap();
                 node.data = data.as_ref().map(|data| data.to_vec());
                 node.version += 1;
                 node.mzxid = context.zxid;
                 node.mtime = context.time;
-                Ok(Told::Data(self.stat(path)))
+                Ok(WriteOutcome::Data(self.stat(path)))
             }
             Op::SetAcl { path, acl, version } => {
                 self.check_session(context)?;
                 let path = validate_path(path.as_deref().unwrap())?;
                 let acl = fix_up_acl(acl.as_deref().unwrap(), context)?;
-                may(&self.node(path)?.acl, Perms::ADMIN, context)?;
+                check_permission(&self.node(path)?.acl, Perms::ADMIN, context)?;
                 check_version(*version, self.node(path)?.aversion)?;
                 let node = self.nodes.get_mut(path).unwrap();
                 node.acl = acl;
                 node.aversion += 1;
-                Ok(Told::Acl(self.stat(path)))
+                Ok(WriteOutcome::Acl(self.stat(path)))
             }
             Op::Check { path, version } => {
                 self.check_session(context)?;
                 let path = validate_path(path.as_deref().unwrap())?;
-                may(&self.node(path)?.acl, Perms::READ, context)?;
+                check_permission(&self.node(path)?.acl, Perms::READ, context)?;
                 check_version(*version, self.node(path)?.version)?;
-                Ok(Told::Done)
+                Ok(WriteOutcome::Done)
             }
             Op::CloseSession => {
                 let owned = |node: &ModelNode| node.kind == NodeKind::Ephemeral(context.session);
@@ -175,20 +183,24 @@ impl Model {
                     self.remove_childless(context, &path).unwrap();
                 }
                 self.closed.insert(context.session);
-                Ok(Told::Done)
+                Ok(WriteOutcome::Done)
             }
-            Op::CreateSession { .. } => Ok(Told::Done),
+            Op::CreateSession { .. } => Ok(WriteOutcome::Done),
             Op::Keeper(op) => self.keeper(context, op),
             Op::Multi(_) => unreachable!(),
         }
     }
 
-    fn keeper(&mut self, context: Asked<'_>, op: &KeeperOp<'_>) -> Result<Told, ErrorCode> {
+    fn keeper(
+        &mut self,
+        context: RequestContext<'_>,
+        op: &KeeperOp<'_>,
+    ) -> Result<WriteOutcome, ErrorCode> {
         match op {
             KeeperOp::CheckNotExists { path, version } => {
                 self.check_session(context)?;
                 if let Ok(node) = self.node(validate_path(path.as_deref().unwrap())?) {
-                    may(&node.acl, Perms::READ, context)?;
+                    check_permission(&node.acl, Perms::READ, context)?;
                     if [-1, node.version].contains(version) {
                         return Err(ErrorCode::NodeExists);
                     }
@@ -201,7 +213,7 @@ impl Model {
             } => {
                 self.check_session(context)?;
                 let path = validate_path(path.as_deref().unwrap())?;
-                may(&self.node(path)?.acl, Perms::READ, context)?;
+                check_permission(&self.node(path)?.acl, Perms::READ, context)?;
                 check_version(*version, self.node(path)?.version)?;
                 let own = self.stat(path);
                 check_version(stat.cversion, own.cversion)?;
@@ -222,12 +234,12 @@ impl Model {
                 self.delete_recursive(context, path.as_deref().unwrap(), *nodes_max)?;
             }
         }
-        Ok(Told::Done)
+        Ok(WriteOutcome::Done)
     }
 
     fn delete_recursive(
         &mut self,
-        context: Asked<'_>,
+        context: RequestContext<'_>,
         path: &str,
         nodes_max: u32,
     ) -> Result<(), ErrorCode> {
@@ -238,7 +250,7 @@ impl Model {
         let Ok(parent) = self.node(parent(path)) else {
             return Ok(());
         };
-        may(&parent.acl, Perms::DELETE, context)?;
+        check_permission(&parent.acl, Perms::DELETE, context)?;
         if self.node(path).is_err() {
             return Ok(());
         }
@@ -254,7 +266,7 @@ impl Model {
         }
         for path in &paths {
             if !self.children(path).is_empty() {
-                may(&self.nodes[path].acl, Perms::DELETE, context)?;
+                check_permission(&self.nodes[path].acl, Perms::DELETE, context)?;
             }
         }
         paths.sort_by_key(|path| std::cmp::Reverse(path.len()));
@@ -264,7 +276,11 @@ impl Model {
         Ok(())
     }
 
-    fn create(&mut self, context: Asked<'_>, op: &CreateOp<'_>) -> Result<Told, ErrorCode> {
+    fn create(
+        &mut self,
+        context: RequestContext<'_>,
+        op: &CreateOp<'_>,
+    ) -> Result<WriteOutcome, ErrorCode> {
         let path = op.path.as_deref().unwrap();
         let is_ttl = matches!(op.flags, 5 | 6);
         if !(0..=6).contains(&op.flags) {
@@ -282,7 +298,7 @@ impl Model {
         }
         let acl = fix_up_acl(op.acl.as_deref().unwrap(), context)?;
         let parent_node = self.node(parent(path))?;
-        may(&parent_node.acl, Perms::CREATE, context)?;
+        check_permission(&parent_node.acl, Perms::CREATE, context)?;
         let mut path = path.to_string();
         if op.call == CreateCall::IfNotExists && matches!(op.flags, 2 | 3) {
             return Err(ErrorCode::BadArguments);
@@ -292,7 +308,7 @@ impl Model {
         }
         validate_path(&path)?;
         if self.nodes.contains_key(&path) && op.call == CreateCall::IfNotExists {
-            return Ok(Told::Done);
+            return Ok(WriteOutcome::Done);
         }
         if self.nodes.contains_key(&path) {
             return Err(ErrorCode::NodeExists);
@@ -331,23 +347,27 @@ impl Model {
             CreateCall::Ttl => op.flags >= 4,
             CreateCall::IfNotExists => false,
         };
-        Ok(Told::Created {
+        Ok(WriteOutcome::Created {
             stat: self.stat(&path),
             path,
             with_stat,
         })
     }
 
-    fn remove_childless(&mut self, context: Asked<'_>, path: &str) -> Result<Told, ErrorCode> {
+    fn remove_childless(
+        &mut self,
+        context: RequestContext<'_>,
+        path: &str,
+    ) -> Result<WriteOutcome, ErrorCode> {
         if !self.children(path).is_empty() {
             return Err(ErrorCode::NotEmpty);
         }
         self.nodes.remove(path);
         self.nodes.get_mut(parent(path)).unwrap().pzxid = context.zxid;
-        Ok(Told::Done)
+        Ok(WriteOutcome::Done)
     }
 
-    fn check_session(&self, context: Asked<'_>) -> Result<(), ErrorCode> {
+    fn check_session(&self, context: RequestContext<'_>) -> Result<(), ErrorCode> {
         if self.closed.contains(&context.session) {
             Err(ErrorCode::SessionExpired)
         } else {
@@ -460,7 +480,11 @@ fn check_version(expected: i32, actual: i32) -> Result<(), ErrorCode> {
     }
 }
 
-pub fn may(acl: &[Acl], needed: Perms, context: Asked<'_>) -> Result<(), ErrorCode> {
+pub fn check_permission(
+    acl: &[Acl],
+    needed: Perms,
+    context: RequestContext<'_>,
+) -> Result<(), ErrorCode> {
     let holds = |entry: &Acl| {
         entry.scheme == "world"
             || context
@@ -479,7 +503,7 @@ pub fn may(acl: &[Acl], needed: Perms, context: Asked<'_>) -> Result<(), ErrorCo
     }
 }
 
-fn fix_up_acl(raw: &[RawAcl<'_>], context: Asked<'_>) -> Result<Vec<Acl>, ErrorCode> {
+fn fix_up_acl(raw: &[RawAcl<'_>], context: RequestContext<'_>) -> Result<Vec<Acl>, ErrorCode> {
     let mut acl: Vec<Acl> = Vec::new();
     for entry in raw {
         let scheme = entry.scheme.as_deref().unwrap();

@@ -6,10 +6,10 @@
     reason = "each test file uses its part"
 )]
 
-#[path = "../model/told.rs"]
-mod reply;
+#[path = "../model/outcome.rs"]
+mod outcome;
 
-pub use reply::Told;
+pub use outcome::WriteOutcome;
 use std::collections::BTreeMap;
 use zk_types::{
     Acl, CreateCall, CreateOp, ErrorCode, Identity, Op, Perms, RawAcl, SessionId, Stat, Txn,
@@ -33,21 +33,21 @@ pub struct Server {
     pub changes: Vec<(ChangeKind, String)>,
 }
 
-pub fn to_reply(applied: &Applied<'_>) -> Told {
+pub fn to_reply(applied: &Applied<'_>) -> WriteOutcome {
     match applied {
-        Applied::Done => Told::Done,
+        Applied::Done => WriteOutcome::Done,
         Applied::Created {
             path,
             stat,
             with_stat,
-        } => Told::Created {
+        } => WriteOutcome::Created {
             path: (*path).into(),
             stat: *stat,
             with_stat: *with_stat,
         },
-        Applied::DataSet(stat) => Told::Data(*stat),
-        Applied::AclSet(stat) => Told::Acl(*stat),
-        Applied::Multi(parts) => Told::Multi(parts.iter().map(to_reply).collect()),
+        Applied::DataSet(stat) => WriteOutcome::Data(*stat),
+        Applied::AclSet(stat) => WriteOutcome::Acl(*stat),
+        Applied::Multi(parts) => WriteOutcome::Multi(parts.iter().map(to_reply).collect()),
         Applied::Error(code) => panic!("{code:?} was never prepared"),
     }
 }
@@ -104,7 +104,7 @@ impl Server {
     }
 
     /// Applies the oldest prepared transaction.
-    pub fn apply(&mut self) -> Told {
+    pub fn apply(&mut self) -> WriteOutcome {
         let (header, txn) = self.queue.remove(0);
         let changes = &mut self.changes;
         let applied = self.tree.apply(&header, &txn, &mut |change: Change<'_>| {
@@ -124,7 +124,11 @@ impl Server {
         }
     }
 
-    pub fn write_as(&mut self, requester: &Requester<'_>, op: &Op<'_>) -> Result<Told, Refusal> {
+    pub fn write_as(
+        &mut self,
+        requester: &Requester<'_>,
+        op: &Op<'_>,
+    ) -> Result<WriteOutcome, Refusal> {
         self.prepare(requester, op)?;
         while self.queue.len() > 1 {
             self.apply();
@@ -133,7 +137,7 @@ impl Server {
     }
 
     /// Executes a write as session [`ME`], without identities.
-    pub fn write(&mut self, op: &Op<'_>) -> Result<Told, Refusal> {
+    pub fn write(&mut self, op: &Op<'_>) -> Result<WriteOutcome, Refusal> {
         self.write_as(&Requester::new(ME, &[]), op)
     }
 
@@ -144,7 +148,7 @@ impl Server {
         }
     }
 
-    pub fn make(&mut self, path: &str) -> Told {
+    pub fn make(&mut self, path: &str) -> WriteOutcome {
         self.write(&create(path, 0)).unwrap()
     }
 

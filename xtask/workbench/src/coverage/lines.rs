@@ -23,7 +23,7 @@ const EXCEPTIONS: [(&str, &str); 2] = [
         "it is a deprecated adapter onto `ops-core`",
     ),
     (
-        "wal/src/recovery/founding.rs",
+        "wal/src/recovery/bootstrap.rs",
         "only offline commands use it, on a directory without a running server",
     ),
 ];

@@ -4,7 +4,7 @@ use zk_types::Stat;
 
 /// An owned version of `Applied`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Told {
+pub enum WriteOutcome {
     Done,
     Created {
         path: String,
@@ -13,14 +13,17 @@ pub enum Told {
     },
     Data(Stat),
     Acl(Stat),
-    Multi(Vec<Told>),
+    Multi(Vec<WriteOutcome>),
 }
 
-impl Told {
+impl WriteOutcome {
     pub fn path(&self) -> &str {
         match self {
-            Told::Created { path, .. } => path,
-            Told::Done | Told::Data(_) | Told::Acl(_) | Told::Multi(_) => {
+            WriteOutcome::Created { path, .. } => path,
+            WriteOutcome::Done
+            | WriteOutcome::Data(_)
+            | WriteOutcome::Acl(_)
+            | WriteOutcome::Multi(_) => {
                 panic!("{self:?} has no path")
             }
         }
@@ -28,8 +31,10 @@ impl Told {
 
     pub fn stat(&self) -> Stat {
         match self {
-            Told::Created { stat, .. } | Told::Data(stat) | Told::Acl(stat) => *stat,
-            Told::Done | Told::Multi(_) => panic!("{self:?} has no stat"),
+            WriteOutcome::Created { stat, .. }
+            | WriteOutcome::Data(stat)
+            | WriteOutcome::Acl(stat) => *stat,
+            WriteOutcome::Done | WriteOutcome::Multi(_) => panic!("{self:?} has no stat"),
         }
     }
 }
