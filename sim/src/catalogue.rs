@@ -1,8 +1,9 @@
 //! Kinds of faults and rules of the oracles, parsed from the tables of `sim/faults.md` and
 //! `sim/oracles.md`.
 
+use sim_oracles::rule::Rule;
+
 const FAULTS: &str = include_str!("../faults.md");
-const RULES: &str = include_str!("../oracles.md");
 
 /// A kind of fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,23 +38,13 @@ pub fn catalogue() -> Vec<CatalogueEntry> {
 
 /// All checked rules, by table.
 pub fn rules() -> Vec<RuleFamily> {
-    let mut families: Vec<RuleFamily> = Vec::new();
-    for (name, cells) in rows(RULES) {
-        let [rule, _, checked_by, ..] = cells[..] else {
-            continue;
-        };
-        if !checked_by.contains("crate::") {
-            continue;
-        }
-        match families.last_mut().filter(|family| family.name == name) {
-            Some(family) => family.rules.push(rule),
-            None => families.push(RuleFamily {
-                name,
-                rules: vec![rule],
-            }),
-        }
-    }
+    let families = Rule::ALL.chunk_by(|one, next| one.family() == next.family());
     families
+        .map(|rules| RuleFamily {
+            name: rules[0].family().name(),
+            rules: rules.iter().map(|rule| rule.id()).collect(),
+        })
+        .collect()
 }
 
 /// The rows of the tables, with the tables' headings.

@@ -92,7 +92,7 @@ pub(crate) fn run(args: Parser) -> Result<ExitCode> {
 
 /// Runs every check, even after a failure, and returns whether all passed.
 pub(crate) fn check(depth: Depth) -> Result<bool> {
-    let quick: [(&str, Check); 9] = [
+    let quick: [(&str, Check); 8] = [
         ("formatting", tools::check_formatting),
         ("dependencies and layers", dependencies::check),
         ("files", files::check),
@@ -101,7 +101,6 @@ pub(crate) fn check(depth: Depth) -> Result<bool> {
         ("modules", modules::check),
         ("links between documents", links::check),
         ("tests named in documents", claims::check),
-        ("simulator rules", claims::check_rules),
     ];
     let slow: [(&str, Check); 5] = [
         ("clippy", tools::check_clippy),

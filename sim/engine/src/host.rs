@@ -6,6 +6,7 @@ mod disk_lanes;
 mod files;
 mod hooks;
 mod inputs;
+mod observation;
 mod outputs;
 mod peer_proofs;
 mod plans;
@@ -21,7 +22,6 @@ use self::files::Files;
 use self::records::Records;
 pub(crate) use self::security::{logins, origin};
 use self::words::words;
-use crate::checks::Oracles;
 use crate::net::Net;
 use crate::panics;
 use crate::world::Event;
@@ -32,7 +32,9 @@ use sim_core::internal::{
     Clock, ConnNumber, DiskError, Domain, Micros, Noise, Queue, Rng, SECOND, Side, SimDisk,
     SocketEvent,
 };
+use sim_oracles::checks::Oracles;
 use sim_oracles::collections::SortedMap;
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
 use sim_script::fault::{Crash, CrashKind, Seat};
@@ -244,11 +246,6 @@ impl Host {
         self.replica.as_ref()
     }
 
-    /// The running server and its disk.
-    pub(crate) fn replica_and_disk(&mut self) -> (Option<&mut Replica>, &SimDisk) {
-        (self.replica.as_mut(), &self.disk)
-    }
-
     /// How many inputs wait, and how many operations its disk has to do.
     pub(crate) fn queues(&self) -> (usize, usize) {
         let operations = self
@@ -256,22 +253,6 @@ impl Host {
             .iter()
             .map(|lane| lane.waiting.len() + usize::from(lane.running.is_some()));
         (self.inbox.len(), operations.sum())
-    }
-
-    /// Whether the server has a timer that it has yet to handle, as after a pause.
-    pub(crate) fn is_behind(&self, now: Micros) -> bool {
-        let due = self.replica.as_ref().and_then(Replica::next_deadline);
-        due.is_some_and(|due| due <= self.clock.local(now))
-    }
-
-    /// The open connections of clients.
-    pub(crate) fn client_conns(&self) -> impl Iterator<Item = ConnNumber> {
-        self.conns.values().copied()
-    }
-
-    /// How many microseconds its clock shows in a second.
-    pub(crate) fn clock_rate(&self) -> u64 {
-        self.clock.rate
     }
 
     /// Whether a process runs and is not paused.
@@ -329,13 +310,12 @@ impl Host {
         let name = server_name(self.index);
         let started = started.map_err(|panic| {
             let seen = format!("{name} panicked while it recovered: {panic}");
-            Violation::safety("a server never panics", seen).server(self.index)
+            Rule::NoServerPanic.violated(seen).server(self.index)
         })?;
         let mut replica = match started {
             Ok(_) if self.refusal.is_some() => {
                 let seen = format!("{name} starts, and {:?}", self.refusal);
-                let rule = "a server starts from no disk but its own";
-                return Err(Violation::safety(rule, seen).server(self.index));
+                return Err(Rule::OwnDisk.violated(seen).server(self.index));
             }
             Ok(replica) => replica,
             Err(_) if self.disk.failed() == Some(DiskError::Died) => {
@@ -371,8 +351,7 @@ impl Host {
             }
             Err(error) => {
                 let seen = format!("{name} cannot start: {error}");
-                let rule = "a server starts from whatever a crash leaves";
-                return Err(Violation::safety(rule, seen).server(self.index));
+                return Err(Rule::Restart.violated(seen).server(self.index));
             }
         };
         replica.hooks().record_applied();

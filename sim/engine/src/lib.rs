@@ -3,7 +3,6 @@
 #![forbid(unsafe_code)]
 #![allow(missing_docs, reason = "only the simulator uses this crate")]
 
-mod checks;
 mod host;
 mod migration;
 mod nemesis;

@@ -16,10 +16,9 @@ use self::commands::Commands;
 use self::reconfig_oracle::ReconfigOracle;
 use self::requests::RawRequest;
 use crate::host::Host;
-use crate::report::exercised::occurred;
 use crate::world::{Event, World};
 use sim_core::internal::{ConnNumber, Micros, Rng, SocketEvent};
-use sim_oracles::collections::{SortedMap, SortedSet};
+use sim_oracles::collections::SortedSet;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
 use zk_types::{Membership, ServerId};
@@ -168,25 +167,6 @@ impl World {
         self.trace_hash.push(now, 60, 0, text.as_bytes());
         self.notes.add(now, "operator".to_owned(), text);
     }
-}
-
-/// The rules that a run with these counters exercised.
-pub(crate) fn exercised(counters: &SortedMap<&str, u64>) -> impl Iterator<Item = &'static str> {
-    let rows = [
-        ("operator: reconfig accepted", "O1 O2"),
-        ("operator: invalid reconfig rejected", "O1 O3"),
-        ("operator: members succeeded", "O4"),
-        ("operator: vote given", "O5"),
-        ("operator: restore completed", "O6"),
-        ("operator: restore failed", "O7"),
-        ("operator: refound", "O8"),
-        ("operator: refound refused", "O8"),
-        ("operator: restore marked", "O9"),
-        ("operator: dry run", "O10"),
-        ("operator: copy restored", "O10"),
-        ("operator: past moment backed up", "O11"),
-    ];
-    occurred(rows.map(|(counter, rules)| (counters.contains_key(counter), rules)))
 }
 
 fn id_of(server: usize) -> ServerId {

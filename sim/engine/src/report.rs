@@ -1,10 +1,10 @@
 //! The results of a run.
 
-pub(crate) mod exercised;
 mod sampling;
 
 use serde::Serialize;
 use sim_oracles::liveness::Recovery;
+use sim_oracles::rule::{Rule, Tally};
 use sim_script::options::{Options, Profile};
 use sim_script::scenario::Verdict;
 use sim_trace::story::command;
@@ -40,8 +40,11 @@ pub struct Report {
     pub recovery: Recovery,
     /// How often each kind of fault struck.
     pub faults: BTreeMap<&'static str, u64>,
-    /// The numbers of the rules that the run exercised; none for a run that failed.
+    /// The ids of the rules that were checked.
     pub exercised: BTreeSet<&'static str>,
+    /// How often each rule was checked or excused.
+    #[serde(skip)]
+    pub rules: Tally,
     /// The seed's draws, in one line.
     pub drawn: String,
     /// A failure in at most a dozen lines, the last of which is the command that repeats it.
@@ -58,7 +61,7 @@ impl Report {
             seed: options.seed,
             profile: options.profile,
             verdict: Verdict::Harness,
-            rule: Some("the simulator itself does not fail".to_owned()),
+            rule: Some(Rule::NoSimulatorPanic.to_string()),
             signature: None,
             trace_hash: 0,
             events: 0,
@@ -69,6 +72,7 @@ impl Report {
             recovery: Recovery::default(),
             faults: BTreeMap::new(),
             exercised: BTreeSet::new(),
+            rules: Tally::default(),
             drawn: String::new(),
             story: vec![format!("the simulator panicked: {what}"), command(options)],
             trace: None,

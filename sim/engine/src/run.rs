@@ -6,6 +6,7 @@ use crate::report::Report;
 use crate::world::{Phase, World};
 use core::ops::Range;
 use sim_core::internal::{Noise, SimDisk, Tape};
+use sim_oracles::rule::{Rule, Tally};
 use sim_oracles::violation::Violation;
 use sim_script::options::{Options, Tracing};
 use sim_script::scenario::Verdict;
@@ -14,7 +15,7 @@ use sim_script::settings::Settings;
 use sim_trace::hash::Link;
 use sim_trace::story;
 use sim_trace::trace::Header;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use zk_types::Record;
@@ -94,7 +95,7 @@ pub fn run_twice(options: &Options) -> Report {
     let mut second = finish(options, &mut other);
     if first.trace_hash != second.trace_hash {
         second.verdict = Verdict::Nondeterminism;
-        second.rule = Some("a seed is one run".to_owned());
+        second.rule = Some(Rule::Reproducible.to_string());
         second.story = vec![
             format!(
                 "trace hashes {:032x} and {:032x}",
@@ -176,7 +177,7 @@ pub(crate) fn report(
         Ok(()) => (Verdict::Pass, None, Vec::new()),
         Err(violation) => {
             let story = story::tell(options, &drawn, violation, &world.notes);
-            (violation.verdict, Some(violation.rule.to_owned()), story)
+            (violation.verdict, Some(violation.rule.to_string()), story)
         }
     };
     let trace = world.take_trace(violation).map(|mut trace| {
@@ -195,6 +196,7 @@ pub(crate) fn report(
         };
         trace
     });
+    let rules = Tally::take();
     Report {
         seed: options.seed,
         profile: options.profile,
@@ -209,12 +211,8 @@ pub(crate) fn report(
         recovery_ms: world.recovery.map(|time| time / 1_000),
         recovery: world.stages,
         faults: counters(world),
-        exercised: match outcome {
-            Ok(()) if !world.nemesis.has_undetectable_damage => {
-                world.exercised().into_iter().collect()
-            }
-            Ok(()) | Err(_) => BTreeSet::new(),
-        },
+        exercised: rules.checked_rules().map(Rule::id).collect(),
+        rules,
         drawn,
         story,
         trace,

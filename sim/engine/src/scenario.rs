@@ -4,6 +4,7 @@ use crate::report::Report;
 use crate::run;
 use crate::world::{Phase, World};
 use sim_core::internal::Noise;
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::fault::Strike;
 use sim_script::options::{Options, Tracing};
@@ -90,8 +91,9 @@ fn surprise(expect: &Expect, report: &Report) -> Option<String> {
     match expect {
         Expect::Pass if report.verdict == Verdict::Pass => None,
         Expect::Pass => Some(seen),
-        Expect::Violation { verdict, rule } => {
-            let is_it = report.verdict == *verdict && report.rule.as_ref() == Some(rule);
+        Expect::Violation { rule, .. } => {
+            let violated = report.rule.as_deref().and_then(Rule::parse);
+            let is_it = violated.is_some_and(|violated| violated.is_named_by(rule));
             (!is_it).then_some(seen)
         }
     }

@@ -8,7 +8,6 @@ mod watcher;
 
 use self::deployment::Deployed;
 use self::director::Director;
-use crate::checks::Oracles;
 use crate::host::{Host, HostEvent, Step};
 use crate::migration::{Migration, MigrationEvent};
 use crate::nemesis::Nemesis;
@@ -22,7 +21,9 @@ use crate::workload::recipe_workload::RecipeWorkload;
 use sim_core::internal::{
     ConnNumber, Domain, Micros, Named, NetEvent, Noise, NoiseRules, Queue, SocketEvent, SocketIo,
 };
+use sim_oracles::checks::Oracles;
 use sim_oracles::liveness::{Activity, Recovery};
+use sim_oracles::rule::{Rule, Tally};
 use sim_oracles::violation::Violation;
 use sim_oracles::wire::Tap;
 use sim_script::fault::{Crash, CrashKind, Strike};
@@ -225,6 +226,7 @@ impl World {
     }
 
     fn build(noise: Noise, profile: Profile, settings: Settings, trace: Tracing) -> Self {
+        Tally::default().resume();
         let seed = noise.seed();
         let mut machines: Vec<Machine> = (0..settings.servers).map(Machine::Server).collect();
         machines.extend((0..settings.clients).map(Machine::Client));
@@ -392,7 +394,7 @@ impl World {
         }
         if self.trace_hash.events() > EVENTS_MAX {
             let seen = format!("{EVENTS_MAX} events in {} s", now / 1_000_000);
-            return Err(Violation::resource("S40 end: a run comes to its end", seen));
+            return Err(Rule::Termination.violated(seen));
         }
         Ok(())
     }
@@ -484,13 +486,11 @@ impl World {
     }
 
     pub(crate) fn after_step(&mut self, index: usize, step: Step) -> Result<(), Violation> {
-        let now = self.queue.now();
         let host = &self.hosts[index];
         // A server that dies in the middle of a step had no chance to close anything.
         let is_open = |conn| step == Step::Alive && host.keeps(conn);
         self.oracles.check_unauthenticated(index, is_open)?;
-        self.oracles
-            .look_at(index, now, &mut self.hosts, &mut self.notes)?;
+        self.hosts[index].check_step(context!(self))?;
         self.judge_addresses(index)?;
         match step {
             Step::Alive => Ok(()),
@@ -530,7 +530,8 @@ impl World {
             for finding in replica.findings() {
                 self.notes.add(now, server_name(index), finding.to_string());
             }
-            self.oracles.started(index, &self.hosts[index])?;
+            self.oracles
+                .started(index, &self.hosts[index], replica.findings())?;
         }
         if let Step::Dies(Crash {
             death: CrashKind::Refusal,

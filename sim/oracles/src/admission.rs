@@ -4,6 +4,7 @@ use crate::bytes::Bytes;
 use crate::collections::SortedSet;
 use crate::login::{Expected, nonce_in};
 use crate::model::code;
+use crate::rule::Rule;
 use crate::violation::Violation;
 use crate::wire::{Exchange, Request, Tap};
 
@@ -15,29 +16,27 @@ pub fn check_admission(taps: &[Tap], may_throttle: bool) -> Result<(), Violation
         let mut is_rejected = false;
         for exchange in tap.exchanges() {
             let expected = tap.logins.expected(exchange.frame);
-            let violation = |rule, instead: &str| {
+            let violation = |rule: Rule, instead: &str| {
                 let (request, error) = (exchange.request.words(), exchange.error);
                 let seen = format!("{request} was answered with error {error}, {instead}");
-                let violation = Violation::history(rule, seen);
+                let violation = rule.violated(seen);
                 Err(violation.client(tap.client).server(tap.server))
             };
             if is_rejected {
-                let rule = "A3 closed: a rejected client gets no further reply";
-                return violation(rule, "after a rejection");
+                return violation(Rule::RejectionIsFinal, "after a rejection");
             }
             let is_locked_out = expected == Some(&Expected::Rejected(code::AUTH_REQUIRED));
             if exchange.error == code::THROTTLED && !is_locked_out {
                 if may_throttle && may_be_throttled(exchange.request) {
                     continue;
                 }
-                let rule = "A5 throttle: only requests that a client can repeat are dropped, and only if configured";
-                return violation(rule, "which is a throttle's");
+                return violation(Rule::Throttle, "which is a throttle's");
             }
             if !is_as_expected(expected, &exchange, &mut nonces) {
                 let rule = if matches!(exchange.request, Request::Login(_)) {
-                    "A1 credentials: valid credentials are accepted, and no others"
+                    Rule::Credentials
                 } else {
-                    "A2 admission: a client is served if and only if it has authenticated as required"
+                    Rule::Admission
                 };
                 return violation(rule, &describe(expected));
             }

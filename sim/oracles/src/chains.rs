@@ -1,6 +1,7 @@
 //! The history behind a zxid, wherever the zxid was seen: proposed on a wire, on a disk, or applied.
 
 use crate::collections::SortedMap;
+use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_script::names::{server_name, zxid_name};
 use xxhash_rust::xxh3::Xxh3Default;
@@ -30,8 +31,8 @@ impl Chains {
             server_name(server),
             server_name(other)
         );
-        let rule = "S11 log matching: a zxid stands for one record behind one history";
-        Err(Violation::safety(rule, seen)
+        Err(Rule::LogMatching
+            .violated(seen)
             .server(server)
             .server(other)
             .at(zxid))

@@ -2,6 +2,7 @@
 //! every answer is the server's, and every watch fires once for the first change after it was set.
 
 use crate::collections::{SortedMap, SortedSet};
+use crate::rule::Rule;
 use crate::timeline::Timeline;
 use crate::violation::Violation;
 use client_core::{ClientError, ClientRequest, EventKind, Response, Ticket, WatchedEvent};
@@ -124,8 +125,7 @@ impl Watches {
                 if !path.starts_with(&create.path) =>
             {
                 let seen = format!("a creation of {} returned {path}", create.path);
-                let rule = "G24 chroot: a client sees paths relative to its chroot";
-                return Err(Violation::history(rule, seen).client(self.client));
+                return Err(Rule::Chroot.violated(seen).client(self.client));
             }
             (ClientRequest::AddWatch { .. }, _) => {
                 self.persistent.insert(record.ticket);
@@ -149,10 +149,7 @@ impl Watches {
         };
         let Some(armed) = record.zxid else {
             let seen = format!("{:?} succeeded without a server", record.request);
-            return Err(
-                Violation::history("H1 source: answers come from servers", seen)
-                    .client(self.client),
-            );
+            return Err(Rule::WriteResult.violated(seen).client(self.client));
         };
         self.watches.insert(
             record.ticket,
@@ -181,17 +178,14 @@ impl Watches {
         );
         if unknown_code || (from_server && record.zxid.is_none() && !expired) {
             let seen = format!("{:?} was settled with {:?}", record.request, record.result);
-            return Err(
-                Violation::history("H1 source: answers come from servers", seen)
-                    .client(self.client),
-            );
+            return Err(Rule::WriteResult.violated(seen).client(self.client));
         }
         Ok(())
     }
 
     /// An own watch fired.
     pub fn fired(&mut self, watched: &Watched<'_>) -> Result<(), Violation> {
-        let violation = |rule, seen| Err(Violation::history(rule, seen).client(self.client));
+        let violation = |rule: Rule, seen| Err(rule.violated(seen).client(self.client));
         let event = watched.event;
         if event.kind == EventKind::None {
             return Ok(());
@@ -205,15 +199,15 @@ impl Watches {
         }
         let Some(watch) = self.watches.get_mut(&watched.ticket) else {
             let seen = format!("{event:?} for {:?}, which watches nothing", watched.ticket);
-            return violation("W3 nothing else: an event fires only for a watch", seen);
+            return violation(Rule::NoSpuriousEvent, seen);
         };
         if watch.over || watch.path != absolute(self.chroot, &event.path) {
             let seen = format!("{event:?} for a watch on {}", watch.path);
-            return violation("W3 nothing else: an event fires only for a watch", seen);
+            return violation(Rule::NoSpuriousEvent, seen);
         }
         if watch.fired.is_some() {
             let seen = format!("{event:?} after another event");
-            return violation("W2 once: a watch fires once", seen);
+            return violation(Rule::WatchFires, seen);
         }
         watch.fired = Some(Fired {
             order: watched.order,
@@ -256,21 +250,21 @@ impl Watches {
         if first.is_some_and(|zxid| timeline.is_hidden(&watch.path, zxid)) {
             return Ok(());
         }
-        let violation = |rule, seen: String| {
+        let violation = |rule: Rule, seen: String| {
             let what = format!(
                 "{:?} watch on {} set at {}: {seen}",
                 watch.kind,
                 watch.path,
                 zxid_name(watch.armed)
             );
-            let violation = Violation::history(rule, what).client(self.client);
+            let violation = rule.violated(what).client(self.client);
             Err(first.map_or(violation.clone(), |zxid| violation.at(zxid)))
         };
         // While its client was away, a node that did not exist may have come and gone unseen.
         let forgiving = watch.kind == Kind::Missing && watch.moved;
         match (watch.fired, first) {
             (Some(fired), None) => violation(
-                "W3 nothing else: nothing fires without a change",
+                Rule::NoSpuriousEvent,
                 format!("{:?} came though nothing changed", fired.kind),
             ),
             (Some(fired), Some(first)) => {
@@ -285,7 +279,7 @@ impl Watches {
                         stated.map_or_else(String::new, zxid_name),
                         zxid_name(first)
                     );
-                    return violation("W4 first change: a watch fires for the first change", seen);
+                    return violation(Rule::EventOrder, seen);
                 }
                 let change = if forgiving {
                     stated.unwrap_or(u64::MAX)
@@ -294,7 +288,7 @@ impl Watches {
                 };
                 match self.shown_between(watch.order, fired.order, change) {
                     Some(zxid) => violation(
-                        "W1 before its change: an event comes before any reply that shows its change",
+                        Rule::EventBeforeReply,
                         format!(
                             "{} was shown before the event of {}",
                             zxid_name(zxid),
@@ -314,7 +308,7 @@ impl Watches {
                     return Ok(());
                 }
                 violation(
-                    "W2 not lost: no watch is lost",
+                    Rule::WatchFires,
                     format!("{} changed it, and no event came", zxid_name(first)),
                 )
             }

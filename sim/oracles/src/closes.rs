@@ -3,6 +3,7 @@
 
 use crate::asked::Asked;
 use crate::evidence::FEATURES;
+use crate::rule::Rule;
 use crate::sessions::is_over;
 use crate::timeline::Timeline;
 use crate::violation::Violation;
@@ -47,8 +48,8 @@ pub fn judge_closes(
                 close.time / 1_000,
                 began(tap) / 1_000
             );
-            let rule = "E6 served: a server keeps the connection of a session that is nowhere else";
-            return Err(Violation::history(rule, seen)
+            return Err(Rule::MovedSession
+                .violated(seen)
                 .client(tap.client)
                 .server(tap.server));
         }
@@ -159,7 +160,7 @@ mod tests {
             since: 20,
         };
         let violation = verdict(&[tap(4, 10, true), tap(5, 30, true)], close).unwrap_err();
-        assert_eq!(violation.short(), "E6 served");
+        assert_eq!(violation.short(), "E6 moved session");
         assert!(verdict(&[tap(4, 10, false), tap(5, 30, true)], close).is_ok());
         assert!(verdict(&[tap(5, 30, true), tap(6, 80, false)], close).is_ok());
         let close = Close { since: 31, ..close };

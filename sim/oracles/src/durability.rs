@@ -19,6 +19,7 @@ use crate::evidence::DurableDisk;
 use crate::image::{DurablePromise, DurableStanding, Image, Mark, is_snapshot};
 use crate::peers::Holding;
 use crate::quorum_model::{QuorumModel, QuorumRule, Servers, bit};
+use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_script::names::{server_name, zxid_name};
 use wal::{File, Finding};
@@ -70,8 +71,6 @@ pub struct Durability {
     refilling: Servers,
     /// Whether servers apply committed records before their own disks have them.
     pub applies_ahead: bool,
-    /// The rules about rare situations that were applied.
-    pub exercised: SortedSet<&'static str>,
 }
 
 /// Harm that lasts until a server was brought up again.
@@ -115,7 +114,6 @@ impl Durability {
             emptying: 0,
             refilling: 0,
             applies_ahead: false,
-            exercised: SortedSet::new(),
         }
     }
 
@@ -229,7 +227,8 @@ impl Durability {
         self.began(server, now.delivered.0);
         self.recovered |= bit(server);
         if self.forgot[server] {
-            self.exercised.insert("D4 L10");
+            Rule::AmnesiaDetected.checked();
+            Rule::NoLockout.checked();
         }
         let name = server_name(server);
         let is_lone = self.is_lone_voter(server);
@@ -238,8 +237,7 @@ impl Durability {
             && !is_lone
         {
             let seen = format!("{name} lost its promise and starts as {:?}", now.standing);
-            let rule = "D4 amnesia: whoever lost its promise knows that it did";
-            return Err(Violation::safety(rule, seen).server(server));
+            return Err(Rule::AmnesiaDetected.violated(seen).server(server));
         }
         if self.harm[server] == Harm::Hidden {
             self.harm[server] = Harm::Started;
@@ -253,8 +251,7 @@ impl Durability {
                 now.last,
                 zxid_name(zxid)
             );
-            let rule = "D6 remains: what is behind the end of a log can never come back";
-            return Err(Violation::safety(rule, seen).server(server).at(zxid));
+            return Err(Rule::NoStaleRecords.violated(seen).server(server).at(zxid));
         }
         // A server alone asks its disk for a promise in the step in which it starts.
         if now.settled {
@@ -274,9 +271,9 @@ impl Durability {
                 | Finding::SnapshotInvalid { .. }
                 | Finding::PromiseLost
                 | Finding::ManifestLost => {
-                    let rule = "D1 no damage: a crash is not taken for damage";
+                    let rule = Rule::CrashRecovery;
                     let seen = format!("{name} found: {finding}");
-                    return Err(Violation::safety(rule, seen).server(server));
+                    return Err(rule.violated(seen).server(server));
                 }
             }
         }
@@ -290,8 +287,8 @@ impl Durability {
                 zxid_name(shown.last.0),
                 shown.promise
             );
-            let rule = "S23 recovery: recovery finds exactly what the disk shows";
-            return Err(Violation::safety(rule, seen)
+            return Err(Rule::LogDurability
+                .violated(seen)
                 .server(server)
                 .at(now.last.0)
                 .at(shown.last.0));
@@ -306,7 +303,8 @@ impl Durability {
         };
         match now.standing {
             Standing::Damaged | Standing::Amnesiac => {
-                self.exercised.insert("D2 L10");
+                Rule::CorruptionDetected.checked();
+                Rule::NoLockout.checked();
                 Ok(())
             }
             Standing::Fresh | Standing::Member => {
@@ -317,8 +315,10 @@ impl Durability {
                     now.standing,
                     zxid_name(provable)
                 );
-                let rule = "D2 rot: rot is not taken for a torn write";
-                Err(Violation::safety(rule, seen).server(server).at(provable))
+                Err(Rule::CorruptionDetected
+                    .violated(seen)
+                    .server(server)
+                    .at(provable))
             }
         }
     }
@@ -373,8 +373,8 @@ impl Durability {
                 " in one copy"
             }
         );
-        let rule = "D3 relied on: a disk holds what its server relies on, and nothing else";
-        Err(Violation::safety(rule, seen)
+        Err(Rule::DiskAgreement
+            .violated(seen)
             .server(server)
             .at(now.last.0)
             .at(last.0))
@@ -481,7 +481,7 @@ impl Durability {
     ) -> Result<(), Violation> {
         self.look_at(server, disk)?;
         if file.name.starts_with("log.") {
-            self.exercised.insert("D7");
+            Rule::SegmentRemoval.checked();
         }
         let needed = self.images[server].needs(file);
         let Some(zxid) = needed.filter(|_| !self.is_excused(server)) else {
@@ -493,8 +493,7 @@ impl Durability {
             file.name,
             zxid_name(zxid)
         );
-        let rule = "D7 needed: a segment goes when the disk says that the log does without it";
-        Err(Violation::safety(rule, seen).server(server).at(zxid))
+        Err(Rule::SegmentRemoval.violated(seen).server(server).at(zxid))
     }
 
     /// Whether a disk tells its server of another voter, by its newest usable snapshot or by the log up to the first gap.
@@ -514,7 +513,7 @@ impl Durability {
     /// A server waits for space: its disk must hold no obsolete files.
     pub fn is_full(&mut self, server: usize, disk: &impl DurableDisk) -> Result<(), Violation> {
         self.look_at(server, disk)?;
-        self.exercised.insert("D9");
+        Rule::SpaceReclaimed.checked();
         let Some(file) = self.images[server].spares(disk) else {
             return Ok(());
         };
@@ -523,9 +522,7 @@ impl Durability {
             server_name(server),
             file.name
         );
-        let rule = "D9 space: a full disk holds the newest snapshot, the log behind it and what is being \
-                    written";
-        Err(Violation::safety(rule, seen).server(server))
+        Err(Rule::SpaceReclaimed.violated(seen).server(server))
     }
 
     /// Records make only true claims, and cut records cannot come back.
@@ -537,8 +534,7 @@ impl Durability {
                 server_name(server),
                 zxid_name(zxid)
             );
-            let rule = "D5 overclaim: a record says only of earlier ones that they are durable";
-            return Err(Violation::safety(rule, seen).server(server).at(zxid));
+            return Err(Rule::NoOverclaim.violated(seen).server(server).at(zxid));
         }
         if let Some(zxid) = image.undead() {
             let seen = format!(
@@ -546,8 +542,7 @@ impl Durability {
                 server_name(server),
                 zxid_name(zxid)
             );
-            let rule = "D6 undead: a record that was cut is gone before the log goes on elsewhere";
-            return Err(Violation::safety(rule, seen).server(server).at(zxid));
+            return Err(Rule::NoStaleRecords.violated(seen).server(server).at(zxid));
         }
         Ok(())
     }

@@ -4,6 +4,7 @@ use crate::collections::SortedMap;
 use crate::image::DurableStanding;
 use crate::peer_frames::{Notification, PeerState};
 use crate::quorum_model::{QuorumRule, Servers, all_agree, bit};
+use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::{ConnNumber, Micros};
 use sim_script::names::server_name;
@@ -160,8 +161,8 @@ impl Failover {
             silent / 1_000,
             (agreed & !bit(server)).count_ones()
         );
-        let rule = "L16 pre-vote: no election is forced by one follower";
-        Err(Violation::liveness(rule, seen).server(server))
+        let rule = Rule::PreVote;
+        Err(rule.violated(seen).server(server))
     }
 
     /// A running learner has taken a step, and still serves.
@@ -192,8 +193,7 @@ impl Failover {
             server_name(watch.leader),
             (now - silence.since) / 1_000
         );
-        let rule = "L15 failover: a silent leader is replaced in time";
-        Err(Violation::liveness(rule, seen).server(server))
+        Err(Rule::Failover.violated(seen).server(server))
     }
 
     /// A running leader has taken a step. `silent` gives the other servers from which it has read nothing for so long.
@@ -215,7 +215,6 @@ impl Failover {
         }
         let name = server_name(leader);
         let seen = format!("{name} still leads, although a quorum has long been silent");
-        let rule = "L17 isolation: a leader that may have been replaced steps down in time";
-        Err(Violation::liveness(rule, seen).server(leader))
+        Err(Rule::IsolatedLeader.violated(seen).server(leader))
     }
 }

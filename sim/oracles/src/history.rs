@@ -18,6 +18,7 @@ use crate::collections::SortedMap;
 use crate::ledger::Ledger;
 use crate::model::{Writer, code};
 use crate::reads::Reader;
+use crate::rule::Rule;
 use crate::timeline::{Telling, Timeline};
 use crate::txn::Change;
 use crate::violation::Violation;
@@ -190,14 +191,11 @@ impl<'t> Replies<'t> {
             } => {
                 let Some(front) = self.waiting.pop_front() else {
                     let seen = format!("a reply to request {xid}, which is none");
-                    return Err(self.violation("H1 reply: every reply answers a request", seen));
+                    return Err(self.violation(Rule::WriteResult, seen));
                 };
                 if front.xid != *xid {
                     let seen = format!("request {xid} before request {}", front.xid);
-                    return Err(self.violation(
-                        "H3 reply order: replies come in the order of requests",
-                        seen,
-                    ));
+                    return Err(self.violation(Rule::SessionOrder, seen));
                 }
                 past.remember(self.tap, *xid, *zxid);
                 self.reply(timeline, &front, *zxid, *error, body)?;
@@ -245,8 +243,7 @@ impl<'t> Replies<'t> {
                 zxid_name(zxid),
                 zxid_name(floor)
             );
-            let rule = "H2 real time: a write comes after every write finished before it";
-            return Err(self.violation(rule, seen).at(zxid).at(floor));
+            return Err(self.violation(Rule::RealTimeOrder, seen).at(zxid).at(floor));
         }
         if matches!(request, Request::Sync) {
             self.synced = self.synced.max(floor);
@@ -260,8 +257,10 @@ impl<'t> Replies<'t> {
             zxid_name(zxid),
             zxid_name(self.synced)
         );
-        let rule = "H6 sync: a read after a sync sees every write finished before it";
-        Err(self.violation(rule, seen).at(zxid).at(self.synced))
+        Err(self
+            .violation(Rule::SyncBarrier, seen)
+            .at(zxid)
+            .at(self.synced))
     }
 
     fn reply(
@@ -279,9 +278,7 @@ impl<'t> Replies<'t> {
         self.nothing_older_is_served(waiting, stamp)?;
         let Some(index) = timeline.find(stamp) else {
             let seen = format!("a reply shows {}, which is not committed", zxid_name(stamp));
-            return Err(self
-                .violation("H5 committed: only committed state is shown", seen)
-                .at(stamp));
+            return Err(self.violation(Rule::ReadCommitted, seen).at(stamp));
         };
         if waiting.request.is_write() {
             return self.write(timeline, waiting, index, error, body);
@@ -303,9 +300,7 @@ impl<'t> Replies<'t> {
             body.len(),
             zxid_name(stamp)
         );
-        Err(self
-            .violation("H4 read: a read shows the state of its stamp", seen)
-            .at(stamp))
+        Err(self.violation(Rule::ReadResult, seen).at(stamp))
     }
 
     /// A server refuses a client that has seen a later state.
@@ -323,8 +318,10 @@ impl<'t> Replies<'t> {
             zxid_name(stamp),
             zxid_name(*last_seen)
         );
-        let rule = "E8 ahead: a client is served by nobody who is behind it";
-        Err(self.violation(rule, seen).at(stamp).at(*last_seen))
+        Err(self
+            .violation(Rule::NoStaleServer, seen)
+            .at(stamp)
+            .at(*last_seen))
     }
 
     /// A write that was answered is in the ledger, with this answer.
@@ -362,8 +359,9 @@ impl<'t> Replies<'t> {
             if error != 0 || matches!(waiting.request, Request::Multi(_)) {
                 return self.refusal(timeline, waiting, moment.zxid, error, body);
             }
-            let rule = "H1 acknowledged: an answered write is in the ledger at its stamp";
-            return Err(self.violation(rule, described()).at(moment.zxid));
+            return Err(self
+                .violation(Rule::WriteResult, described())
+                .at(moment.zxid));
         }
         let expected = moment
             .answer
@@ -373,12 +371,7 @@ impl<'t> Replies<'t> {
             return Ok(());
         }
         let seen = format!("{}, and had to be answered {expected:?}", described());
-        Err(self
-            .violation(
-                "H1 answer: a write is answered as a single server would",
-                seen,
-            )
-            .at(moment.zxid))
+        Err(self.violation(Rule::WriteResult, seen).at(moment.zxid))
     }
 
     /// A write that was refused without a transaction: a state between the sending of the write and the stamp of its
@@ -431,12 +424,11 @@ impl<'t> Replies<'t> {
             zxid_name(stamp),
             zxid_name(floor)
         );
-        let rule = "H1 refusal: a write is refused only where a single server would refuse it";
-        Err(self.violation(rule, seen).at(stamp))
+        Err(self.violation(Rule::WriteResult, seen).at(stamp))
     }
 
-    fn violation(&self, rule: &'static str, seen: String) -> Violation {
-        Violation::history(rule, seen)
+    fn violation(&self, rule: Rule, seen: String) -> Violation {
+        rule.violated(seen)
             .client(self.tap.client)
             .server(self.tap.server)
     }

@@ -4,6 +4,7 @@
 use crate::bytes::{Bytes, Malformed};
 use crate::closes::has_left;
 use crate::collections::{SortedMap, SortedSet};
+use crate::rule::Rule;
 use crate::timeline::Timeline;
 use crate::violation::Violation;
 use crate::wire::{FrameKind, Request, Tap};
@@ -104,8 +105,7 @@ impl Holds {
             "{name} has no leader, and sends a client {} bytes",
             bytes.len()
         );
-        let rule = "E13 silent: a server without a leader answers nothing";
-        Err(Violation::history(rule, seen).server(server))
+        Err(Rule::LeaderlessSilence.violated(seen).server(server))
     }
 
     /// A server whose clock shows `rate` microseconds in a second has taken a step, and has these connections open.
@@ -133,8 +133,7 @@ impl Holds {
             passed / 1_000,
             loss.unconfirmed / 1_000
         );
-        let rule = "E14 bounded: a connection is held only as long as its session cannot expire";
-        Err(Violation::history(rule, seen).server(server))
+        Err(Rule::BoundedHold.violated(seen).server(server))
     }
 
     /// A server that may go on serving has closed a connection.
@@ -192,8 +191,8 @@ impl Holds {
                     close.time / 1_000,
                     (close.time - close.losses[0].time) / 1_000
                 );
-                let rule = "E15 survives: a short election closes no connection";
-                return Err(Violation::history(rule, seen)
+                return Err(Rule::ConnectionSurvives
+                    .violated(seen)
                     .client(tap.client)
                     .server(tap.server));
             }

@@ -4,6 +4,7 @@
 use crate::chains::{chain_after, follows};
 use crate::collections::SortedMap;
 use crate::memory::DataLimits;
+use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::Micros;
 use sim_script::names::{server_name, zxid_name};
@@ -133,15 +134,13 @@ impl Ledger {
             Some(index) => index + 1,
             None if zxid == Zxid::ZERO => 0,
             None => {
-                return Err(Violation::safety(
-                    "S24 restored: only committed state is ever restored",
-                    format!(
+                return Err(Rule::CommittedSnapshot
+                    .violated(format!(
                         "{} restored {zxid:?}, which is not committed",
                         server_name(server)
-                    ),
-                )
-                .server(server)
-                .at(zxid.0));
+                    ))
+                    .server(server)
+                    .at(zxid.0));
             }
         };
         self.positions[server] = position;
@@ -162,16 +161,13 @@ impl Ledger {
             None if follows(self.last().0, record.zxid.0) => self.entries.len(),
             Some(_) | None => self.positions[server],
         };
-        let violation = |rule, seen| {
-            Err(Violation::safety(rule, seen)
-                .server(server)
-                .at(record.zxid.0))
-        };
+        let violation =
+            |rule: Rule, seen| Err(rule.violated(seen).server(server).at(record.zxid.0));
         let first = match self.entries.get(position) {
             Some(entry) if entry.record == *record => false,
             Some(entry) if entry.record.zxid == record.zxid => {
                 return violation(
-                    "S26 agreement: a zxid stands for one transaction",
+                    Rule::StateMachineSafety,
                     format!(
                         "{} applied another {:?} than {} did",
                         server_name(server),
@@ -182,7 +178,7 @@ impl Ledger {
             }
             Some(entry) => {
                 return violation(
-                    "S26 order: all servers apply the same transactions in the same order, without holes",
+                    Rule::StateMachineSafety,
                     format!(
                         "{} applied {:?} where {:?} is next",
                         server_name(server),
@@ -196,7 +192,7 @@ impl Ledger {
                 let continues = chain_of(chain, record) == record.chain.0;
                 if !follows(self.last().0, record.zxid.0) || !continues {
                     return violation(
-                        "S26 prefix: committed transactions form one history without gaps",
+                        Rule::StateMachineSafety,
                         format!(
                             "{} applied {:?} after {}",
                             server_name(server),
@@ -243,8 +239,8 @@ impl Ledger {
             server_name(server),
             server_name(other)
         );
-        let rule = "S31 determinism: equal transactions make equal states";
-        Err(Violation::safety(rule, seen)
+        Err(Rule::StateDeterminism
+            .violated(seen)
             .server(server)
             .server(other)
             .at(zxid.0))

@@ -2,6 +2,7 @@
 //! quiet once nobody asks for anything.
 
 use crate::collections;
+use crate::rule::Rule;
 use crate::violation::Violation;
 use core::fmt;
 use serde::Serialize;
@@ -154,8 +155,7 @@ pub fn one_leader_stays(before: Activity, now: Activity) -> Result<(), Violation
     }
     let more = now.epochs - before.epochs;
     let seen = format!("{more} more epochs began without a fault");
-    let rule = "L2 one leader stays: no epoch begins when everything is well";
-    Err(Violation::liveness(rule, seen))
+    Err(Rule::StableLeader.violated(seen))
 }
 
 /// While nothing is proposed, disks are not written to, and servers say no more to each other than
@@ -174,8 +174,7 @@ pub fn idle_servers_are_quiet(
         return Ok(());
     }
     let seen = format!("{writes} writes to disks and {messages} messages in two ticks");
-    let rule = "L11 quiet: idle servers write nothing and say no more than pings";
-    Err(Violation::liveness(rule, seen))
+    Err(Rule::Quiescence.violated(seen))
 }
 
 /// Once nobody waits for anything, a server keeps nothing of what is done: it would add up for ever.
@@ -185,8 +184,7 @@ pub fn idle_servers_have_forgotten(
     for (server, left_over) in servers {
         if !left_over.is_empty() {
             let seen = format!("{} keeps {}", server_name(server), left_over.join(", "));
-            let rule = "L12 books: idle servers have forgotten what is done";
-            return Err(Violation::resource(rule, seen).server(server));
+            return Err(Rule::NoLeaks.violated(seen).server(server));
         }
     }
     Ok(())

@@ -2,6 +2,7 @@
 
 use crate::acl::{Acl, perms};
 use crate::model::{CONFIG, Model, Node, QUOTAS, Writer};
+use crate::rule::Rule;
 use crate::violation::Violation;
 use crate::wire::Request;
 use sim_script::names::zxid_name;
@@ -48,8 +49,7 @@ impl DataLimits {
             zxid_name(zxid),
             self.largest
         );
-        let rule = "A8 memory: no write grows the data beyond the limit";
-        Err(Violation::history(rule, seen).at(zxid))
+        Err(Rule::MemoryLimit.violated(seen).at(zxid))
     }
 
     /// Whether the limit may refuse a write in the state after `state`.

@@ -2,6 +2,7 @@
 
 use crate::bytes::Bytes;
 use crate::collections::SortedSet;
+use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::ConnNumber;
 use sim_script::names::server_name;
@@ -12,8 +13,6 @@ pub const MAGIC: [u8; 8] = 0x5F24_3501_3501_EDCC_u64.to_be_bytes();
 /// The status of a packet.
 pub const GOES_ON: i32 = 0;
 pub const SUCCESS: i32 = 1;
-
-const RULE: &str = "A4 peers: a server rejects a peer that has not authenticated";
 
 pub fn packet(status: i32, token: &[u8]) -> Vec<u8> {
     let length = i32::try_from(token.len()).expect("a short token");
@@ -32,7 +31,7 @@ pub fn check_intrusion(server: usize, sent: &[u8]) -> Result<Option<&[u8]>, Viol
     while let (Ok(magic), Ok(status)) = (bytes.take(MAGIC.len()), bytes.int()) {
         if magic != MAGIC || status == SUCCESS {
             let seen = format!("{} accepted an intruder", server_name(server));
-            return Err(Violation::safety(RULE, seen).server(server));
+            return Err(Rule::PeerAuthentication.violated(seen).server(server));
         }
         let Ok(token) = bytes.buffer() else { break };
         first = first.or(token.filter(|_| status == GOES_ON));
@@ -66,6 +65,6 @@ impl Unauthenticated {
         }
         let name = server_name(server);
         let seen = format!("{name} keeps a connection that began without authentication");
-        Err(Violation::safety(RULE, seen).server(server))
+        Err(Rule::PeerAuthentication.violated(seen).server(server))
     }
 }

@@ -26,6 +26,7 @@ use crate::failover::Failover;
 use crate::image::{DurableStanding, Image};
 use crate::peer_frames::{Reader, Said};
 use crate::quorum_model::Known;
+use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::{ConnNumber, Micros, Port, Side};
 use sim_script::names::{server_name, zxid_name};
@@ -138,8 +139,7 @@ impl Peers {
                 "{} sends bytes that are no frame",
                 server_name(sending.from)
             );
-            let rule = "S10 frames: servers send each other well-formed frames";
-            return Err(Violation::safety(rule, seen).server(sending.from));
+            return Err(Rule::LegalMessages.violated(seen).server(sending.from));
         };
         self.messages += u64::try_from(frames.len()).expect("few frames");
         frames
@@ -167,8 +167,7 @@ impl Peers {
                 link.sent = segments.last().copied().unwrap_or_default();
                 let Some(epoch) = link.epoch else {
                     let seen = format!("{} promises what nobody asked for", name(sending));
-                    let rule = "S10 promise: a promise answers a leader";
-                    return Err(violation(rule, seen, sending));
+                    return Err(violation(Rule::LegalMessages, seen, sending));
                 };
                 promised(epoch, sending, &holding)?;
                 histories_are_stated_as_they_are(&segments, sending, &holding)?;
@@ -216,9 +215,7 @@ impl Peers {
                 link.target = Some(target);
                 if link.epoch != Some(epoch) || target != link.sent {
                     let seen = format!("{} announces epoch {epoch} too early", name(sending));
-                    let rule = "S10 announcement: a leader announces itself when all of its plan \
-                                was sent";
-                    return Err(violation(rule, seen, sending).at(target));
+                    return Err(violation(Rule::LegalMessages, seen, sending).at(target));
                 }
                 promised(epoch, sending, &holding)?;
                 if link.is_of_master {
@@ -250,7 +247,7 @@ impl Peers {
                     link.silence.is_noticed(sending)?;
                     if !link.is_of_master {
                         if self.stalled.is_noticed(sending)? {
-                            disks.exercised.insert("L13");
+                            Rule::StalledLeader.checked();
                         }
                         self.outside.is_noticed(epoch, sending)?;
                     }
@@ -315,8 +312,7 @@ impl Peers {
                 "{} promises epoch {epoch}, being {standing:?}",
                 name(sending)
             );
-            let rule = "S33 promise: whoever forgot something promises nothing that counts";
-            return Err(violation(rule, seen, sending));
+            return Err(violation(Rule::Abstention, seen, sending));
         }
         let storage = holding.image.storage_id.unwrap_or_default();
         let before = self.counted.insert(storage, epoch);
@@ -326,11 +322,7 @@ impl Peers {
                     "{} promises epoch {epoch} and had promised {before}",
                     name(sending)
                 );
-                Err(violation(
-                    "S3 one promise: an epoch is promised to one leader, once",
-                    seen,
-                    sending,
-                ))
+                Err(violation(Rule::SinglePromise, seen, sending))
             }
             None => Ok(()),
         }
@@ -348,8 +340,7 @@ impl Peers {
             zxid_name(sent),
             zxid_name(committed)
         );
-        let rule = "S33 observer: an observer is sent only what is committed";
-        Err(Violation::safety(rule, seen).server(leader).at(sent))
+        Err(Rule::ObserverStream.violated(seen).server(leader).at(sent))
     }
 
     /// A leader of an epoch has a log up to `last`. Learners may receive these records later, because a leader sends
@@ -376,6 +367,6 @@ fn name(sending: &Sending<'_>) -> String {
     server_name(sending.from)
 }
 
-fn violation(rule: &'static str, seen: String, sending: &Sending<'_>) -> Violation {
-    Violation::safety(rule, seen).server(sending.from)
+fn violation(rule: Rule, seen: String, sending: &Sending<'_>) -> Violation {
+    rule.violated(seen).server(sending.from)
 }

@@ -1,6 +1,7 @@
 //! Containers go when nothing is left in them.
 
 use crate::collections::SortedMap;
+use crate::rule::Rule;
 use crate::sessions::Term;
 use crate::timeline::Timeline;
 use crate::violation::Violation;
@@ -31,9 +32,9 @@ pub fn judge_containers(
                 "the container {path} has been empty for {} ms",
                 (now - since) / 1_000
             );
-            let rule = "G21 containers: what was used and is empty goes";
+            let rule = Rule::ContainerDeleted;
             let name = server_name(term.server);
-            let violation = Violation::history(rule, format!("{seen} while {name} led"));
+            let violation = rule.violated(format!("{seen} while {name} led"));
             return Err(violation.server(term.server).at(node.pzxid));
         }
     }

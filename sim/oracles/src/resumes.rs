@@ -1,6 +1,7 @@
 //! The answers of servers to clients that open or resume a session.
 
 use crate::collections::SortedMap;
+use crate::rule::Rule;
 use crate::sessions::{Term, is_over};
 use crate::timeline::Timeline;
 use crate::txn::Change;
@@ -84,14 +85,11 @@ pub fn judge_grants(taps: &[Tap], timing: Timing) -> Result<(), Violation> {
                 "{name} granted {timeout_ms} ms to who asked for {}",
                 handshake.wanted_ms
             );
-            let rule =
-                "E9 timeout: a session has the timeout that was asked for, within its bounds";
-            return handshake.violation(rule, seen);
+            return handshake.violation(Rule::SessionTimeout, seen);
         }
         if handshake.session == session && passwords.get(&session) != Some(&handshake.password) {
             let seen = format!("{name} gave session {session:#x} to who has not its password");
-            let rule = "E10 password: a session is given to whoever knows its password";
-            return handshake.violation(rule, seen);
+            return handshake.violation(Rule::SessionPassword, seen);
         }
     }
     Ok(())
@@ -124,16 +122,16 @@ pub fn judge_refusals(
         if !is_over(timeline, session, handshake.answered_at, &proposed_at) {
             let name = server_name(handshake.tap.server);
             let seen = format!("{name} refused session {session:#x}, which is open");
-            let rule = "E11 resumed: whoever comes back to an open session is given it";
-            return handshake.violation(rule, seen);
+            return handshake.violation(Rule::SessionResumed, seen);
         }
     }
     Ok(())
 }
 
 impl Handshake<'_> {
-    fn violation(&self, rule: &'static str, seen: String) -> Result<(), Violation> {
-        Err(Violation::history(rule, seen)
+    fn violation(&self, rule: Rule, seen: String) -> Result<(), Violation> {
+        Err(rule
+            .violated(seen)
             .client(self.tap.client)
             .server(self.tap.server))
     }

@@ -2,6 +2,7 @@
 
 use crate::collections::{SortedMap, SortedSet};
 use crate::history::Writes;
+use crate::rule::Rule;
 use crate::timeline::Timeline;
 use crate::txn::Change;
 use crate::violation::Violation;
@@ -56,8 +57,8 @@ pub fn judge_moves(timeline: &Timeline, moves: &[Move]) -> Result<(), Violation>
                     zxid_name(entry.zxid),
                     server_name(moved.from)
                 );
-                let rule = "E6 moved: a session that moved is not heard at its old server";
-                return Err(Violation::history(rule, seen)
+                return Err(Rule::MovedSession
+                    .violated(seen)
                     .server(moved.from)
                     .at(entry.zxid));
             }
@@ -117,8 +118,8 @@ pub fn judge_expiry(
                     zxid_name(entry.zxid),
                     passed / 1_000
                 );
-                let rule = "E3 not early: no session ends before its time";
-                return Err(Violation::history(rule, seen)
+                return Err(Rule::NoEarlyExpiry
+                    .violated(seen)
                     .client(tap.client)
                     .server(term.server)
                     .at(entry.zxid));
@@ -214,8 +215,8 @@ pub fn judge_homes(timeline: &Timeline, taps: &[Tap], homes: &Homes<'_>) -> Resu
             continue;
         }
         let name = server_name(tap.server);
-        let violation = |rule, seen| {
-            let violation = Violation::history(rule, seen);
+        let violation = |rule: Rule, seen| {
+            let violation = rule.violated(seen);
             Err(violation.client(tap.client).server(tap.server))
         };
         let is_at_home =
@@ -223,7 +224,7 @@ pub fn judge_homes(timeline: &Timeline, taps: &[Tap], homes: &Homes<'_>) -> Resu
         let announced_at = last_announced(*session, asked.order, taps);
         if *granted != 0 && !is_at_home && announced_at.is_none() {
             let seen = format!("{name} resumed session {session:#x}, which it cannot know");
-            return violation("E5 home: a local session lives on its own server", seen);
+            return violation(Rule::LocalSession, seen);
         }
         let may_have_ended =
             announced_at.is_some_and(|at| homes.took_snapshot(tap.server, at..=answered.time));
@@ -233,10 +234,7 @@ pub fn judge_homes(timeline: &Timeline, taps: &[Tap], homes: &Homes<'_>) -> Resu
             && let Some(left_ms) = left_of(*session, answered.time, taps, homes)
         {
             let seen = format!("{name} refused session {session:#x} {left_ms} ms too early");
-            return violation(
-                "E3 not early at home: no local session ends before its time",
-                seen,
-            );
+            return violation(Rule::NoEarlyExpiry, seen);
         }
     }
     Ok(())
@@ -352,8 +350,7 @@ pub fn judge_silence(
                 "session {session:#x} of {timeout} ms is open {} ms after it was heard last",
                 (now - last) / 1_000
             );
-            let rule = "E4 silence: a silent session ends";
-            return Err(Violation::history(rule, seen).server(term.server));
+            return Err(Rule::SilentSession.violated(seen).server(term.server));
         }
     }
     Ok(())

@@ -3,6 +3,7 @@
 use crate::collections::SortedMap;
 use crate::peers::Round;
 use crate::quorum_model::{QuorumModel, Servers, all_agree, bit};
+use crate::rule::Rule;
 use crate::violation::Violation;
 use crate::wire::{FrameKind, Request, Tap};
 use std::collections::VecDeque;
@@ -30,9 +31,8 @@ pub fn judge(
                             "a sync was answered at {}, and no quorum was asked for it",
                             sim_script::names::zxid_name(zxid.cast_unsigned())
                         );
-                        let rule =
-                            "G5 confirmed: a sync is answered by a leader that a quorum confirms";
-                        return Err(Violation::history(rule, seen)
+                        return Err(Rule::ConfirmedSync
+                            .violated(seen)
                             .client(tap.client)
                             .server(tap.server)
                             .at(zxid.cast_unsigned()));

@@ -7,6 +7,7 @@ use crate::history::Writes;
 use crate::ledger::{Committed, Ledger};
 use crate::memory::DataLimits;
 use crate::model::{Answer, Effect, Impossible, Model, Node, QUOTAS, Writer, split};
+use crate::rule::Rule;
 use crate::txn::{Change, Entry};
 use crate::violation::Violation;
 use crate::wire::Request;
@@ -106,7 +107,7 @@ impl Timeline {
             RecordBody::Txn(payload) => {
                 let entry = txn::read(payload).map_err(|_| {
                     let seen = format!("{} is unreadable", zxid_name(zxid));
-                    Violation::safety("S25 readable: every transaction can be read", seen).at(zxid)
+                    Rule::Integrity.violated(seen).at(zxid)
                 })?;
                 self.take(zxid, entry, writes)?
             }
@@ -197,13 +198,10 @@ impl Timeline {
     }
 
     fn take(&mut self, zxid: u64, entry: Entry, writes: &Writes<'_>) -> Result<Moment, Violation> {
-        let violation = |rule, seen| Violation::history(rule, seen).at(zxid);
+        let violation = |rule: Rule, seen| rule.violated(seen).at(zxid);
         if entry.zxid != zxid {
             let seen = format!("{} says it is {}", zxid_name(zxid), zxid_name(entry.zxid));
-            return Err(violation(
-                "S8 own zxid: a transaction knows its place",
-                seen,
-            ));
+            return Err(violation(Rule::ValidTransaction, seen));
         }
         let answer = self.judge(&entry, writes)?;
         // The eviction of a local session ends a session that the log never opened.
@@ -220,10 +218,7 @@ impl Timeline {
             .apply(entry.session, zxid, entry.time, change)
             .map_err(|Impossible(what)| {
                 let seen = format!("{}: {what}", zxid_name(zxid));
-                violation(
-                    "S38 follows: every transaction follows from the state before it",
-                    seen,
-                )
+                violation(Rule::ValidTransaction, seen)
             })?;
         if let Some(limits) = self.data_limits {
             let bytes = |state| memory::bytes_at(&self.last, state);
@@ -266,9 +261,7 @@ impl Timeline {
                 entry.session,
                 entry.cxid
             );
-            return Err(
-                Violation::history("H7 asked: every transaction was asked for", seen).at(zxid),
-            );
+            return Err(Rule::RequestedTransaction.violated(seen).at(zxid));
         }
         if let Some(code) = failure(&entry.change).filter(|code| REFUSALS.contains(code)) {
             return Ok(Some(Answer::Error(code)));
@@ -293,11 +286,7 @@ impl Timeline {
             request.words(),
             entry.change
         );
-        Err(Violation::history(
-            "H1 effect: a write does what a single server would do",
-            seen,
-        )
-        .at(zxid))
+        Err(Rule::WriteResult.violated(seen).at(zxid))
     }
 
     fn judge_session(&self, entry: &Entry) -> Result<(), Violation> {
@@ -321,11 +310,7 @@ impl Timeline {
             zxid_name(entry.zxid),
             entry.session
         );
-        Err(Violation::history(
-            "E7 after the end: nothing is written after a session's end",
-            seen,
-        )
-        .at(entry.zxid))
+        Err(Rule::NoWriteAfterClose.violated(seen).at(entry.zxid))
     }
 }
 

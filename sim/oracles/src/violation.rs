@@ -1,6 +1,7 @@
 //! A rule that was broken, with what a reader needs to see why.
 
 use crate::collections;
+use crate::rule::Rule;
 use sim_script::names::{client_name, server_name};
 use sim_script::scenario::Verdict;
 use std::cmp::Ordering;
@@ -9,9 +10,7 @@ use std::cmp::Ordering;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
     pub verdict: Verdict,
-    /// The rule, as a sentence; before a colon its short name, which begins with its number in
-    /// `sim/oracles.md`.
-    pub rule: &'static str,
+    pub rule: Rule,
     /// What was seen instead.
     pub seen: String,
     /// The servers and clients concerned, as the story names them: `s1`, `c2`.
@@ -23,38 +22,6 @@ pub struct Violation {
 }
 
 impl Violation {
-    pub fn safety(rule: &'static str, seen: String) -> Self {
-        Violation {
-            verdict: Verdict::Safety,
-            rule,
-            seen,
-            who: Vec::new(),
-            roles: Vec::new(),
-            zxids: Vec::new(),
-        }
-    }
-
-    pub fn history(rule: &'static str, seen: String) -> Self {
-        Violation {
-            verdict: Verdict::History,
-            ..Violation::safety(rule, seen)
-        }
-    }
-
-    pub fn liveness(rule: &'static str, seen: String) -> Self {
-        Violation {
-            verdict: Verdict::Liveness,
-            ..Violation::safety(rule, seen)
-        }
-    }
-
-    pub fn resource(rule: &'static str, seen: String) -> Self {
-        Violation {
-            verdict: Verdict::Resource,
-            ..Violation::safety(rule, seen)
-        }
-    }
-
     pub fn server(mut self, server: usize) -> Self {
         self.who.push(server_name(server));
         self
@@ -70,9 +37,9 @@ impl Violation {
         self
     }
 
-    /// The short name of the rule; the whole sentence where it has none.
+    /// The rule's id and name.
     pub fn short(&self) -> &'static str {
-        self.rule.split(':').next().unwrap_or(self.rule)
+        self.rule.title()
     }
 
     /// The signature that failures with the same cause share, whatever their seed: the rule, the roles of the servers
@@ -123,13 +90,14 @@ mod tests {
     #[test]
     fn failures_of_one_cause_share_a_signature_whoever_they_hit() {
         let violation = |server, zxid| {
-            Violation::safety("S22 survival: nothing is lost", "seen".to_owned())
+            Rule::CommitSurvival
+                .violated("seen".to_owned())
                 .server(server)
                 .at(zxid)
                 .at(zxid + 1)
         };
         let signature = violation(0, 0x1_0000_0002).signature();
-        assert_eq!(signature, "S22 survival / server / before");
+        assert_eq!(signature, "S22 commit survival / server / before");
         assert_eq!(violation(2, 0x7_0000_0009).signature(), signature);
         assert_ne!(violation(0, 0x1_ffff_ffff).signature(), signature);
     }

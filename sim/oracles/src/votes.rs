@@ -4,6 +4,7 @@
 use crate::collections::SortedMap;
 use crate::peer_frames::{Notification, PeerState, Reader, Said};
 use crate::quorum_model::{QuorumRule, Servers, bit};
+use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::ConnNumber;
 use sim_script::names::server_name;
@@ -134,9 +135,7 @@ impl Ear {
             self.votes,
             self.settled
         );
-        let rule = "S33 election: an election ends when a quorum agrees in its round, or follows, \
-                    or its leader says that it leads";
-        Err(Violation::safety(rule, seen).server(own))
+        Err(Rule::ElectionQuorum.violated(seen).server(own))
     }
 
     /// Who voted for the same in this round, its own vote among them.

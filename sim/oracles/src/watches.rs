@@ -6,6 +6,7 @@ use crate::asked::Asked;
 use crate::collections::SortedMap;
 use crate::model::{Effect, EffectKind, code, split};
 use crate::reads::Reader;
+use crate::rule::Rule;
 use crate::timeline::Timeline;
 use crate::violation::Violation;
 use crate::wire::{FrameKind, Request, SetWatches, Tap};
@@ -77,8 +78,7 @@ pub fn none_is_left_over(
         "{} has {watches} watches of {watchers} connections, and {all} wait on {watching}",
         server_name(server)
     );
-    let rule = "W9 left over: a server has the watches of its open connections, and no others";
-    Err(Violation::history(rule, seen).server(server))
+    Err(Rule::NoWatchLeak.violated(seen).server(server))
 }
 
 /// What waits on one path.
@@ -163,11 +163,7 @@ impl<'t> Connection<'t> {
                     Some(owed) => format!("{} came before {}", words(&event), words(&owed)),
                     None => format!("{} was not owed", words(&event)),
                 };
-                Err(self.violation(
-                    "W2 once: an event fires once, in order, and only for a watch",
-                    seen,
-                    zxid,
-                ))
+                Err(self.violation(Rule::WatchFires, seen, zxid))
             }
         }
     }
@@ -183,11 +179,7 @@ impl<'t> Connection<'t> {
         }
         if let Some((kind, path)) = self.caught_up.first() {
             let seen = format!("event {kind} on {path} belongs to no setWatches");
-            return Err(self.violation(
-                "W3 nothing else: an event fires only for a watch",
-                seen,
-                zxid,
-            ));
+            return Err(self.violation(Rule::NoSpuriousEvent, seen, zxid));
         }
         Ok(())
     }
@@ -270,9 +262,7 @@ impl<'t> Connection<'t> {
             list(&replayed),
             list(&missed)
         );
-        let rule =
-            "W11 replay: a resumed persistent watch gets every missed event in order, or a gap";
-        Err(self.violation(rule, seen, zxid))
+        Err(self.violation(Rule::WatchReplay, seen, zxid))
     }
 
     /// Watches set again fire for what changed since, or wait again.
@@ -350,8 +340,7 @@ impl<'t> Connection<'t> {
                 zxid_name(zxid),
                 self.caught_up
             );
-            let rule = "W5 set again: watches set again fire for what changed meanwhile, and wait otherwise";
-            return Err(self.violation(rule, seen, zxid));
+            return Err(self.violation(Rule::RestoredWatch, seen, zxid));
         }
         self.caught_up.clear();
         for (path, added) in waiting {
@@ -386,8 +375,7 @@ impl<'t> Connection<'t> {
             let seen = format!(
                 "watches of kind {kind} on {path}, where {before:?} wait, were answered {error}"
             );
-            let rule = "W3 nothing else: a server knows the watches that wait, and no others";
-            return Err(self.violation(rule, seen, zxid));
+            return Err(self.violation(Rule::NoSpuriousEvent, seen, zxid));
         }
         if is_removal {
             self.watches.insert(path.to_owned(), waits);
@@ -402,11 +390,7 @@ impl<'t> Connection<'t> {
                 zxid_name(zxid),
                 zxid_name(self.position)
             );
-            return Err(self.violation(
-                "W10 one step: a read and its watch are one step",
-                seen,
-                zxid,
-            ));
+            return Err(self.violation(Rule::AtomicWatch, seen, zxid));
         }
         Ok(self.watches.entry(path.to_owned()).or_default())
     }
@@ -416,9 +400,7 @@ impl<'t> Connection<'t> {
             None => Ok(()),
             Some(owed) => {
                 let seen = format!("{} had not come by the reply to {before}", words(owed));
-                let rule =
-                    "W1 before its change: an event comes before any reply that shows its change";
-                Err(self.violation(rule, seen, owed.zxid))
+                Err(self.violation(Rule::EventBeforeReply, seen, owed.zxid))
             }
         }
     }
@@ -503,8 +485,8 @@ impl<'t> Connection<'t> {
         });
     }
 
-    fn violation(&self, rule: &'static str, seen: String, zxid: u64) -> Violation {
-        Violation::history(rule, seen)
+    fn violation(&self, rule: Rule, seen: String, zxid: u64) -> Violation {
+        rule.violated(seen)
             .client(self.tap.client)
             .server(self.tap.server)
             .at(zxid)

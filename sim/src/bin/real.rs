@@ -102,7 +102,7 @@ fn run(arguments: &Arguments) -> Result<Verdict, String> {
     let mut finding = judge(&played.evidence);
     if let (Verdict::Pass, Some(missing)) = (finding.verdict, played.missing) {
         finding.verdict = missing.verdict;
-        finding.violation = Some((missing.rule.to_owned(), missing.seen));
+        finding.violation = Some((missing.rule.to_string(), missing.seen));
     }
     Ok(tell(arguments, &finding, &milder))
 }

@@ -7,6 +7,7 @@ use sim_oracles::collections::{SortedMap, SortedSet};
 use sim_oracles::history::Writes;
 use sim_oracles::history::search::both_agree;
 use sim_oracles::ledger::Ledger;
+use sim_oracles::rule::Rule;
 use sim_oracles::sessions::Term;
 use sim_oracles::violation::Violation;
 use sim_oracles::watches::AtEnd;
@@ -45,7 +46,7 @@ pub fn judge(evidence: &Evidence) -> Finding {
     };
     if let Err(violation) = hold(evidence, &mut finding) {
         finding.verdict = violation.verdict;
-        finding.violation = Some((violation.rule.to_owned(), violation.seen));
+        finding.violation = Some((violation.rule.to_string(), violation.seen));
     }
     finding
 }
@@ -102,17 +103,18 @@ fn tap(conversation: &Conversation) -> Result<Tap, Violation> {
             Speaker::Client => (
                 tap.up(when, &piece.bytes.0),
                 client_name(conversation.client),
-                "clients send well-formed frames",
+                Rule::ClientFrames,
             ),
             Speaker::Server => (
                 tap.down(when, &piece.bytes.0),
                 server_name(conversation.server),
-                "servers send well-formed frames",
+                Rule::ServerFrames,
             ),
         };
         if read.is_err() {
             let seen = format!("{who} sends bytes that are no frame");
-            return Err(Violation::history(rule, seen)
+            return Err(rule
+                .violated(seen)
                 .client(conversation.client)
                 .server(conversation.server));
         }

@@ -5,6 +5,7 @@ use sim_oracles::bytes::{Bytes, Malformed};
 use sim_oracles::chains::{chain_after, follows};
 use sim_oracles::collections::{SortedMap, SortedSet};
 use sim_oracles::image::{newest_slot, sealed};
+use sim_oracles::rule::Rule;
 use sim_oracles::txn;
 use sim_oracles::violation::Violation;
 use sim_script::names::{server_name, zxid_name};
@@ -145,8 +146,8 @@ fn one_record_each(all: &[Vec<Record>]) -> Result<(), Violation> {
                     server_name(other),
                     zxid_name(record.zxid.0)
                 );
-                let rule = "S26 agreement: a zxid stands for one transaction";
-                return Err(Violation::safety(rule, seen)
+                return Err(Rule::StateMachineSafety
+                    .violated(seen)
                     .server(server)
                     .server(other)
                     .at(record.zxid.0));
@@ -191,10 +192,7 @@ fn longest_chain(all: &[Vec<Record>]) -> Result<Vec<Record>, Violation> {
             "nothing leads from the beginning to {}: old logs were removed",
             zxid_name(mark.0.0)
         );
-        return Err(Violation {
-            verdict: crate::Verdict::Harness,
-            ..Violation::safety("the logs tell everything", seen)
-        });
+        return Err(Rule::CompleteLogs.violated(seen));
     }
     let mut history = Vec::new();
     while let Some(previous) = before.get(&last) {

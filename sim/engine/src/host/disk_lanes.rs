@@ -4,6 +4,7 @@ use super::{Context, Host, HostEvent, Step, Waiting};
 use crate::host::words::{op_name, op_words};
 use crate::world::Event;
 use sim_core::internal::{DiskError, Domain, Micros, is_sync};
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::fault::{Crash, CrashKind};
 use sim_script::names::server_name;
@@ -315,8 +316,7 @@ impl Host {
             "{waiting} chunks wait for the disk of {}",
             server_name(self.index)
         );
-        let rule = "D8 staging: a snapshot comes no faster than the disk takes it";
-        Err(Violation::safety(rule, seen).server(self.index))
+        Err(Rule::SnapshotFlowControl.violated(seen).server(self.index))
     }
 
     /// Of a value that is kept in two copies, one is whole at any time.
@@ -330,7 +330,6 @@ impl Host {
         }
         let name = server_name(self.index);
         let seen = format!("{name} writes both copies of {file:?} at once");
-        let rule = "of two copies one is whole at any time";
-        Err(Violation::safety(rule, seen).server(self.index))
+        Err(Rule::OneIntactCopy.violated(seen).server(self.index))
     }
 }

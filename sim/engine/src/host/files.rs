@@ -8,6 +8,7 @@ use crate::world::deployment::OBSERVER_PORT;
 use replica::io::Input;
 use replica::{DialAddress, FileTicket, FileUpdate, ListenAddress, PeerRole, PortRole, Settings};
 use sim_core::internal::{ConnNumber, Port, Target};
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::names::server_name;
 use sim_script::settings::deployment::{Deployment, Layout};
@@ -162,13 +163,13 @@ impl Host {
             return Ok(cx.net.dial(self.index, old, port));
         }
         let (to, host) = (index_of(to), &address.host);
-        let violation = |rule| {
+        let violation = |rule: Rule| {
             let seen = format!(
                 "{} dials {host} for {}",
                 server_name(self.index),
                 server_name(to)
             );
-            Err(Violation::safety(rule, seen).server(self.index))
+            Err(rule.violated(seen).server(self.index))
         };
         let now_at = cx.net.location(to);
         let is_observer = self
@@ -178,10 +179,10 @@ impl Host {
         let target = match (Location::of(host), self.files.deployment.layout) {
             // The server knows no address at all.
             (None, _) if host.ends_with(".invalid") => Target::Unresolved,
-            (None, _) => return violation(RULE_ADDRESS),
-            (Some(dialled), _) if dialled.server != to => return violation(RULE_ADDRESS),
+            (None, _) => return violation(Rule::DialledAddress),
+            (Some(dialled), _) if dialled.server != to => return violation(Rule::DialledAddress),
             (Some(dialled), _) if dialled.site < self.files.sites[to] => {
-                return violation(RULE_EDIT);
+                return violation(Rule::ReplacedAddress);
             }
             (Some(dialled), _) if dialled.site != now_at.site => Target::Dropped,
             (Some(dialled), Layout::TwoNetworks) if dialled.network == 0 => Target::Dropped,
@@ -198,6 +199,3 @@ impl Host {
         Ok(cx.net.dial_target(self.index, to, port, target))
     }
 }
-
-const RULE_ADDRESS: &str = "N1 address: a server dials an address of the peer that it wants";
-const RULE_EDIT: &str = "N2 edit: a server never dials an address that the operator has replaced";

@@ -2,6 +2,7 @@
 
 use super::{Context, Host, Step};
 use crate::panics;
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::fault::Seat;
 use sim_script::members::lines_of;
@@ -24,7 +25,7 @@ impl Host {
         let leader = ServerId(u64::try_from(leader + 1).expect("few servers"));
         if let Err(panic) = panics::catch(|| replica.hooks().suggest_leader(local, leader)) {
             let seen = format!("{} panicked: {panic}", server_name(self.index));
-            return Err(Violation::safety("a server never panics", seen).server(self.index));
+            return Err(Rule::NoServerPanic.violated(seen).server(self.index));
         }
         let step = self.drain(cx)?;
         self.finish_step(step, cx)
@@ -60,7 +61,7 @@ impl Host {
             }
             Err(panic) => {
                 let seen = format!("{} panicked: {panic}", server_name(self.index));
-                return Err(Violation::safety("a server never panics", seen).server(self.index));
+                return Err(Rule::NoServerPanic.violated(seen).server(self.index));
             }
         }
         let step = self.drain(cx)?;

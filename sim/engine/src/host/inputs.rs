@@ -5,6 +5,7 @@ use crate::panics;
 use replica::io::Input;
 use replica::{ConnId, PeerPort, Replica, accepted_link};
 use sim_core::internal::{ConnNumber, Domain, Port, Side, SocketEvent, SocketIo};
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::names::server_name;
 use sim_trace::trace::Recorder;
@@ -232,7 +233,7 @@ impl Host {
         self.records.input(local, wall, &input);
         if let Err(panic) = panics::catch(|| replica.step(local, wall, input)) {
             let seen = format!("{} panicked: {panic}", server_name(self.index));
-            return Err(Violation::safety("a server never panics", seen).server(self.index));
+            return Err(Rule::NoServerPanic.violated(seen).server(self.index));
         }
         self.effects(cx)
     }

@@ -1,13 +1,14 @@
 //! Carries out the outputs of a server, in order.
 
 use super::{Context, Host, Purpose, Step};
-use crate::checks::views::check_evicted;
 use crate::host::words::role_words;
 use crate::panics;
 use replica::io::Output;
 use replica::{Notice, PeerPort, Reading};
 use sim_core::internal::{ConnNumber, Micros, Port, Side};
+use sim_oracles::checks::views::check_evicted;
 use sim_oracles::peers::Sending;
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::names::server_name;
 use sim_trace::trace::Kind;
@@ -27,7 +28,7 @@ impl Host {
                 Ok(None) => return Ok(Step::Alive),
                 Err(panic) => {
                     let seen = format!("{} panicked: {panic}", server_name(self.index));
-                    return Err(Violation::safety("a server never panics", seen).server(self.index));
+                    return Err(Rule::NoServerPanic.violated(seen).server(self.index));
                 }
             };
             self.records.output(&output);
@@ -105,8 +106,7 @@ impl Host {
                 cx.trace_hash.push(now, 33, name, &bytes);
                 let Some((conn, side)) = self.links.get(&link).copied() else {
                     let seen = format!("{} sends on {link:?}", server_name(self.index));
-                    let rule = "S9 dead link: nothing is said on a link that is over";
-                    return Err(Violation::safety(rule, seen).server(self.index));
+                    return Err(Rule::ClosedLink.violated(seen).server(self.index));
                 };
                 self.record_sending(conn, side, &bytes, cx);
                 self.judge_sending(conn, side, &bytes, cx)?;
@@ -148,22 +148,13 @@ impl Host {
             Output::Restored(outcome) => self.restores.answered(outcome),
             Output::Evicted { session, outcome } => {
                 let replica = self.replica.as_ref().expect("it answers");
-                check_evicted(self.index, replica, session, outcome.is_ok())?;
+                if outcome.is_ok() {
+                    check_evicted(self.index, session, replica.sessions().contains(session))?;
+                }
             }
             Output::OutOfSpace(directory) => self.out_of_space = Some(directory),
             Output::Notice(notice) => {
-                if let Notice::Note(note) = &notice {
-                    let known = (now, cx.settings);
-                    cx.oracles.noted(self.index, note, known)?;
-                }
-                if let Some(replica) = &mut self.replica {
-                    let time = (now, self.clock.local(now));
-                    cx.oracles.reported((self.index, replica), time, &notice);
-                    cx.oracles
-                        .check_digest_notice(self.index, replica, &notice)?;
-                    cx.oracles
-                        .check_scrub_notice(self.index, replica, &notice)?;
-                }
+                self.check_notice(&notice, cx)?;
                 match traced_words(&notice) {
                     Some(words) => self.event(&notice, words, cx),
                     None => self.notice(notice, cx),

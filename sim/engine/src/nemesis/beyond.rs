@@ -2,6 +2,7 @@
 //! answered rightly, unless something was done that no server can tell.
 
 use crate::world::World;
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::fault::Action;
 use sim_script::scenario::Verdict;
@@ -31,8 +32,7 @@ impl World {
     pub(crate) fn stop_has_a_reason(&mut self) -> Result<(), Violation> {
         if self.leader().is_none() && self.oracles.does_a_quorum_remember(&self.hosts)? {
             let seen = "the disks of a quorum are undamaged, and no server leads".to_owned();
-            let rule = "B1 reason: service ends only where too many disks forgot something";
-            return Err(Violation::liveness(rule, seen));
+            return Err(Rule::JustifiedOutage.violated(seen));
         }
         self.nemesis.count("a stop with a reason");
         Ok(())
@@ -44,7 +44,7 @@ impl World {
         let Err(violation) = outcome else {
             return Ok(());
         };
-        let is_conduct = violation.rule.ends_with("never panics");
+        let is_conduct = matches!(violation.rule, Rule::NoServerPanic | Rule::NoClientPanic);
         let is_told = matches!(
             violation.verdict,
             Verdict::Safety | Verdict::History | Verdict::Liveness

@@ -4,6 +4,7 @@ use ops_core::restore::{Failure, Input, Output, Restore};
 use sim_oracles::collections::{SortedMap, SortedSet};
 use sim_oracles::ledger::Ledger;
 use sim_oracles::model::{CONFIG, split};
+use sim_oracles::rule::Rule;
 use sim_oracles::txn::{Change, Created};
 use sim_oracles::violation::Violation;
 use sim_oracles::{collections, txn};
@@ -12,10 +13,6 @@ use std::rc::Rc;
 use zk_types::{Identity, Instant, RecordBody, SessionId, Stat};
 use znode_tree::Tree;
 
-const RESTORED: &str = "O6 restored: after a restore the tree equals the backup";
-const MARKED: &str = "O9 marked: a tree is marked while it is partly restored, and no longer";
-const CONFINED: &str =
-    "O10 confined: a restore changes only its subtree, and a dry run only counts";
 const MARKERS: &str = "/zookeeper/restoring";
 
 /// What a restore is to do.
@@ -52,7 +49,7 @@ impl Restoring {
         let violation = |path: &str, what: &str| {
             let (top, name) = (&self.top, server_name(self.server));
             let seen = format!("after {name} restored {top}, {path} {what}");
-            Err(Violation::history(RESTORED, seen).server(self.server))
+            Err(Rule::RestoredTree.violated(seen).server(self.server))
         };
         let applied = live.last_zxid();
         if self.since > 0 && applied < ledger.entries()[self.since - 1].record.zxid {
@@ -62,11 +59,11 @@ impl Restoring {
             !is_within(path, &self.target) && !is_within(path, MARKERS) && !self.is_on_the_way(path)
         };
         if let Some(path) = by_itself.iter().find(is_outside) {
-            return Err(self.violation(CONFINED, &format!("changed {path}")));
+            return Err(self.violation(Rule::RestoreScope, &format!("changed {path}")));
         }
         let is_covered = |path: String| is_within(&path, &self.target);
         if live.incomplete_restores().any(is_covered) && !has_markers(&by_others) {
-            return Err(self.violation(MARKED, "completed and left a marker"));
+            return Err(self.violation(Rule::RestoreMarker, "completed and left a marker"));
         }
         // Live sessions keep their ephemeral znodes, and with them their ancestors.
         let paths = self.paths(live);
@@ -123,7 +120,10 @@ impl Restoring {
         if meanwhile.by_itself.is_empty() || is_marked || has_markers(&meanwhile.by_others) {
             return Ok(is_marked);
         }
-        Err(self.violation(MARKED, "applied a part, and the tree has no marker"))
+        Err(self.violation(
+            Rule::RestoreMarker,
+            "applied a part, and the tree has no marker",
+        ))
     }
 
     /// Runs a dry run to its end on a tree that stands still, and counts the differences independently.
@@ -132,7 +132,7 @@ impl Restoring {
             match machine.poll_output() {
                 Some(Output::ReadTree { .. }) => machine.handle(Instant::ZERO, Input::Tree(live)),
                 Some(Output::Finished(Ok((_, counts)))) => break counts,
-                _ => return Err(self.violation(CONFINED, "submits a batch in a dry run")),
+                _ => return Err(self.violation(Rule::RestoreScope, "submits a batch in a dry run")),
             }
         };
         let paths = self.paths(live);
@@ -160,7 +160,7 @@ impl Restoring {
         }
         let seen =
             format!("counts {counts:?} in a dry run, and not {created}, {changed} and {deleted}");
-        Err(self.violation(CONFINED, &seen))
+        Err(self.violation(Rule::RestoreScope, &seen))
     }
 
     /// The restore has reported a failure.
@@ -170,13 +170,12 @@ impl Restoring {
             return Ok(());
         }
         let seen = format!("{} says: {failure}", server_name(self.server));
-        let rule = "O7 admitted: a failed restore that changed the tree says so";
-        Err(Violation::history(rule, seen).server(self.server))
+        Err(Rule::FailedRestore.violated(seen).server(self.server))
     }
 
-    fn violation(&self, rule: &'static str, what: &str) -> Violation {
+    fn violation(&self, rule: Rule, what: &str) -> Violation {
         let (target, name) = (&self.target, server_name(self.server));
-        Violation::history(rule, format!("the restore of {target} at {name} {what}"))
+        rule.violated(format!("the restore of {target} at {name} {what}"))
             .server(self.server)
     }
 
@@ -237,10 +236,7 @@ pub(super) fn check_not_restorable(backup: &Tree, top: &str) -> Result<(), Viola
     if is_ephemeral(backup, top) || is_within(top, MARKERS) {
         return Ok(());
     }
-    Err(Violation::history(
-        RESTORED,
-        format!("{top} is in the backup, and was refused"),
-    ))
+    Err(Rule::RestoredTree.violated(format!("{top} is in the backup, and was refused")))
 }
 
 /// `top` and its descendants, parents first; nothing if it does not exist.

@@ -9,6 +9,7 @@ use crate::world::World;
 use client_core::ClientRequest;
 use ops_core::members::{CONFIG_PATH, Input, Members, Output};
 use sim_core::internal::{Micros, SocketEvent};
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use std::time::Duration;
 use zk_types::{Instant, Member, Membership, PeerRole, ServerId};
@@ -212,9 +213,7 @@ impl World {
             run.intent.check_vote(id, first)?;
             if caught_up != Some(client_address(server)) {
                 let seen = format!("`members {}` gives server {id} a vote", run.intent);
-                let rule =
-                    "O5 caught up: a server gets a vote only once it was seen to follow a leader";
-                return Err(Violation::safety(rule, seen));
+                return Err(Rule::CaughtUpVoter.violated(seen));
             }
         }
         // A list without voters is rejected, and needs no fault budget.

@@ -3,6 +3,7 @@
 use crate::host::Host;
 use crate::world::World;
 use sim_oracles::collections::SortedSet;
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::members::listed;
 use sim_script::names::{server_name, zxid_name};
@@ -73,8 +74,7 @@ impl ReconfigOracle {
                 "two requests have replaced the members of {}",
                 zxid_name(*base)
             );
-            let rule = "O2 one at a time: of concurrent reconfigurations at most one succeeds";
-            return Err(Violation::history(rule, seen));
+            return Err(Rule::ConditionalReconfig.violated(seen));
         }
         if Membership::parse(reply).is_ok_and(|shown| is_same(&shown, next)) {
             return Ok(());
@@ -84,7 +84,7 @@ impl ReconfigOracle {
             one_line(next),
             one_line(&reply)
         );
-        Err(Violation::history(REQUESTED, seen))
+        Err(Rule::RequestedMembers.violated(seen))
     }
 
     pub(super) fn history(&self) -> &[Membership] {
@@ -95,8 +95,6 @@ impl ReconfigOracle {
         self.requests.iter().any(|request| request.is_open)
     }
 }
-
-const REQUESTED: &str = "O1 requested: the members change only as a valid request asks";
 
 impl World {
     /// Checks each list of members as soon as any server has it, proposed or in force.
@@ -122,7 +120,8 @@ impl World {
                     && !is_same(&listed(&self.settings), members)
                 {
                     let seen = format!("{} has {}", server_name(server), one_line(members));
-                    return Err(Violation::safety(REQUESTED, seen)
+                    return Err(Rule::RequestedMembers
+                        .violated(seen)
                         .server(server)
                         .at(version));
                 }

@@ -3,13 +3,12 @@
 use super::id_of;
 use crate::world::World;
 use sim_core::internal::{Rng, SimDisk, Survival};
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::fault::{Crash, CrashKind};
 use sim_script::members::with_others;
 use sim_script::names::server_name;
 use wal::{RefoundError, Wal};
-
-const RULE: &str = "O8 refound: only a server's own, complete data starts a new ensemble";
 
 impl World {
     /// Runs the command on a copy of any server's disk, sometimes with the wrong `myid`.
@@ -27,7 +26,7 @@ impl World {
         match Wal::refound(&mut copy, me) {
             Ok(()) if is_foreign || is_incomplete => {
                 let seen = format!("server {me} accepts the disk of {}", server_name(server));
-                return Err(Violation::safety(RULE, seen).server(server));
+                return Err(Rule::Refound.violated(seen).server(server));
             }
             Ok(()) => {}
             Err(error) => {
@@ -71,7 +70,7 @@ impl World {
                     "the empty disk of {} is not called empty",
                     server_name(server)
                 );
-                return Err(Violation::safety(RULE, seen).server(server));
+                return Err(Rule::Refound.violated(seen).server(server));
             }
         }
         self.hosts[survivor].disk = disk;
@@ -119,16 +118,13 @@ impl World {
                 Ok(Some(disk))
             }
             Ok(()) | Err(_) if disk.failed().is_some() => Ok(None),
-            Ok(()) => Err(Violation::safety(
-                RULE,
-                "the result counts as a new disk".to_owned(),
-            )),
+            Ok(()) => Err(Rule::Refound.violated("the result counts as a new disk".to_owned())),
             Err(error) => {
                 let seen = format!(
                     "the complete data of {} is refused: {error}",
                     server_name(server)
                 );
-                Err(Violation::safety(RULE, seen).server(server))
+                Err(Rule::Refound.violated(seen).server(server))
             }
         }
     }

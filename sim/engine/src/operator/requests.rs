@@ -6,6 +6,7 @@ use crate::world::World;
 use client_core::ClientRequest;
 use ops_core::members::Input as Answer;
 use sim_core::internal::{Micros, SocketEvent};
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::fault::Seat;
 use sim_script::members::{address, members_of};
@@ -180,8 +181,7 @@ impl World {
         expectation: &Expectation,
         answer: &Answer,
     ) -> Result<(), Violation> {
-        let rule =
-            "O3 rejected: an invalid reconfiguration is rejected, with the code of its fault";
+        let rule = Rule::InvalidReconfig;
         match (expectation, answer) {
             (Expectation::Sent(id), Answer::Answered(reply)) => {
                 self.nemesis.count("operator: reconfig accepted");
@@ -190,7 +190,7 @@ impl World {
             (Expectation::Sent(id), Answer::Rejected(_)) => self.operator.oracle.rejected(*id),
             (Expectation::Rejection(fault, _), Answer::Answered(_)) => {
                 let seen = format!("a request with {fault} has succeeded");
-                return Err(Violation::history(rule, seen));
+                return Err(rule.violated(seen));
             }
             (Expectation::Rejection(fault, codes), Answer::Rejected(code)) => {
                 let codes = match (self.settings.reconfigures, self.hosts.len()) {
@@ -200,7 +200,7 @@ impl World {
                 };
                 if FAULTS.contains(code) && !codes.contains(code) {
                     let seen = format!("a request with {fault} was rejected with {code}");
-                    return Err(Violation::history(rule, seen));
+                    return Err(rule.violated(seen));
                 }
                 self.nemesis.count("operator: invalid reconfig rejected");
             }

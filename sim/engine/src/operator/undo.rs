@@ -4,14 +4,13 @@ use crate::operator::refound::after_power_loss;
 use crate::world::World;
 use replica::{Moment, Past, PastState, StoredState};
 use sim_oracles::ledger::Ledger;
+use sim_oracles::rule::Rule;
 use sim_oracles::txn;
 use sim_oracles::violation::Violation;
 use sim_script::names::server_name;
 use std::convert::Infallible;
 use zk_types::{Record, RecordBody, WallTime, Zxid};
 use znode_tree::TreeConfig;
-
-const RULE: &str = "O11 undo: a backup from a data directory is the committed state of its moment";
 
 impl World {
     pub(super) fn back_up_a_past_moment(&mut self) -> Result<(), Violation> {
@@ -39,7 +38,7 @@ impl World {
         };
         let violation = |what: &str| {
             let seen = format!("a backup of {moment:?} from {} {what}", server_name(server));
-            Violation::history(RULE, seen).server(server)
+            Rule::PointInTimeBackup.violated(seen).server(server)
         };
         if copy.durable_version() != version {
             return Err(violation("changes the disk"));

@@ -21,6 +21,7 @@ use sim_core::internal::{
 };
 use sim_oracles::clients::Watches;
 use sim_oracles::collections::SortedMap;
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_oracles::wire::Tap;
 use sim_script::draws::Stream;
@@ -356,8 +357,8 @@ impl SimClient {
                 let tap = &mut taps[self.tap.expect("bytes come over a tapped connection")];
                 if tap.down(when, &bytes).is_err() {
                     let seen = format!("{} was sent bytes that are no frame", self.name());
-                    let rule = "servers send well-formed frames";
-                    return Err(Violation::history(rule, seen)
+                    return Err(Rule::ServerFrames
+                        .violated(seen)
                         .client(self.index)
                         .server(tap.server));
                 }
@@ -393,7 +394,7 @@ impl SimClient {
         let machine = &mut self.machine;
         panics::catch(|| machine.handle(now, input)).map_err(|panic| {
             let seen = format!("{} panicked: {panic}", client_name(self.index));
-            Violation::safety("a client never panics", seen).client(self.index)
+            Rule::NoClientPanic.violated(seen).client(self.index)
         })?;
         self.outputs(taps, cx)?;
         self.follow_members(taps, cx)

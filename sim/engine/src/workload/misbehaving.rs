@@ -6,6 +6,7 @@ use crate::net::Net;
 use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent, SocketIo};
 use sim_oracles::collections::SortedMap;
 use sim_oracles::login::Logins;
+use sim_oracles::rule::Rule;
 use sim_oracles::sessions::Move;
 use sim_oracles::violation::Violation;
 use sim_oracles::wire::Tap;
@@ -214,9 +215,9 @@ impl Rude {
         };
         let tap = &mut taps[call.tap.expect("bytes come over a connection that is up")];
         if tap.down(when, bytes).is_err() {
-            let rule = "servers send well-formed frames";
+            let rule = Rule::ServerFrames;
             let seen = "somebody without manners was sent bytes that are no frame".to_owned();
-            return Err(Violation::history(rule, seen).server(call.server));
+            return Err(rule.violated(seen).server(call.server));
         }
         if call.connect_response.len() < 40 {
             call.connect_response.extend_from_slice(bytes);

@@ -14,6 +14,7 @@ use crate::net::Net;
 use crate::world::{Event, World};
 use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent, SocketIo};
 use sim_oracles::collections::SortedMap;
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_oracles::wire::{FrameKind, Tap};
 use sim_script::draws::Stream;
@@ -213,9 +214,7 @@ impl Probe {
             .is_err()
         {
             let seen = "a probe received bytes that are not a frame".to_owned();
-            return Err(
-                Violation::history("servers send well-formed frames", seen).server(tap.server)
-            );
+            return Err(Rule::ServerFrames.violated(seen).server(tap.server));
         }
         if self.handshake.len() < PASSWORD.end {
             self.handshake.extend_from_slice(bytes);
@@ -248,8 +247,7 @@ impl Probe {
             return Ok(());
         }
         let seen = format!("a probe had no reply for {} ms", waited / 1_000);
-        let rule = "L4 answered: without faults every request is answered";
-        Err(Violation::liveness(rule, seen).server(tap.server))
+        Err(Rule::RequestsAnswered.violated(seen).server(tap.server))
     }
 
     /// What to send without waiting; nothing when the probe is done.

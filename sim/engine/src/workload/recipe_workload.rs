@@ -7,6 +7,7 @@ use crate::world::{Phase, World};
 use recipes::Claim;
 use sim_core::internal::Rng;
 use sim_oracles::collections::{SortedMap, SortedSet};
+use sim_oracles::rule::Rule;
 use sim_oracles::txn::{Change, Entry};
 use sim_oracles::violation::Violation;
 use sim_oracles::{collections, txn};
@@ -105,8 +106,7 @@ impl World {
             };
             if let Some(event) = player.disturbance.take() {
                 let seen = format!("{} was woken by {event}", client_name(index));
-                let rule = "R3 herd: a contender is woken by the end of the one before it alone";
-                return Err(Violation::safety(rule, seen).client(index));
+                return Err(Rule::NoHerdEffect.violated(seen).client(index));
             }
             for deed in player.deeds.drain(..) {
                 self.recipe_workload.judge(index, deed, started)?;
@@ -159,8 +159,7 @@ impl World {
             {
                 let (name, left) = (client_name(client.index), until.since(now));
                 let seen = format!("the session of {name} expired {left:?} before it could");
-                let rule = "R14 certain: no session expires while its client takes it for certain";
-                return Err(Violation::safety(rule, seen).client(client.index));
+                return Err(Rule::SessionLease.violated(seen).client(client.index));
             }
         }
         Ok(())
@@ -217,8 +216,7 @@ impl World {
             Some(client) if players().all(|player| player.sessions() == 0) => {
                 let (outside, inside) = (client_name(client.index), client_name(*inside));
                 let seen = format!("{inside} is inside, {outside} is not there");
-                let rule = "R8 together: all enter a double barrier together, and leave together";
-                Err(Violation::safety(rule, seen).client(client.index))
+                Err(Rule::DoubleBarrier.violated(seen).client(client.index))
             }
             Some(_) | None => Ok(()),
         }
@@ -259,7 +257,7 @@ impl World {
 impl RecipeWorkload {
     /// Checks what a client did. All clients together have begun `started` additions.
     fn judge(&mut self, client: usize, deed: Deed, started: u64) -> Result<(), Violation> {
-        let violation = |rule, seen| Err(Violation::safety(rule, seen).client(client));
+        let violation = |rule: Rule, seen| Err(rule.violated(seen).client(client));
         let who = client_name(client);
         match deed {
             Deed::Put(data) => drop(self.put.insert(data)),
@@ -268,34 +266,37 @@ impl RecipeWorkload {
             }
             Deed::Passed => {
                 if let Some((_, true)) = self.barred.remove(&client) {
-                    let rule = "R7 barrier: nobody passes a barrier that is up";
-                    return violation(rule, format!("{who} passed"));
+                    return violation(Rule::Barrier, format!("{who} passed"));
                 }
             }
             Deed::Revokes(node) => drop(self.revoked.insert(node)),
             Deed::Breaks(node) => drop(self.violation.insert(node)),
             Deed::MissedTheLoss => {
-                let rule = "R15 lost: a holder learns that its node was deleted";
-                return violation(rule, format!("{who} holds a lock that another client has"));
+                return violation(
+                    Rule::LossNoticed,
+                    format!("{who} holds a lock that another client has"),
+                );
             }
             Deed::WasRevoked(node) => {
                 if !self.revoked.contains(&node) {
-                    let rule =
-                        "R10 revocation: a holder is told of a revocation only if it was asked";
-                    return violation(rule, format!("nobody asked {who} for {node}"));
+                    return violation(Rule::Revocation, format!("nobody asked {who} for {node}"));
                 }
             }
             Deed::WentBack(path, zxid) => {
-                let rule = "R11 forwards: a cache never goes back to an older state of a node";
-                return violation(rule, format!("{who} sees {path} of {:#x} again", zxid.0));
+                return violation(
+                    Rule::MonotonicCache,
+                    format!("{who} sees {path} of {:#x} again", zxid.0),
+                );
             }
             Deed::Counted(number) => {
-                let rule = "R9 once: each addition counts once";
                 if !self.counted.insert(number) {
-                    return violation(rule, format!("two additions made {number}"));
+                    return violation(Rule::CountedOnce, format!("two additions made {number}"));
                 }
                 if number.cast_unsigned() > started {
-                    return violation(rule, format!("{started} additions made {number}"));
+                    return violation(
+                        Rule::CountedOnce,
+                        format!("{started} additions made {number}"),
+                    );
                 }
             }
         }
@@ -315,8 +316,7 @@ impl RecipeWorkload {
             && let Some((other, _, _)) = holders.iter().find(|(other, _, _)| other != one)
         {
             let seen = format!("{} and {} hold it", client_name(*one), client_name(*other));
-            let rule = "R1 one holder: a lock has one holder at a time, or readers";
-            return Err(Violation::safety(rule, seen).client(*one));
+            return Err(Rule::MutualExclusion.violated(seen).client(*one));
         }
         for (client, claim, fence) in holders {
             let is_reader = claim == Claim::Read;
@@ -327,8 +327,7 @@ impl RecipeWorkload {
             };
             if fence < before {
                 let seen = format!("{:#x} after {:#x}", fence.0, before.0);
-                let rule = "R2 fence: each holder has a higher number than those before";
-                return Err(Violation::safety(rule, seen).client(client));
+                return Err(Rule::Fencing.violated(seen).client(client));
             }
             self.fence = self.fence.max(fence);
             if !is_reader {
@@ -342,8 +341,7 @@ impl RecipeWorkload {
 fn judge_leases(beliefs: &[(usize, Belief)], size: usize) -> Result<(), Violation> {
     if let Some((client, _)) = beliefs.get(size) {
         let seen = format!("{} clients have one of {size}", beliefs.len());
-        let rule = "R6 leases: a semaphore has no more holders than leases";
-        return Err(Violation::safety(rule, seen).client(*client));
+        return Err(Rule::SemaphoreLimit.violated(seen).client(*client));
     }
     Ok(())
 }
@@ -356,8 +354,7 @@ fn judge_items(beliefs: &[(usize, Belief)]) -> Result<(), Violation> {
         {
             let (one, other) = (client_name(*client), client_name(other));
             let seen = format!("{other} and {one} work on {item}");
-            let rule = "R4 one consumer: an item has one consumer at a time";
-            return Err(Violation::safety(rule, seen).client(*client));
+            return Err(Rule::SingleConsumer.violated(seen).client(*client));
         }
     }
     Ok(())

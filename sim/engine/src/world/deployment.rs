@@ -7,6 +7,7 @@ use super::{Event, World};
 use crate::net::Location;
 use crate::world::context;
 use sim_core::internal::{Port, Rng};
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
 use sim_script::fault::change::Change;
@@ -192,16 +193,20 @@ impl World {
         let Some(replica) = host.replica() else {
             return Ok(());
         };
-        let violation = |rule, seen: &str| {
-            Err(Violation::safety(rule, format!("{} {seen}", server_name(server))).server(server))
+        let violation = |rule: Rule, seen: &str| {
+            Err(rule
+                .violated(format!("{} {seen}", server_name(server)))
+                .server(server))
         };
         let serves = matches!(
             replica.role(),
             Role::Leading { .. } | Role::Following { .. }
         );
         if serves && self.deployed.is_copy && self.deployed.moved == Some(server) {
-            let rule = "N3 one process: peers reject a copy of a member at another address";
-            return violation(rule, "serves, and the others still have its old address");
+            return violation(
+                Rule::CopyRejected,
+                "serves, and the others still have its old address",
+            );
         }
         let own = replica.known_members().0.get(replica.config().me);
         let is_open = |address: &zk_types::MemberAddress| {
@@ -211,10 +216,7 @@ impl World {
                     .listens(server, address.election_port, Port::Election)
         };
         if serves && own.is_some_and(|own| !own.addresses.iter().all(is_open)) {
-            return violation(
-                "N4 ports: a member listens on the ports in its line",
-                "has closed ports in its line",
-            );
+            return violation(Rule::ListeningPorts, "has closed ports in its line");
         }
         Ok(())
     }
@@ -238,10 +240,7 @@ impl World {
                     server_name(listed.server),
                     listed.ip()
                 );
-                Err(Violation::liveness(
-                    "N5 membership: edited addresses reach the log",
-                    seen,
-                ))
+                Err(Rule::LoggedAddresses.violated(seen))
             }
         }
     }

@@ -9,6 +9,7 @@ use sim_core::internal::Micros;
 use sim_oracles::liveness::{
     Activity, Seen, idle_servers_are_quiet, idle_servers_have_forgotten, one_leader_stays,
 };
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::names::server_name;
 use zab_core::Role;
@@ -55,11 +56,7 @@ impl World {
                 }
                 Some(missing) if now > until => {
                     let ms = (now - self.healed_at) / 1_000;
-                    let rule = "L1 recovery: service comes back when faults have ended";
-                    return Err(Violation::liveness(
-                        rule,
-                        format!("{missing}, {ms} ms later"),
-                    ));
+                    return Err(Rule::Recovery.violated(format!("{missing}, {ms} ms later")));
                 }
                 Some(_) => {}
             },
@@ -84,8 +81,7 @@ impl World {
                 } else if now > until && self.idle.is_none() {
                     self.idle = Some((now, self.activity()));
                 } else if let Some(seen) = missing.filter(|_| is_late) {
-                    let rule = "L5 agreement: servers agree when nobody writes";
-                    return Err(Violation::liveness(rule, seen));
+                    return Err(Rule::Convergence.violated(seen));
                 }
             }
             Phase::Over => {}
@@ -207,8 +203,7 @@ impl World {
             "{} does not apply the limit of {smallest} bytes",
             server_name(leader)
         );
-        let rule = "A8 memory: the leader applies the smallest limit among the voters";
-        Err(Violation::history(rule, seen).server(leader))
+        Err(Rule::MemoryLimit.violated(seen).server(leader))
     }
 
     /// How long service may take to come back.

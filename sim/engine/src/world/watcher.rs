@@ -3,11 +3,10 @@
 //! The draws depend on the seed and the time alone, so that a script replays them.
 
 use super::{Event, World};
-use crate::checks::views::views_agree;
 use crate::host::Host;
 use crate::world::context;
-use replica::Replica;
 use sim_core::internal::{Micros, Rng};
+use sim_oracles::checks::views::views_agree;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
 use zk_types::SessionId;
@@ -21,7 +20,7 @@ impl World {
         let pause = rng.log_uniform(self.settings.tick / 4, 8 * self.settings.tick);
         self.queue.after(pause, Event::Watch);
         for replica in self.hosts.iter().filter_map(Host::replica) {
-            self.oracles.viewed(replica)?;
+            self.oracles.viewed(&replica.ensemble(), replica.role())?;
         }
         let server = rng.index(self.hosts.len());
         if !self.hosts[server].is_active() {
@@ -42,10 +41,9 @@ impl World {
 
     /// All servers are serving, and nothing has been written for a while.
     pub(super) fn check_views(&self) -> Result<(), Violation> {
-        let replicas: Vec<&Replica> = self.hosts.iter().filter_map(Host::replica).collect();
-        let all_share = (0..replicas.len()).all(|server| self.settings.shares_status(server));
+        let all_share = (0..self.hosts.len()).all(|server| self.settings.shares_status(server));
         // Figures take seconds to arrive, and most runs should not wait for them.
-        views_agree(&replicas, all_share, self.settings.is_watched)
+        views_agree(&self.hosts, all_share, self.settings.is_watched)
     }
 
     /// The most status messages within a time: a report and a table per learner and second, and the table again where an

@@ -4,6 +4,7 @@ use super::Durability;
 use crate::collections::SortedMap;
 use crate::image::{DurableStanding, Mark};
 use crate::quorum_model::{QuorumRule, Servers, all_agree, bit};
+use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_script::names::{server_name, zxid_name};
 use zab_core::Summary;
@@ -97,8 +98,7 @@ impl Durability {
                 server_name(server),
                 zxid_name(zxid)
             );
-            let rule = "S25 integrity: only what was proposed is committed";
-            return Err(Violation::safety(rule, seen).server(server).at(zxid));
+            return Err(Rule::Integrity.violated(seen).server(server).at(zxid));
         };
         let mark = (zxid, chain);
         self.commits.by_epoch.insert(epoch, mark);
@@ -110,7 +110,7 @@ impl Durability {
         self.commits.last = mark;
         self.members_decide(before, mark)?;
         if !self.quorums.at(zxid).1.votes(server) {
-            self.exercised.insert("S36");
+            Rule::RemovedLeader.checked();
         }
         self.readmission()?;
         self.survives()
@@ -134,8 +134,8 @@ impl Durability {
             zxid_name(zxid),
             zxid_name(version)
         );
-        let rule = "S36 abdication: a leader without a vote commits nothing more";
-        Err(Violation::safety(rule, seen)
+        Err(Rule::RemovedLeader
+            .violated(seen)
             .server(server)
             .at(zxid)
             .at(version))
@@ -180,14 +180,12 @@ impl Durability {
                 "{} goes by the members of {known:x?}, and its log names {written:x?}",
                 server_name(server)
             );
-            let rule = "S35 members: the members are those that the log names";
-            return Err(Violation::safety(rule, seen).server(server));
+            return Err(Rule::LoggedMembership.violated(seen).server(server));
         }
         let open = self.quorums.changes(image, image.committed(), image.last());
         if open.len() > 1 {
             let seen = format!("the log of {} has {open:x?}", server_name(server));
-            let rule = "S34 one change: new members are proposed when the last ones are committed";
-            return Err(Violation::safety(rule, seen).server(server));
+            return Err(Rule::SingleReconfiguration.violated(seen).server(server));
         }
         Ok(())
     }
@@ -203,8 +201,7 @@ impl Durability {
             server_name(server),
             zxid_name(zxid)
         );
-        let rule = "S32 marker: records of earlier epochs commit with their successor's marker";
-        Err(Violation::safety(rule, seen).server(server).at(zxid))
+        Err(Rule::EpochMarker.violated(seen).server(server).at(zxid))
     }
 
     /// Committed records are on the disks of a quorum. A disk that was lost, rots or states its own damage counts with
@@ -229,11 +226,11 @@ impl Durability {
             names.join(" ")
         );
         let rule = if rules.len() > 1 {
-            "S37 both quorums: new members are committed when quorums of the old and the new hold them"
+            Rule::JointQuorum
         } else {
-            "S21 durable quorum: what is committed is durable on a quorum"
+            Rule::DurableQuorum
         };
-        Err(Violation::safety(rule, seen).at(mark.0))
+        Err(rule.violated(seen).at(mark.0))
     }
 
     /// A server that lost its promise counts again only after it has heard of an epoch that all other voters have
@@ -258,9 +255,10 @@ impl Durability {
                     server_name(other),
                     accepted(other)
                 );
-                let rule =
-                    "S33 readmission: who forgot its promises counts again when all others follow";
-                return Err(Violation::safety(rule, seen).server(server).server(other));
+                return Err(Rule::Readmission
+                    .violated(seen)
+                    .server(server)
+                    .server(other));
             }
         }
         Ok(())
@@ -281,8 +279,8 @@ impl Durability {
             zxid_name(last),
             zxid_name(mark.0)
         );
-        let rule = "S22 survival: whoever can be elected holds everything that was committed";
-        Err(Violation::safety(rule, seen)
+        Err(Rule::CommitSurvival
+            .violated(seen)
             .server(leader)
             .at(mark.0)
             .at(last))
@@ -339,9 +337,10 @@ impl Durability {
             marker >> 32,
             zxid_name(mark.0)
         );
-        let rule =
-            "S6 complete leader: a leader has all that leaders of earlier epochs had committed";
-        Err(Violation::safety(rule, seen).server(server).at(mark.0))
+        Err(Rule::LeaderCompleteness
+            .violated(seen)
+            .server(server)
+            .at(mark.0))
     }
 
     /// A server's process is over.

@@ -6,6 +6,7 @@ use crate::chains::follows;
 use crate::collections::SortedSet;
 use crate::image::{Change, Mark};
 use crate::quorum_model::bit;
+use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_script::names::{server_name, zxid_name};
 use zab_core::Summary;
@@ -48,7 +49,8 @@ impl Durability {
         }
         self.records_claim_enough(server, change)?;
         if change.is_rebased {
-            self.exercised.insert("S24 D10");
+            Rule::CommittedSnapshot.checked();
+            Rule::LogRetention.checked();
             self.bases_are_committed(server)?;
         }
         self.log_reaches_back(server, change)?;
@@ -56,7 +58,8 @@ impl Durability {
         self.nothing_vanishes_unordered(server, &change.removed)?;
         self.nothing_rises_again(server, &change.added)?;
         if !change.removed.is_empty() {
-            self.exercised.insert("S16 S17");
+            Rule::SafeTruncation.checked();
+            Rule::TruncationIsFinal.checked();
         }
         let rules = &mut self.logs[server];
         let removed = change.removed.iter().map(|(zxid, _)| *zxid);
@@ -76,8 +79,7 @@ impl Durability {
                     zxid_name(*zxid),
                     zxid_name(before)
                 );
-                let rule = "S12 continuity: a log has no holes";
-                let violation = Violation::safety(rule, seen).server(server);
+                let violation = Rule::LogContinuity.violated(seen).server(server);
                 return Err(violation.at(*zxid).at(before));
             }
         }
@@ -92,7 +94,7 @@ impl Durability {
         let Some((first, _)) = change.added.first().filter(|_| is_appended) else {
             return Ok(());
         };
-        self.exercised.insert("D11");
+        Rule::NoUnderclaim.checked();
         let image = &self.images[server];
         let durable = image.before(*first);
         if image.proven() >= durable || durable <= image.base.0 {
@@ -105,8 +107,7 @@ impl Durability {
             zxid_name(durable),
             zxid_name(image.proven())
         );
-        let rule = "D11 underclaim: a record states all that was durable before it was written";
-        Err(Violation::safety(rule, seen).server(server).at(*first))
+        Err(Rule::NoUnderclaim.violated(seen).server(server).at(*first))
     }
 
     /// A snapshot that a log begins with is of committed state, and of the right history.
@@ -122,8 +123,10 @@ impl Durability {
             zxid_name(zxid),
             zxid_name(self.last_committed())
         );
-        let rule = "S24 committed snapshot: only committed state is written to a snapshot";
-        Err(Violation::safety(rule, seen).server(server).at(zxid))
+        Err(Rule::CommittedSnapshot
+            .violated(seen)
+            .server(server)
+            .at(zxid))
     }
 
     /// The newest snapshot may turn out damaged: an older one is worth something only with all records behind it.
@@ -136,8 +139,7 @@ impl Durability {
             server_name(server),
             zxid_name(zxid)
         );
-        let rule = "D10 reach: the log reaches back to the oldest snapshot that is kept";
-        Err(Violation::safety(rule, seen).server(server).at(zxid))
+        Err(Rule::LogRetention.violated(seen).server(server).at(zxid))
     }
 
     /// From its announcement to the end of its term a leader's history only grows.
@@ -146,8 +148,10 @@ impl Durability {
             return Ok(());
         };
         let seen = format!("{} leads and cut {}", server_name(server), zxid_name(*zxid));
-        let rule = "S13 initial history: a leader cuts nothing from its log";
-        Err(Violation::safety(rule, seen).server(server).at(*zxid))
+        Err(Rule::LeaderAppendOnly
+            .violated(seen)
+            .server(server)
+            .at(*zxid))
     }
 
     /// What was durable stays, unless a leader ordered it to be cut.
@@ -164,8 +168,7 @@ impl Durability {
             server_name(server),
             zxid_name(*zxid)
         );
-        let rule = "S23 nothing vanishes: what was durable stays unless a leader has it cut";
-        Err(Violation::safety(rule, seen).server(server).at(*zxid))
+        Err(Rule::LogDurability.violated(seen).server(server).at(*zxid))
     }
 
     /// What was cut comes back only if a leader sends it again.
@@ -179,8 +182,10 @@ impl Durability {
             server_name(server),
             zxid_name(*zxid)
         );
-        let rule = "S17 resurrection: what was cut stays gone until a leader sends it again";
-        Err(Violation::safety(rule, seen).server(server).at(*zxid))
+        Err(Rule::TruncationIsFinal
+            .violated(seen)
+            .server(server)
+            .at(*zxid))
     }
 
     /// A leader sends a server a record.
@@ -233,21 +238,19 @@ impl Durability {
         let rules = &mut self.logs[server];
         let (was_applied, was_committed) = (rules.applied, rules.committed);
         (rules.applied, rules.committed) = (applied, now.committed.0);
-        let violation = |rule, seen: String, zxid| {
+        let violation = |rule: Rule, seen: String, zxid| {
             let seen = format!("{} {seen}", server_name(server));
-            Err(Violation::safety(rule, seen).server(server).at(zxid))
+            Err(rule.violated(seen).server(server).at(zxid))
         };
         if applied < was_applied || now.committed.0 < was_committed {
             let (applied, committed) = (zxid_name(applied), zxid_name(now.committed.0));
             let seen = format!("went back to {applied} applied and {committed} committed");
-            let rule = "S30 monotone: applied and committed points never fall";
-            return violation(rule, seen, was_committed);
+            return violation(Rule::CommitPoint, seen, was_committed);
         }
         if applied > now.committed.0 {
             let committed = zxid_name(now.committed.0);
             let seen = format!("applied {} and committed {committed}", zxid_name(applied));
-            let rule = "S30 applied: only what is committed is applied";
-            return violation(rule, seen, applied);
+            return violation(Rule::CommitPoint, seen, applied);
         }
         let image = &self.images[server];
         // A leader's snapshot has taken the place of a longer log, and its server is about to hear
@@ -259,8 +262,7 @@ impl Durability {
             if !image.has(zxid) && !self.lost[server] {
                 let last = zxid_name(image.last());
                 let seen = format!("relies on {}, and its disk ends at {last}", zxid_name(zxid));
-                let rule = "S30 durable: what is applied, or said to be durable, is on the disk";
-                return violation(rule, seen, zxid);
+                return violation(Rule::CommitPoint, seen, zxid);
             }
         }
         Ok(())

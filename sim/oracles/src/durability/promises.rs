@@ -2,6 +2,7 @@
 
 use super::Durability;
 use crate::image::{DurablePromise, DurableStanding};
+use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_script::names::{server_name, zxid_name};
 
@@ -41,8 +42,7 @@ impl Durability {
                 server_name(server),
                 promise.accepted
             );
-            let rule = "S1 promise: a promise is never forgotten";
-            return Err(Violation::safety(rule, seen).server(server));
+            return Err(Rule::PromiseKept.violated(seen).server(server));
         }
         let highest = if storage == storage_id {
             accepted.max(promise.accepted)
@@ -68,8 +68,7 @@ impl Durability {
                 zxid_name(last),
                 promise.accepted
             );
-            let rule = "S2 epochs: nobody takes records of an epoch it has not promised";
-            return Err(Violation::safety(rule, seen).server(server).at(last));
+            return Err(Rule::EpochPromised.violated(seen).server(server).at(last));
         }
         Ok(())
     }

@@ -79,14 +79,14 @@ fn a_commit_of_what_nobody_proposed_is_noticed() {
 #[test]
 fn a_better_log_without_what_was_committed_is_noticed_when_it_becomes_durable() {
     let mut disks = two_of_three_hold_a_commit();
-    assert_eq!(short(hold(&mut disks, 2, E2)), "S22 survival");
+    assert_eq!(short(hold(&mut disks, 2, E2)), "S22 commit survival");
 }
 
 #[test]
 fn losing_a_committed_record_is_noticed_at_once_also_where_it_was_ordered() {
     let mut disks = two_of_three_hold_a_commit();
     disks.ordered_to_keep(1, E1);
-    assert_eq!(short(cut(&mut disks, 1, E1)), "S22 survival");
+    assert_eq!(short(cut(&mut disks, 1, E1)), "S22 commit survival");
     // A server that is known to have lost its promise elects no leader.
     let mut disks = two_of_three_hold_a_commit();
     disks.ordered_to_keep(1, E1);
@@ -101,7 +101,7 @@ fn losing_a_committed_record_is_noticed_at_once_also_where_it_was_ordered() {
 fn a_leader_without_what_earlier_epochs_committed_is_noticed() {
     let mut disks = two_of_three_hold_a_commit();
     disks.images[2].records.push((E2, 5));
-    assert_eq!(short(disks.established(2, 2)), "S6 complete leader");
+    assert_eq!(short(disks.established(2, 2)), "S6 leader completeness");
     // What a later epoch committed is nothing to a leader that comes late.
     let mut disks = two_of_three_hold_a_commit();
     disks.images[2].records.push((0, 5));
@@ -113,14 +113,14 @@ fn a_record_of_an_earlier_epoch_that_commits_before_the_marker_is_noticed() {
     let mut disks = two_of_three_hold_a_commit();
     hold(&mut disks, 0, E1 + 2).unwrap();
     hold(&mut disks, 1, E1 + 2).unwrap();
-    assert_eq!(short(commit(&mut disks, 2, E1 + 2)), "S32 marker");
+    assert_eq!(short(commit(&mut disks, 2, E1 + 2)), "S32 epoch marker");
 }
 
 #[test]
 fn holes_and_other_histories_are_noticed() {
     let mut disks = three();
     hold(&mut disks, 0, E1).unwrap();
-    assert_eq!(short(hold(&mut disks, 0, E1 + 2)), "S12 continuity");
+    assert_eq!(short(hold(&mut disks, 0, E1 + 2)), "S12 log continuity");
     let other = Change {
         added: vec![(E1, 8)],
         ..Change::default()
@@ -134,13 +134,16 @@ fn what_vanishes_without_an_order_is_noticed_and_what_is_ordered_is_not() {
     let mut disks = three();
     hold(&mut disks, 0, E1).unwrap();
     hold(&mut disks, 0, E1 + 1).unwrap();
-    assert_eq!(short(cut(&mut disks, 0, E1)), "S23 nothing vanishes");
+    assert_eq!(short(cut(&mut disks, 0, E1)), "S23 log durability");
     let mut disks = three();
     hold(&mut disks, 0, E1).unwrap();
     hold(&mut disks, 0, E1 + 1).unwrap();
     disks.ordered_to_keep(0, E1);
     cut(&mut disks, 0, E1).unwrap();
-    assert_eq!(short(hold(&mut disks, 0, E1 + 1)), "S17 resurrection");
+    assert_eq!(
+        short(hold(&mut disks, 0, E1 + 1)),
+        "S17 truncation is final"
+    );
 }
 
 #[test]
@@ -160,7 +163,7 @@ fn an_order_is_over_when_the_plan_was_acknowledged() {
     hold(&mut disks, 0, E1).unwrap();
     disks.ordered_to_keep(0, 0);
     disks.synchronised(0);
-    assert_eq!(short(cut(&mut disks, 0, 0)), "S23 nothing vanishes");
+    assert_eq!(short(cut(&mut disks, 0, 0)), "S23 log durability");
 }
 
 #[test]
@@ -169,7 +172,7 @@ fn a_leader_that_cuts_its_log_is_noticed() {
     hold(&mut disks, 0, E1).unwrap();
     disks.ordered_to_keep(0, 0);
     disks.leads(0, true);
-    assert_eq!(short(cut(&mut disks, 0, 0)), "S13 initial history");
+    assert_eq!(short(cut(&mut disks, 0, 0)), "S13 leader append-only");
 }
 
 #[test]
@@ -194,8 +197,14 @@ fn a_promise_that_falls_and_an_epoch_above_it_are_noticed() {
         standing: DurableStanding::Member,
     };
     disks.promise_is_kept(0, promise(5)).unwrap();
-    assert_eq!(short(disks.promise_is_kept(0, promise(4))), "S1 promise");
+    assert_eq!(
+        short(disks.promise_is_kept(0, promise(4))),
+        "S1 promise kept"
+    );
     hold(&mut disks, 0, E2).unwrap();
     disks.epochs_are_promised(0, promise(2)).unwrap();
-    assert_eq!(short(disks.epochs_are_promised(0, promise(1))), "S2 epochs");
+    assert_eq!(
+        short(disks.epochs_are_promised(0, promise(1))),
+        "S2 epoch promised"
+    );
 }

@@ -2,6 +2,7 @@
 
 use crate::history::past::in_order;
 use crate::model::code;
+use crate::rule::Rule;
 use crate::violation::Violation;
 use crate::wire::{FrameKind, Request, Tap};
 use sim_script::names::zxid_name;
@@ -35,8 +36,7 @@ pub fn reads_are_linearizable(taps: &[Tap]) -> Result<(), Violation> {
                     zxid_name(zxid),
                     zxid_name(floor)
                 );
-                let rule = "H16 linearizable: a read sees everything that was seen before it";
-                let violation = Violation::history(rule, seen).client(tap.client);
+                let violation = Rule::LinearizableReads.violated(seen).client(tap.client);
                 return Err(violation.server(tap.server).at(zxid).at(floor));
             }
         }

@@ -5,6 +5,7 @@ use crate::collections;
 use crate::collections::{SortedMap, SortedSet};
 use crate::history::answers::failure;
 use crate::model::code;
+use crate::rule::Rule;
 use crate::timeline::Timeline;
 use crate::txn::Change;
 use crate::violation::Violation;
@@ -55,8 +56,7 @@ pub(super) fn at_most_once(timeline: &Timeline, writes: &Writes<'_>) -> Result<(
                     "request {cxid} of session {session:#x} took effect again at {}",
                     zxid_name(zxid)
                 );
-                let rule = "H8 once: a request takes effect at most once";
-                return Err(Violation::history(rule, seen).at(zxid));
+                return Err(Rule::AtMostOnce.violated(seen).at(zxid));
             }
         }
     }
@@ -97,8 +97,7 @@ pub(super) fn writes_keep_their_order(
                     zxid_name(zxid),
                     zxid_name(*latest)
                 );
-                let rule = "H15 write order: the writes of a session take effect in order";
-                let violation = Violation::history(rule, seen).client(tap.client);
+                let violation = Rule::WriteOrder.violated(seen).client(tap.client);
                 return Err(violation.at(zxid).at(*latest));
             }
             *latest = zxid;
@@ -131,8 +130,7 @@ pub(super) fn failed_writes_change_nothing(
         {
             let (request, zxid) = (request.words(), zxid_name(entry.zxid));
             let seen = format!("{request} failed with error {error}, and took effect at {zxid}");
-            let rule = "H14 failed: a write that is answered with an error changes nothing";
-            let violation = Violation::history(rule, seen).client(tap.client);
+            let violation = Rule::FailedWrite.violated(seen).client(tap.client);
             return Err(violation.server(tap.server).at(entry.zxid));
         }
     }
@@ -166,8 +164,8 @@ pub(super) fn own_writes_are_seen(timeline: &Timeline, taps: &[Tap]) -> Result<(
                 zxid_name(shown),
                 zxid_name(*asked)
             );
-            let rule = "H13 own writes: a session that comes back sees what it wrote before";
-            return Err(Violation::history(rule, seen)
+            return Err(Rule::ReadYourWrites
+                .violated(seen)
                 .client(tap.client)
                 .server(tap.server)
                 .at(shown)
@@ -260,8 +258,8 @@ impl Past {
             zxid_name(*remembered),
             zxid_name(last_seen)
         );
-        let rule = "E12 seen: a client tells its next server what it has seen";
-        Err(Violation::history(rule, seen)
+        Err(Rule::LastZxidReported
+            .violated(seen)
             .client(tap.client)
             .server(tap.server)
             .at(*remembered)
@@ -294,8 +292,8 @@ impl Past {
             zxid_name(zxid),
             zxid_name(*last)
         );
-        let rule = "H3 session time: a session never goes back in time";
-        Err(Violation::history(rule, seen)
+        Err(Rule::SessionOrder
+            .violated(seen)
             .client(tap.client)
             .server(tap.server)
             .at(zxid)

@@ -9,6 +9,7 @@ use crate::collections;
 use crate::collections::SortedSet;
 use crate::history::answers::{Stamps, answer_matches, read_matches};
 use crate::model::{Answer, Model, QUOTAS, Writer};
+use crate::rule::Rule;
 use crate::timeline::Timeline;
 use crate::txn::Change;
 use crate::violation::Violation;
@@ -65,8 +66,7 @@ pub fn both_agree(timeline: &Timeline, taps: &[Tap]) -> Result<(), Violation> {
         return Ok(());
     }
     let seen = "no order of the first operations explains their answers".to_owned();
-    let rule = "H0 two judges: a search without stamps comes to the same verdict";
-    Err(Violation::history(rule, seen))
+    Err(Rule::IndependentSearch.violated(seen))
 }
 
 /// Searches for an order of the first operations that explains their answers.

@@ -5,6 +5,7 @@ use crate::chains::{follows, is_marker};
 use crate::durability::{Commit, Durability};
 use crate::image::DurableStanding;
 use crate::peer_frames::{Notification, PeerState};
+use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_script::names::{server_name, zxid_name};
 
@@ -25,8 +26,9 @@ pub(super) fn streamed_in_order(
         zxid_name(zxid),
         zxid_name(before)
     );
-    let rule = "S8 stream: a leader sends its log in order, without holes";
-    Err(violation(rule, seen, sending).at(zxid).at(before))
+    Err(violation(Rule::ProposalOrder, seen, sending)
+        .at(zxid)
+        .at(before))
 }
 
 /// A learner describes its history as its disk holds it, or will hold it after the writes under way: these writes come
@@ -57,8 +59,7 @@ pub(super) fn histories_are_stated_as_they_are(
         words(&stated),
         words(&held)
     );
-    let rule = "S20 honest position: what a learner says of its history is on its disk";
-    Err(violation(rule, seen, sending))
+    Err(violation(Rule::TruePosition, seen, sending))
 }
 
 /// A leader never orders a learner to cut a record that is in the leader's own log.
@@ -84,8 +85,9 @@ pub(super) fn shared_records_stay(
         zxid_name(last),
         zxid_name(*zxid)
     );
-    let rule = "S16 truncation: no leader has a record cut that it holds itself";
-    Err(violation(rule, seen, sending).server(sending.to).at(*zxid))
+    Err(violation(Rule::SafeTruncation, seen, sending)
+        .server(sending.to)
+        .at(*zxid))
 }
 
 /// A server that speaks for an epoch has promised the epoch durably.
@@ -103,8 +105,7 @@ pub(super) fn promised(
         name(sending),
         server_name(sending.to)
     );
-    let rule = "S20 promise: an epoch is spoken for only when its promise is durable";
-    Err(violation(rule, seen, sending))
+    Err(violation(Rule::TruePosition, seen, sending))
 }
 
 /// What is acknowledged is durable, and the log holds nothing but what this leader sent; the first
@@ -127,8 +128,7 @@ pub(super) fn acknowledged(
             zxid_name(zxid),
             before.map_or_else(|| "nothing".to_owned(), zxid_name)
         );
-        let rule = "S10 acknowledgement: acknowledgements begin with the plan and rise";
-        return Err(violation(rule, seen, sending).at(zxid));
+        return Err(violation(Rule::LegalMessages, seen, sending).at(zxid));
     }
     let image = holding.image;
     let ends = |rule, end: u64| {
@@ -142,12 +142,10 @@ pub(super) fn acknowledged(
         Err(violation(rule, seen, sending).at(zxid).at(end))
     };
     if !image.has(zxid) && !holding.is_corrupt {
-        let rule = "S18 honest ack: what is acknowledged is durable";
-        return ends(rule, image.last());
+        return ends(Rule::DurableAck, image.last());
     }
     if image.last() > link.sent && !holding.is_corrupt {
-        let rule = "S14 prefix: a synchronised log is a prefix of its leader's";
-        return ends(rule, image.last());
+        return ends(Rule::LogPrefix, image.last());
     }
     let is_fresh = image
         .promise
@@ -158,8 +156,7 @@ pub(super) fn acknowledged(
             name(sending),
             zxid_name(zxid)
         );
-        let rule = "S33 member: a transaction is acknowledged by members only";
-        return Err(violation(rule, seen, sending).at(zxid));
+        return Err(violation(Rule::Abstention, seen, sending).at(zxid));
     }
     Ok(before.is_none())
 }
@@ -179,8 +176,7 @@ pub(super) fn told(
             zxid_name(committed),
             zxid_name(link.sent)
         );
-        let rule = "S30 told: a learner is told to commit only what it was sent";
-        return Err(violation(rule, seen, sending).at(committed));
+        return Err(violation(Rule::CommitPoint, seen, sending).at(committed));
     }
     if committed > 0 && !link.is_serving {
         let seen = format!(
@@ -189,8 +185,7 @@ pub(super) fn told(
             server_name(sending.to),
             zxid_name(committed)
         );
-        let rule = "S10 serving: a learner is told to commit when it serves, not before";
-        return Err(violation(rule, seen, sending).at(committed));
+        return Err(violation(Rule::LegalMessages, seen, sending).at(committed));
     }
     let Some(epoch) = link.epoch else {
         return Ok(());
@@ -215,8 +210,7 @@ pub(super) fn voted(
     let is_looking = notification.state == PeerState::Looking;
     if forgot && is_looking && notification.vote.is_some() {
         let seen = format!("{} votes, being {:?}", name(sending), notification.standing);
-        let rule = "S33 vote: whoever forgot something proposes nobody";
-        return Err(violation(rule, seen, sending));
+        return Err(violation(Rule::Abstention, seen, sending));
     }
     let durable = holding.image.promise.map(|promise| promise.standing);
     let is_entitled = match durable {
@@ -230,8 +224,7 @@ pub(super) fn voted(
             name(sending),
             notification.standing
         );
-        let rule = "S20 vote: whoever votes stands where its disk says";
-        return Err(violation(rule, seen, sending));
+        return Err(violation(Rule::TruePosition, seen, sending));
     }
     if let Some((epoch, zxid, _)) = notification.vote.filter(|_| is_looking)
         && epoch != zxid >> 32
@@ -241,9 +234,7 @@ pub(super) fn voted(
             name(sending),
             zxid_name(zxid)
         );
-        let rule = "S20 vote's epoch: a vote shows the epoch of its history, not one that was \
-                    promised";
-        return Err(violation(rule, seen, sending).at(zxid));
+        return Err(violation(Rule::TruePosition, seen, sending).at(zxid));
     }
     Ok(())
 }

@@ -5,6 +5,7 @@ use crate::collections::{SortedMap, SortedSet};
 use crate::durability::Durability;
 use crate::image::DurableStanding;
 use crate::quorum_model::{Servers, all_agree, bit};
+use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_script::names::{server_name, zxid_name};
 
@@ -78,8 +79,7 @@ impl Leaders {
             server_name(first.0),
             first.1
         );
-        let rule = "S4 one leader: an epoch is announced by one leader in one of its starts";
-        Err(violation(rule, seen, sending).server(first.0))
+        Err(violation(Rule::ElectionSafety, seen, sending).server(first.0))
     }
 
     /// A leader announces an epoch once a quorum has promised the epoch to this leader, durably. A leader that founds
@@ -103,10 +103,9 @@ impl Leaders {
         let standing = disks.holding(sending.from).image.promise;
         let founds = standing.is_some_and(|it| it.standing == DurableStanding::Fresh);
         let (is_enough, rule) = if founds {
-            let rule = "S5 founding: an ensemble is founded by all of its servers, or a quorum of marked ones";
-            (disks.may_found(sending.from, set), rule)
+            (disks.may_found(sending.from, set), Rule::PromiseQuorum)
         } else {
-            let rule = "S5 promises: a leader announces an epoch that a quorum has promised to it";
+            let rule = Rule::PromiseQuorum;
             let rules = disks.quorums.rules_of(sending.from);
             (all_agree(&rules, set), rule)
         };
@@ -166,8 +165,7 @@ impl Leaders {
             zxid_name(zxid),
             followers.count_ones()
         );
-        let rule = "S7 early proposal: nothing is proposed before its epoch is established";
-        Err(violation(rule, seen, sending).at(zxid))
+        Err(violation(Rule::EpochEstablished, seen, sending).at(zxid))
     }
 }
 
@@ -187,6 +185,7 @@ fn earlier_epochs_are_delivered_first(
         zxid_name(zxid),
         zxid_name(applied)
     );
-    let rule = "S29 primary integrity: a leader has applied all of earlier epochs when it proposes";
-    Err(violation(rule, seen, sending).at(zxid).at(applied))
+    Err(violation(Rule::PrimaryIntegrity, seen, sending)
+        .at(zxid)
+        .at(applied))
 }

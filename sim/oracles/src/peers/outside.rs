@@ -2,6 +2,7 @@
 
 use super::{Sending, name};
 use crate::collections::{SortedMap, SortedSet};
+use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::Micros;
 use zk_types::ServerId;
@@ -68,7 +69,6 @@ impl Outside {
             name(sending),
             passed / 1_000
         );
-        let rule = "L10 outside: no server stays outside because it promised a later epoch";
-        Err(Violation::liveness(rule, seen).server(sending.from))
+        Err(Rule::NoLockout.violated(seen).server(sending.from))
     }
 }

@@ -1,6 +1,7 @@
 //! A leader does not keep learners from whom nothing comes.
 
 use super::{Sending, name};
+use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::Micros;
 use sim_script::names::server_name;
@@ -50,8 +51,7 @@ impl Silence {
                     silent / 1_000,
                     limit / 1_000
                 );
-                let rule = "L6 silence: a leader drops a learner from which nothing comes";
-                let violation = Violation::liveness(rule, seen);
+                let violation = Rule::SilentLearner.violated(seen);
                 return Err(violation.server(sending.from).server(sending.to));
             }
             (Some(_), _) => {}
@@ -91,7 +91,7 @@ mod tests {
             assert!(ping(&mut silence, time).is_ok(), "{time}");
         }
         let violation = ping(&mut silence, 14_900).unwrap_err();
-        assert_eq!(violation.short(), "L6 silence");
+        assert_eq!(violation.short(), "L6 silent learner");
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use super::{Sending, name};
 use crate::collections::SortedMap;
+use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::Micros;
 
@@ -28,7 +29,6 @@ impl Stalled {
             name(sending),
             stalled / 1_000
         );
-        let rule = "L13 dead disk: a leader whose disk answers nothing leads no more";
-        Err(Violation::liveness(rule, seen).server(sending.from))
+        Err(Rule::StalledLeader.violated(seen).server(sending.from))
     }
 }

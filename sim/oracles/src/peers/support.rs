@@ -2,6 +2,7 @@
 
 use crate::collections::SortedMap;
 use crate::quorum_model::{QuorumRule, Servers, bit};
+use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::Micros;
 use sim_script::names::server_name;
@@ -56,7 +57,6 @@ impl Support {
         }
         let (name, ms) = (server_name(leader), timeout / 1_000);
         let seen = format!("{name} still leads, and has not heard from a quorum for over {ms} ms");
-        let rule = "L14 quorum: a leader that does not hear from a quorum steps down";
-        Err(Violation::liveness(rule, seen).server(leader))
+        Err(Rule::CheckQuorum.violated(seen).server(leader))
     }
 }

@@ -85,7 +85,7 @@ fn an_acknowledgement_of_what_is_not_durable_is_noticed() {
         (7, 1, 0),
         Said::Ack { zxid: E1 + 1 },
     );
-    assert_eq!(short(early), "S18 honest ack");
+    assert_eq!(short(early), "S18 durable ack");
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn a_synchronised_log_with_more_than_was_sent_is_noticed() {
         (7, 1, 0),
         Said::Ack { zxid: E1 + 1 },
     );
-    assert_eq!(short(wrong), "S14 prefix");
+    assert_eq!(short(wrong), "S14 log prefix");
 }
 
 #[test]
@@ -122,7 +122,7 @@ fn a_position_that_the_disk_does_not_have_is_noticed() {
         counted: false,
     };
     let wrong = say(&mut peers, &mut disks, (8, 2, 0), stated);
-    assert_eq!(short(wrong), "S20 honest position");
+    assert_eq!(short(wrong), "S20 true position");
 }
 
 #[test]
@@ -135,7 +135,7 @@ fn a_leader_without_promises_and_a_second_leader_are_noticed() {
     peers.links.entry(9).or_default().epoch = Some(1);
     peers.links.entry(9).or_default().sent = E1;
     let second = say(&mut peers, &mut disks, (9, 2, 1), announced);
-    assert_eq!(short(second), "S4 one leader");
+    assert_eq!(short(second), "S4 election safety");
 
     disks.image_mut(2).promise = Some(DurablePromise {
         accepted: 2,
@@ -147,7 +147,7 @@ fn a_leader_without_promises_and_a_second_leader_are_noticed() {
         target: E1,
     };
     let alone = say(&mut peers, &mut disks, (9, 2, 1), announced);
-    assert_eq!(short(alone), "S5 promises");
+    assert_eq!(short(alone), "S5 promise quorum");
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn a_promise_that_counts_twice_is_noticed() {
         counted: true,
     };
     let twice = say(&mut peers, &mut disks, (8, 1, 2), again);
-    assert_eq!(short(twice), "S3 one promise");
+    assert_eq!(short(twice), "S3 single promise");
 }
 
 #[test]
@@ -183,7 +183,7 @@ fn a_proposal_before_its_epoch_is_established_is_noticed() {
         chain: 8,
     };
     let early = say(&mut peers, &mut disks, (9, 2, 1), proposal);
-    assert_eq!(short(early), "S7 early proposal");
+    assert_eq!(short(early), "S7 epoch established");
 }
 
 #[test]
@@ -211,7 +211,7 @@ fn a_gap_and_a_second_meaning_of_a_zxid_are_noticed() {
         chain: 4,
     };
     let gap = say(&mut peers, &mut disks, (7, 0, 1), gap);
-    assert_eq!(short(gap), "S8 stream");
+    assert_eq!(short(gap), "S8 proposal order");
     let (mut peers, mut disks) = a_follower_is_synchronised();
     disks.chains.histories_match(2, E1 + 1, 99).unwrap();
     let other = Said::Proposal {
@@ -226,7 +226,7 @@ fn a_gap_and_a_second_meaning_of_a_zxid_are_noticed() {
 fn cutting_what_the_leader_holds_itself_is_noticed() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
     let cut = say(&mut peers, &mut disks, (7, 0, 1), Said::Trunc { to: 0 });
-    assert_eq!(short(cut), "S16 truncation");
+    assert_eq!(short(cut), "S16 safe truncation");
 }
 
 #[test]
@@ -238,7 +238,7 @@ fn a_learner_that_is_told_more_than_it_was_sent_is_noticed() {
         (7, 0, 1),
         Said::Commit { zxid: E1 + 1 },
     );
-    assert_eq!(short(told), "S30 told");
+    assert_eq!(short(told), "S30 commit point");
 }
 
 #[test]
@@ -246,7 +246,7 @@ fn a_learner_that_is_told_to_commit_before_it_serves_is_noticed() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
     let early = Said::Commit { zxid: E1 };
     let told = say(&mut peers, &mut disks, (7, 0, 1), early);
-    assert_eq!(short(told), "S10 serving");
+    assert_eq!(short(told), "S10 legal messages");
 }
 
 #[test]
@@ -262,7 +262,7 @@ fn a_server_is_sent_proposals_until_the_batch_ends_in_which_it_loses_its_vote() 
     disks.quorums.learn(0, (&others.unwrap(), None));
     assert!(propose(&mut disks, E1 + 2).is_ok());
     disks.quorums.batch_ends(0);
-    assert_eq!(short(propose(&mut disks, E1 + 3)), "S33 observer");
+    assert_eq!(short(propose(&mut disks, E1 + 3)), "S45 observer stream");
 }
 
 #[test]
@@ -278,7 +278,7 @@ fn a_vote_with_an_epoch_of_which_there_is_no_history_is_noticed() {
         say(&mut peers, &mut disks, (9, 1, 0), said)
     };
     assert!(vote(1).is_ok());
-    assert_eq!(short(vote(2)), "S20 vote's epoch");
+    assert_eq!(short(vote(2)), "S20 true position");
 }
 
 #[test]
@@ -293,5 +293,5 @@ fn an_ensemble_that_is_founded_without_all_is_noticed() {
         target: E1,
     };
     let early = say(&mut peers, &mut disks, (7, 0, 1), announced);
-    assert_eq!(short(early), "S5 founding");
+    assert_eq!(short(early), "S5 promise quorum");
 }

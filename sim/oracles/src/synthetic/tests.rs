@@ -371,7 +371,7 @@ fn a_write_that_takes_effect_before_one_that_was_over_is_noticed() {
         entries: maker.entries,
         taps,
     };
-    assert_eq!(judge(&made).unwrap_err().short(), "H2 real time");
+    assert_eq!(judge(&made).unwrap_err().short(), "H2 real-time order");
 }
 
 #[test]
@@ -393,7 +393,7 @@ fn a_read_after_a_sync_that_misses_a_finished_write_is_noticed() {
         entries: maker.entries,
         taps,
     };
-    assert_eq!(judge(&made).unwrap_err().short(), "H6 sync");
+    assert_eq!(judge(&made).unwrap_err().short(), "H6 sync barrier");
 }
 
 /// A client that sees what another one wrote, and comes back to a server that does not know it yet. `said` is what the
@@ -430,9 +430,12 @@ fn moved_to_a_server_behind(said: impl Fn(u64) -> u64) -> History {
 #[test]
 fn a_client_that_moves_to_a_server_behind_it_is_noticed() {
     let honest = moved_to_a_server_behind(|seen| seen);
-    assert_eq!(judge(&honest).unwrap_err().short(), "E8 ahead");
+    assert_eq!(judge(&honest).unwrap_err().short(), "E8 no stale server");
     let forgetful = moved_to_a_server_behind(|_| 0);
-    assert_eq!(judge(&forgetful).unwrap_err().short(), "E12 seen");
+    assert_eq!(
+        judge(&forgetful).unwrap_err().short(),
+        "E12 last zxid reported"
+    );
 }
 
 #[test]

@@ -7,6 +7,7 @@ use super::player::Player;
 use client_core::{ClientRequest, Create, CreateMode, CreateReply, MultiOp, Watcher};
 use sim::real::{Blob, Deed, LogFile};
 use sim::{Ask, Fact, Micros, Verdict};
+use sim_oracles::rule::Rule;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
@@ -20,7 +21,7 @@ const PROOFS: usize = 3;
 /// Why service did not come back.
 pub(crate) struct Missing {
     pub(crate) verdict: Verdict,
-    pub(crate) rule: &'static str,
+    pub(crate) rule: Rule,
     pub(crate) seen: String,
 }
 
@@ -28,7 +29,7 @@ impl Missing {
     fn service(seen: String) -> Self {
         Missing {
             verdict: Verdict::Liveness,
-            rule: "L1 recovery: when nothing hinders it, service comes back",
+            rule: Rule::Recovery,
             seen,
         }
     }
@@ -36,7 +37,7 @@ impl Missing {
     pub(crate) fn server(seen: String) -> Self {
         Missing {
             verdict: Verdict::Liveness,
-            rule: "L3 running: no server ends by itself",
+            rule: Rule::EveryServerServes,
             seen,
         }
     }
@@ -44,7 +45,7 @@ impl Missing {
     pub(crate) fn fact(fact: &Fact) -> Self {
         Missing {
             verdict: Verdict::Harness,
-            rule: "every line of a scenario is played",
+            rule: Rule::ScenarioPlayed,
             seen: format!("nothing came of `when {fact}`"),
         }
     }

@@ -3,6 +3,7 @@
 mod plans;
 
 use super::{Blob, Evidence, Finding, LogFile, Piece, Speaker, Target, durable, judge, logs};
+use sim_oracles::rule::Rule;
 use sim_script::scenario::{Scenario, Verdict};
 use zk_types::{Record, Zxid};
 
@@ -55,7 +56,7 @@ fn data_that_nobody_wrote_are_noticed() {
     // The answer to a read: five bytes that a client wrote.
     said(&mut evidence, b"\0\0\0\x05proof")[4] = b'P';
     let finding = judge(&evidence);
-    assert_eq!(rule(&finding), "H4 read");
+    assert_eq!(rule(&finding), "H4 read result");
     assert_eq!(finding.verdict, Verdict::History);
 }
 
@@ -64,7 +65,7 @@ fn an_event_that_never_came_is_noticed() {
     let mut evidence = evidence();
     let deleted = b"\0\0\0\x02\0\0\0\x03\0\0\0\x02/e";
     said(&mut evidence, deleted)[deleted.len() - 1] = b'f';
-    assert_eq!(rule(&judge(&evidence)), "W2 once");
+    assert_eq!(rule(&judge(&evidence)), "W2 watch fires");
 }
 
 #[test]
@@ -77,7 +78,7 @@ fn an_acknowledged_write_that_no_log_has_is_noticed() {
     }
     let torn = logs::committed(Target::Apache, &evidence.logs).expect("they agree");
     assert!(torn.len() < whole.len());
-    assert_eq!(rule(&judge(&evidence)), "H5 committed");
+    assert_eq!(rule(&judge(&evidence)), "H5 read committed");
 }
 
 #[test]
@@ -90,7 +91,7 @@ fn a_write_that_took_effect_in_another_way_is_noticed() {
             file.bytes.0[at + 5] = b'f';
         }
     }
-    assert_eq!(rule(&judge(&evidence)), "H1 effect");
+    assert_eq!(rule(&judge(&evidence)), "H1 write result");
 }
 
 #[test]
@@ -102,7 +103,7 @@ fn servers_whose_logs_differ_are_noticed() {
     let at = all.position(|bytes| bytes == path).expect("it is logged");
     file.bytes.0[at + 5] = b'f';
     let finding = judge(&evidence);
-    assert_eq!(rule(&finding), "S26 agreement");
+    assert_eq!(rule(&finding), "S26 state machine safety");
     assert_eq!(finding.verdict, Verdict::Safety);
 }
 
@@ -116,7 +117,7 @@ fn a_session_that_ended_early_is_noticed() {
     for piece in &mut silent.pieces {
         piece.time += 8_000_000;
     }
-    assert_eq!(rule(&judge(&evidence)), "E3 not early");
+    assert_eq!(rule(&judge(&evidence)), "E3 no early expiry");
 }
 
 #[test]
@@ -125,7 +126,7 @@ fn bytes_that_are_no_frame_are_noticed() {
     let answer = pieces(&mut evidence).find(|piece| piece.from == Speaker::Server);
     answer.expect("they answer").bytes.0[0] = 0xff;
     let finding = judge(&evidence);
-    assert_eq!(rule(&finding), "servers send well-formed frames");
+    assert_eq!(rule(&finding), Rule::ServerFrames.title());
 }
 
 /// The records that a world committed, and the logs on its servers' disks at the end.

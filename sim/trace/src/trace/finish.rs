@@ -187,7 +187,12 @@ mod tests {
             recorder.applied(server, zxid);
         }
         recorder.step(9);
-        recorder.violation(&Violation::safety("rule", "seen".to_owned()).server(0).at(7));
+        recorder.violation(
+            &sim_oracles::rule::Rule::Integrity
+                .violated("seen".to_owned())
+                .server(0)
+                .at(7),
+        );
         let event = recorder.trace.events.last().expect("it is there");
         assert_eq!((event.kind, event.lane), (Kind::Violation, 0));
         assert_eq!(event.causes, [0, 3]);

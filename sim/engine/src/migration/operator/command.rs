@@ -8,6 +8,7 @@ use crate::world::World;
 use ops_core::finish::{Error, Finish, Input, Options, Output, Write};
 use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent};
 use sim_oracles::collections::SortedMap;
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::names::client_name;
 use sim_script::settings::migration::{Setup, host};
@@ -116,8 +117,6 @@ impl Command {
             client_name(client),
             host(server)
         );
-        let rule =
-            "M2 drained: the cutover is not requested while a client is connected to an old server";
-        Err(Violation::safety(rule, seen).client(client))
+        Err(Rule::OldServersDrained.violated(seen).client(client))
     }
 }

@@ -5,14 +5,12 @@ use crate::operator::id_of;
 use crate::operator::reconfig_oracle::one_line;
 use ops_core::members::Command;
 use sim_core::internal::Rng;
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::members::address;
 use std::fmt;
 use zk_types::PeerRole::{Observer, Participant};
 use zk_types::{Member, Membership, PeerRole, ServerId};
-
-const RULE: &str =
-    "O4 as meant: a members command gives each server the role that the operator meant";
 
 /// A command. Servers count from 0.
 #[derive(Clone, Debug)]
@@ -128,7 +126,7 @@ impl Intent {
             "`members {self}` gives server {id} a vote, from {}",
             one_line(first)
         );
-        Err(Violation::safety(RULE, seen))
+        Err(Rule::IntendedRoles.violated(seen))
     }
 
     /// The command has succeeded. It saw these members first and last.
@@ -157,7 +155,7 @@ impl Intent {
         }
         let (first, last) = (one_line(first), one_line(last));
         let seen = format!("`members {self}` has succeeded, from {first} to {last}");
-        Err(Violation::safety(RULE, seen))
+        Err(Rule::IntendedRoles.violated(seen))
     }
 
     /// The command has refused its arguments.
@@ -166,10 +164,7 @@ impl Intent {
         if reuses_id || matches!(self, Intent::Typo(_)) {
             return Ok(());
         }
-        Err(Violation::safety(
-            RULE,
-            format!("`members {self}` says: {message}"),
-        ))
+        Err(Rule::IntendedRoles.violated(format!("`members {self}` says: {message}")))
     }
 }
 

@@ -5,6 +5,7 @@ use crate::host::Context;
 use client_core::{ClientError, ClientRequest, ConnectionState, End, Output, Response, Ticket};
 use sim_core::internal::{Domain, Port, Side};
 use sim_oracles::clients::{Record, Watched};
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_oracles::wire::Tap;
 use sim_trace::trace::Kind;
@@ -36,8 +37,7 @@ impl SimClient {
                     let tap = self.tap.expect("clients send over a connection that is up");
                     if taps[tap].up(when, &bytes).is_err() {
                         let seen = format!("{} sends bytes that are no frame", self.name());
-                        let rule = "clients send well-formed frames";
-                        return Err(Violation::history(rule, seen).client(self.index));
+                        return Err(Rule::ClientFrames.violated(seen).client(self.index));
                     }
                     let conn = self
                         .conn
@@ -69,7 +69,7 @@ impl SimClient {
                     });
                     let request = self.asked.remove(&ticket).ok_or_else(|| {
                         let seen = format!("{} settles {ticket:?} again", self.name());
-                        Violation::history("a request is settled once", seen).client(self.index)
+                        Rule::SingleCompletion.violated(seen).client(self.index)
                     })?;
                     self.answered += u64::from(zxid.is_some());
                     if let Some(zxid) = zxid {
@@ -152,8 +152,7 @@ impl SimClient {
             "{} told of {request:?} at {zxid:#x}, {came:x?} came",
             self.name()
         );
-        let rule = "a user is told what the server answered";
-        Err(Violation::history(rule, seen).client(self.index))
+        Err(Rule::FaithfulResult.violated(seen).client(self.index))
     }
 
     /// Every answer that came was told to the client's user.
@@ -161,8 +160,7 @@ impl SimClient {
         match tap {
             Some(tap) if !tap.unclaimed.is_empty() => {
                 let seen = format!("{} told nobody of {:x?}", self.name(), tap.unclaimed);
-                let rule = "a user is told what the server answered";
-                Err(Violation::history(rule, seen).client(self.index))
+                Err(Rule::FaithfulResult.violated(seen).client(self.index))
             }
             Some(_) | None => Ok(()),
         }
@@ -189,8 +187,7 @@ impl SimClient {
                 let may_end = cx.settings.roaming > 0 || cx.settings.is_watched;
                 if end == End::Expired && cx.settings.is_calm() && !may_end {
                     let seen = format!("the session of {} expired", self.name());
-                    let rule = "G13 calm: without faults no session expires that its client keeps";
-                    return Err(Violation::history(rule, seen).client(self.index));
+                    return Err(Rule::SessionKept.violated(seen).client(self.index));
                 }
             }
         }

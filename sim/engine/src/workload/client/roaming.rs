@@ -5,6 +5,7 @@ use crate::host::Context;
 use crate::panics;
 use client_core::{Roster, Ticket, Transport};
 use sim_core::internal::Domain;
+use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_oracles::wire::Tap;
 use sim_script::members::address;
@@ -80,8 +81,7 @@ impl SimClient {
                     "{} has the members of {read}, not of {version}",
                     self.name()
                 );
-                let rule = "G22 members: a client that follows the members learns the last ones";
-                Err(Violation::history(rule, seen).client(self.index))
+                Err(Rule::MembersLearned.violated(seen).client(self.index))
             }
             Some(_) | None => Ok(()),
         }
@@ -97,15 +97,14 @@ impl SimClient {
         panics::catch(|| machine.use_servers(Instant::from_micros(now), roster)).map_err(
             |panic| {
                 let seen = format!("{} panicked: {panic}", self.name());
-                Violation::safety("a client never panics", seen).client(self.index)
+                Rule::NoClientPanic.violated(seen).client(self.index)
             },
         )?;
         self.outputs(taps, cx)?;
         match self.machine.server() {
             Some(server) if !names.contains(&server_name(server)) && !self.is_closing => {
                 let seen = format!("{} stays at {}", self.name(), server_name(server));
-                let rule = "G23 roster: a client uses only the servers that it is given";
-                Err(Violation::history(rule, seen).client(self.index))
+                Err(Rule::ServerList.violated(seen).client(self.index))
             }
             Some(_) | None => Ok(()),
         }
@@ -124,4 +123,18 @@ pub(super) fn whole_roster(settings: &Settings) -> Roster {
 /// Where a server takes clients, as its line among the members says.
 fn place(server: usize) -> String {
     format!("{}:2181", address(server))
+}
+
+impl sim_oracles::observation::Client for SimClient {
+    fn open_tap(&self) -> Option<usize> {
+        SimClient::open_tap(self)
+    }
+
+    fn watches(&self) -> &sim_oracles::clients::Watches {
+        &self.watches
+    }
+
+    fn knows_the_members(&self, version: u64) -> Result<(), Violation> {
+        SimClient::knows_the_members(self, version)
+    }
 }

@@ -1,32 +1,30 @@
 //! The verdict at the end of a world: on the whole history, and on the final trees.
 
 use super::Oracles;
-use crate::host::Host;
-use crate::report::exercised::occurred;
-use crate::workload::client::SimClient;
+use crate::acl::Id;
+use crate::admission::check_admission;
+use crate::closes::judge_closes;
+use crate::history::Writes;
+use crate::history::search::both_agree;
+use crate::model::{CONFIG, QUOTAS};
+use crate::observation::{Client, Server};
+use crate::rule::Rule;
+use crate::sessions::{Homes, Move};
+use crate::timeline::Timeline;
+use crate::violation::Violation;
+use crate::watches::AtEnd;
+use crate::wire::Tap;
+use crate::{history, memory, reaping, resumes, sessions, syncs, watches};
 use sim_core::internal::Micros;
-use sim_oracles::acl::Id;
-use sim_oracles::admission::check_admission;
-use sim_oracles::closes::judge_closes;
-use sim_oracles::history::Writes;
-use sim_oracles::history::search::both_agree;
-use sim_oracles::model::{CONFIG, QUOTAS};
-use sim_oracles::sessions::{Homes, Move};
-use sim_oracles::timeline::Timeline;
-use sim_oracles::violation::Violation;
-use sim_oracles::watches::AtEnd;
-use sim_oracles::wire::Tap;
-use sim_oracles::{history, memory, reaping, resumes, sessions, syncs, watches};
 use sim_script::names::server_name;
 use sim_script::settings::{Locality, Rollout};
 use zk_types::{ErrorCode, Identity, Zxid};
 
 impl Oracles {
     /// Why not all servers agree yet.
-    pub(crate) fn disagreement(&self, hosts: &[Host]) -> Option<String> {
+    pub fn disagreement(&self, hosts: &[impl Server]) -> Option<String> {
         for (server, host) in hosts.iter().enumerate() {
-            let replica = host.replica()?;
-            let applied = replica.observe().applied;
+            let applied = host.observe()?.applied;
             if applied != self.ledger.last() {
                 let last = self.ledger.last();
                 let name = server_name(server);
@@ -37,12 +35,12 @@ impl Oracles {
     }
 
     /// Checks everything; `held` says how many connections of clients each server has.
-    pub(crate) fn verdict(
+    pub fn verdict<C: Client, S: Server>(
         &self,
         (taps, held): (&[Tap], &[usize]),
-        clients: &[SimClient],
+        clients: &[C],
         moves: &[Move],
-        hosts: &[Host],
+        hosts: &[S],
         (end, is_healthy): ((Micros, Micros), bool),
     ) -> Result<(), Violation> {
         check_admission(taps, self.throttles.wait_max > 0)?;
@@ -95,15 +93,15 @@ impl Oracles {
         let homes = Homes {
             starts: &self.starts,
             snapshots: &self.peers.snapshots,
-            clock_rates: hosts.iter().map(Host::clock_rate).collect(),
+            clock_rates: hosts.iter().map(S::clock_rate).collect(),
         };
         sessions::judge_homes(&timeline, taps, &homes)?;
         // A new leader also gives the previous one time to notice that it was replaced.
         let led_since = self.leaders.last_key_value().map(|(_, term)| term.since);
         let outwaited = led_since.zip(self.failover_timeout);
         let outwaited = outwaited.map_or(0, |(since, timeout)| since + 4 * timeout);
-        let resumed = |(host, (_, stepped)): (&Host, &(Micros, Micros))| {
-            host.resumed_at.max(*stepped).max(outwaited)
+        let resumed = |(host, (_, stepped)): (&S, &(Micros, Micros))| {
+            host.resumed_at().max(*stepped).max(outwaited)
         };
         let resumed: Vec<Micros> = hosts.iter().zip(&self.steps).map(resumed).collect();
         if is_healthy {
@@ -114,7 +112,7 @@ impl Oracles {
                 Some(self.ledger.entries()[index].time)
             })?;
         }
-        let open_tap = |client: &SimClient| client.open_tap().filter(|_| is_healthy);
+        let open_tap = |client: &C| client.open_tap().filter(|_| is_healthy);
         let open: Vec<usize> = clients.iter().filter_map(open_tap).collect();
         let mut waiting = vec![Vec::new(); hosts.len()];
         for (number, tap) in taps.iter().enumerate() {
@@ -130,7 +128,7 @@ impl Oracles {
         }
         for client in clients {
             client
-                .watches
+                .watches()
                 .judge(&timeline, open_tap(client).is_some())?;
             if let (Some(_), Some(members)) = (open_tap(client), timeline.last.node(CONFIG)) {
                 client.knows_the_members(members.mzxid)?;
@@ -142,40 +140,12 @@ impl Oracles {
             }
             // The server cannot know that a connection ended in silence.
             let knows_all = held[server] == waiting[server].len();
-            if let Some(replica) = host.replica().filter(|_| knows_all) {
-                let has = replica.observe().watches;
+            if let Some(observed) = host.observe().filter(|_| knows_all) {
+                let has = observed.watches;
                 watches::none_is_left_over(server, has, &waiting[server])?;
             }
         }
         Ok(())
-    }
-
-    /// The rules about servers and disks that the run exercised; see [`crate::report::exercised`].
-    pub(crate) fn exercised(&self) -> impl Iterator<Item = &'static str> {
-        let has_commits = !self.ledger.entries().is_empty();
-        let has_peers = has_commits && !self.peers.rounds.is_empty();
-        let has_restarts = self.starts.iter().any(|starts| starts.len() > 1);
-        let common = occurred([
-            (
-                has_commits,
-                "S1 S2 S11 S12 S13 S15 S21 S22 S25 S26 S27 S30 S40 D3 D5",
-            ),
-            (
-                has_peers,
-                "S3 S4 S5 S7 S8 S9 S10 S14 S18 S19 S20 S31 S33 S41 L6",
-            ),
-            (self.leaders.len() > 1, "S6 S28 S29 S32"),
-            (
-                self.holding.0 == Rollout::Everywhere && self.holds.has_losses(),
-                "E13 E14 E15",
-            ),
-            (has_commits && self.demands_linearizable_reads, "H16"),
-            (has_restarts, "S23 D1 D6"),
-            (self.durability.quorums.has_changed(), "S34 S35 S37"),
-            (!self.peers.snapshots.is_empty(), "D8"),
-            (self.peers.support.has_stepped_down, "L14"),
-        ]);
-        common.chain(self.durability.exercised.iter().copied())
     }
 
     /// Whether the world is in the sample, one in a hundred, whose history is also searched.
@@ -187,19 +157,14 @@ impl Oracles {
 }
 
 /// The nodes of a server are exactly the nodes of the model.
-fn same_tree(server: usize, host: &Host, timeline: &Timeline) -> Result<(), Violation> {
-    let Some(replica) = host.replica() else {
+fn same_tree(server: usize, host: &impl Server, timeline: &Timeline) -> Result<(), Violation> {
+    let Some(observed) = host.observe() else {
         return Ok(());
     };
-    let observed = replica.observe();
     let tree = observed.tree;
     let violation = |seen: String| {
         let seen = format!("{} {seen}", server_name(server));
-        Err(Violation::history(
-            "H10 tree: the final tree is what the transactions make",
-            seen,
-        )
-        .server(server))
+        Err(Rule::FinalTree.violated(seen).server(server))
     };
     let model = &timeline.last;
     if tree.node_count() != model.count() {
@@ -250,7 +215,7 @@ fn same_tree(server: usize, host: &Host, timeline: &Timeline) -> Result<(), Viol
             return violation(format!("counts {} bytes of {bytes}", tree.memory_bytes()));
         }
     }
-    let open = observed.sessions.len();
+    let open = observed.session_count;
     if open != model.sessions.len() {
         return violation(format!("has {open} sessions of {}", model.sessions.len()));
     }

@@ -3,11 +3,11 @@
 //! A misapplied write leaves a negative `mtime` on `/zookeeper`, its *mark*. Snapshots carry it to other servers.
 
 use super::Oracles;
-use crate::host::Host;
-use replica::{Notice, Replica};
-use sim_oracles::collections::SortedMap;
-use sim_oracles::quorum_model::{QuorumRule, Servers, bit};
-use sim_oracles::violation::Violation;
+use crate::collections::SortedMap;
+use crate::observation::{Notice, Observation, Server};
+use crate::quorum_model::{QuorumRule, Servers, bit};
+use crate::rule::Rule;
+use crate::violation::Violation;
 use sim_script::names::server_name;
 use sim_script::settings::Settings;
 use zab_core::Role;
@@ -56,12 +56,12 @@ impl Divergence {
         self.armed &= !bit(server);
     }
 
-    pub(super) fn look_at(&mut self, server: usize, replica: &Replica) {
+    pub(super) fn look_at(&mut self, server: usize, observed: &Observation<'_>) {
         if self.misapplied == 0 {
             return;
         }
         self.wrong &= !bit(server);
-        if let Some(mark) = mark_of(replica) {
+        if let Some(mark) = mark_of(observed) {
             self.wrong |= bit(server);
             self.armed &= !bit(server);
             *self.holders.entry(mark).or_default() |= bit(server);
@@ -69,8 +69,8 @@ impl Divergence {
     }
 }
 
-fn mark_of(replica: &Replica) -> Option<i64> {
-    let mtime = replica.tree().stat("/zookeeper")?.mtime.0;
+fn mark_of(observed: &Observation<'_>) -> Option<i64> {
+    let mtime = observed.tree.stat("/zookeeper")?.mtime.0;
     (mtime < 0).then_some(mtime)
 }
 
@@ -80,17 +80,17 @@ fn is_majority(rule: &QuorumRule, servers: Servers) -> bool {
 }
 
 impl Oracles {
-    pub(crate) fn may_diverge(&self, server: usize) -> bool {
+    pub fn may_diverge(&self, server: usize) -> bool {
         let divergence = &self.divergence;
         divergence.misapplied < MISAPPLIED_MAX && divergence.at_risk() & bit(server) == 0
     }
 
-    pub(crate) fn has_misapplied(&self) -> bool {
+    pub fn has_misapplied(&self) -> bool {
         self.divergence.misapplied > 0
     }
 
     /// A server is going to misapply a write. Returns its mark.
-    pub(crate) fn misapplies(&mut self, server: usize) -> i64 {
+    pub fn misapplies(&mut self, server: usize) -> i64 {
         let divergence = &mut self.divergence;
         if divergence.misapplied == 0 {
             divergence.installs_before = self.peers.snapshots.len();
@@ -101,41 +101,38 @@ impl Oracles {
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "no other notice counts")]
-    pub(crate) fn check_digest_notice(
+    pub fn check_digest_notice(
         &mut self,
         server: usize,
-        replica: &Replica,
-        notice: &Notice,
+        observed: &Observation<'_>,
+        notice: Notice<'_>,
     ) -> Result<(), Violation> {
         match notice {
-            Notice::Diverged { .. }
-            | Notice::LearnerDiverged { .. }
-            | Notice::DigestMismatch { .. }
+            Notice::Diverged | Notice::LearnerDiverged | Notice::DigestMismatch
                 if !self.has_misapplied() =>
             {
-                let seen = format!("{} reports {notice:?}", server_name(server));
-                let rule = "S41 false alarm: digests differ only after a write was misapplied";
-                return Err(Violation::safety(rule, seen).server(server));
+                let seen = format!("{} reports that digests differ", server_name(server));
+                return Err(Rule::NoFalseAlarm.violated(seen).server(server));
             }
-            Notice::Diverged { .. } => {
-                self.check_majority(server, mark_of(replica))?;
-                self.durability.exercised.insert("S42 L19");
+            Notice::Diverged => {
+                self.check_majority(server, mark_of(observed))?;
+                Rule::DigestMajority.checked();
+                Rule::DivergenceHealed.checked();
                 self.durability.sets_aside(server);
             }
-            Notice::FilesSetAside { .. } if self.durability.is_member(server) => {
+            Notice::FilesSetAside if self.durability.is_member(server) => {
                 let seen = format!(
                     "{} has emptied its log, and its disk lets it vote",
                     server_name(server)
                 );
-                let rule = "S42 vote: a server gives up its vote before it discards its data";
-                return Err(Violation::safety(rule, seen).server(server));
+                return Err(Rule::DigestMajority.violated(seen).server(server));
             }
-            Notice::FilesSetAside { .. } => {
+            Notice::FilesSetAside => {
                 self.durability.has_set_aside(server);
                 self.ledger.jumped(server, Zxid::ZERO)?;
             }
-            Notice::DigestMismatch { .. } => self.divergence.alarmed |= bit(server),
-            Notice::Role(_) => self.divergence.alarmed &= !bit(server),
+            Notice::DigestMismatch => self.divergence.alarmed |= bit(server),
+            Notice::Role { .. } => self.divergence.alarmed &= !bit(server),
             _ => {}
         }
         Ok(())
@@ -159,19 +156,19 @@ impl Oracles {
             return Ok(());
         }
         let seen = format!("{} sets its files aside", server_name(server));
-        let rule = "S42 majority: a server discards its data only if a majority has another tree";
-        Err(Violation::safety(rule, seen).server(server))
+        Err(Rule::DigestMajority.violated(seen).server(server))
     }
 
     /// Why different trees are neither healed nor rightly left with an alarm.
-    pub(crate) fn unhealed(&self, hosts: &[Host]) -> Option<String> {
+    pub fn unhealed(&self, hosts: &[impl Server]) -> Option<String> {
         let divergence = &self.divergence;
         let comparing = (0..hosts.len()).filter(|server| divergence.comparing & bit(*server) != 0);
-        let replicas = comparing.filter_map(|server| Some((server, hosts[server].replica()?)));
-        let leads =
-            |(_, replica): &(usize, &Replica)| matches!(replica.role(), Role::Leading { .. });
+        let replicas = comparing.filter_map(|server| Some((server, hosts[server].observe()?)));
+        let leads = |(_, observed): &(usize, Observation<'_>)| {
+            matches!(observed.zab.role, Role::Leading { .. })
+        };
         let (leader, led) = replicas.clone().find(leads)?;
-        let (other, _) = { replicas }.find(|(_, replica)| mark_of(replica) != mark_of(led))?;
+        let (other, _) = { replicas }.find(|(_, observed)| mark_of(observed) != mark_of(&led))?;
         let right = divergence.comparing & !divergence.wrong;
         let rules = self.durability.quorums.rules_of(leader);
         // A tree that was copied during the mismatch settles nothing.

@@ -1,11 +1,11 @@
 //! The scrub blames only corrupt files, keeps them from learners, and makes up for them.
 
 use super::Oracles;
-use crate::host::Host;
-use replica::{Notice, Replica};
+use crate::image::is_snapshot;
+use crate::observation::{Notice, Observation, Server};
+use crate::rule::Rule;
+use crate::violation::Violation;
 use sim_core::internal::SimDisk;
-use sim_oracles::image::is_snapshot;
-use sim_oracles::violation::Violation;
 use sim_script::names::server_name;
 use wal::{DiskOp, DiskTask, File};
 use xxhash_rust::xxh3::xxh3_64;
@@ -35,35 +35,36 @@ fn is_intact(disk: &SimDisk, snapshot: &File) -> bool {
 }
 
 impl Oracles {
-    pub(crate) fn scrub_read_failed(&mut self, server: usize) {
+    pub fn scrub_read_failed(&mut self, server: usize) {
         self.scrubs[server].has_cause = true;
     }
 
-    pub(crate) fn check_scrub_notice(
+    pub fn check_scrub_notice(
         &mut self,
         server: usize,
-        replica: &Replica,
-        notice: &Notice,
+        observed: &Observation<'_>,
+        notice: Notice<'_>,
     ) -> Result<(), Violation> {
         let scrub = &mut self.scrubs[server];
-        if let Notice::SnapshotTaken { .. } | Notice::FilesSetAside { .. } = notice {
+        if let Notice::SnapshotTaken | Notice::FilesSetAside = notice {
             scrub.reported.clear();
         } else if let Notice::FileCorrupt(file) = notice {
             if !scrub.has_cause {
                 let seen = format!("{} reports {}", server_name(server), file.name);
-                let rule = "D12 scrub: only corrupt files are reported";
-                return Err(Violation::safety(rule, seen).server(server));
+                return Err(Rule::AccurateScrub.violated(seen).server(server));
             }
             scrub
                 .reported
-                .push((file.clone(), replica.newest_snapshot()));
-            self.durability.exercised.insert("D12 D13 L20");
+                .push((file.clone(), observed.newest_snapshot));
+            Rule::AccurateScrub.checked();
+            Rule::Quarantine.checked();
+            Rule::ScrubRepair.checked();
         }
         Ok(())
     }
 
     /// A server asks its disk for something.
-    pub(crate) fn check_snapshot_read(
+    pub fn check_snapshot_read(
         &self,
         server: usize,
         task: &DiskTask,
@@ -77,17 +78,16 @@ impl Oracles {
             && !is_intact(disk, file)
         {
             let seen = format!("{} reads {} for a learner", server_name(server), file.name);
-            let rule = "D13 quarantine: a snapshot that was found corrupt is sent to nobody";
-            return Err(Violation::safety(rule, seen).server(server));
+            return Err(Rule::Quarantine.violated(seen).server(server));
         }
         Ok(())
     }
 
     /// Which server of a run with scrubbing still needs a new snapshot.
-    pub(crate) fn unrepaired(&self, hosts: &[Host]) -> Option<String> {
-        let needs_one = |(host, scrub): (&Host, &Scrub)| {
-            let newest = host.replica().and_then(Replica::newest_snapshot);
-            let is_corrupt = |id| !is_intact(&host.disk, &wal::snapshot_file(id));
+    pub fn unrepaired<S: Server>(&self, hosts: &[S]) -> Option<String> {
+        let needs_one = |(host, scrub): (&S, &Scrub)| {
+            let newest = host.observe().and_then(|observed| observed.newest_snapshot);
+            let is_corrupt = |id| !is_intact(host.disk(), &wal::snapshot_file(id));
             newest.is_some_and(is_corrupt) || scrub.reported.iter().any(|(_, then)| *then == newest)
         };
         let server = hosts.iter().zip(&self.scrubs).position(needs_one)?;

@@ -2,18 +2,16 @@
 //! shown nothing of such runs.
 
 use super::Oracles;
-use crate::host::Host;
-use replica::{HoldFailure, Notice, Replica};
+use crate::holding::Loss;
+use crate::observation::{Notice, Observation, Server};
+use crate::violation::Violation;
 use sim_core::internal::{ConnNumber, Micros};
-use sim_oracles::holding::Loss;
-use sim_oracles::violation::Violation;
 use zab_core::Role;
 use zab_core::io::Note;
-use zk_types::Instant;
 
 impl Oracles {
     /// A server is about to send bytes to a client.
-    pub(crate) fn answered(
+    pub fn answered(
         &mut self,
         (server, conn): (usize, ConnNumber),
         now: Micros,
@@ -25,36 +23,32 @@ impl Oracles {
         self.holds.check_silence((server, conn), now, bytes)
     }
 
-    /// A server reports something, when its clock shows `local`.
+    /// A server logs a notice.
     #[expect(clippy::wildcard_enum_match_arm, reason = "no other notice counts")]
-    pub(crate) fn reported(
+    pub(super) fn track_holds(
         &mut self,
-        (server, replica): (usize, &mut Replica),
-        (now, local): (Micros, Instant),
-        notice: &Notice,
+        server: usize,
+        now: Micros,
+        observed: &Observation<'_>,
+        notice: Notice<'_>,
     ) {
         match notice {
-            Notice::Role(Role::Leading { .. } | Role::Following { .. }) => {
-                self.holds.found_leader(server);
-            }
-            Notice::Role(_) => {
-                let is_standalone = replica.members().is_empty();
-                let unconfirmed = local.micros_since(replica.hooks().confirmed_at());
+            Notice::Role {
+                role: Role::Leading { .. } | Role::Following { .. },
+                ..
+            } => self.holds.found_leader(server),
+            Notice::Role { unconfirmed, .. } => {
+                let is_standalone = observed.members.is_empty();
                 let loss = Loss {
                     time: now,
-                    epoch: replica.applied().epoch().0,
+                    epoch: observed.applied.epoch().0,
                     unconfirmed: if is_standalone { 0 } else { unconfirmed },
                 };
                 self.holds.lost_leader(server, loss);
             }
-            Notice::PeerRejected { .. } => self.peers.failover.rejects(server),
-            Notice::Removed
-            | Notice::Diverged { .. }
-            | Notice::Note(Note::DiskStalled)
-            | Notice::ConnectionsClosed {
-                why: HoldFailure::Snapshot | HoldFailure::NotServing,
-                ..
-            } => self.is_dismissing = true,
+            Notice::DismissesClients | Notice::Diverged | Notice::Protocol(Note::DiskStalled) => {
+                self.is_dismissing = true
+            }
             _ => {}
         }
     }
@@ -64,16 +58,17 @@ impl Oracles {
         &mut self,
         server: usize,
         now: Micros,
-        host: &Host,
+        host: &impl Server,
+        observed: Option<&Observation<'_>>,
     ) -> Result<(), Violation> {
         let is_dismissing = std::mem::take(&mut self.is_dismissing);
-        let Some(replica) = host.replica() else {
+        let Some(observed) = observed else {
             return Ok(());
         };
-        let members = replica.members();
-        let is_member = members.is_empty() || members.get(replica.config().me).is_some();
+        let members = observed.members;
+        let is_member = members.is_empty() || members.get(observed.zab.me).is_some();
         for conn in self.closing.iter().filter(|_| is_member && !is_dismissing) {
-            self.holds.closed((server, *conn), now, replica.applied().0);
+            self.holds.closed((server, *conn), now, observed.applied.0);
         }
         if host.is_behind(now) {
             return Ok(());

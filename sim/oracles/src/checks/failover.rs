@@ -1,8 +1,9 @@
 //! Feeds the oracles of silent leaders and slow disks.
 
 use super::Oracles;
+use crate::rule::Rule;
+use crate::violation::Violation;
 use sim_core::internal::Micros;
-use sim_oracles::violation::Violation;
 use sim_script::names::{server_name, zxid_name};
 use zab_core::io::Note;
 use zab_core::{Role, Summary};
@@ -22,7 +23,9 @@ impl Oracles {
         if let Note::LeaderSilent { .. } = note {
             self.peers.failover.asks(server);
         } else if serves && matches!(note, Note::LeaderAbandoned { .. }) {
-            self.durability.exercised.insert("L15 L16 L17");
+            Rule::Failover.checked();
+            Rule::PreVote.checked();
+            Rule::IsolatedLeader.checked();
             let rules = self.durability.quorums.rules_of(server);
             return self.peers.failover.check_departure(server, &rules, now);
         }
@@ -61,7 +64,7 @@ impl Oracles {
         if !self.durability.applies_ahead || !serves || zab.durable >= zab.committed {
             return Ok(());
         }
-        self.durability.exercised.insert("L18");
+        Rule::SlowDisk.checked();
         if zab.delivered == zab.committed || self.durability.quorums.has_changed() {
             return Ok(());
         }
@@ -79,7 +82,6 @@ impl Oracles {
             zxid_name(zab.committed.0),
             zxid_name(zab.delivered.0)
         );
-        let rule = "L18 slow disk: one bad disk stalls nobody";
-        Err(Violation::liveness(rule, seen).server(server))
+        Err(Rule::SlowDisk.violated(seen).server(server))
     }
 }

@@ -1,17 +1,17 @@
 //! What of all disks may still be harmed, as far as the oracles know.
 
 use super::Oracles;
-use sim_oracles::violation::Violation;
+use crate::violation::Violation;
 
-use crate::host::Host;
+use crate::observation::Server;
+use crate::quorum_model::{QuorumRule, Servers, bit};
 use sim_core::internal::{Rng, SimDisk, is_snapshot};
-use sim_oracles::quorum_model::{QuorumRule, Servers, bit};
 use wal::File;
 use zk_types::Membership;
 
 impl Oracles {
     /// Whether the budget allows another server to lose its data.
-    pub(crate) fn may_lose(&mut self, server: usize, hosts: &[Host]) -> Result<bool, Violation> {
+    pub fn may_lose(&mut self, server: usize, hosts: &[impl Server]) -> Result<bool, Violation> {
         let lost = self.lost_servers(hosts)? | bit(server);
         let rules = self.durability.rules_in_play();
         let bears = |rule: &&QuorumRule| rule.is_quorum(rule.voters & !lost);
@@ -20,25 +20,25 @@ impl Oracles {
 
     /// Whether enough of these members remember everything. A leader does not know yet who has just lost its
     /// disk, and an ensemble of others than it needs would wait for ever.
-    pub(crate) fn may_decide(
+    pub fn may_decide(
         &mut self,
         members: &Membership,
-        hosts: &[Host],
+        hosts: &[impl Server],
     ) -> Result<bool, Violation> {
         let rule = QuorumRule::of(members);
         Ok(rule.is_quorum(rule.voters & !self.lost_servers(hosts)?))
     }
 
     /// Servers that do not remember everything.
-    fn lost_servers(&mut self, hosts: &[Host]) -> Result<Servers, Violation> {
+    fn lost_servers(&mut self, hosts: &[impl Server]) -> Result<Servers, Violation> {
         for (other, host) in hosts.iter().enumerate() {
-            self.durability.look_at(other, &host.disk)?;
+            self.durability.look_at(other, host.disk())?;
         }
         let is_lost = |other: &usize| {
             !self.durability.is_member(*other)
  || self.durability.is_excused(*other)
                 // Its server has not noticed yet, or the sector is of a segment out of use.
-                || hosts[*other].disk.is_unreadable()
+                || hosts[*other].disk().is_unreadable()
         };
         let lost = (0..hosts.len()).filter(is_lost);
         Ok(lost.fold(self.divergence.at_risk(), |set, server| set | bit(server)))
@@ -46,10 +46,10 @@ impl Oracles {
 
     /// Whether the disk of another voter shows an existing ensemble. Without such a disk all voters are new, and would
     /// found another ensemble, whatever observers remember.
-    pub(crate) fn is_remembered_without(
+    pub fn is_remembered_without(
         &mut self,
         server: usize,
-        hosts: &[Host],
+        hosts: &[impl Server],
     ) -> Result<bool, Violation> {
         self.look_at_disks(hosts)?;
         let rules = self.durability.rules_in_play();
@@ -59,84 +59,84 @@ impl Oracles {
     }
 
     /// A bit of a file of a server flipped.
-    pub(crate) fn corrupted(&mut self, server: usize, file: &File) {
+    pub fn corrupted(&mut self, server: usize, file: &File) {
         self.scrubs[server].has_cause = true;
         self.durability.corrupted(server, file);
     }
 
     /// A disk was harmed where no file shows it for long; see [`Durability::harmed`].
-    pub(crate) fn harmed(&mut self, server: usize, is_provable: bool) {
+    pub fn harmed(&mut self, server: usize, is_provable: bool) {
         self.scrubs[server].has_cause = true;
         self.durability.harmed(server, is_provable);
     }
 
     /// Two stopped servers have exchanged their disks.
-    pub(crate) fn exchanged(&mut self, one: usize, other: usize) {
+    pub fn exchanged(&mut self, one: usize, other: usize) {
         self.durability.exchanged(one, other);
     }
 
     /// Whether somebody relies on what a disk holds only by its own word.
-    pub(crate) fn leans_on(
+    pub fn leans_on(
         &mut self,
         server: usize,
         truth: &SimDisk,
-        hosts: &[Host],
+        hosts: &[impl Server],
     ) -> Result<bool, Violation> {
         self.look_at_disks(hosts)?;
         Ok(self.durability.leans_on(server, truth))
     }
 
     /// Sectors of a log whose loss would be noticed.
-    pub(crate) fn proven_sectors(
+    pub fn proven_sectors(
         &mut self,
         server: usize,
-        host: &Host,
+        host: &impl Server,
     ) -> Result<Vec<(File, usize)>, Violation> {
-        self.durability.proven_sectors(server, &host.disk)
+        self.durability.proven_sectors(server, host.disk())
     }
 
     /// A segment of a log whose loss would be noticed, as of the last look at its disk.
-    pub(crate) fn proven_segment(&self, server: usize) -> Option<File> {
+    pub fn proven_segment(&self, server: usize) -> Option<File> {
         self.durability.proven_segment(server)
     }
 
     /// Whether a disk is without any damage, and its server remembers everything.
-    pub(crate) fn is_sound(&mut self, server: usize, host: &Host) -> Result<bool, Violation> {
-        self.durability.is_sound(server, &host.disk)
+    pub fn is_sound(&mut self, server: usize, host: &impl Server) -> Result<bool, Violation> {
+        self.durability.is_sound(server, host.disk())
     }
 
     /// Whether the disks of a quorum are undamaged, and say that their servers remember everything.
-    pub(crate) fn does_a_quorum_remember(&mut self, hosts: &[Host]) -> Result<bool, Violation> {
-        let down = (0..hosts.len()).filter(|server| hosts[*server].replica().is_none());
+    pub fn does_a_quorum_remember(&mut self, hosts: &[impl Server]) -> Result<bool, Violation> {
+        let down = (0..hosts.len()).filter(|server| hosts[*server].observe().is_none());
         let lost = down.fold(self.lost_servers(hosts)?, |set, server| set | bit(server));
         let rule = self.durability.quorums.listed();
         Ok(rule.is_quorum(rule.voters & !lost))
     }
 
     /// Whether a server lost its promise while it was down.
-    pub(crate) fn has_forgotten(&self, server: usize) -> bool {
+    pub fn has_forgotten(&self, server: usize) -> bool {
         self.durability.has_forgotten(server)
     }
 
     /// A stopped server lost its promise.
-    pub(crate) fn forgot(&mut self, server: usize) {
+    pub fn forgot(&mut self, server: usize) {
         self.durability.forgot(server);
     }
 
     /// A server lost its disk. Returns what its configuration file lists with the new disk, if the members ever changed.
-    pub(crate) fn lost(&mut self, server: usize) -> Option<&Membership> {
+    pub fn lost(&mut self, server: usize) -> Option<&Membership> {
         self.durability.lost(server);
         self.write_file(server)
     }
 
     /// A place on a server's disk where rot is told from a torn write.
-    pub(crate) fn corruptible_place(
+    pub fn corruptible_place(
         &mut self,
         server: usize,
-        host: &Host,
+        host: &impl Server,
         rng: &mut Rng,
     ) -> Result<Option<(File, usize)>, Violation> {
-        self.durability.look_at(server, &host.disk)?;
+        self.durability.look_at(server, host.disk())?;
         if rng.percent(60) {
             let place = self
                 .durability
@@ -144,7 +144,7 @@ impl Oracles {
             return Ok(place);
         }
         let files: Vec<(&File, &[u8])> = host
-            .disk
+            .disk()
             .durable_files()
             .filter(|(file, bytes)| is_snapshot(&file.name) && !bytes.is_empty())
             .collect();
@@ -156,19 +156,19 @@ impl Oracles {
     }
 
     /// Whether rot at a place is told from a torn write.
-    pub(crate) fn is_corruptible(
+    pub fn is_corruptible(
         &mut self,
         server: usize,
-        host: &Host,
+        host: &impl Server,
         name: &str,
         offset: usize,
     ) -> Result<bool, Violation> {
         self.durability
-            .is_corruptible(server, &host.disk, (name, offset))
+            .is_corruptible(server, host.disk(), (name, offset))
     }
 
     /// The last record that a disk holds for good, whatever its server says.
-    pub(crate) fn durable(&mut self, server: usize, disk: &SimDisk) -> Result<u64, Violation> {
+    pub fn durable(&mut self, server: usize, disk: &SimDisk) -> Result<u64, Violation> {
         self.durability.look_at(server, disk)?;
         let image = self.durability.holding(server).image;
         Ok(image.records.last().map_or(image.base.0, |mark| mark.0))

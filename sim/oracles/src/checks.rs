@@ -9,45 +9,43 @@ mod holding;
 mod migration;
 mod operator;
 mod scrubbing;
-pub(crate) mod views;
+pub mod views;
 
 use self::digests::Divergence;
 use self::migration::OldCommit;
 use self::scrubbing::Scrub;
-use crate::host::Host;
-use replica::Replica;
+use crate::closes::Close;
+use crate::collections::{SortedMap, SortedSet};
+use crate::durability::{Commit, Durability};
+use crate::holding::Holds;
+use crate::ledger::Ledger;
+use crate::memory::DataLimits;
+use crate::observation::{Notice, Observation, Server};
+use crate::peer_auth::Unauthenticated;
+use crate::peers::{Peers, Sending};
+use crate::quorum_model::QuorumRule;
+use crate::resumes::Timing;
+use crate::rule::Rule;
+use crate::sessions::Term;
+use crate::violation::Violation;
+use crate::votes::Votes;
 use sim_core::internal::{ConnNumber, Micros, Side, SimDisk};
-use sim_oracles::closes::Close;
-use sim_oracles::collections::{SortedMap, SortedSet};
-use sim_oracles::durability::{Commit, Durability};
-use sim_oracles::holding::Holds;
-use sim_oracles::ledger::{Ledger, State};
-use sim_oracles::memory::DataLimits;
-use sim_oracles::peer_auth::Unauthenticated;
-use sim_oracles::peers::{Peers, Sending};
-use sim_oracles::quorum_model::QuorumRule;
-use sim_oracles::resumes::Timing;
-use sim_oracles::sessions::Term;
-use sim_oracles::violation::Violation;
-use sim_oracles::votes::Votes;
 use sim_script::members::listed;
 use sim_script::names::{server_name, zxid_name};
 use sim_script::settings::security::PeerAuth;
 use sim_script::settings::{Locality, Rollout, Settings, Throttles};
-use sim_trace::notes::Notes;
-use wal::File;
-use xxhash_rust::xxh3::Xxh3Default;
+use wal::{File, Finding};
 use zab_core::Role;
 use zab_core::io::Note;
-use zk_types::{Membership, Standing};
+use zk_types::{Membership, Record, Standing};
 
 /// A server that takes no step for longer than this was paused.
 const STANDSTILL: Micros = 2_500_000;
 
 /// All judges.
 #[derive(Clone)]
-pub(crate) struct Oracles {
-    pub(crate) ledger: Ledger,
+pub struct Oracles {
+    pub ledger: Ledger,
     durability: Durability,
     peers: Peers,
     votes: Votes,
@@ -79,7 +77,7 @@ pub(crate) struct Oracles {
     holding: (Rollout, bool),
     holds: Holds,
     /// The sessions that somebody has tried to evict.
-    pub(crate) evicted: SortedSet<i64>,
+    pub evicted: SortedSet<i64>,
     /// False in a migration even if the setting is on: Apache answers a sync without asking a quorum.
     demands_linearizable_reads: bool,
     /// Whether the server has given a reason, in the step under way, to close all its connections.
@@ -88,11 +86,12 @@ pub(crate) struct Oracles {
     steps: Vec<(Micros, Micros)>,
     /// Whether the servers migrate from an Apache ensemble, and what that ensemble has committed.
     migrates: bool,
+    is_calm: bool,
     old_history: Vec<OldCommit>,
 }
 
 impl Oracles {
-    pub(crate) fn new(settings: &Settings) -> Self {
+    pub fn new(settings: &Settings) -> Self {
         let servers = settings.servers;
         let ms = |time: Micros| i32::try_from(time / 1_000).expect("some seconds");
         let mut ledger = Ledger::new(servers);
@@ -134,29 +133,30 @@ impl Oracles {
             demands_linearizable_reads: settings.linearizable_reads && settings.migration.is_none(),
             is_dismissing: false,
             steps: vec![(0, 0); servers],
+            is_calm: settings.is_calm(),
             migrates: settings.migration.is_some(),
             old_history: Vec::new(),
         }
     }
 
     /// A server knows these members in force, and these that are proposed.
-    pub(crate) fn members(&mut self, server: usize, known: (&Membership, Option<&Membership>)) {
+    pub fn members(&mut self, server: usize, known: (&Membership, Option<&Membership>)) {
         if !known.0.is_empty() {
             self.durability.quorums.learn(server, known);
         }
     }
 
     /// The operator marks the disk of a server as new.
-    pub(crate) fn marked(&mut self, server: usize) {
+    pub fn marked(&mut self, server: usize) {
         self.durability.marked(server);
     }
 
     /// A server is about to start from its disk.
-    pub(crate) fn before_start(
+    pub fn before_start(
         &mut self,
         server: usize,
         now: Micros,
-        host: &Host,
+        host: &impl Server,
     ) -> Result<(), Violation> {
         self.starts[server].push(now);
         self.roles[server] = None;
@@ -164,12 +164,12 @@ impl Oracles {
         self.holds.started(server);
         self.divergence.started(server);
         self.scrubs[server].started();
-        let looks = host.disk.as_cached();
-        self.durability.before_start(server, &host.disk, &looks)
+        let looks = host.disk().as_cached();
+        self.durability.before_start(server, host.disk(), &looks)
     }
 
     /// A server is about to say something to another one.
-    pub(crate) fn sent(&mut self, sending: &Sending<'_>, disk: &SimDisk) -> Result<(), Violation> {
+    pub fn sent(&mut self, sending: &Sending<'_>, disk: &SimDisk) -> Result<(), Violation> {
         let judged = self
             .durability
             .look_at(sending.from, disk)
@@ -178,7 +178,7 @@ impl Oracles {
     }
 
     /// A server reads bytes of `side`.
-    pub(crate) fn heard(
+    pub fn heard(
         &mut self,
         server: usize,
         (conn, side): (ConnNumber, Side),
@@ -197,32 +197,46 @@ impl Oracles {
     }
 
     /// A server closes the connection of a client.
-    pub(crate) fn closed(&mut self, conn: ConnNumber) {
+    pub fn closed(&mut self, conn: ConnNumber) {
         self.closing.push(conn);
     }
 
     /// A server is told whom to follow.
-    pub(crate) fn suggested(&mut self, server: usize) {
+    pub fn suggested(&mut self, server: usize) {
         self.votes.suggested(server);
     }
 
     /// How many epochs somebody led.
-    pub(crate) fn epochs(&self) -> usize {
+    pub fn epochs(&self) -> usize {
         self.leaders.len()
     }
 
     /// The number of messages between servers.
-    pub(crate) fn messages(&self) -> u64 {
+    pub fn messages(&self) -> u64 {
         self.peers.messages
     }
 
-    /// What a server notes of the protocol is no sign of somebody's fault, where nobody is broken.
-    pub(crate) fn noted(
+    /// A server logs a notice.
+    pub fn reported(
         &mut self,
         server: usize,
-        note: &Note,
-        (now, settings): (Micros, &Settings),
+        now: Micros,
+        observed: &Observation<'_>,
+        notice: Notice<'_>,
     ) -> Result<(), Violation> {
+        if let Notice::Protocol(note) = notice {
+            self.noted(server, note, now)?;
+        }
+        if let Notice::PeerRejected = notice {
+            self.peers.failover.rejects(server);
+        }
+        self.track_holds(server, now, observed, notice);
+        self.check_digest_notice(server, observed, notice)?;
+        self.check_scrub_notice(server, observed, notice)
+    }
+
+    /// What a server notes of the protocol is no sign of somebody's fault, where nobody is broken.
+    fn noted(&mut self, server: usize, note: &Note, now: Micros) -> Result<(), Violation> {
         if let (Note::LockedOut { learner }, Some(Role::Leading { epoch })) =
             (note, self.roles[server])
         {
@@ -233,51 +247,45 @@ impl Oracles {
         let (Note::IllegalMessage { .. } | Note::Contradiction { .. }) = note else {
             return Ok(());
         };
-        if !settings.is_calm() {
+        if !self.is_calm {
             return Ok(());
         }
         let seen = format!("{} notes {note:?}", server_name(server));
-        let rule = "S10 legality: nobody says what is illegal where nothing is broken";
-        Err(self.with_roles(Violation::safety(rule, seen).server(server)))
+        Err(self.with_roles(Rule::LegalMessages.violated(seen).server(server)))
     }
 
     /// How often a server has started.
-    pub(crate) fn incarnation(&self, server: usize) -> usize {
+    pub fn incarnation(&self, server: usize) -> usize {
         self.starts[server].len()
     }
 
     /// Something has happened, and may have changed what disks hold for certain.
-    pub(crate) fn look_at_disks(&mut self, hosts: &[Host]) -> Result<(), Violation> {
+    pub fn look_at_disks(&mut self, hosts: &[impl Server]) -> Result<(), Violation> {
         for (server, host) in hosts.iter().enumerate() {
-            let judged = self.durability.look_at(server, &host.disk);
+            let judged = self.durability.look_at(server, host.disk());
             judged.map_err(|violation| self.with_roles(violation))?;
         }
         Ok(())
     }
 
     /// A server is about to take a file's name away.
-    pub(crate) fn goes(
-        &mut self,
-        server: usize,
-        disk: &SimDisk,
-        file: &File,
-    ) -> Result<(), Violation> {
+    pub fn goes(&mut self, server: usize, disk: &SimDisk, file: &File) -> Result<(), Violation> {
         let judged = self.durability.goes(server, disk, file);
         judged.map_err(|violation| self.with_roles(violation))
     }
 
     /// What the configuration file of a server lists from now on, if the members ever changed.
-    pub(crate) fn write_file(&mut self, server: usize) -> Option<&Membership> {
+    pub fn write_file(&mut self, server: usize) -> Option<&Membership> {
         self.durability.quorums.write_file(server)
     }
 
     /// A server has written the members of this version to its config file.
-    pub(crate) fn file_written(&mut self, server: usize, version: u64) {
+    pub fn file_written(&mut self, server: usize, version: u64) {
         self.durability.quorums.set_file(server, version);
     }
 
     /// Whether a disk tells its server of another voter.
-    pub(crate) fn names_another_voter(
+    pub fn names_another_voter(
         &mut self,
         server: usize,
         disk: &SimDisk,
@@ -286,25 +294,29 @@ impl Oracles {
     }
 
     /// An idle server waits for space.
-    pub(crate) fn is_full(&mut self, server: usize, disk: &SimDisk) -> Result<(), Violation> {
+    pub fn is_full(&mut self, server: usize, disk: &SimDisk) -> Result<(), Violation> {
         let judged = self.durability.is_full(server, disk);
         judged.map_err(|violation| self.with_roles(violation))
     }
 
     /// A server has started.
-    pub(crate) fn started(&mut self, server: usize, host: &Host) -> Result<(), Violation> {
-        let Some(replica) = host.replica() else {
+    pub fn started(
+        &mut self,
+        server: usize,
+        host: &impl Server,
+        findings: &[Finding],
+    ) -> Result<(), Violation> {
+        let Some(observed) = host.observe() else {
             return Ok(());
         };
-        let observed = replica.observe();
         self.durability
-            .recovered(server, &host.disk, &observed.zab, replica.findings())?;
+            .recovered(server, host.disk(), &observed.zab, findings)?;
         self.import_old_history();
         self.ledger.jumped(server, observed.applied)
     }
 
     /// A server's step is over: it must have closed the connections that began without authentication.
-    pub(crate) fn check_unauthenticated(
+    pub fn check_unauthenticated(
         &mut self,
         server: usize,
         is_open: impl Fn(ConnNumber) -> bool,
@@ -316,14 +328,14 @@ impl Oracles {
     }
 
     /// A server has taken a step.
-    pub(crate) fn look_at(
+    pub fn stepped(
         &mut self,
         server: usize,
         now: Micros,
-        hosts: &mut [Host],
-        notes: &mut Notes,
+        host: &impl Server,
+        applied: &[Record],
     ) -> Result<(), Violation> {
-        let judged = self.step(server, now, hosts, notes);
+        let judged = self.step(server, now, host, applied);
         judged.map_err(|violation| self.with_roles(violation))
     }
 
@@ -331,8 +343,8 @@ impl Oracles {
         &mut self,
         server: usize,
         now: Micros,
-        hosts: &mut [Host],
-        notes: &mut Notes,
+        host: &impl Server,
+        applied: &[Record],
     ) -> Result<(), Violation> {
         let (last, resumed) = self.steps[server];
         let resumed = if now - last > STANDSTILL {
@@ -342,46 +354,41 @@ impl Oracles {
         };
         self.steps[server] = (now, resumed);
         self.durability.quorums.batch_ends(server);
-        let clock_rate = hosts[server].clock_rate();
-        let is_active = hosts[server].is_active();
+        let clock_rate = host.clock_rate();
+        let is_active = host.is_active();
         if !is_active {
             // A paused leader cannot step down.
             self.peers.support.follows(server);
         }
-        self.check_holds(server, now, &hosts[server])?;
+        let observed = host.observe();
+        self.check_holds(server, now, host, observed.as_ref())?;
         let closing = std::mem::take(&mut self.closing);
-        let (Some(replica), disk) = hosts[server].replica_and_disk() else {
+        let (Some(observed), disk) = (observed, host.disk()) else {
             return Ok(());
         };
-        if self.follows_old_history(server, replica, disk)? {
+        if self.follows_old_history(server, &observed, disk)? {
             return Ok(());
         }
         let mut fresh = None;
-        for record in replica.hooks().take_applied() {
-            notes.record(|recorder| recorder.applied(server, record.zxid.0));
+        for record in applied {
             let (zxid, chain) = (record.zxid.0, record.chain.0);
             self.durability
                 .chains
                 .histories_match(server, zxid, chain)?;
-            if self.ledger.applied(server, now, &record)? {
+            if self.ledger.applied(server, now, record)? {
                 fresh = Some(record.zxid);
             }
         }
-        timers_are_armed(server, replica)?;
-        let observed = replica.observe();
+        timers_are_armed(server, &observed)?;
         let role = observed.zab.role;
         let serves = matches!(role, Role::Leading { .. } | Role::Following { .. });
         if serves && observed.zab.standing == Standing::Member {
             self.durability.serves(server);
         }
-        let state = State {
-            tree: observed.digest,
-            sessions: sessions_hash(observed.sessions.iter().map(|(id, ms)| (id.0, ms))),
-        };
-        self.divergence.look_at(server, replica);
+        self.divergence.look_at(server, &observed);
         if !self.divergence.is_wrong(server) {
             self.ledger
-                .states_are_equal(server, observed.applied, state)?;
+                .states_are_equal(server, observed.applied, observed.state)?;
         }
         let applied = observed.applied.0;
         self.durability
@@ -423,8 +430,7 @@ impl Oracles {
         {
             let name = server_name(server);
             let seen = format!("{name} applies {zxid:?}, and its epoch is not established");
-            let rule = "S32 marker: records of earlier epochs commit with their successor's marker";
-            return Err(Violation::safety(rule, seen).server(server).at(zxid.0));
+            return Err(Rule::EpochMarker.violated(seen).server(server).at(zxid.0));
         }
         self.commits(server, (led.or(was), role), committed)?;
         let committed = self.durability.last_committed();
@@ -471,8 +477,10 @@ impl Oracles {
             server_name(server),
             zxid_name(committed)
         );
-        let rule = "S30 follower: nobody knows of a commit before a leader";
-        Err(Violation::safety(rule, seen).server(server).at(committed))
+        Err(Rule::CommitPoint
+            .violated(seen)
+            .server(server)
+            .at(committed))
     }
 
     fn role(&mut self, term: Term, role: Role) -> Result<(), Violation> {
@@ -492,8 +500,8 @@ impl Oracles {
                     epoch.0,
                     server_name(before.server)
                 );
-                let rule = "S4 one term: an epoch has one leader, once";
-                Err(Violation::safety(rule, seen)
+                Err(Rule::ElectionSafety
+                    .violated(seen)
                     .server(server)
                     .server(before.server))
             }
@@ -531,22 +539,11 @@ fn led_meanwhile(was: Option<Role>, role: Role, committed: u64) -> Option<Role> 
 }
 
 /// A leader always has a timer. A server in another role may wait for its disk alone.
-fn timers_are_armed(server: usize, replica: &Replica) -> Result<(), Violation> {
-    let leads = matches!(replica.role(), Role::Leading { .. });
-    if !leads || replica.next_deadline().is_some() {
+fn timers_are_armed(server: usize, observed: &Observation<'_>) -> Result<(), Violation> {
+    let leads = matches!(observed.zab.role, Role::Leading { .. });
+    if !leads || observed.has_deadline {
         return Ok(());
     }
     let seen = format!("{} waits for nothing", server_name(server));
-    let rule = "S40 armed: a leader always has a deadline";
-    Err(Violation::resource(rule, seen).server(server))
-}
-
-/// A hash of sessions and their timeouts, in the order of their ids.
-fn sessions_hash(sessions: impl Iterator<Item = (i64, i32)>) -> u64 {
-    let mut hasher = Xxh3Default::new();
-    for (session, timeout_ms) in sessions {
-        hasher.update(&session.to_be_bytes());
-        hasher.update(&timeout_ms.to_be_bytes());
-    }
-    hasher.digest()
+    Err(Rule::LeaderTimer.violated(seen).server(server))
 }

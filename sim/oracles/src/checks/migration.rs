@@ -1,12 +1,13 @@
 //! The oracles of a migration. The old ensemble's history enters the ledger when the first new disk holds it as a
 //! snapshot: from then on the cutover is final, and the other oracles judge one history from its very beginning.
 
-use super::{Oracles, sessions_hash};
-use replica::Replica;
+use super::Oracles;
+use crate::ledger::State;
+use crate::model::CONFIG;
+use crate::observation::{Observation, hash_sessions};
+use crate::rule::Rule;
+use crate::violation::Violation;
 use sim_core::internal::{Micros, SimDisk};
-use sim_oracles::ledger::State;
-use sim_oracles::model::CONFIG;
-use sim_oracles::violation::Violation;
 use sim_script::names::{server_name, zxid_name};
 use zk_types::{Bytes, Chain, ErrorCode, Record, RecordBody, Txn, TxnHeader, Zxid};
 
@@ -21,7 +22,7 @@ pub(super) struct OldCommit {
 
 impl Oracles {
     /// The old ensemble has committed a transaction, and now has this digest and these sessions.
-    pub(crate) fn old_commit(
+    pub fn old_commit(
         &mut self,
         (header, txn): (&TxnHeader, &Txn),
         (tree, sessions): (u64, impl Iterator<Item = (i64, i32)>),
@@ -42,7 +43,7 @@ impl Oracles {
             body,
             chain: Chain::default(),
         };
-        let sessions = sessions_hash(sessions);
+        let sessions = hash_sessions(sessions);
         let state = Some(State { tree, sessions });
         self.old_history.push(OldCommit {
             record,
@@ -52,14 +53,13 @@ impl Oracles {
     }
 
     /// The old ensemble has committed a cutover at this zxid, or with `None` has aborted the last one.
-    pub(crate) fn old_cutover(&mut self, zxid: Option<Zxid>) -> Result<(), Violation> {
+    pub fn old_cutover(&mut self, zxid: Option<Zxid>) -> Result<(), Violation> {
         if let Some((final_zxid, _)) = self.durability.imported() {
             let seen = format!(
                 "the cutover znode is written again, and a new server's disk has the cutover at {}",
                 zxid_name(final_zxid)
             );
-            let rule = "M3 final: a cutover is aborted only if no new server has its data";
-            return Err(Violation::safety(rule, seen).at(final_zxid));
+            return Err(Rule::FinalCutover.violated(seen).at(final_zxid));
         }
         if let Some(cutover) = self.old_history.last_mut().filter(|_| zxid.is_some()) {
             cutover.state = None;
@@ -69,25 +69,24 @@ impl Oracles {
     }
 
     /// How many cutovers the old ensemble has committed; all but the last were aborted.
-    pub(crate) fn cutovers(&self) -> usize {
+    pub fn cutovers(&self) -> usize {
         let history = self.old_history.iter();
         history.filter(|old| old.state.is_none()).count()
     }
 
     /// Whether a cutover is final.
-    pub(crate) fn has_cut_over(&self) -> bool {
+    pub fn has_cut_over(&self) -> bool {
         self.durability.imported().is_some()
     }
 
     /// `vivarium migrate finish` reports success.
-    pub(crate) fn migration_finished(&self) -> Result<(), Violation> {
+    pub fn migration_finished(&self) -> Result<(), Violation> {
         if self.has_cut_over() && self.epochs() > 0 {
             return Ok(());
         }
         let seen =
             "migrate finish succeeds, and no new server has led with the old data".to_owned();
-        let rule = "M4 finished: migrate finish succeeds only when the new ensemble has a leader and the old data";
-        Err(Violation::safety(rule, seen))
+        Err(Rule::MigrationFinished.violated(seen))
     }
 
     /// Puts the old history into the ledger, once the cutover is final.
@@ -109,7 +108,7 @@ impl Oracles {
     pub(super) fn follows_old_history(
         &mut self,
         server: usize,
-        replica: &Replica,
+        observed: &Observation<'_>,
         disk: &SimDisk,
     ) -> Result<bool, Violation> {
         if !self.migrates {
@@ -117,20 +116,15 @@ impl Oracles {
         }
         self.durability.look_at(server, disk)?;
         self.import_old_history();
-        let observed = replica.observe();
-        if observed.zab.committed != Zxid::ZERO || replica.migration().is_none() {
-            return shows_no_old_members(server, replica).map(|()| false);
+        if observed.zab.committed != Zxid::ZERO || !observed.is_migrating {
+            return shows_no_old_members(server, observed).map(|()| false);
         }
-        let state = State {
-            tree: observed.digest,
-            sessions: sessions_hash(observed.sessions.iter().map(|(id, ms)| (id.0, ms))),
-        };
         let zxid = observed.applied;
         let found = self
             .old_history
             .binary_search_by_key(&zxid, |old| old.record.zxid);
         let wrong = match found.map(|index| self.old_history[index].state) {
-            Ok(Some(old)) if old != state => "with other data than the old ensemble had",
+            Ok(Some(old)) if old != observed.state => "with other data than the old ensemble had",
             Err(_) if zxid != Zxid::ZERO => "which the old ensemble has not committed",
             Ok(_) | Err(_) => return Ok(true),
         };
@@ -139,20 +133,17 @@ impl Oracles {
             server_name(server),
             zxid_name(zxid.0)
         );
-        let rule =
-            "M1 old history: a migrating server has only states that the old ensemble committed";
-        Err(Violation::safety(rule, seen).server(server).at(zxid.0))
+        Err(Rule::OldHistory.violated(seen).server(server).at(zxid.0))
     }
 }
 
 /// Clients that follow `/zookeeper/config` would return to the old servers.
-fn shows_no_old_members(server: usize, replica: &Replica) -> Result<(), Violation> {
-    let config = replica.tree().get_data(CONFIG, &[]).ok();
+fn shows_no_old_members(server: usize, observed: &Observation<'_>) -> Result<(), Violation> {
+    let config = observed.tree.get_data(CONFIG, &[]).ok();
     let config = config.and_then(|(data, _)| data);
     if !config.is_some_and(|data| String::from_utf8_lossy(data).contains("=apache")) {
         return Ok(());
     }
     let seen = format!("{} lists the old servers in {CONFIG}", server_name(server));
-    let rule = "M5 members: after the cutover no server lists the old ensemble's members";
-    Err(Violation::safety(rule, seen).server(server))
+    Err(Rule::NoOldMembers.violated(seen).server(server))
 }

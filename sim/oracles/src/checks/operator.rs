@@ -2,23 +2,27 @@
 
 use super::Oracles;
 use crate::checks::views::check_view;
-use crate::host::Host;
-use replica::Replica;
-use sim_oracles::violation::Violation;
+use crate::observation::Server;
+use crate::rule::Rule;
+use crate::violation::Violation;
+use server_metrics::status::EnsembleView;
+use zab_core::Role;
 use zk_types::Membership;
 
 impl Oracles {
     /// Somebody asks a server about the ensemble.
-    pub(crate) fn viewed(&mut self, replica: &Replica) -> Result<(), Violation> {
-        self.durability.exercised.insert("V1 V2 V3");
-        check_view(replica, &self.leaders)
+    pub fn viewed(&mut self, view: &EnsembleView, role: Role) -> Result<(), Violation> {
+        Rule::TruthfulView.checked();
+        Rule::CompleteView.checked();
+        Rule::Eviction.checked();
+        check_view(view, role, &self.leaders)
     }
 
     /// Whether a server's disk has lost its promise, or states that it has lost data.
-    pub(crate) fn knows_of_a_loss(
+    pub fn knows_of_a_loss(
         &mut self,
         server: usize,
-        hosts: &[Host],
+        hosts: &[impl Server],
     ) -> Result<bool, Violation> {
         self.look_at_disks(hosts)?;
         let disks = &self.durability;
@@ -26,32 +30,32 @@ impl Oracles {
     }
 
     /// Whether a running voter has every committed record on a sound disk, and no reconfiguration is under way.
-    pub(crate) fn may_survive_alone(
+    pub fn may_survive_alone(
         &mut self,
         server: usize,
-        hosts: &[Host],
+        hosts: &[impl Server],
     ) -> Result<bool, Violation> {
         self.look_at_disks(hosts)?;
-        let Some(replica) = hosts[server].replica() else {
+        let Some(observed) = hosts[server].observe() else {
             return Ok(false);
         };
         let votes = matches!(self.durability.rules_in_play()[..], [rule] if rule.votes(server));
-        let has_everything = replica.applied().0 >= self.durability.last_committed();
+        let has_everything = observed.applied.0 >= self.durability.last_committed();
         Ok(votes && has_everything && self.is_sound(server, &hosts[server])?)
     }
 
     /// Whether a fault has damaged what a server reads from its disk.
-    pub(crate) fn is_corrupt(&self, server: usize) -> bool {
+    pub fn is_corrupt(&self, server: usize) -> bool {
         self.durability.is_corrupt(server)
     }
 
     /// Whether the ensemble has bootstrapped, and has not been told to do so again.
-    pub(crate) fn is_founded_for_good(&self) -> bool {
+    pub fn is_founded_for_good(&self) -> bool {
         !self.ledger.entries().is_empty() && !self.durability.quorums.is_refounded
     }
 
     /// This server's data starts a new ensemble. Returns what its config file lists, if the members ever changed.
-    pub(crate) fn refounded(&mut self, server: usize) -> Option<&Membership> {
+    pub fn refounded(&mut self, server: usize) -> Option<&Membership> {
         self.durability.quorums.is_refounded = true;
         self.write_file(server)
     }

@@ -1,10 +1,11 @@
 //! What servers tell operators about the ensemble and its load.
 
-use replica::Replica;
+use crate::collections::SortedMap;
+use crate::observation::Server;
+use crate::rule::Rule;
+use crate::sessions::Term;
+use crate::violation::Violation;
 use server_metrics::status::{EnsembleView, MemberRole, MemberView};
-use sim_oracles::collections::SortedMap;
-use sim_oracles::sessions::Term;
-use sim_oracles::violation::Violation;
 use sim_script::names::server_name;
 use zab_core::Role;
 use zk_types::{ServerId, SessionId};
@@ -14,9 +15,12 @@ fn index_of(id: ServerId) -> usize {
 }
 
 /// A view names only the true leader of its server's epoch, and without a leader it vouches for nobody.
-pub(crate) fn check_view(replica: &Replica, terms: &SortedMap<u32, Term>) -> Result<(), Violation> {
-    let view = replica.ensemble();
-    let is_honest = match replica.role() {
+pub fn check_view(
+    view: &EnsembleView,
+    role: Role,
+    terms: &SortedMap<u32, Term>,
+) -> Result<(), Violation> {
+    let is_honest = match role {
         Role::Leading { epoch } | Role::Following { epoch, .. } => {
             let leader = terms.get(&epoch.0).map(|term| term.server);
             let leading = view
@@ -38,30 +42,33 @@ pub(crate) fn check_view(replica: &Replica, terms: &SortedMap<u32, Term>) -> Res
     if is_honest {
         return Ok(());
     }
-    let rule = "V1 honest view: a server claims no more about the members than it can know";
-    Err(Violation::safety(rule, describe(&view)).server(index_of(view.server)))
+    Err(Rule::TruthfulView
+        .violated(describe(view))
+        .server(index_of(view.server)))
 }
 
 /// In a healthy and idle ensemble, every view is right. It is also complete if all servers share their status.
-pub(crate) fn views_agree(
-    replicas: &[&Replica],
+pub fn views_agree(
+    hosts: &[impl Server],
     all_share: bool,
     with_figures: bool,
 ) -> Result<(), Violation> {
-    for view in replicas.iter().map(|replica| replica.ensemble()) {
+    for view in hosts.iter().filter_map(Server::view) {
         let is_right = |member: &MemberView| {
-            let own = replicas[index_of(member.id)];
-            let role = match (own.role(), member.voter) {
-                (Role::Leading { .. }, _) if own.members().is_empty() => MemberRole::Standalone,
+            let own = hosts[index_of(member.id)]
+                .observe()
+                .expect("all servers run");
+            let role = match (own.zab.role, member.voter) {
+                (Role::Leading { .. }, _) if own.members.is_empty() => MemberRole::Standalone,
                 (Role::Leading { .. }, _) => MemberRole::Leader,
                 (_, true) => MemberRole::Follower,
                 (_, false) => MemberRole::Observer,
             };
             let znodes = member.status.as_ref().map(|status| status.znodes);
             let figures = (
-                Some(own.applied()),
+                Some(own.applied),
                 Some(0),
-                Some(own.tree().node_count() as u64),
+                Some(own.tree.node_count() as u64),
             );
             match all_share {
                 true if with_figures => {
@@ -72,25 +79,21 @@ pub(crate) fn views_agree(
             }
         };
         if !view.members.iter().all(is_right) {
-            let rule = "V2 whole view: every server comes to know every member";
-            return Err(Violation::liveness(rule, describe(&view)).server(index_of(view.server)));
+            return Err(Rule::CompleteView
+                .violated(describe(&view))
+                .server(index_of(view.server)));
         }
     }
     Ok(())
 }
 
 /// A session is over when its eviction succeeds.
-pub(crate) fn check_evicted(
-    server: usize,
-    replica: &Replica,
-    session: SessionId,
-    has_succeeded: bool,
-) -> Result<(), Violation> {
-    if !has_succeeded || !replica.sessions().contains(session) {
+pub fn check_evicted(server: usize, session: SessionId, is_open: bool) -> Result<(), Violation> {
+    if !is_open {
         return Ok(());
     }
     let seen = format!("{} still has session {session}", server_name(server));
-    Err(Violation::safety("V3 evicted: an evicted session is over", seen).server(server))
+    Err(Rule::Eviction.violated(seen).server(server))
 }
 
 fn describe(view: &EnsembleView) -> String {

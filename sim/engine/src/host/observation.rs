@@ -1,0 +1,115 @@
+//! Shows a host to the oracles, which do not know the `replica` crate.
+
+use super::{Context, Host};
+use replica::{HoldFailure, Notice, Replica};
+use server_metrics::status::EnsembleView;
+use sim_core::internal::{ConnNumber, Micros, SimDisk};
+use sim_oracles::ledger::State;
+use sim_oracles::observation::{Notice as Observed, Observation, Server, hash_sessions};
+use sim_oracles::violation::Violation;
+
+impl Server for Host {
+    fn disk(&self) -> &SimDisk {
+        &self.disk
+    }
+
+    fn observe(&self) -> Option<Observation<'_>> {
+        let replica = self.replica.as_ref()?;
+        let observed = replica.observe();
+        Some(Observation {
+            zab: observed.zab,
+            applied: observed.applied,
+            state: State {
+                tree: observed.digest,
+                sessions: hash_sessions(observed.sessions.iter().map(|(id, ms)| (id.0, ms))),
+            },
+            tree: observed.tree,
+            session_count: observed.sessions.len(),
+            watches: observed.watches,
+            members: replica.members(),
+            newest_snapshot: replica.newest_snapshot(),
+            has_deadline: replica.next_deadline().is_some(),
+            is_migrating: replica.migration().is_some(),
+        })
+    }
+
+    fn view(&self) -> Option<EnsembleView> {
+        self.replica.as_ref().map(Replica::ensemble)
+    }
+
+    fn is_active(&self) -> bool {
+        Host::is_active(self)
+    }
+
+    fn is_behind(&self, now: Micros) -> bool {
+        let due = self.replica.as_ref().and_then(Replica::next_deadline);
+        due.is_some_and(|due| due <= self.clock.local(now))
+    }
+
+    fn resumed_at(&self) -> Micros {
+        self.resumed_at
+    }
+
+    fn clock_rate(&self) -> u64 {
+        self.clock.rate
+    }
+
+    fn client_conns(&self) -> impl Iterator<Item = ConnNumber> {
+        self.conns.values().copied()
+    }
+}
+
+impl Host {
+    /// Runs the checks that follow each step of the server.
+    pub(crate) fn check_step(&mut self, cx: &mut Context<'_>) -> Result<(), Violation> {
+        let replica = self.replica.as_mut();
+        let applied = replica.map_or_else(Vec::new, |replica| replica.hooks().take_applied());
+        for record in &applied {
+            cx.notes
+                .record(|recorder| recorder.applied(self.index, record.zxid.0));
+        }
+        cx.oracles
+            .stepped(self.index, cx.queue.now(), self, &applied)
+    }
+
+    #[expect(clippy::wildcard_enum_match_arm, reason = "no rule needs the others")]
+    pub(super) fn check_notice(
+        &mut self,
+        notice: &Notice,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
+        let now = cx.queue.now();
+        let observed = match notice {
+            Notice::Role(role) => {
+                let replica = self
+                    .replica
+                    .as_mut()
+                    .expect("only a running server reports");
+                let unconfirmed = self
+                    .clock
+                    .local(now)
+                    .micros_since(replica.hooks().confirmed_at());
+                Observed::Role {
+                    role: *role,
+                    unconfirmed,
+                }
+            }
+            Notice::Note(note) => Observed::Protocol(note),
+            Notice::PeerRejected { .. } => Observed::PeerRejected,
+            Notice::Removed
+            | Notice::ConnectionsClosed {
+                why: HoldFailure::Snapshot | HoldFailure::NotServing,
+                ..
+            } => Observed::DismissesClients,
+            Notice::Diverged { .. } => Observed::Diverged,
+            Notice::LearnerDiverged { .. } => Observed::LearnerDiverged,
+            Notice::DigestMismatch { .. } => Observed::DigestMismatch,
+            Notice::FilesSetAside { .. } => Observed::FilesSetAside,
+            Notice::SnapshotTaken { .. } => Observed::SnapshotTaken,
+            Notice::FileCorrupt(file) => Observed::FileCorrupt(file),
+            _ => return Ok(()),
+        };
+        let state = self.observe().expect("only a running server reports");
+        cx.oracles.reported(self.index, now, &state, observed)
+    }
+}

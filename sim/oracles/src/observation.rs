@@ -1,0 +1,98 @@
+//! Everything that the oracles may see of a simulated server or client. The engine implements these traits.
+
+use crate::clients::Watches;
+use crate::ledger::State;
+use crate::violation::Violation;
+use server_metrics::status::EnsembleView;
+use sim_core::internal::{ConnNumber, Micros, SimDisk};
+use wal::File;
+use zab_core::io::Note;
+use zab_core::{Role, Summary};
+use zk_types::{Membership, SnapshotId, Zxid};
+use znode_tree::Tree;
+
+/// A machine with a disk, on which a server may be running.
+pub trait Server {
+    fn disk(&self) -> &SimDisk;
+
+    /// `None` while the server is down.
+    fn observe(&self) -> Option<Observation<'_>>;
+
+    /// The ensemble as the console shows it; `None` while the server is down.
+    fn view(&self) -> Option<EnsembleView>;
+
+    /// Whether the server runs and is not paused.
+    fn is_active(&self) -> bool;
+
+    /// Whether a timer is due that the server has not handled yet, as after a pause.
+    fn is_behind(&self, now: Micros) -> bool;
+
+    /// When the last pause ended.
+    fn resumed_at(&self) -> Micros;
+
+    /// Microseconds on the server's clock per true second.
+    fn clock_rate(&self) -> u64;
+
+    /// The open client connections.
+    fn client_conns(&self) -> impl Iterator<Item = ConnNumber>;
+}
+
+/// The state of a running server.
+pub struct Observation<'s> {
+    pub zab: Summary,
+    pub applied: Zxid,
+    /// Hashes of the tree and the sessions at `applied`.
+    pub state: State,
+    pub tree: &'s Tree,
+    pub session_count: usize,
+    /// The number of watches, and of connections that have any.
+    pub watches: (usize, usize),
+    /// Empty for a standalone server.
+    pub members: &'s Membership,
+    pub newest_snapshot: Option<SnapshotId>,
+    pub has_deadline: bool,
+    pub is_migrating: bool,
+}
+
+/// The log messages of a server that matter to a rule.
+#[derive(Clone, Copy)]
+pub enum Notice<'s> {
+    /// A new role. `unconfirmed` is the time since a quorum last confirmed the server's leader.
+    Role {
+        role: Role,
+        unconfirmed: Micros,
+    },
+    Protocol(&'s Note),
+    PeerRejected,
+    /// The server was removed, installs a snapshot or stops serving, and closes all its client connections.
+    DismissesClients,
+    /// A majority has another tree than this server.
+    Diverged,
+    LearnerDiverged,
+    /// Trees differ, and no majority decides between them.
+    DigestMismatch,
+    FilesSetAside,
+    SnapshotTaken,
+    FileCorrupt(&'s File),
+}
+
+/// A client at the end of a run.
+pub trait Client {
+    /// The index of its open connection among the taps.
+    fn open_tap(&self) -> Option<usize>;
+
+    fn watches(&self) -> &Watches;
+
+    /// Checks that a client which follows the membership knows this version.
+    fn knows_the_members(&self, version: u64) -> Result<(), Violation>;
+}
+
+/// Hashes session ids and timeouts, given in the order of the ids.
+pub fn hash_sessions(sessions: impl Iterator<Item = (i64, i32)>) -> u64 {
+    let mix = |hash: u64, word: i64| {
+        (hash.rotate_left(23) ^ word.cast_unsigned()).wrapping_mul(0x9e37_79b9_7f4a_7c15)
+    };
+    sessions.fold(1, |hash, (id, timeout_ms)| {
+        mix(mix(hash, id), timeout_ms.into())
+    })
+}

@@ -1,0 +1,577 @@
+//! The table of all rules. `sim/oracles.md` is generated from it: run the tests of this crate with `BLESS=1`.
+//!
+//! A row has the variant, the id, the verdict and the name; then the rule as a sentence; then when it is checked. An id
+//! is never reused.
+
+use super::{Family, Row};
+use sim_script::scenario::Verdict;
+
+macro_rules! rules {
+    ($($family:ident { $($rule:ident $id:ident $verdict:ident $name:literal $sentence:literal $when:literal;)* })*) => {
+        /// A property that every run must have.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum Rule {
+            $($($rule,)*)*
+        }
+
+        impl Rule {
+            pub const ALL: &[Rule] = &[$($(Rule::$rule,)*)*];
+        }
+
+        pub(super) static ROWS: &[Row] = &[$($(Row {
+            id: stringify!($id),
+            name: $name,
+            title: concat!(stringify!($id), " ", $name),
+            sentence: $sentence,
+            when: $when,
+            family: Family::$family,
+            verdict: Verdict::$verdict,
+        },)*)*];
+    };
+}
+
+rules! {
+    Safety {
+        PromiseKept S1 Safety "promise kept"
+            "a durable promise never decreases"
+            "every change of a disk";
+        EpochPromised S2 Safety "epoch promised"
+            "no record has an epoch above its server's promise"
+            "every change of a disk";
+        SinglePromise S3 Safety "single promise"
+            "an epoch is promised to one leader, once"
+            "every counted ACKEPOCH, per storage ID";
+        ElectionSafety S4 Safety "election safety"
+            "an epoch has one leader, and does not survive that leader's restart"
+            "every NEWLEADER; every role change";
+        PromiseQuorum S5 Safety "promise quorum"
+            "a leader has promises from a quorum; to bootstrap, from all voters or a quorum with the `initialize` file"
+            "every NEWLEADER, against the ACKEPOCHs and their senders' disks";
+        LeaderCompleteness S6 Safety "leader completeness"
+            "a leader holds everything committed in earlier epochs"
+            "when an epoch is established, as soon as the leader's disk has its marker";
+        EpochEstablished S7 Safety "epoch established"
+            "nothing is proposed before a quorum has acknowledged NEWLEADER"
+            "each leader's first proposal, against the ACKs and its own disk";
+        ProposalOrder S8 Safety "proposal order"
+            "a leader sends its log in order, without gap or repetition"
+            "every proposal";
+        ClosedLink S9 Safety "closed link"
+            "nothing is sent on a closed link"
+            "every message to a peer";
+        LegalMessages S10 Safety "legal messages"
+            "every message is well-formed, and legal for its sender's role and phase"
+            "every message; every complaint of a server about a peer";
+        LogMatching S11 Safety "log matching"
+            "a zxid identifies one record and one preceding history"
+            "every record written, sent or applied";
+        LogContinuity S12 Safety "log continuity"
+            "logs have no holes"
+            "every new record on a disk";
+        LeaderAppendOnly S13 Safety "leader append-only"
+            "a leader never truncates its log"
+            "every disk change while it leads";
+        LogPrefix S14 Safety "log prefix"
+            "a synchronised log is a prefix of its leader's"
+            "every acknowledgement: the sender's disk against what it was sent";
+        SafeTruncation S16 Safety "safe truncation"
+            "truncation removes nothing that the leader holds"
+            "every TRUNC, against both disks";
+        TruncationIsFinal S17 Safety "truncation is final"
+            "a truncated record returns only if a leader sends it"
+            "every disk change, against the proposals";
+        DurableAck S18 Safety "durable ack"
+            "an acknowledged record is on the sender's disk"
+            "every ACK, before it is sent";
+        TruePosition S20 Safety "true position"
+            "the promises, positions and votes that a server reports match its disk"
+            "every LEADERINFO, ACKEPOCH, NEWLEADER and notification, before it is sent";
+        DurableQuorum S21 Safety "durable quorum"
+            "a committed record is on a quorum of disks"
+            "the first sign of a commit: a leader's own commit point, COMMIT, UPTODATE, PING";
+        CommitSurvival S22 Safety "commit survival"
+            "every server that could be elected holds everything committed"
+            "every disk change and commit, for each minimal quorum";
+        LogDurability S23 Safety "log durability"
+            "recovery finds exactly what is on disk; nothing durable disappears unless a leader truncates it"
+            "every start; every change of a disk";
+        CommittedSnapshot S24 Safety "committed snapshot"
+            "a snapshot holds committed state from the right history"
+            "every new base snapshot and every start; S31 and H10 check the contents";
+        Integrity S25 Safety "integrity"
+            "only well-formed records that were proposed are committed"
+            "every commit";
+        StateMachineSafety S26 Safety "state machine safety"
+            "all servers apply the same records in the same order, without gaps"
+            "every record that is applied";
+        PrimaryIntegrity S29 Safety "primary integrity"
+            "a leader applies everything from earlier epochs before it proposes"
+            "the first proposal of each leader";
+        CommitPoint S30 Safety "commit point"
+            "applied ≤ committed, and neither decreases; applied ≤ durable in runs whose servers wait for their disks; no commit point exceeds what was sent, or the leader's"
+            "every step; every COMMIT, UPTODATE and PING";
+        StateDeterminism S31 Safety "state determinism"
+            "the same transactions produce the same tree and sessions"
+            "every step, digests of all servers";
+        EpochMarker S32 Safety "epoch marker"
+            "records from earlier epochs commit only with the new epoch's marker"
+            "every commit";
+        Readmission S33 Safety "readmission"
+            "a server that lost its promise votes again only once no earlier promise of it can matter"
+            "whenever such a server's disk lets it vote again";
+        SingleReconfiguration S34 Safety "single reconfiguration"
+            "a reconfiguration is proposed only after the previous one has committed"
+            "every step with no disk write pending";
+        LoggedMembership S35 Safety "logged membership"
+            "the membership is the one in the log"
+            "as S34";
+        RemovedLeader S36 Safety "removed leader"
+            "a leader that lost its vote commits nothing further"
+            "every commit after that reconfiguration";
+        JointQuorum S37 Safety "joint quorum"
+            "a reconfiguration needs a quorum of both the old and the new members"
+            "its commit; S5, S7 and S22 cover the time while it is pending";
+        ValidTransaction S38 History "valid transaction"
+            "every transaction has its own zxid and follows from the state before it, with its sessions, ephemeral, container and TTL znodes"
+            "at the end, every transaction";
+        LeaderTimer S40 Resource "leader timer"
+            "a leader always has a deadline"
+            "every step of a leader";
+        NoFalseAlarm S41 Safety "no false alarm"
+            "digests differ only after a write was misapplied"
+            "every report of a mismatch";
+        DigestMajority S42 Safety "digest majority"
+            "a server sets its files aside only if a majority has another tree, and gives up its vote first"
+            "whenever it does";
+        Abstention S43 Safety "abstention"
+            "a server that lost data neither votes, promises nor acknowledges a transaction"
+            "every notification, ACKEPOCH and ACK of such a server";
+        ElectionQuorum S44 Safety "election quorum"
+            "an election ends only when a quorum of voters agrees in one round, or already follows the winner"
+            "the end of every election";
+        ObserverStream S45 Safety "observer stream"
+            "an observer receives only committed records"
+            "every record sent to an observer";
+        NoServerPanic S46 Safety "no server panic"
+            "a server never panics"
+            "every input";
+        Termination S47 Resource "termination"
+            "a run ends within 20 million events"
+            "every run";
+    }
+    Disks {
+        CrashRecovery D1 Safety "crash recovery"
+            "a crash is not mistaken for corruption"
+            "every start on an undamaged disk";
+        CorruptionDetected D2 Safety "corruption detected"
+            "corruption is not mistaken for a torn write"
+            "every start on a disk with a corrupt durable record";
+        DiskAgreement D3 Safety "disk agreement"
+            "with no write pending, a server's view matches its disk"
+            "every such step";
+        AmnesiaDetected D4 Safety "amnesia detected"
+            "a server that lost its promise detects it"
+            "every start";
+        NoOverclaim D5 Safety "no overclaim"
+            "a record claims durability only for earlier records"
+            "every change of a disk";
+        NoStaleRecords D6 Safety "no stale records"
+            "truncated or torn records never reappear"
+            "every change of a disk; every start";
+        SegmentRemoval D7 Safety "segment removal"
+            "a segment is removed only once the disk shows that it is not needed"
+            "every rename and removal of a segment, before it begins";
+        SnapshotFlowControl D8 Safety "snapshot flow control"
+            "a snapshot is downloaded no faster than the disk can write it"
+            "every chunk";
+        SpaceReclaimed D9 Safety "space reclaimed"
+            "an idle server that waits for space has no obsolete files"
+            "the eighth retry of an operation that lacks space";
+        LogRetention D10 Safety "log retention"
+            "the log reaches back to the oldest snapshot that is kept"
+            "every change to an undamaged disk";
+        NoUnderclaim D11 Safety "no underclaim"
+            "a record states all that was durable before it was written, so a server cannot steer corruption away from its log"
+            "every append to a disk that was not harmed";
+        AccurateScrub D12 Safety "accurate scrub"
+            "the scrub reports only corrupt files"
+            "every report, on a disk that was never harmed";
+        Quarantine D13 Safety "quarantine"
+            "a snapshot that the scrub reported is sent to nobody"
+            "every read for a learner";
+        OneIntactCopy D14 Safety "one intact copy"
+            "the two copies of the promise or the manifest are never at risk together"
+            "every write to those files";
+        OwnDisk D15 Safety "own disk"
+            "a server starts only from its own disk"
+            "every start from a foreign or unidentified disk";
+        Restart D16 Safety "restart"
+            "a server starts from any state that a crash leaves"
+            "every start";
+    }
+    Beyond {
+        JustifiedOutage B1 Liveness "justified outage"
+            "service stops only if too many disks lost data"
+            "the end of such a run: there is a leader if a quorum has all its data";
+    }
+    Liveness {
+        Recovery L1 Liveness "recovery"
+            "service returns after the faults end"
+            "until the bound: four times both limits, 40 ticks, 30 s and four session timeouts";
+        StableLeader L2 Liveness "stable leader"
+            "no epoch begins in a healthy ensemble"
+            "from recovery to the end of the run";
+        EveryServerServes L3 Liveness "every server serves"
+            "every server runs and serves after the faults end, even if it was damaged or wiped"
+            "as L1";
+        RequestsAnswered L4 Liveness "requests answered"
+            "every request is answered"
+            "as L1; every probe of a run without faults";
+        Convergence L5 Liveness "convergence"
+            "all servers reach the same state when writes stop"
+            "at the end";
+        SilentLearner L6 Liveness "silent learner"
+            "a leader drops a learner that is silent for `syncLimit`"
+            "pings to learners from which its leader reads nothing";
+        NoLockout L10 Liveness "no lockout"
+            "no server stays locked out because it promised a later epoch"
+            "pings of a leader that rejected such a server";
+        Quiescence L11 Liveness "quiescence"
+            "idle servers write nothing and send only pings and heartbeats"
+            "two ticks before the end, if nothing is committed in them";
+        NoLeaks L12 Resource "no leaks"
+            "idle servers hold no leftover requests, changes or counts"
+            "as L11";
+        StalledLeader L13 Liveness "stalled leader"
+            "a leader with a stalled disk steps down if the others can continue"
+            "pings of a leader whose disk has been busy with one write for longer than `syncLimit` and two ticks";
+        CheckQuorum L14 Liveness "check quorum"
+            "a leader that does not hear from a quorum steps down"
+            "every step of a leader: the bytes that it has read from its followers";
+        Failover L15 Liveness "failover"
+            "a silent leader is replaced in time: a follower asks the others, and leaves as soon as a quorum agrees"
+            "every step of a follower or observer in runs with heartbeats: the bytes and notifications that it has read";
+        PreVote L16 Liveness "pre-vote"
+            "no election is forced by one follower"
+            "whenever a follower leaves because of missed heartbeats; as L15";
+        IsolatedLeader L17 Liveness "isolated leader"
+            "a leader that may have been replaced steps down in time"
+            "as L14, in runs with heartbeats";
+        SlowDisk L18 Liveness "slow disk"
+            "one bad disk stalls nobody: a server applies what it knows to be committed"
+            "every step of a server whose disk is behind. `sim/tests/failover.rs` times L15 to L18 as clients see them";
+        DivergenceHealed L19 Liveness "divergence healed"
+            "different trees are healed; without a majority, the leader raises an alarm"
+            "as L1, after a misapplied write";
+        ScrubRepair L20 Liveness "scrub repair"
+            "the scrub finds a corrupt newest snapshot, and a new snapshot follows every report"
+            "as L1, in runs with scrubbing";
+    }
+    Clients {
+        ConfirmedSync G5 History "confirmed sync"
+            "a sync is answered only by a leader that a quorum has confirmed"
+            "at the end: pings and their answers";
+        SessionKept G13 History "session kept"
+            "without faults, no session expires while its client keeps it alive"
+            "every expiry that a client sees";
+        ContainerDeleted G21 History "container deleted"
+            "a used, empty container is deleted"
+            "the end: every remaining container";
+        MembersLearned G22 History "members learned"
+            "a client that follows the membership learns the latest one"
+            "the end: every client that is served";
+        ServerList G23 History "server list"
+            "a client uses only the servers that it is given"
+            "every change of its servers";
+        Chroot G24 History "chroot"
+            "a client sees paths relative to its chroot"
+            "every created path and event of a client with a chroot";
+        ServerFrames G25 History "server frames"
+            "servers send well-formed frames to clients"
+            "every frame";
+        ClientFrames G26 History "client frames"
+            "clients send well-formed frames"
+            "every frame";
+        NoClientPanic G27 Safety "no client panic"
+            "a client never panics"
+            "every input";
+        SingleCompletion G28 History "single completion"
+            "a request completes once"
+            "every completion";
+        FaithfulResult G29 History "faithful result"
+            "a client returns the server's answer to its caller"
+            "every completion";
+    }
+    Histories {
+        IndependentSearch H0 History "independent search"
+            "a linearizability search that ignores zxids reaches the same verdict"
+            "on one run in a hundred: the first operations, without their zxids";
+        WriteResult H1 History "write result"
+            "an acknowledged write is in the committed history, with the result that a single server would give"
+            "every reply";
+        RealTimeOrder H2 History "real-time order"
+            "a write that finished before another was sent has a smaller zxid"
+            "every write";
+        SessionOrder H3 History "session order"
+            "in a session, replies keep the order of requests and zxids never decrease"
+            "every reply";
+        ReadResult H4 History "read result"
+            "a read matches the model at its reply's zxid"
+            "every read, also of ACLs, many nodes, subtrees and pages";
+        ReadCommitted H5 History "read committed"
+            "no reply carries an uncommitted zxid"
+            "every reply";
+        SyncBarrier H6 History "sync barrier"
+            "a read after a sync sees every write finished before"
+            "every sync";
+        RequestedTransaction H7 History "requested transaction"
+            "every transaction was requested"
+            "every transaction";
+        AtMostOnce H8 History "at most once"
+            "one request, at most one transaction"
+            "every transaction";
+        FinalTree H10 History "final tree"
+            "the final trees match the model"
+            "every server that runs";
+        ReadYourWrites H13 History "read your writes"
+            "a reconnected session sees its own earlier writes"
+            "the first read on every connection; Apache guarantees this only on the same server";
+        FailedWrite H14 History "failed write"
+            "a write that is answered with an error changes nothing"
+            "every failed write: the committed transactions";
+        WriteOrder H15 History "write order"
+            "a session's writes take effect in the order in which they were sent, also across its connections"
+            "every write that changed something";
+        LinearizableReads H16 History "linearizable reads"
+            "with `vivarium.linearizableReads`, a read sees every state that any client was shown before it was sent"
+            "every read of such a run, except in a migration";
+    }
+    Watches {
+        EventBeforeReply W1 History "event before reply"
+            "an event comes before any reply that shows its change"
+            "every reply";
+        WatchFires W2 History "watch fires"
+            "a one-time watch fires on the first change, a persistent one on every change"
+            "every event; missing events at the end";
+        NoSpuriousEvent W3 History "no spurious event"
+            "no other event fires, and a server holds exactly the registered watches"
+            "every event; every answer to checkWatches and removeWatches";
+        EventOrder W4 History "event order"
+            "events come in the order of zxids"
+            "every event";
+        RestoredWatch W5 History "restored watch"
+            "restored watches fire for missed changes, and otherwise stay set"
+            "every setWatches";
+        NoWatchLeak W9 History "no watch leak"
+            "servers leak no watches"
+            "the end: each server's count against that of its open connections";
+        AtomicWatch W10 History "atomic watch"
+            "a read and its watch registration are atomic"
+            "every registration";
+        WatchReplay W11 History "watch replay"
+            "a resumed persistent watch gets every missed event in order, or the latest ones and a gap"
+            "every setWatches with a persistent watch";
+    }
+    Sessions {
+        NoEarlyExpiry E3 History "no early expiry"
+            "no session expires early"
+            "every expiry";
+        SilentSession E4 History "silent session"
+            "a silent session expires"
+            "every session that is open at the end";
+        LocalSession E5 History "local session"
+            "a local session stays on its server"
+            "every session";
+        MovedSession E6 History "moved session"
+            "a session that moved is served only by its new server"
+            "every session that a misbehaving client moves; every connection that a serving server closes";
+        NoWriteAfterClose E7 History "no write after close"
+            "nothing is written after a session's end"
+            "every transaction";
+        NoStaleServer E8 History "no stale server"
+            "a client is never served by a server that is behind it"
+            "every reply";
+        SessionTimeout E9 History "session timeout"
+            "a session gets the requested timeout, clamped to the limits"
+            "every new session; misbehaving clients request any value";
+        SessionPassword E10 History "session password"
+            "resuming a session requires its password"
+            "every resumed session; misbehaving clients change one byte";
+        SessionResumed E11 History "session resumed"
+            "a client can resume a session that is still open"
+            "every rejection once the last leader is stable";
+        LastZxidReported E12 History "last zxid reported"
+            "a client reports its last zxid when it reconnects"
+            "every handshake that resumes a session";
+        LeaderlessSilence E13 History "leaderless silence"
+            "a server without a leader answers nothing, except to read-only sessions"
+            "everything sent to a client; not in `migration` runs";
+        BoundedHold E14 History "bounded hold"
+            "a connection is held for at most a third of its timeout, and two thirds after the leader's last confirmation"
+            "every step of a server without a leader";
+        ConnectionSurvives E15 History "connection survives"
+            "a short election closes no connection whose outcome can be known"
+            "every connection closed since a leader was lost, where all servers hold connections; the server's own word counts for snapshots, stalled disks and confirmations";
+    }
+    Access {
+        Credentials A1 History "credentials"
+            "valid credentials are accepted, and no others"
+            "every reply to credentials";
+        Admission A2 History "admission"
+            "a client is served if and only if it has authenticated as required"
+            "every other reply";
+        RejectionIsFinal A3 History "rejection is final"
+            "a rejected client gets no further reply"
+            "every connection";
+        PeerAuthentication A4 Safety "peer authentication"
+            "a server rejects a peer that has not authenticated"
+            "every intruder on a peer port, where authentication is required";
+        Throttle A5 History "throttle"
+            "a throttle drops only requests that a client can repeat, and only if configured"
+            "every reply of a throttle";
+        MemoryLimit A8 History "memory limit"
+            "no write grows the data beyond the memory limit, nothing else is refused by it, and the leader applies the smallest voter's"
+            "every transaction and refusal in runs with a limit (a wrong refusal is reported as H1); the leader at the end";
+    }
+    Addresses {
+        DialledAddress N1 Safety "dialled address"
+            "a server dials an address of the peer that it wants"
+            "every dial";
+        ReplacedAddress N2 Safety "replaced address"
+            "a server never dials an address that the operator has replaced in its config file"
+            "every dial: the original of a copy runs there";
+        CopyRejected N3 Safety "copy rejected"
+            "peers reject a copy of a member at another address"
+            "every step, until the other files are corrected";
+        ListeningPorts N4 Safety "listening ports"
+            "a member listens on the ports in its line"
+            "every step of a server that serves";
+        LoggedAddresses N5 Liveness "logged addresses"
+            "edited addresses reach the log"
+            "the end: the leader's members";
+    }
+    Migration {
+        OldHistory M1 Safety "old history"
+            "a migrating server has only states that the old ensemble committed"
+            "every step until the server's own log starts: its zxid, digest and sessions";
+        OldServersDrained M2 Safety "old servers drained"
+            "the cutover is not requested while a client is connected to an old server"
+            "every request: clients that have been connected since before the command started";
+        FinalCutover M3 Safety "final cutover"
+            "a cutover is aborted only if no new server has its data"
+            "every commit of a write to the cutover znode: the new servers' disks";
+        MigrationFinished M4 Safety "migration finished"
+            "`migrate finish` succeeds only when the new ensemble has a leader and the old data"
+            "every command that succeeds. That one succeeds at last is part of L1";
+        NoOldMembers M5 Safety "no old members"
+            "after the cutover no server lists the old ensemble's members"
+            "every step: `/zookeeper/config`";
+    }
+    Recipes {
+        MutualExclusion R1 Safety "mutual exclusion"
+            "a lock or leadership has one holder; a read-write lock has one writer or only readers"
+            "every step, for clients with a valid session lease";
+        Fencing R2 Safety "fencing"
+            "fencing tokens increase"
+            "every new holder; readers are compared with writers";
+        NoHerdEffect R3 Safety "no herd effect"
+            "a release wakes one contender"
+            "every event that a contender receives";
+        SingleConsumer R4 Safety "single consumer"
+            "an item of a queue has one consumer"
+            "every step, as R1";
+        RecipeProgress R5 Liveness "recipe progress"
+            "every client eventually gets the lock or lease, or passes the barrier; every queued item is acknowledged; every group member sees all others and their latest data"
+            "as L1; in some runs a holder keeps the lock until it is revoked";
+        SemaphoreLimit R6 Safety "semaphore limit"
+            "a semaphore has no more holders than leases"
+            "every step, as R1, with the layouts of kazoo and of Curator, whose empty directories are deleted";
+        Barrier R7 Safety "barrier"
+            "no client passes a barrier that is set"
+            "every client that passes";
+        DoubleBarrier R8 Safety "double barrier"
+            "all enter a double barrier together, and leave together"
+            "every step, as R1, in runs in which no session has ended";
+        CountedOnce R9 Safety "counted once"
+            "each addition to a counter counts once"
+            "every sum: no two are equal, and none is above the number of additions";
+        Revocation R10 Safety "revocation"
+            "a holder sees a revocation only if one was requested"
+            "every revocation";
+        MonotonicCache R11 Safety "monotonic cache"
+            "a cache never returns to an older version of a znode"
+            "every client step, by `mzxid`";
+        CacheContents R12 Liveness "cache contents"
+            "a cache of depth 0, of depth 2 or without a limit has exactly the nodes down to its depth, with their latest data"
+            "as L1, against a server's tree";
+        CounterValue R13 Liveness "counter value"
+            "a counter is stored as text, in four bytes or in eight, and is at least the highest sum and at most the number of additions"
+            "as R12";
+        SessionLease R14 Safety "session lease"
+            "no session expires during its client's session lease"
+            "every committed expiry: the client's `certain_until`";
+        LossNoticed R15 Safety "loss noticed"
+            "a holder learns that its node was deleted"
+            "every listing of the queue by a holder";
+    }
+    Operator {
+        RequestedMembers O1 Safety "requested members"
+            "the members change only as a valid request asks"
+            "every list that any server has, proposed or in force, and every reply: the requests that were sent";
+        ConditionalReconfig O2 History "conditional reconfig"
+            "of the reconfigurations that start from one version, at most one succeeds"
+            "every successful `reconfig`";
+        InvalidReconfig O3 History "invalid reconfig"
+            "an invalid reconfiguration is rejected with the code of its fault: no permission, a stale version, no quorum of the new members, bad arguments"
+            "every reply to such a request";
+        IntendedRoles O4 Safety "intended roles"
+            "`members` gives each server the role and address that the operator meant"
+            "every request that gives a vote, and every successful command";
+        CaughtUpVoter O5 Safety "caught-up voter"
+            "a server gets a vote only once it was seen to follow a leader"
+            "every request that gives a vote: the last answer to `srvr`";
+        RestoredTree O6 History "restored tree"
+            "after a restore the tree equals the backup, and no sequential name is handed out again"
+            "every successful restore; paths that others wrote meanwhile and ephemeral znodes are exempt";
+        FailedRestore O7 History "failed restore"
+            "a failed restore says \"nothing was changed\" only if that is true"
+            "every failed restore: the ledger";
+        Refound O8 Safety "refound"
+            "`refound` accepts a server's own, complete data and nothing else"
+            "copies of any disk, and the survivor of a lost majority. The survivor has every committed write, so all other rules stay valid";
+        RestoreMarker O9 History "restore marker"
+            "a tree has a marker while it is partly restored, and none after the restore"
+            "between the batches of every restore, and after the last";
+        RestoreScope O10 History "restore scope"
+            "a restore changes only its subtree; a dry run submits nothing, and its counts are right"
+            "every dry run, and the ledger after every successful restore";
+        PointInTimeBackup O11 History "point-in-time backup"
+            "`backup --from` gives the state of its moment, and calls only committed records committed"
+            "copies of any disk: the ledger and its digests";
+    }
+    Console {
+        TruthfulView V1 Safety "truthful view"
+            "a view names only the true leader, and a server without one vouches for no other member"
+            "every look at the console";
+        CompleteView V2 Liveness "complete view"
+            "in a healthy ensemble, every server knows every member's role, zxid and lag"
+            "as L11";
+        Eviction V3 Safety "eviction"
+            "a session is over when its eviction succeeds"
+            "every answer to an eviction; E3 exempts these sessions, and E7 holds for them";
+    }
+    Harness {
+        NoSimulatorPanic X1 Harness "no simulator panic"
+            "the simulator itself does not fail"
+            "every run";
+        Reproducible X2 Nondeterminism "reproducible"
+            "a seed always gives the same run"
+            "`simulate twice`";
+        CompleteLogs X3 Harness "complete logs"
+            "the logs of real servers reach back to the first transaction"
+            "`simulate real`";
+        ScenarioPlayed X4 Harness "scenario played"
+            "every line of a scenario is played"
+            "`simulate real`";
+    }
+}
