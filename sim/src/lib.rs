@@ -2,14 +2,14 @@
 #![doc = include_str!("../README.md")]
 
 mod catalogue;
-mod hunt;
-mod incident;
+mod mutant;
 pub mod real;
+mod recordings;
 mod shrink;
 
 pub use self::catalogue::{CatalogueEntry, RuleFamily, catalogue, rules};
-pub use self::hunt::{Kill, activate, hunt, shrink_hunt};
-pub use self::incident::replay_recording;
+pub use self::mutant::{Kill, activate, hunt, shrink_hunt};
+pub use self::recordings::replay_recording;
 pub use self::shrink::{Shrunk, Size, shrink};
 pub use sim_core::internal::{
     Dials, Domain, IoFault as Trouble, Key, LieKind, Micros, NetKnobs, NoiseRules, Port,

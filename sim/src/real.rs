@@ -1,17 +1,15 @@
-//! The same scenario elsewhere: on real servers, ours and Apache's. This module decides which parts of a scenario real
-//! servers can play, and judges the results.
+//! Runs scenarios on real Vivarium or Apache servers.
 //!
-//! Sockets, processes and clocks are not here: a program plays a [`Plan`] and hands in
-//! [`Evidence`], which is judged as the end of a simulated run is.
+//! This module does no I/O: the `real` binary executes a [`Plan`] and collects the [`Evidence`] to check.
 
+mod check;
 mod evidence;
-mod judge;
 mod logs;
 mod plan;
 #[cfg(test)]
 mod tests;
 
-pub use self::evidence::{Blob, Conversation, Evidence, LogFile, Piece, Reigned, Speaker};
-pub use self::judge::{Finding, judge};
+pub use self::check::{Finding, check};
+pub use self::evidence::{Blob, Chunk, Conversation, Evidence, Leadership, LogFile, Sender};
 pub use self::logs::durable;
 pub use self::plan::{Deed, Direction, Plan, Target};

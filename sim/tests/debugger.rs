@@ -10,27 +10,27 @@ fn replay() -> Replay {
         profile: Profile::Lite,
         trace: Tracing::Full,
     };
-    Replay::new(*sim::run(&options).trace.expect("it was asked for"))
+    Replay::new(*sim::run(&options).trace.expect("tracing is on"))
 }
 
 #[test]
-fn one_walks_forwards_and_back_and_to_a_time() {
+fn the_debugger_moves_by_event_and_by_time() {
     let mut replay = replay();
-    replay.follow("goto 100").expect("there are more events");
-    replay.follow("step 5").expect("there are more events");
-    replay.follow("back").expect("there are earlier events");
+    replay.execute("goto 100").expect("there are more events");
+    replay.execute("step 5").expect("there are more events");
+    replay.execute("back").expect("there are earlier events");
     assert_eq!(replay.at(), 104);
-    replay.follow("goto 1.5s").expect("it lasts longer");
-    let event = replay.trace.event(replay.at()).expect("it stands on one");
+    replay.execute("goto 1.5s").expect("it lasts longer");
+    let event = replay.trace.event(replay.at()).expect("the event exists");
     assert!(event.time >= 1_500_000);
     replay
-        .follow("back 1000000")
+        .execute("back 1000000")
         .expect("it stops at the first");
     assert_eq!(replay.at(), 0);
 }
 
 #[test]
-fn a_run_stops_at_an_anchor() {
+fn run_stops_at_a_breakpoint() {
     let mut replay = replay();
     let first = replay
         .trace
@@ -38,60 +38,55 @@ fn a_run_stops_at_an_anchor() {
         .find(|(_, event)| event.kind == Kind::Became && event.words.starts_with("is leading"));
     let (id, event) = first.expect("somebody leads");
     let name = replay.trace.name(event.lane).to_owned();
-    let anchor = format!("break on became {name} leading");
-    replay.follow(&anchor).expect("it is an anchor");
-    replay.follow("run").expect("it is there");
+    let command = format!("break on became {name} leading");
+    replay.execute(&command).expect("a valid breakpoint");
+    replay.execute("run").expect("it is there");
     assert_eq!(replay.at(), id);
-    replay.follow("clear").expect("it is a command");
+    replay.execute("clear").expect("it is a command");
     replay
-        .follow("break on durable 1.1")
-        .expect("it is an anchor");
-    replay.follow("goto 0").expect("it is there");
-    replay.follow("run").expect("it is there");
-    let event = replay.trace.event(replay.at()).expect("it stands on one");
+        .execute("break on durable 1.1")
+        .expect("a valid breakpoint");
+    replay.execute("goto 0").expect("it is there");
+    replay.execute("run").expect("it is there");
+    let event = replay.trace.event(replay.at()).expect("the event exists");
     assert!(event.kind == Kind::Durable && event.concerns(0x1_0000_0001));
 }
 
 #[test]
-fn the_way_of_a_transaction_is_told_from_its_proposal_to_its_application() {
+fn why_traces_a_transaction_from_proposal_to_apply() {
     let mut replay = replay();
-    replay.follow("goto end").expect("there is an end");
-    let told = replay
-        .follow("why zxid 1.1")
+    replay.execute("goto end").expect("there is an end");
+    let text = replay
+        .execute("why zxid 1.1")
         .expect("it was committed")
         .text;
-    let places: Vec<usize> = [
-        "proposes it",
-        "on disk for certain",
-        "acknowledgement",
-        "applies it",
-    ]
-    .iter()
-    .map(|stage| {
-        told.find(stage)
-            .unwrap_or_else(|| panic!("no {stage} in {told}"))
-    })
-    .collect();
-    assert!(places.is_sorted_by_key(|place| *place), "{told}");
-    assert!(told.contains("it is on the disks of s"), "{told}");
+    let places: Vec<usize> = ["proposes it", "durable", "acknowledgement", "applies it"]
+        .iter()
+        .map(|stage| {
+            text.find(stage)
+                .unwrap_or_else(|| panic!("no {stage} in {text}"))
+        })
+        .collect();
+    assert!(places.is_sorted_by_key(|place| *place), "{text}");
+    assert!(text.contains("it is on the disks of s"), "{text}");
 }
 
 #[test]
 fn a_state_is_shown_and_compared() {
     let mut replay = replay();
-    replay.follow("goto end").expect("there is an end");
-    let shown = replay.follow("show s1").expect("there is one");
+    replay.execute("goto end").expect("there is an end");
+    let shown = replay.execute("show s1").expect("there is one");
     assert!(shown.text.contains("last applied"), "{}", shown.text);
     assert_eq!(shown.value["lane"], "s1");
     let end = replay.at();
     let diff = replay
-        .follow(&format!("diff 0 {end} s1"))
+        .execute(&format!("diff 0 {end} s1"))
         .expect("both are there");
     assert!(diff.text.contains("last committed"), "{}", diff.text);
 }
 
 #[test]
-fn what_is_no_command_is_said_to_be_none() {
+fn invalid_commands_are_rejected() {
     let mut replay = replay();
     for command in [
         "dance",
@@ -100,7 +95,7 @@ fn what_is_no_command_is_said_to_be_none() {
         "break on luck",
         "why zxid 1",
     ] {
-        assert!(replay.follow(command).is_err(), "{command}");
+        assert!(replay.execute(command).is_err(), "{command}");
     }
-    assert!(replay.follow("quit").expect("it is a command").is_last);
+    assert!(replay.execute("quit").expect("it is a command").is_last);
 }

@@ -10,7 +10,7 @@ fn trace() -> Box<Trace> {
         profile: Profile::Lite,
         trace: Tracing::Full,
     };
-    sim::run(&options).trace.expect("it was asked for")
+    sim::run(&options).trace.expect("tracing is on")
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn a_drawing_has_a_row_for_each_event_and_a_lane_for_each_server() {
 }
 
 #[test]
-fn a_page_needs_nothing_else_and_nothing_of_a_run_ends_its_script() {
+fn a_page_is_self_contained_and_escapes_its_data() {
     let mut trace = trace();
     trace.events[0].words = "</script><b>".to_owned();
     let page = page(&trace);

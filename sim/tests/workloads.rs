@@ -1,5 +1,4 @@
-//! What applications ask for beyond reading and writing, on an ensemble whose every answer is
-//! judged.
+//! Containers, TTLs, ACLs, persistent watches and pagination, with every reply checked.
 
 use client_core::{
     AddWatchMode, ClientError, ClientRequest, Create, CreateMode, CreateReply, Response, Watcher,
@@ -33,7 +32,7 @@ fn exists(stage: &mut Stage, path: &str) -> bool {
     matches!(stage.ask(0, request), Ok(Response::Exists(Some(_))))
 }
 
-fn hear_of_pages(stage: &mut Stage) {
+fn read_features(stage: &mut Stage) {
     let announcement = ClientRequest::GetData {
         path: "/vivarium/features".to_owned(),
         watch: None,
@@ -42,7 +41,7 @@ fn hear_of_pages(stage: &mut Stage) {
 }
 
 #[test]
-fn pages_are_for_those_who_were_told_of_them() {
+fn pagination_requires_reading_the_features_first() {
     let mut stage = Stage::new(21, Sizes::default());
     let page = || ClientRequest::GetChildrenPage {
         path: "/".to_owned(),
@@ -51,7 +50,7 @@ fn pages_are_for_those_who_were_told_of_them() {
     };
     let refused = Err(ClientError::Server(ErrorCode::Unimplemented));
     assert_eq!(stage.ask(0, page()), refused);
-    hear_of_pages(&mut stage);
+    read_features(&mut stage);
     stage.ask(0, page()).expect("it is listed");
     stage.finish();
 }
@@ -140,7 +139,7 @@ fn pages_list_what_was_there_all_the_time() {
         let child = create("/top/c-", CreateMode::PersistentSequential);
         stage.ask(0, child).expect("it is created");
     }
-    hear_of_pages(&mut stage);
+    read_features(&mut stage);
     let (mut after, mut listed) = (None, Vec::new());
     loop {
         let page = ClientRequest::GetChildrenPage {

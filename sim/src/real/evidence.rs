@@ -1,4 +1,4 @@
-//! The evidence that is left of a run when its processes are gone.
+//! The data collected from a run on real servers.
 
 use super::Target;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
@@ -20,7 +20,8 @@ pub struct Evidence {
     /// The log files of each server.
     pub logs: Vec<Vec<LogFile>>,
     /// The leaders of epochs.
-    pub reigns: Vec<Reigned>,
+    #[serde(rename = "reigns")]
+    pub leaders: Vec<Leadership>,
 }
 
 /// The bytes of one connection of a client.
@@ -33,18 +34,18 @@ pub struct Conversation {
     /// Whether the connection lasted to the end, and the client had received all bytes.
     pub is_open: bool,
     /// In the order in which the client sent and received them.
-    pub pieces: Vec<Piece>,
+    pub pieces: Vec<Chunk>,
 }
 
 /// Bytes as the client sent or received them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Piece {
+pub struct Chunk {
     /// The place in the order of all pieces of a run, taken before sending or after receiving.
     pub order: u64,
-    /// When.
+    /// Time since the start of the run.
     pub time: Micros,
     /// The sender.
-    pub from: Speaker,
+    pub from: Sender,
     /// The bytes.
     pub bytes: Blob,
 }
@@ -52,17 +53,17 @@ pub struct Piece {
 /// An end of a conversation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Speaker {
-    /// The one who dialled.
+pub enum Sender {
+    /// The client.
     Client,
-    /// The one who was dialled.
+    /// The server.
     Server,
 }
 
 /// A file of a server's log directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogFile {
-    /// The name of the file, without folders.
+    /// The name of the file, without directories.
     pub name: String,
     /// The contents of the file; zeros at the end may be left out.
     pub bytes: Blob,
@@ -70,7 +71,7 @@ pub struct LogFile {
 
 /// The leader of an epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Reigned {
+pub struct Leadership {
     /// The epoch.
     pub epoch: u32,
     /// The server, from 0.

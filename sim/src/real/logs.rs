@@ -1,4 +1,4 @@
-//! The committed records, read off the logs of all servers by readers that only the oracles use.
+//! Reads the committed records from the servers' logs, using the oracles' parsers.
 
 use super::{LogFile, Target};
 use sim_oracles::bytes::{Bytes, Malformed};
@@ -32,10 +32,10 @@ pub fn durable(target: Target, files: &[LogFile]) -> Zxid {
 /// Two servers have different records of one zxid, or the logs do not reach back to the beginning.
 pub(super) fn committed(target: Target, logs: &[Vec<LogFile>]) -> Result<Vec<Record>, Violation> {
     let all: Vec<Vec<Record>> = logs.iter().map(|files| records(target, files)).collect();
-    one_record_each(&all)?;
+    check_agreement(&all)?;
     match target {
         Target::Vivarium => longest_chain(&all),
-        Target::Apache => Ok(held_by_most(&all)),
+        Target::Apache => Ok(held_by_majority(&all)),
     }
 }
 
@@ -75,7 +75,7 @@ fn of_segments(files: &[LogFile]) -> Vec<Record> {
     records
 }
 
-/// The record that whole bytes begin with.
+/// Parses the record at the start of `bytes`.
 fn record(bytes: &[u8]) -> Result<Record, Malformed> {
     let mut rest = Bytes(bytes);
     rest.int()?;
@@ -101,7 +101,7 @@ fn record(bytes: &[u8]) -> Result<Record, Malformed> {
     })
 }
 
-/// The records of a log file of Apache's, in which no chain leads from one to the next.
+/// The records of an Apache log file, which has no hash chain.
 fn of_apache(file: &LogFile) -> Vec<Record> {
     let mut records = Vec::new();
     let bytes = &file.bytes.0;
@@ -134,7 +134,7 @@ fn apache_entry(rest: &mut Bytes<'_>) -> Result<Record, Malformed> {
 }
 
 /// A zxid stands for the same record on all servers.
-fn one_record_each(all: &[Vec<Record>]) -> Result<(), Violation> {
+fn check_agreement(all: &[Vec<Record>]) -> Result<(), Violation> {
     let mut known: SortedMap<Zxid, (usize, &Record)> = SortedMap::new();
     for (server, records) in all.iter().enumerate() {
         for record in records {
@@ -161,13 +161,13 @@ fn one_record_each(all: &[Vec<Record>]) -> Result<(), Violation> {
 fn longest_chain(all: &[Vec<Record>]) -> Result<Vec<Record>, Violation> {
     let mut distinct: SortedMap<(Zxid, u64), (&Record, usize)> = SortedMap::new();
     for record in all.iter().flatten() {
-        let mark = (record.zxid, record.chain.0);
-        distinct.entry(mark).or_insert((record, 0)).1 += 1;
+        let key = (record.zxid, record.chain.0);
+        distinct.entry(key).or_insert((record, 0)).1 += 1;
     }
     // For records with a history back to the beginning: the record before.
     let mut before: SortedMap<(Zxid, u64), (Zxid, u64)> = SortedMap::new();
     let mut last = (Zxid::ZERO, 0);
-    for (mark, (record, servers)) in &distinct {
+    for (key, (record, servers)) in &distinct {
         let starts = [(Zxid::ZERO, 0)];
         let candidates = before.keys().rev().chain(&starts);
         let Some(previous) = candidates
@@ -176,21 +176,21 @@ fn longest_chain(all: &[Vec<Record>]) -> Result<Vec<Record>, Violation> {
         else {
             continue;
         };
-        before.insert(*mark, previous);
+        before.insert(*key, previous);
         if *servers * 2 > all.len() {
-            last = *mark;
+            last = *key;
         }
     }
     let top = distinct.iter().rev();
     let top = top
         .into_iter()
         .find(|(_, (_, servers))| *servers * 2 > all.len());
-    if let Some((mark, _)) = top
-        && *mark != last
+    if let Some((key, _)) = top
+        && *key != last
     {
         let seen = format!(
-            "nothing leads from the beginning to {}: old logs were removed",
-            zxid_name(mark.0.0)
+            "the logs have a gap before {}: old logs were removed",
+            zxid_name(key.0.0)
         );
         return Err(Rule::CompleteLogs.violated(seen));
     }
@@ -216,7 +216,7 @@ fn continues(previous: &(Zxid, u64), record: &Record) -> bool {
 
 /// The records held by a majority of the servers whose logs span the record's zxid. Apache's logs lack markers, so a
 /// marker is added before each epoch.
-fn held_by_most(all: &[Vec<Record>]) -> Vec<Record> {
+fn held_by_majority(all: &[Vec<Record>]) -> Vec<Record> {
     let bounds = |records: &&Vec<Record>| Some((records.first()?.zxid, records.last()?.zxid));
     let spans: Vec<(Zxid, Zxid)> = all.iter().filter_map(|records| bounds(&records)).collect();
     let mut held: SortedMap<Zxid, (&Record, usize)> = SortedMap::new();

@@ -6,7 +6,7 @@ use core::ops::Range;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 /// Events between two checkpoints.
-pub const CHECKPOINT: u64 = 1_024;
+pub(crate) const CHECKPOINT: u64 = 1_024;
 
 /// A single hash over all events, in order.
 #[derive(Clone, Debug, Default)]
@@ -20,51 +20,50 @@ pub struct TraceHash {
     kept: Vec<Link>,
 }
 
-/// One event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Link {
     time: u64,
     kind: u8,
-    who: u64,
+    entity: u64,
     bytes: Vec<u8>,
 }
 
 impl fmt::Display for Link {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let what = match self.kind {
-            10 => "bytes come to machine",
+            10 => "bytes arrive at machine",
             11..=14 => "a connection of machine",
-            20 => "starts: server",
-            21 => "dies: server",
+            20 => "start of server",
+            21 => "crash of server",
             22 => "disk of server",
             30..=35 => "effect of server",
             40..=45 => "client",
-            50 => "done to the world",
-            51 => "another seed decides",
+            50 => "fault",
+            51 => "change of seed",
             _ => "event of",
         };
         let words = String::from_utf8_lossy(&self.bytes)
             .escape_debug()
             .to_string();
         let words: String = words.chars().take(120).collect();
-        write!(f, "{} us, {what} {}: {words}", self.time, self.who)
+        write!(f, "{} us, {what} {}: {words}", self.time, self.entity)
     }
 }
 
 impl TraceHash {
     /// Adds an event: its time, its kind, the entity, and the bytes.
-    pub fn push(&mut self, time: u64, kind: u8, who: u64, bytes: &[u8]) {
+    pub fn push(&mut self, time: u64, kind: u8, entity: u64, bytes: &[u8]) {
         let mut block = [0; 41];
         block[..16].copy_from_slice(&self.value.to_be_bytes());
         block[16..24].copy_from_slice(&time.to_be_bytes());
         block[24] = kind;
-        block[25..33].copy_from_slice(&who.to_be_bytes());
+        block[25..33].copy_from_slice(&entity.to_be_bytes());
         block[33..].copy_from_slice(&xxh3_64(bytes).to_be_bytes());
         if self.window.contains(&self.events) {
             self.kept.push(Link {
                 time,
                 kind,
-                who,
+                entity,
                 bytes: bytes.to_vec(),
             });
         }
@@ -104,7 +103,7 @@ impl TraceHash {
         from..from + CHECKPOINT
     }
 
-    /// The number of the first kept event that differs from another run, and both events.
+    /// The number of the first kept event that differs from another run, and both versions of it.
     pub fn first_difference<'c>(
         &'c self,
         other: &'c TraceHash,
@@ -121,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_order_of_events_shows() {
+    fn the_hash_depends_on_the_order_of_events() {
         let mut one = TraceHash::default();
         one.push(1, 1, 1, b"a");
         one.push(1, 1, 2, b"b");
@@ -132,21 +131,21 @@ mod tests {
         assert_eq!(one.events(), 2);
     }
 
-    fn chain(odd: u64, window: Range<u64>) -> TraceHash {
-        let mut chain = TraceHash::default();
-        chain.keep(window);
+    fn hash(odd: u64, window: Range<u64>) -> TraceHash {
+        let mut hash = TraceHash::default();
+        hash.keep(window);
         for event in 0..10_000 {
-            chain.push(event, 1, 0, if event == odd { b"odd" } else { b"even" });
+            hash.push(event, 1, 0, if event == odd { b"odd" } else { b"even" });
         }
-        chain
+        hash
     }
 
     #[test]
     fn the_first_difference_is_found_between_two_checkpoints() {
-        let (one, other) = (chain(5_000, 0..0), chain(6_000, 0..0));
+        let (one, other) = (hash(5_000, 0..0), hash(6_000, 0..0));
         let window = one.differs_within(&other);
         assert_eq!(window, 4_096..5_120);
-        let (one, other) = (chain(5_000, window.clone()), chain(6_000, window));
+        let (one, other) = (hash(5_000, window.clone()), hash(6_000, window));
         let (number, first, second) = one.first_difference(&other).expect("they differ");
         assert_eq!(number, 5_000);
         assert_eq!(first.expect("it is there").bytes, b"odd");

@@ -4,10 +4,10 @@ use crate::trace::{Kind, Recorder};
 use sim_core::internal::Micros;
 use sim_script::options::Tracing;
 
-/// Notes kept for a story; older ones are forgotten.
+/// How many notes are kept; older ones are dropped.
 const NOTES_MAX: usize = 20_000;
 
-/// One line of what happened.
+/// One line of a story.
 #[derive(Clone, Debug)]
 pub struct Note {
     pub time: Micros,
@@ -16,11 +16,10 @@ pub struct Note {
     pub what: String,
 }
 
-/// The notes so far.
 #[derive(Clone, Debug)]
 pub struct Notes {
     kept: Vec<Note>,
-    /// Writes everything down, if that was asked for.
+    /// Present if the run is traced.
     pub recorder: Option<Box<Recorder>>,
 }
 
@@ -35,7 +34,7 @@ impl Notes {
         }
     }
 
-    /// Keeps something for the story.
+    /// Adds a note, which counts as a fault if `who` is `fault`.
     pub fn add(&mut self, time: Micros, who: String, what: String) {
         let kind = if who == "fault" {
             Kind::Fault
@@ -45,7 +44,7 @@ impl Notes {
         self.tell(kind, time, who, what);
     }
 
-    /// Keeps something of a kind for the story.
+    /// Adds a note, and traces it as an event of this kind.
     pub fn tell(&mut self, kind: Kind, time: Micros, who: String, what: String) {
         self.record(|recorder| recorder.tell(kind, &who, &what));
         if self.kept.len() == NOTES_MAX {
@@ -54,7 +53,7 @@ impl Notes {
         self.kept.push(Note { time, who, what });
     }
 
-    /// Shows an event to the recorder, if the run is recorded.
+    /// Calls `show` only if the run is traced.
     pub fn record(&mut self, show: impl FnOnce(&mut Recorder)) {
         if let Some(recorder) = &mut self.recorder {
             show(recorder);
@@ -73,7 +72,7 @@ impl Notes {
     }
 }
 
-/// A time as stories tell it: seconds with six digits.
+/// Formats a time as seconds with six decimals.
 pub fn clock(time: Micros) -> String {
     format!("{:>4}.{:06}", time / 1_000_000, time % 1_000_000)
 }

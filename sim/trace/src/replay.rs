@@ -1,69 +1,66 @@
-//! Walking through a run that was recorded: forwards, backwards, to an anchor, and asking why.
+//! The debugger: moves through a trace, stops at breakpoints and explains events.
 
-mod anchor;
+mod breakpoint;
 
 mod why;
 
-use self::anchor::Anchor;
+use self::breakpoint::Breakpoint;
 use crate::notes::clock;
 use crate::trace::{EventId, LaneId, Trace};
 use crate::view::{Ladder, Paint, ladder};
 use serde_json::{Value, json};
 
-/// Lines of a ladder between two commands.
+/// Lines that the `ladder` command prints.
 const LADDER_LINES: usize = 30;
 
-/// What can be asked.
 pub const HELP: &str = "\
 goto EVENT | goto 12.5s     go to an event, or to a time
-step [N], back [N]          go on, or back
-break on ANCHOR, clear      where run stops: durable s2 1.2 · sent s1 proposal 1.3 · became s3 leading
-run                         go on to the next anchor, the broken rule, or the end
-show [s2]                   what a server or client is now; without a name, all of them
-diff A B [s2]               what differs in a state between two events
-why zxid 1.2                who asked for it, where it was logged, durable, committed, applied
-why [EVENT]                 what led to an event
-events [N], find TEXT       the next events; those that say something
+step [N], back [N]          move forwards or backwards
+break on CONDITION, clear   set or clear breakpoints: durable s2 1.2 · sent s1 proposal 1.3 · became s3 leading
+run                         continue to the next breakpoint, the violation or the end
+show [s2]                   show the state of one server or client, or of all
+diff A B [s2]               compare a state at two events
+why zxid 1.2                trace a transaction through all servers
+why [EVENT]                 list the causes of an event
+events [N], find TEXT       list the next events, or those that contain TEXT
 ladder                      the last transitions, a column per server
 help, quit";
 
-/// A walk through a run.
+/// A debugger session.
 #[derive(Clone, Debug)]
 pub struct Replay {
     pub trace: Trace,
     at: EventId,
-    anchors: Vec<Anchor>,
+    breakpoints: Vec<Breakpoint>,
 }
 
-/// What a command came to.
+/// The result of a command.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Answer {
-    /// For people.
     pub text: String,
-    /// For programs.
+    /// The same result, for `--json`.
     pub value: Value,
-    /// Whether the walk is over.
+    /// Whether the command ends the session.
     pub is_last: bool,
 }
 
-/// A command that cannot be followed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct Confusion(String);
+pub struct CommandError(String);
 
-impl Confusion {
+impl CommandError {
     fn new(what: impl Into<String>) -> Self {
-        Confusion(what.into())
+        CommandError(what.into())
     }
 }
 
 impl Replay {
-    /// Stands before the first event of a run.
+    /// Starts at the first event.
     pub fn new(trace: Trace) -> Self {
         Replay {
             at: trace.first,
             trace,
-            anchors: Vec::new(),
+            breakpoints: Vec::new(),
         }
     }
 
@@ -72,11 +69,11 @@ impl Replay {
         self.at
     }
 
-    /// Follows one command.
+    /// Executes one command.
     ///
     /// # Errors
-    /// [`Confusion`] when the command is unknown, or names a missing event or lane.
-    pub fn follow(&mut self, command: &str) -> Result<Answer, Confusion> {
+    /// [`CommandError`] when the command is unknown, or names a missing event or lane.
+    pub fn execute(&mut self, command: &str) -> Result<Answer, CommandError> {
         let words: Vec<&str> = command.split_whitespace().collect();
         match words.as_slice() {
             [] => self.here(),
@@ -85,10 +82,10 @@ impl Replay {
             ["step", count] => self.shift(signed(count)?),
             ["back"] => self.shift(-1),
             ["back", count] => self.shift(-signed(count)?),
-            ["break", "on", rest @ ..] | ["break", rest @ ..] => self.add_anchor(rest),
+            ["break", "on", rest @ ..] | ["break", rest @ ..] => self.add_breakpoint(rest),
             ["clear"] => {
-                self.anchors.clear();
-                Ok(answer("no anchors".to_owned(), json!({"anchors": []})))
+                self.breakpoints.clear();
+                Ok(answer("no breakpoints".to_owned(), json!({"anchors": []})))
             }
             ["run"] => self.run(),
             ["show"] => self.show_all(),
@@ -98,7 +95,7 @@ impl Replay {
                 let lane = self.lane(name)?;
                 self.diff(event(from)?, event(to)?, Some(lane))
             }
-            ["why", "zxid", zxid] => self.why_zxid(anchor::zxid(zxid)?),
+            ["why", "zxid", zxid] => self.why_zxid(breakpoint::zxid(zxid)?),
             ["why"] => self.why(self.at),
             ["why", id] => self.why(event(id)?),
             ["events"] => self.events(20),
@@ -110,29 +107,27 @@ impl Replay {
                 is_last: true,
                 ..answer(String::new(), Value::Null)
             }),
-            [word, ..] => Err(Confusion::new(format!(
-                "what is {word}? help says what there is"
+            [word, ..] => Err(CommandError::new(format!(
+                "unknown command {word}; type help for a list"
             ))),
         }
     }
 
-    // Moving.
-
-    fn here(&self) -> Result<Answer, Confusion> {
+    fn here(&self) -> Result<Answer, CommandError> {
         let found = self.trace.event(self.at);
-        let event = found.ok_or_else(|| Confusion::new("the run has no event"))?;
+        let event = found.ok_or_else(|| CommandError::new("the run has no event"))?;
         let text = self.line(self.at);
         Ok(answer(text, json!({"at": self.at, "event": event})))
     }
 
-    fn goto(&mut self, place: &str) -> Result<Answer, Confusion> {
+    fn goto(&mut self, place: &str) -> Result<Answer, CommandError> {
         let last = self.trace.end().saturating_sub(1);
         self.at = match place.strip_suffix('s') {
             _ if place == "end" => last,
             _ if place == "broken" => self
                 .trace
                 .violation
-                .ok_or_else(|| Confusion::new("nothing was broken"))?,
+                .ok_or_else(|| CommandError::new("no rule was violated"))?,
             Some(seconds) => self.at_time(seconds)?,
             None if place.contains('.') => self.at_time(place)?,
             None => event(place)?.clamp(self.trace.first, last),
@@ -140,50 +135,48 @@ impl Replay {
         self.here()
     }
 
-    fn at_time(&self, seconds: &str) -> Result<EventId, Confusion> {
+    fn at_time(&self, seconds: &str) -> Result<EventId, CommandError> {
         let time = micros(seconds)?;
         let after = self.trace.numbered().find(|(_, event)| event.time >= time);
         Ok(after.map_or(self.trace.end().saturating_sub(1), |(id, _)| id))
     }
 
-    fn shift(&mut self, by: i64) -> Result<Answer, Confusion> {
+    fn shift(&mut self, by: i64) -> Result<Answer, CommandError> {
         let (first, last) = (self.trace.first, self.trace.end().saturating_sub(1));
         let at = (i64::from(self.at) + by).clamp(i64::from(first), i64::from(last));
         self.at = EventId::try_from(at).expect("between two events");
         self.here()
     }
 
-    fn add_anchor(&mut self, words: &[&str]) -> Result<Answer, Confusion> {
-        let anchor = Anchor::parse(words, &self.trace)?;
-        let text = format!("run stops where {}", words.join(" "));
-        self.anchors.push(anchor);
-        let count = self.anchors.len();
+    fn add_breakpoint(&mut self, words: &[&str]) -> Result<Answer, CommandError> {
+        let breakpoint = Breakpoint::parse(words, &self.trace)?;
+        let text = format!("breakpoint set: {}", words.join(" "));
+        self.breakpoints.push(breakpoint);
+        let count = self.breakpoints.len();
         Ok(answer(text, json!({"anchors": count})))
     }
 
-    fn run(&mut self) -> Result<Answer, Confusion> {
+    fn run(&mut self) -> Result<Answer, CommandError> {
         let stops = |id: EventId| {
             let event = self.trace.event(id).expect("it is between two events");
-            self.trace.violation == Some(id) || self.anchors.iter().any(|a| a.holds(event))
+            self.trace.violation == Some(id) || self.breakpoints.iter().any(|a| a.matches(event))
         };
         let last = self.trace.end().saturating_sub(1);
         self.at = (self.at + 1..=last).find(|id| stops(*id)).unwrap_or(last);
         self.here()
     }
 
-    // Looking.
-
-    fn show(&self, lane: LaneId) -> Result<Answer, Confusion> {
+    fn show(&self, lane: LaneId) -> Result<Answer, CommandError> {
         let name = self.trace.name(lane);
         let end = self.end_of_step();
         let Some((since, state)) = self.trace.state_at(lane, end) else {
             return Ok(answer(
-                format!("{name} has not begun"),
+                format!("{name} has not started"),
                 json!({"lane": name, "state": null}),
             ));
         };
         let rows = state.rows();
-        let mut text = format!("{name}, as since #{since}");
+        let mut text = format!("{name}, since #{since}");
         for (row, value) in &rows {
             text.push_str(&format!("\n  {row:<20} {}", value.replace('\n', "; ")));
         }
@@ -193,7 +186,7 @@ impl Replay {
         ))
     }
 
-    fn show_all(&self) -> Result<Answer, Confusion> {
+    fn show_all(&self) -> Result<Answer, CommandError> {
         let end = self.end_of_step();
         let mut lines = Vec::new();
         let mut values = Vec::new();
@@ -208,7 +201,7 @@ impl Replay {
         Ok(answer(lines.join("\n"), Value::Array(values)))
     }
 
-    /// States are told once a step, with its last event.
+    /// States are recorded once per step, with its last event.
     fn end_of_step(&self) -> EventId {
         let step = self.trace.event(self.at).map(|event| event.step);
         let same = |id: &EventId| self.trace.event(*id).map(|event| event.step) == step;
@@ -218,19 +211,21 @@ impl Replay {
             .unwrap_or(self.at)
     }
 
-    fn diff(&self, from: EventId, to: EventId, of: Option<LaneId>) -> Result<Answer, Confusion> {
+    fn diff(&self, from: EventId, to: EventId, of: Option<LaneId>) -> Result<Answer, CommandError> {
         let lane = match of {
             Some(lane) => lane,
             None => self
                 .trace
                 .event(to)
                 .map(|event| event.lane)
-                .ok_or_else(|| Confusion::new(format!("there is no event #{to}")))?,
+                .ok_or_else(|| CommandError::new(format!("there is no event #{to}")))?,
         };
         let name = self.trace.name(lane);
         let before = self.trace.state_at(lane, from).map(|(_, state)| state);
         let Some((_, after)) = self.trace.state_at(lane, to) else {
-            return Err(Confusion::new(format!("{name} has not begun at #{to}")));
+            return Err(CommandError::new(format!(
+                "{name} has not started at #{to}"
+            )));
         };
         let differences = after.differences(before);
         let lines: Vec<String> = differences
@@ -251,20 +246,21 @@ impl Replay {
         ))
     }
 
-    fn events(&mut self, count: u64) -> Result<Answer, Confusion> {
+    fn events(&mut self, count: u64) -> Result<Answer, CommandError> {
         let count = EventId::try_from(count).unwrap_or(EventId::MAX);
         let end = self.at.saturating_add(count).min(self.trace.end());
         Ok(self.list(&(self.at..end).collect::<Vec<_>>()))
     }
 
-    fn find(&self, text: &str) -> Result<Answer, Confusion> {
-        let says = |(_, event): &(EventId, &crate::trace::TraceEvent)| event.words.contains(text);
+    fn find(&self, text: &str) -> Result<Answer, CommandError> {
+        let keywords =
+            |(_, event): &(EventId, &crate::trace::TraceEvent)| event.words.contains(text);
         let from = self.trace.numbered().filter(|(id, _)| *id > self.at);
-        let found: Vec<EventId> = from.filter(says).map(|(id, _)| id).take(20).collect();
+        let found: Vec<EventId> = from.filter(keywords).map(|(id, _)| id).take(20).collect();
         Ok(self.list(&found))
     }
 
-    fn ladder(&self) -> Result<Answer, Confusion> {
+    fn ladder(&self) -> Result<Answer, CommandError> {
         let mut until_here = self.trace.clone();
         let end = usize::try_from(self.at + 1 - until_here.first).expect("an index");
         until_here.events.truncate(end);
@@ -281,8 +277,6 @@ impl Replay {
         let value = json!({"ladder": text.lines().collect::<Vec<_>>()});
         Ok(answer(text.trim_end().to_owned(), value))
     }
-
-    // Helpers.
 
     fn list(&self, ids: &[EventId]) -> Answer {
         let lines: Vec<String> = ids.iter().map(|id| self.line(*id)).collect();
@@ -306,9 +300,9 @@ impl Replay {
         }
     }
 
-    fn lane(&self, name: &str) -> Result<LaneId, Confusion> {
+    fn lane(&self, name: &str) -> Result<LaneId, CommandError> {
         let found = self.trace.lane(name);
-        found.ok_or_else(|| Confusion::new(format!("there is no {name}")))
+        found.ok_or_else(|| CommandError::new(format!("there is no {name}")))
     }
 }
 
@@ -320,28 +314,27 @@ fn answer(text: String, value: Value) -> Answer {
     }
 }
 
-fn event(text: &str) -> Result<EventId, Confusion> {
+fn event(text: &str) -> Result<EventId, CommandError> {
     let number = text.trim_start_matches('#').parse();
-    number.map_err(|_| Confusion::new(format!("{text} is no event")))
+    number.map_err(|_| CommandError::new(format!("{text} is not an event number")))
 }
 
-fn signed(text: &str) -> Result<i64, Confusion> {
+fn signed(text: &str) -> Result<i64, CommandError> {
     text.parse()
-        .map_err(|_| Confusion::new(format!("{text} is no number")))
+        .map_err(|_| CommandError::new(format!("{text} is not a number")))
 }
 
-fn micros(seconds: &str) -> Result<u64, Confusion> {
-    let confusion = || Confusion::new(format!("{seconds} is no time in seconds"));
+fn micros(seconds: &str) -> Result<u64, CommandError> {
+    let invalid = || CommandError::new(format!("{seconds} is not a time in seconds"));
     let (whole, part) = seconds.split_once('.').unwrap_or((seconds, ""));
-    let whole: u64 = whole.parse().map_err(|_| confusion())?;
-    let part: u64 = format!("{part:0<6.6}").parse().map_err(|_| confusion())?;
+    let whole: u64 = whole.parse().map_err(|_| invalid())?;
+    let part: u64 = format!("{part:0<6.6}").parse().map_err(|_| invalid())?;
     whole
         .checked_mul(1_000_000)
         .and_then(|micros| micros.checked_add(part))
-        .ok_or_else(confusion)
+        .ok_or_else(invalid)
 }
 
-/// A time as answers tell it.
 fn at_clock(time: u64) -> String {
     clock(time).trim().to_owned()
 }

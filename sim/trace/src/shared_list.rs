@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clone_goes_its_own_way() {
+    fn clones_are_independent() {
         let mut one = Log::default();
         (0..200).for_each(|number| one.push(number));
         let mut other = one.clone();

@@ -5,10 +5,10 @@ use sim_oracles::violation::Violation;
 use sim_script::names::zxid_name;
 use sim_script::options::{Options, Profile};
 
-/// Events that a story tells.
+/// How many notes a story shows.
 const EVENTS_MAX: usize = 6;
 
-/// Tells a failure: the broken rule, the observation, the events before, and the command that repeats the run.
+/// The setup, the rule, the observation, the preceding notes, and the command that reproduces the run.
 pub fn tell(options: &Options, drawn: &str, violation: &Violation, notes: &Notes) -> Vec<String> {
     let mut story = vec![
         format!("seed {} ({}): {drawn}", options.seed, options.profile),
@@ -34,19 +34,12 @@ pub fn tell(options: &Options, drawn: &str, violation: &Violation, notes: &Notes
     story
 }
 
-/// What repeats a run.
+/// The command that reproduces the run.
 pub fn command(options: &Options) -> String {
-    let profile = match options.profile {
-        Profile::Swarm => String::new(),
-        Profile::Quiet
-        | Profile::Lite
-        | Profile::Hostile
-        | Profile::Beyond
-        | Profile::Recipes
-        | Profile::Migration
-        | Profile::Operator => {
-            format!(" --profile {}", options.profile)
-        }
+    let profile = if options.profile == Profile::Swarm {
+        String::new()
+    } else {
+        format!(" --profile {}", options.profile)
     };
     format!("cargo xtask simulate --seed {}{profile}", options.seed)
 }

@@ -5,18 +5,18 @@ mod finish;
 mod frames;
 mod recorder;
 mod state;
+mod streams;
 mod text;
-mod wires;
 
 pub use self::recorder::Recorder;
 pub use self::state::{ClientState, ServerState, State};
 use serde::{Deserialize, Serialize};
 use sim_script::names::zxid_name;
 
-/// Number of an event of a [`Trace`]: its place in it.
+/// An event's position in its [`Trace`].
 pub type EventId = u32;
 
-/// A column of a picture: a server, a client, or the world around them.
+/// A column of a diagram: a server, a client, or their environment.
 pub type LaneId = u16;
 
 /// All events of a run.
@@ -24,13 +24,13 @@ pub type LaneId = u16;
 pub struct Trace {
     /// The identity of the run, and the result.
     pub header: Header,
-    /// Servers first, then clients, then the world.
+    /// Servers first, then clients, then the environment.
     pub lanes: Vec<Lane>,
     /// The events in the order of time.
     pub events: Vec<TraceEvent>,
-    /// Stretches of time in which a server was not itself.
+    /// Intervals in which a server was down, paused or partitioned.
     pub bands: Vec<Band>,
-    /// The event in which the rule was broken.
+    /// The event in which the rule was violated.
     pub violation: Option<EventId>,
     /// Number of the first event in `events`; above 0 in an excerpt.
     pub first: EventId,
@@ -39,58 +39,49 @@ pub struct Trace {
 /// The identity of a run, and the result.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Header {
-    /// The seed.
     pub seed: u64,
     /// The profile's name.
     pub profile: String,
-    /// The seed's draws, in one line.
+    /// The run's settings, in one line.
     pub drawn: String,
     /// The outcome, in one word.
     pub verdict: String,
-    /// The rule that was broken.
+    /// The rule that was violated.
     pub rule: Option<String>,
     /// The observation that broke the rule.
     pub seen: String,
     /// The revision of the sources, if known.
     pub commit: String,
-    /// What repeats the run.
+    /// The command that reproduces the run.
     pub command: String,
-    /// The lines of the story.
     pub story: Vec<String>,
 }
 
-/// A server, a client, or the world.
+/// A server, a client, or the environment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lane {
     /// `s1`, `c1` or `world`.
     pub name: String,
-    /// The kind of the lane.
     pub kind: LaneKind,
 }
 
-/// What a lane is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LaneKind {
-    /// A server.
     Server,
-    /// A client.
     Client,
-    /// The world around servers and clients.
+    /// The environment, where faults appear.
     World,
 }
 
-/// One event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TraceEvent {
-    /// True time, in microseconds since the world began.
+    /// True time, in microseconds since the run began.
     pub time: u64,
-    /// The number of the world's step.
+    /// The number of the run's step.
     pub step: u64,
-    /// Where.
     pub lane: LaneId,
-    /// What, in a word.
     pub kind: Kind,
-    /// What, in words.
+    /// The description.
     pub words: String,
     /// The other end of a message.
     pub peer: Option<LaneId>,
@@ -106,7 +97,6 @@ pub struct TraceEvent {
     pub causes: Vec<EventId>,
 }
 
-/// What an event is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Kind {
     /// A message leaves.
@@ -115,45 +105,45 @@ pub enum Kind {
     Received,
     /// A message that was sent will not be read.
     Dropped,
-    /// A connection is gone.
+    /// A connection was closed.
     Lost,
-    /// A disk has done something.
+    /// A disk operation completed.
     Disk,
-    /// Records or a promise are on the disk for certain.
+    /// Records or a promise became durable.
     Durable,
     /// The log in memory has grown or was cut.
     Logged,
-    /// A server knows that more is committed.
+    /// A server's commit point advanced.
     Committed,
     /// A server has applied a transaction.
     Applied,
-    /// A server is something else now.
+    /// A server's role changed.
     Became,
     /// A server or its machine dies.
     Crash,
     /// A server starts.
     Start,
-    /// A process stands still.
+    /// A process is paused.
     Pause,
-    /// A paused machine goes on.
+    /// A paused process resumes.
     Resume,
     /// A machine is cut off from others.
     Cut,
     /// A machine is no longer cut off.
-    Mended,
-    /// Something was broken on purpose, or taken back.
+    Healed,
+    /// A fault was injected or healed.
     Fault,
-    /// A client asks for something.
+    /// A client submits a request.
     Invoked,
     /// A client receives the result of a request.
     Settled,
-    /// A client is told that a watch fired.
+    /// A client receives a watch event.
     Watch,
-    /// A client's session or connection is something else now.
+    /// A client's session or connection state changed.
     Session,
-    /// Something else worth telling.
+    /// Any other event.
     Note,
-    /// A rule was broken.
+    /// A rule was violated.
     Violation,
 }
 
@@ -175,7 +165,7 @@ impl Kind {
         Kind::Pause,
         Kind::Resume,
         Kind::Cut,
-        Kind::Mended,
+        Kind::Healed,
         Kind::Fault,
         Kind::Invoked,
         Kind::Settled,
@@ -203,7 +193,7 @@ impl Kind {
             Kind::Pause => "paused",
             Kind::Resume => "resumed",
             Kind::Cut => "cut",
-            Kind::Mended => "mended",
+            Kind::Healed => "mended",
             Kind::Fault => "fault",
             Kind::Invoked => "invoked",
             Kind::Settled => "settled",
@@ -215,7 +205,7 @@ impl Kind {
     }
 
     /// Whether the event changes the state of its lane, and is not traffic.
-    pub fn is_transition(self) -> bool {
+    pub(crate) fn is_transition(self) -> bool {
         match self {
             Kind::Sent | Kind::Received | Kind::Disk => false,
             Kind::Dropped
@@ -230,7 +220,7 @@ impl Kind {
             | Kind::Pause
             | Kind::Resume
             | Kind::Cut
-            | Kind::Mended
+            | Kind::Healed
             | Kind::Fault
             | Kind::Invoked
             | Kind::Settled
@@ -250,13 +240,13 @@ impl TraceEvent {
     }
 
     /// Whether the event belongs to a heartbeat: a ping or a pong, sent, received or dropped.
-    pub fn is_heartbeat(&self) -> bool {
+    pub(crate) fn is_heartbeat(&self) -> bool {
         let is_traffic = matches!(self.kind, Kind::Sent | Kind::Received | Kind::Dropped);
         is_traffic && (self.words.starts_with("ping") || self.words.starts_with("pong"))
     }
 
-    /// The transactions concerned, as texts name them.
-    pub fn zxid_words(&self) -> Option<String> {
+    /// The event's zxid or range of zxids, as text.
+    pub(crate) fn zxid_words(&self) -> Option<String> {
         let (first, last) = self.zxids?;
         Some(if first == last {
             zxid_name(last)
@@ -266,7 +256,7 @@ impl TraceEvent {
     }
 }
 
-/// A stretch of time in which a server was not itself.
+/// An interval in which a server was down, paused or partitioned.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Band {
     /// The lane of the server.
@@ -280,7 +270,6 @@ pub struct Band {
 }
 
 impl Trace {
-    /// The event of a number.
     pub fn event(&self, id: EventId) -> Option<&TraceEvent> {
         let index = id.checked_sub(self.first)?;
         self.events.get(usize::try_from(index).ok()?)
@@ -301,13 +290,12 @@ impl Trace {
         self.first + u32::try_from(self.events.len()).expect("fewer than 2^32 events")
     }
 
-    /// The lane of a name.
     pub fn lane(&self, name: &str) -> Option<LaneId> {
         let index = self.lanes.iter().position(|lane| lane.name == name)?;
         LaneId::try_from(index).ok()
     }
 
-    /// The state of a lane after an event, and the event since which it is so.
+    /// A lane's state after an event, and the event that last changed it.
     pub fn state_at(&self, lane: LaneId, id: EventId) -> Option<(EventId, &State)> {
         let end = usize::try_from((id + 1).saturating_sub(self.first)).ok()?;
         let known = &self.events[..end.min(self.events.len())];
@@ -319,13 +307,13 @@ impl Trace {
     }
 
     /// The state of a lane before an event.
-    pub fn state_before(&self, lane: LaneId, id: EventId) -> Option<(EventId, &State)> {
+    pub(crate) fn state_before(&self, lane: LaneId, id: EventId) -> Option<(EventId, &State)> {
         self.state_at(lane, id.checked_sub(1)?)
     }
 
-    /// The bytes of the chronicle in a file.
+    /// Encodes the trace for a file.
     pub fn to_bytes(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).expect("memory takes all")
+        postcard::to_allocvec(self).expect("plain data serialises")
     }
 
     /// Reads what [`Trace::to_bytes`] wrote.
@@ -337,7 +325,6 @@ impl Trace {
     }
 }
 
-/// Bytes that are no [`Trace`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("this file is no trace, or one of another version")]
+#[error("this file is not a trace, or was written by another version")]
 pub struct InvalidTrace;

@@ -1,8 +1,7 @@
-//! Pictures of a run, made of its [`Trace`](crate::trace::Chronicle): a ladder for terminals,
-//! a drawing of a short stretch, and a page for browsers.
+//! Diagrams of a trace: a ladder for terminals, an SVG drawing and an HTML page.
 
 mod html;
-pub mod ladder;
+mod ladder;
 mod svg;
 
 pub use self::html::page;

@@ -1,9 +1,9 @@
-//! A client: the real machine on a real socket, with everything that travels written down.
+//! A `client-core` client on a real socket, whose traffic is captured.
 
 use client_core::{Client, ClientConfig, ClientRequest, ConnectionState, Input, Output, Ticket};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
-use sim::real::{Blob, Conversation, Piece, Speaker};
+use sim::real::{Blob, Chunk, Conversation, Sender};
 use sim::{Ask, Micros};
 use std::collections::VecDeque;
 use std::io::{ErrorKind, Read, Write};
@@ -17,15 +17,15 @@ const BUFFER_BYTES: usize = 64 * 1024;
 
 /// The conversations of the clients, in a common order.
 #[derive(Default)]
-pub(crate) struct Tape {
+pub(crate) struct Capture {
     order: u64,
     pub(crate) conversations: Vec<Conversation>,
 }
 
-impl Tape {
-    fn write(&mut self, conversation: usize, time: Micros, from: Speaker, bytes: &[u8]) {
+impl Capture {
+    fn write(&mut self, conversation: usize, time: Micros, from: Sender, bytes: &[u8]) {
         self.order += 1;
-        self.conversations[conversation].pieces.push(Piece {
+        self.conversations[conversation].pieces.push(Chunk {
             order: self.order,
             time,
             from,
@@ -34,16 +34,15 @@ impl Tape {
     }
 }
 
-/// News of a client that is worth logging.
-pub(crate) enum Told {
+/// An event to log.
+pub(crate) enum ClientEvent {
     State(ConnectionState),
     Lost { server: usize, why: String },
 }
 
-/// One client.
-pub(crate) struct Player {
+pub(crate) struct RealClient {
     index: usize,
-    /// The servers that the client may use, and the wires to them.
+    /// The servers that the client may use, with the addresses of their proxies.
     servers: Vec<(usize, SocketAddr)>,
     machine: Client,
     timeout: Micros,
@@ -51,20 +50,19 @@ pub(crate) struct Player {
     conversation: Option<usize>,
     unsent: VecDeque<u8>,
     next_ticket: u64,
-    under_way: usize,
+    pending: usize,
     /// Requests that a server answered.
     pub(crate) answered: u64,
-    /// Until when it stands still.
     paused_until: Micros,
     new_session_at: Option<Micros>,
     generation: u8,
     is_lost: bool,
-    pub(crate) told: Vec<Told>,
+    pub(crate) events: Vec<ClientEvent>,
 }
 
-impl Player {
+impl RealClient {
     pub(crate) fn new(index: usize, servers: Vec<(usize, SocketAddr)>, timeout: Micros) -> Self {
-        Player {
+        RealClient {
             machine: machine(index, 0, servers.len(), timeout),
             index,
             servers,
@@ -73,13 +71,13 @@ impl Player {
             conversation: None,
             unsent: VecDeque::new(),
             next_ticket: 0,
-            under_way: 0,
+            pending: 0,
             answered: 0,
             paused_until: 0,
             new_session_at: None,
             generation: 0,
             is_lost: false,
-            told: Vec::new(),
+            events: Vec::new(),
         }
     }
 
@@ -88,80 +86,80 @@ impl Player {
     }
 
     pub(crate) fn is_idle(&self) -> bool {
-        self.under_way == 0
+        self.pending == 0
     }
 
     pub(crate) fn pause_until(&mut self, until: Micros) {
         self.paused_until = until;
     }
 
-    /// Says that the conversation it has now was served to the end.
-    pub(crate) fn close_of_play(&self, tape: &mut Tape) {
+    /// Records that the current connection stayed open until the end of the run.
+    pub(crate) fn mark_open(&self, capture: &mut Capture) {
         if let (true, Some(conversation)) = (self.is_connected(), self.conversation) {
-            tape.conversations[conversation].is_open = true;
+            capture.conversations[conversation].is_open = true;
         }
     }
 
-    pub(crate) fn obey(&mut self, ask: &Ask, now: Micros, tape: &mut Tape) {
+    pub(crate) fn execute(&mut self, ask: &Ask, now: Micros, capture: &mut Capture) {
         if self.new_session_at.is_some() || self.paused_until > now {
             return;
         }
         match ask {
-            Ask::Request(request) => self.ask(request.clone(), now, tape),
-            Ask::Close => self.handle(Input::Close, now, tape),
+            Ask::Request(request) => self.ask(request.clone(), now, capture),
+            Ask::Close => self.handle(Input::Close, now, capture),
         }
     }
 
-    pub(crate) fn ask(&mut self, request: ClientRequest, now: Micros, tape: &mut Tape) {
+    pub(crate) fn ask(&mut self, request: ClientRequest, now: Micros, capture: &mut Capture) {
         let ticket = Ticket(self.next_ticket);
         self.next_ticket += 1;
-        self.under_way += 1;
-        self.handle(Input::Request { ticket, request }, now, tape);
+        self.pending += 1;
+        self.handle(Input::Request { ticket, request }, now, capture);
     }
 
     /// Reads received bytes, sends waiting bytes, and handles due timers.
-    pub(crate) fn turn(&mut self, now: Micros, tape: &mut Tape) {
+    pub(crate) fn poll(&mut self, now: Micros, capture: &mut Capture) {
         if self.paused_until > now {
             return;
         }
         if self.new_session_at.is_some_and(|at| at <= now) {
-            self.begin_new_session(now, tape);
+            self.begin_new_session(now, capture);
         }
-        self.receive(now, tape);
+        self.receive(now, capture);
         self.flush();
         let deadline = self.machine.next_deadline();
         if self.new_session_at.is_none() && deadline.is_some_and(|at| at.as_micros() <= now) {
-            self.handle(Input::Timeout, now, tape);
+            self.handle(Input::Timeout, now, capture);
         }
     }
 
-    pub(crate) fn start(&mut self, now: Micros, tape: &mut Tape) {
-        self.handle(Input::Timeout, now, tape);
+    pub(crate) fn start(&mut self, now: Micros, capture: &mut Capture) {
+        self.handle(Input::Timeout, now, capture);
     }
 
-    fn begin_new_session(&mut self, now: Micros, tape: &mut Tape) {
+    fn begin_new_session(&mut self, now: Micros, capture: &mut Capture) {
         self.disconnect();
         self.new_session_at = None;
         self.generation = self.generation.wrapping_add(1);
-        self.under_way = 0;
+        self.pending = 0;
         let servers = self.servers.len();
         self.machine = machine(self.index, self.generation, servers, self.timeout);
-        self.handle(Input::Timeout, now, tape);
+        self.handle(Input::Timeout, now, capture);
     }
 
-    fn receive(&mut self, now: Micros, tape: &mut Tape) {
+    fn receive(&mut self, now: Micros, capture: &mut Capture) {
         let mut buffer = [0; BUFFER_BYTES];
         while let (Some(socket), Some(conversation)) = (&mut self.socket, self.conversation) {
             match socket.read(&mut buffer) {
                 Ok(length) if length > 0 => {
                     let bytes = &buffer[..length];
-                    tape.write(conversation, now, Speaker::Server, bytes);
-                    self.handle(Input::Bytes(bytes), now, tape);
+                    capture.write(conversation, now, Sender::Server, bytes);
+                    self.handle(Input::Bytes(bytes), now, capture);
                 }
-                Err(error) if is_pause(&error) => return,
+                Err(error) if is_retryable(&error) => return,
                 Ok(_) | Err(_) => {
                     self.disconnect();
-                    self.handle(Input::Closed, now, tape);
+                    self.handle(Input::Closed, now, capture);
                 }
             }
         }
@@ -180,12 +178,12 @@ impl Player {
         }
     }
 
-    fn handle(&mut self, input: Input<'_>, now: Micros, tape: &mut Tape) {
+    fn handle(&mut self, input: Input<'_>, now: Micros, capture: &mut Capture) {
         self.machine.handle(Instant::from_micros(now), input);
         while let Some(output) = self.machine.poll_output() {
             match output {
                 Output::Connect { server } => {
-                    let up = self.dial(server, tape);
+                    let up = self.dial(server, capture);
                     let input = if up {
                         Input::Connected
                     } else {
@@ -195,7 +193,7 @@ impl Player {
                 }
                 Output::Send(bytes) => {
                     if let Some(conversation) = self.conversation {
-                        tape.write(conversation, now, Speaker::Client, &bytes);
+                        capture.write(conversation, now, Sender::Client, &bytes);
                         self.unsent.extend(bytes);
                         self.flush();
                     }
@@ -203,21 +201,21 @@ impl Player {
                 Output::Disconnect => self.disconnect(),
                 Output::Reply { zxid, .. } => {
                     self.answered += u64::from(zxid.is_some());
-                    self.under_way = self.under_way.saturating_sub(1);
+                    self.pending = self.pending.saturating_sub(1);
                 }
                 Output::State(state) => {
                     self.is_lost &= state != ConnectionState::Connected;
                     if matches!(state, ConnectionState::Over(_)) {
                         self.new_session_at = Some(now + NEW_SESSION_AFTER);
                     }
-                    self.told.push(Told::State(state));
+                    self.events.push(ClientEvent::State(state));
                 }
                 Output::ConnectionLost { server, loss } => {
                     let (server, _) = self.servers[server];
-                    // Of all attempts to connect again only the first is told of.
+                    // Log only the first of a series of failed attempts.
                     if !std::mem::replace(&mut self.is_lost, true) {
                         let why = format!("{loss:?}");
-                        self.told.push(Told::Lost { server, why });
+                        self.events.push(ClientEvent::Lost { server, why });
                     }
                 }
                 Output::Event { .. } | Output::WatchEnded { .. } => {}
@@ -225,18 +223,18 @@ impl Player {
         }
     }
 
-    fn dial(&mut self, server: usize, tape: &mut Tape) -> bool {
-        // A wire accepts connections at once, and closes a connection that its server refuses.
-        let (server, wire) = self.servers[server];
-        let socket = TcpStream::connect(wire).and_then(|socket| {
+    fn dial(&mut self, server: usize, capture: &mut Capture) -> bool {
+        // A proxy always accepts, and closes the connection if its server refuses.
+        let (server, proxy) = self.servers[server];
+        let socket = TcpStream::connect(proxy).and_then(|socket| {
             socket.set_nonblocking(true)?;
             socket.set_nodelay(true)?;
             Ok(socket)
         });
         let Ok(socket) = socket else { return false };
         self.socket = Some(socket);
-        self.conversation = Some(tape.conversations.len());
-        tape.conversations.push(Conversation {
+        self.conversation = Some(capture.conversations.len());
+        capture.conversations.push(Conversation {
             client: self.index,
             server,
             is_open: false,
@@ -264,6 +262,6 @@ fn machine(index: usize, generation: u8, servers: usize, timeout: Micros) -> Cli
     Client::new(config, ChaCha8Rng::from_seed(seed))
 }
 
-fn is_pause(error: &std::io::Error) -> bool {
+fn is_retryable(error: &std::io::Error) -> bool {
     matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted)
 }

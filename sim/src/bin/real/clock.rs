@@ -26,7 +26,7 @@ impl Clock {
         }
     }
 
-    /// What the wall clock showed at time 0, in milliseconds since 1970.
+    /// The wall clock at time 0, in milliseconds since 1970.
     pub(crate) fn began_ms(&self) -> i64 {
         self.began_ms
     }

@@ -1,9 +1,8 @@
-//! The end of a run: service has to come back, clients prove that servers serve them, and a client inspects each
-//! server.
+//! The end of a run: waits for recovery, probes the service from each client, and reads each server's data.
 
-use super::client::Player as Client;
-use super::observer::Mode;
-use super::player::Player;
+use super::client::RealClient;
+use super::monitor::Mode;
+use super::runner::Runner;
 use client_core::{ClientRequest, Create, CreateMode, CreateReply, MultiOp, Watcher};
 use sim::real::{Blob, Deed, LogFile};
 use sim::{Ask, Fact, Micros, Verdict};
@@ -13,21 +12,21 @@ use std::fs;
 use std::path::Path;
 use zk_types::{Acl, Perms};
 
-/// How long nothing may happen before everything is taken to have arrived.
+/// How long the ensemble must stay idle before all messages count as delivered.
 const QUIET: Micros = 300_000;
-/// How many proofs a client makes that servers serve it.
-const PROOFS: usize = 3;
+/// How often each client probes the service.
+const PROBES: usize = 3;
 
 /// Why service did not come back.
-pub(crate) struct Missing {
+pub(crate) struct Failure {
     pub(crate) verdict: Verdict,
     pub(crate) rule: Rule,
     pub(crate) seen: String,
 }
 
-impl Missing {
+impl Failure {
     fn service(seen: String) -> Self {
-        Missing {
+        Failure {
             verdict: Verdict::Liveness,
             rule: Rule::Recovery,
             seen,
@@ -35,7 +34,7 @@ impl Missing {
     }
 
     pub(crate) fn server(seen: String) -> Self {
-        Missing {
+        Failure {
             verdict: Verdict::Liveness,
             rule: Rule::EveryServerServes,
             seen,
@@ -43,55 +42,55 @@ impl Missing {
     }
 
     pub(crate) fn fact(fact: &Fact) -> Self {
-        Missing {
+        Failure {
             verdict: Verdict::Harness,
             rule: Rule::ScenarioPlayed,
-            seen: format!("nothing came of `when {fact}`"),
+            seen: format!("`when {fact}` never became true"),
         }
     }
 }
 
-impl Player {
-    /// Waits until service is back, and has it shown.
-    pub(crate) fn ending(&mut self, paths: &BTreeSet<String>) -> Result<Option<Missing>, String> {
+impl Runner {
+    /// Waits for recovery, then probes and inspects the servers.
+    pub(crate) fn ending(&mut self, paths: &BTreeSet<String>) -> Result<Option<Failure>, String> {
         let until = self.clock.now() + self.plan.patience;
-        if let Some(missing) = self.wait(until)? {
-            return Ok(Some(missing));
+        if let Some(failure) = self.wait(until)? {
+            return Ok(Some(failure));
         }
-        self.say("service is back");
-        for round in 0..PROOFS {
+        self.log("service is back");
+        for round in 0..PROBES {
             let now = self.clock.now();
             for (index, client) in self.clients.iter_mut().enumerate() {
-                for request in proof(index, round) {
-                    client.ask(request, now, &mut self.tape);
+                for request in probe(index, round) {
+                    client.ask(request, now, &mut self.capture);
                 }
             }
-            if let Some(missing) = self.wait(until)? {
-                return Ok(Some(missing));
+            if let Some(failure) = self.wait(until)? {
+                return Ok(Some(failure));
             }
         }
         let now = self.clock.now();
         for server in 0..self.plan.servers {
             let index = self.plan.clients + server;
-            let wire = self.places.clients[index][server];
-            let wires = vec![(server, wire)];
-            let mut inspector = Client::new(index, wires, self.plan.session_timeout);
-            inspector.start(now, &mut self.tape);
+            let proxy = self.layout.clients[index][server];
+            let proxies = vec![(server, proxy)];
+            let mut inspector = RealClient::new(index, proxies, self.plan.session_timeout);
+            inspector.start(now, &mut self.capture);
             for request in inspection(paths) {
-                inspector.ask(request, now, &mut self.tape);
+                inspector.ask(request, now, &mut self.capture);
             }
             self.clients.push(inspector);
         }
         self.wait(until)
     }
 
-    /// Waits until all servers serve the same and all clients have been answered, for a while.
-    fn wait(&mut self, until: Micros) -> Result<Option<Missing>, String> {
+    /// Waits until all servers have been at one zxid, and all clients idle, for `QUIET`.
+    fn wait(&mut self, until: Micros) -> Result<Option<Failure>, String> {
         let mut quiet_since = None;
         loop {
-            self.turn()?;
+            self.poll()?;
             let now = self.clock.now();
-            let Some(missing) = self.what_is_missing() else {
+            let Some(failure) = self.unmet_condition() else {
                 if now - *quiet_since.get_or_insert(now) > QUIET {
                     return Ok(None);
                 }
@@ -99,29 +98,29 @@ impl Player {
             };
             quiet_since = None;
             if now > until {
-                return Ok(Some(Missing::service(missing)));
+                return Ok(Some(Failure::service(failure)));
             }
         }
     }
 
-    fn what_is_missing(&self) -> Option<String> {
+    fn unmet_condition(&self) -> Option<String> {
         let mut leaders = 0;
         let mut applied = None;
         for server in 0..self.plan.servers {
-            let Some((mode, zxid)) = self.observer.view(server).serves else {
+            let Some((mode, zxid)) = self.monitor.view(server).serves else {
                 return Some(format!("s{} does not serve", server + 1));
             };
             leaders += usize::from(mode != Mode::Follower);
-            // A new epoch of Apache's shows on its leader alone until something is written in it.
+            // With Apache, only the leader shows a new epoch until its first write.
             let is_new = zxid & u64::from(u32::MAX) == 0;
             if !is_new && *applied.get_or_insert(zxid) != zxid {
-                return Some(format!("s{} stands at {zxid:#x}", server + 1));
+                return Some(format!("s{} is at {zxid:#x}", server + 1));
             }
         }
         if leaders != 1 {
             return Some(format!("{leaders} servers lead"));
         }
-        let waits = |client: &Client| !(client.is_connected() && client.is_idle());
+        let waits = |client: &RealClient| !(client.is_connected() && client.is_idle());
         let waiting = self.clients.iter().position(waits)?;
         Some(format!("c{} waits", waiting + 1))
     }
@@ -165,8 +164,8 @@ fn paths_of(request: &ClientRequest) -> Vec<String> {
     }
 }
 
-/// A read, a write that a watch tells of, and a read behind a sync.
-fn proof(client: usize, round: usize) -> [ClientRequest; 4] {
+/// A read, a write that fires a watch, and a read after a sync.
+fn probe(client: usize, round: usize) -> [ClientRequest; 4] {
     let path = format!("/proof-{client}-{round}");
     [
         ClientRequest::Exists {
@@ -204,12 +203,12 @@ fn inspection(paths: &BTreeSet<String>) -> Vec<ClientRequest> {
     all
 }
 
-/// The log files below a folder, without the zeros at their ends.
+/// The log files below a directory, without the zeros at their ends.
 pub(crate) fn logs_of(home: &Path) -> Vec<LogFile> {
     let mut files = Vec::new();
     let mut folders = vec![home.to_owned()];
     while let Some(folder) = folders.pop() {
-        // A file may go while it is looked at.
+        // The server may delete a file meanwhile.
         for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
             let path = entry.path();
             if path.is_dir() {

@@ -3,7 +3,7 @@
 use crate::exit;
 use crate::reports::reports;
 use crate::run::{Mode, cores};
-use crate::worlds::{range, seed};
+use crate::seeds::{range, seed};
 use clap::Args;
 use serde::Serialize;
 use sim::{Profile, Verdict};
@@ -11,7 +11,6 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::process::ExitCode;
 
-/// Which runs are counted.
 #[derive(Args)]
 pub(crate) struct Options {
     /// Seeds to run with both the swarm and lite profiles, from A up to but not including B.
@@ -36,8 +35,8 @@ struct Row {
     times: u64,
 }
 
-/// Runs worlds of `swarm` and `lite`, and prints how often each counter of the catalogue rose. Fails
-/// when one did not, or a world failed.
+/// Runs runs of `swarm` and `lite`, and prints how often each counter of the catalogue rose. Fails when one did not, or
+/// a run failed.
 pub(crate) fn run(options: &Options) -> ExitCode {
     let one = options.seed.map(|seed| seed..seed.saturating_add(1));
     let seeds = one.unwrap_or_else(|| options.seeds.clone());
@@ -66,7 +65,7 @@ pub(crate) fn run(options: &Options) -> ExitCode {
     }
     let never = rows.iter().filter(|row| row.times == 0).count();
     if options.json {
-        let text = serde_json::to_string_pretty(&rows).expect("words are JSON");
+        let text = serde_json::to_string_pretty(&rows).expect("plain data serialises");
         println!("{text}");
     } else {
         let (seeds, failures) = (seeds.end - seeds.start, failed.len());

@@ -1,18 +1,16 @@
-//! Runs worlds of all profiles on all cores for a while, merges failures with the same signature, and writes a page
-//! about them. The next fleet goes on with the following seeds.
+//! Runs runs of all profiles on all cores for a while, merges failures with the same signature, and writes a page about
+//! them. The next fleet goes on with the following seeds.
 
-#[path = "fleet/found.rs"]
-mod found;
-#[path = "fleet/page.rs"]
+mod findings;
 mod page;
 
-use self::found::{Failure, Found};
+use self::findings::{Failure, Findings};
 use crate::measured::Measured;
 use crate::reports::attempt;
 use crate::run::{Mode, cores};
+use crate::seeds::{cpu_ms, now, output_directory, untraced};
 use crate::totals::Totals;
-use crate::worlds::{cpu_ms, kept, now, world};
-use crate::{exit, hindered};
+use crate::{exit, internal_error};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use serde::Serialize;
@@ -28,10 +26,10 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Lite worlds of a round, beside the one of swarm.
+/// Lite runs of a round, beside the one of swarm.
 const LITE: u64 = 4;
-/// A further world is added to every so many rounds: a world without faults, a world with nonsense on all ports, a
-/// world without a budget of faults, and a world that is run twice.
+/// A further run is added to every so many rounds: a run without faults, a run with nonsense on all ports, a run
+/// without a budget of faults, and a run that is run twice.
 const QUIET: u64 = 32;
 const HOSTILE: u64 = 16;
 const BEYOND: u64 = 8;
@@ -62,7 +60,7 @@ pub(crate) struct Options {
     out: Option<PathBuf>,
 }
 
-/// The results of this fleet's worlds.
+/// The results of this fleet's runs.
 #[derive(Default)]
 struct Catch {
     totals: Totals,
@@ -70,33 +68,36 @@ struct Catch {
     lite: Measured,
     others: Measured,
     cpu_ms: f64,
-    /// The number of worlds that ended in each tenth of a minute.
+    /// The number of runs that ended in each tenth of a minute.
     pace: Vec<u64>,
 }
 
 /// Sends the fleet out; exits with the verdict of the failure with the fewest events.
 pub(crate) fn run(options: &Options) -> ExitCode {
-    let folder = options.out.clone().unwrap_or_else(|| kept().join("fleet"));
+    let directory = options
+        .out
+        .clone()
+        .unwrap_or_else(|| output_directory().join("fleet"));
     let found = match options.from {
-        Some(round) => Ok(Found::starting_with(round)),
-        None => Found::load(&folder),
+        Some(round) => Ok(Findings::starting_with(round)),
+        None => Findings::load(&directory),
     };
     let sailed = found.and_then(|mut found| {
-        let catch = sail(options, &folder, &mut found)?;
+        let catch = sail(options, &directory, &mut found)?;
         Ok((found, catch))
     });
     match sailed {
         Ok((found, catch)) => {
-            conclude(options, &folder, &found, &catch);
+            conclude(options, &directory, &found, &catch);
             let first = found.failures.first();
             exit(first.map_or(Verdict::Pass, |failure| failure.verdict))
         }
-        Err(error) => hindered(error),
+        Err(error) => internal_error(error),
     }
 }
 
 /// Runs rounds until the time is over.
-fn sail(options: &Options, folder: &Path, found: &mut Found) -> Result<Catch, String> {
+fn sail(options: &Options, directory: &Path, found: &mut Findings) -> Result<Catch, String> {
     let started = now();
     let until = started + Duration::from_secs(options.minutes * 60);
     let jobs = options.jobs.unwrap_or_else(cores).max(1);
@@ -125,11 +126,11 @@ fn sail(options: &Options, folder: &Path, found: &mut Found) -> Result<Catch, St
         tell(&bar, started, found, &catch);
         if saved.elapsed() > SAVED_EVERY {
             saved = now();
-            save(folder, found, &catch, started)?;
+            save(directory, found, &catch, started)?;
         }
     }
     bar.finish_and_clear();
-    save(folder, found, &catch, started)?;
+    save(directory, found, &catch, started)?;
     Ok(catch)
 }
 
@@ -150,7 +151,7 @@ fn rounds(first: u64, jobs: usize, until: Instant) -> mpsc::Receiver<End> {
                 let round = next.fetch_add(1, Ordering::Relaxed);
                 for (seed, profile, mode) in worlds_of(round) {
                     let before = cpu_ms();
-                    let report = Box::new(attempt(&world(seed, profile), mode));
+                    let report = Box::new(attempt(&untraced(seed, profile), mode));
                     let cpu_ms = cpu_ms() - before;
                     if sender.send(End::World { report, cpu_ms }).is_err() {
                         return;
@@ -165,7 +166,7 @@ fn rounds(first: u64, jobs: usize, until: Instant) -> mpsc::Receiver<End> {
     receiver
 }
 
-/// The worlds of a round.
+/// The runs of a round.
 fn worlds_of(round: u64) -> Vec<(u64, Profile, Mode)> {
     let lite = (round * LITE..(round + 1) * LITE).map(|seed| (seed, Profile::Lite, Mode::Once));
     let mut worlds = vec![(round, Profile::Swarm, Mode::Once)];
@@ -224,7 +225,7 @@ fn progress(options: &Options) -> ProgressBar {
     bar
 }
 
-fn tell(bar: &ProgressBar, started: Instant, found: &Found, catch: &Catch) {
+fn tell(bar: &ProgressBar, started: Instant, found: &Findings, catch: &Catch) {
     let seconds = started.elapsed().as_secs();
     bar.set_position(seconds);
     bar.set_message(format!(
@@ -237,12 +238,12 @@ fn tell(bar: &ProgressBar, started: Instant, found: &Found, catch: &Catch) {
 }
 
 /// Writes the page and what the next fleet has to know.
-fn save(folder: &Path, found: &Found, catch: &Catch, started: Instant) -> Result<(), String> {
+fn save(directory: &Path, found: &Findings, catch: &Catch, started: Instant) -> Result<(), String> {
     let page = page::page(found, catch, started.elapsed());
-    fs::create_dir_all(folder)
-        .map_err(|error| format!("cannot create {}: {error}", folder.display()))?;
-    put(&folder.join("report.html"), &page)?;
-    found.save(folder)
+    fs::create_dir_all(directory)
+        .map_err(|error| format!("cannot create {}: {error}", directory.display()))?;
+    put(&directory.join("report.html"), &page)?;
+    found.save(directory)
 }
 
 /// Replaces a file as a whole, or leaves the old file.
@@ -253,17 +254,17 @@ fn put(file: &Path, text: &str) -> Result<(), String> {
         .map_err(|error| format!("cannot write {}: {error}", file.display()))
 }
 
-fn conclude(options: &Options, folder: &Path, found: &Found, catch: &Catch) {
-    let page = folder.join("report.html");
+fn conclude(options: &Options, directory: &Path, found: &Findings, catch: &Catch) {
+    let page = directory.join("report.html");
     if options.json {
-        let whole = serde_json::json!({
+        let summary = serde_json::json!({
             "rounds": [found.first, found.next],
             "worlds": catch.worlds(),
             "cpu_ms": catch.cpu_ms,
             "failures": found.failures,
             "page": page,
         });
-        println!("{whole}");
+        println!("{summary}");
         return;
     }
     let how = format!("rounds {}..{}", found.first, found.next);
@@ -295,5 +296,5 @@ fn json(report: &Report) -> String {
         profile: report.profile,
         failure: Failure::of(report),
     };
-    serde_json::to_string(&line).expect("words and numbers are JSON")
+    serde_json::to_string(&line).expect("plain data serialises")
 }

@@ -1,9 +1,9 @@
-//! Computing time and fault counters of the worlds of one profile.
+//! Computing time and fault counters of the runs of one profile.
 
 use sim::Report;
 use std::collections::BTreeMap;
 
-/// The worlds of one profile.
+/// The runs of one profile.
 #[derive(Default)]
 pub(crate) struct Measured {
     pub(crate) worlds: u64,
@@ -11,7 +11,7 @@ pub(crate) struct Measured {
     pub(crate) counters: BTreeMap<&'static str, Counter>,
 }
 
-/// Occurrences of a fault, and the number of worlds with at least one.
+/// Occurrences of a fault, and the number of runs with at least one.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Counter {
     pub(crate) times: u64,

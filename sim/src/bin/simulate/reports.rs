@@ -1,7 +1,7 @@
-//! Runs worlds side by side, and prints a line of JSON per world.
+//! Runs seeds in parallel, and formats their reports as JSON.
 
 use crate::run::Mode;
-use crate::worlds::{cpu_ms, world};
+use crate::seeds::{cpu_ms, untraced};
 use serde::Serialize;
 use sim::{Options, Profile, Recovery, Report, Verdict};
 use std::collections::BTreeMap;
@@ -30,7 +30,7 @@ pub(crate) fn reports(
                     return;
                 }
                 let before = cpu_ms();
-                let report = attempt(&world(seed, profile), mode);
+                let report = attempt(&untraced(seed, profile), mode);
                 let cpu_ms = cpu_ms() - before;
                 if sender.send((report, cpu_ms)).is_err() {
                     return;
@@ -63,12 +63,11 @@ pub(crate) fn attempt(options: &Options, mode: Mode) -> Report {
             .downcast_ref::<String>()
             .map(String::as_str)
             .or_else(|| panic.downcast_ref::<&str>().copied())
-            .unwrap_or("a panic without words");
+            .unwrap_or("no message");
         Report::of_harness(options, what)
     })
 }
 
-/// What a line of JSON says.
 #[derive(Serialize)]
 struct Line<'r> {
     seed: u64,
@@ -80,7 +79,7 @@ struct Line<'r> {
     events: u64,
     sim_ms: u64,
     cpu_ms: f64,
-    /// The most memory that the whole process has had so far.
+    /// The peak resident memory of the whole process.
     peak_kib: u64,
     client_ops: u64,
     txns: u64,
@@ -112,10 +111,10 @@ pub(crate) fn json(report: &Report, cpu_ms: f64) -> String {
         drawn: &report.drawn,
         story: &report.story,
     };
-    serde_json::to_string(&line).expect("words and numbers are JSON")
+    serde_json::to_string(&line).expect("plain data serialises")
 }
 
-/// The most memory that this process has had, in KiB; 0 where the system does not say.
+/// Peak resident memory in KiB, or 0 if the system does not report it.
 fn peak_kib() -> u64 {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));

@@ -1,24 +1,24 @@
 //! Runs one seed or a range of seeds, and reports failures.
 
-use crate::pictures::{self, Wanted};
+use crate::diagrams::{self, Views};
 use crate::reports::{json, reports};
+use crate::seeds::{Selection, now, output_directory, untraced};
 use crate::totals::{Totals, wrapped};
-use crate::worlds::{Worlds, kept, now, world};
-use crate::{exit, hindered, scenarios};
+use crate::{exit, internal_error, scenarios};
 use clap::Args;
 use sim::{Report, Verdict};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::{io, thread};
 
-/// Stories that are told in full before failures are only counted.
+/// Further failures are only listed.
 const STORIES_MAX: usize = 3;
 
 /// The seeds to run, and the views to write.
 #[derive(Args)]
 pub(crate) struct Options {
     #[command(flatten)]
-    pub(crate) worlds: Worlds,
+    pub(crate) selection: Selection,
     /// Run a scenario file; see docs/scenarios.md.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["seed", "seeds", "profile"])]
     scenario: Option<PathBuf>,
@@ -26,20 +26,20 @@ pub(crate) struct Options {
     #[arg(long)]
     json: bool,
     #[command(flatten)]
-    pub(crate) wanted: Wanted,
+    pub(crate) views: Views,
     /// How many runs to execute in parallel. The default is the number of cores.
     #[arg(long, value_name = "N")]
     jobs: Option<usize>,
-    /// Where pictures of failures are kept.
+    /// The directory for diagrams of failures.
     #[arg(long, value_name = "FOLDER", hide = true)]
     pictures: Option<PathBuf>,
     /// Turn on a deliberate bug from sim/mutants.md, and stop at the first seed that detects it.
     #[arg(long, value_name = "NAME")]
     pub(crate) mutant: Option<String>,
-    /// A seed that noticed the mutant before, and is asked first.
+    /// Try this seed first.
     #[arg(long, value_name = "N", requires = "mutant", hide = true)]
     pub(crate) first: Option<u64>,
-    /// Go on after the first seed that notices the mutant.
+    /// Continue after the first seed that detects the mutant.
     #[arg(long, requires = "mutant", hide = true)]
     pub(crate) count: bool,
 }
@@ -51,10 +51,9 @@ pub(crate) enum Mode {
     Twice,
 }
 
-/// Runs what was asked for.
 pub(crate) fn run(options: &Options, mode: Mode) -> ExitCode {
     if options.mutant.is_some() && cfg!(not(mutants)) {
-        return hindered(
+        return internal_error(
             "this build has no mutants: run the command through `cargo xtask simulate`",
         );
     }
@@ -64,7 +63,7 @@ pub(crate) fn run(options: &Options, mode: Mode) -> ExitCode {
     }
     #[cfg(mutants)]
     if options.mutant.is_some() {
-        return crate::hunt::run(options);
+        return crate::mutant::run(options);
     }
     seeds(options, mode)
 }
@@ -72,7 +71,7 @@ pub(crate) fn run(options: &Options, mode: Mode) -> ExitCode {
 /// Runs the seeds; exits with the verdict of the lowest failing seed.
 fn seeds(options: &Options, mode: Mode) -> ExitCode {
     let started = now();
-    let (seeds, profile) = (options.worlds.seeds(), options.worlds.profile);
+    let (seeds, profile) = (options.selection.seeds(), options.selection.profile);
     let is_one = seeds.end - seeds.start == 1;
     let jobs = options.jobs.unwrap_or_else(cores).max(1);
     let mut totals = Totals::default();
@@ -101,10 +100,10 @@ fn seeds(options: &Options, mode: Mode) -> ExitCode {
         }
         print_failures(&failures, options);
     }
-    if !options.wanted.is_nothing()
+    if !options.views.is_empty()
         && let Err(error) = show_first(&failures, options)
     {
-        return hindered(error);
+        return internal_error(error);
     }
     if !options.json {
         print_command(&failures);
@@ -127,7 +126,7 @@ fn print_one(report: &Report, options: &Options) {
     let verdict = if report.passed() { "Passed" } else { "FAILED" };
     println!("{verdict}: seed {seed}, profile {profile}");
     if report.passed() {
-        let settings = sim::drawn(&options.worlds.first());
+        let settings = sim::drawn(&options.selection.first());
         print!("{}", wrapped("Setup: ", &settings));
     }
     println!(
@@ -141,7 +140,7 @@ fn print_one(report: &Report, options: &Options) {
 }
 
 /// Tells the first stories, and keeps pictures of them.
-fn print_failures(failures: &[Report], asked: &Options) {
+fn print_failures(failures: &[Report], options: &Options) {
     for report in failures.iter().take(STORIES_MAX) {
         println!();
         println!(
@@ -153,7 +152,7 @@ fn print_failures(failures: &[Report], asked: &Options) {
         for line in &report.story {
             println!("  {line}");
         }
-        match keep_pictures(report, asked) {
+        match save_diagrams(report, options) {
             Ok(files) => {
                 for file in files {
                     println!("  see {}", file.display());
@@ -182,19 +181,19 @@ fn print_command(failures: &[Report]) {
     }
 }
 
-fn keep_pictures(report: &Report, asked: &Options) -> io::Result<Vec<PathBuf>> {
-    let folder = asked.pictures.clone().unwrap_or_else(kept);
-    match pictures::record(&world(report.seed, report.profile), "") {
-        Some(trace) => pictures::keep(&trace, &folder),
+fn save_diagrams(report: &Report, options: &Options) -> io::Result<Vec<PathBuf>> {
+    let directory = options.pictures.clone().unwrap_or_else(output_directory);
+    match diagrams::record(&untraced(report.seed, report.profile), "") {
+        Some(trace) => diagrams::save(&trace, &directory),
         None => Ok(Vec::new()),
     }
 }
 
-/// Shows what is wanted of the first failure, or of the first seed.
-fn show_first(failures: &[Report], asked: &Options) -> io::Result<()> {
-    let first = asked.worlds.first();
+/// Writes the requested views of the first failure, or else of the first seed.
+fn show_first(failures: &[Report], options: &Options) -> io::Result<()> {
+    let first = options.selection.first();
     let seed = failures.first().map_or(first.seed, |first| first.seed);
-    let trace = pictures::record(&world(seed, first.profile), "");
+    let trace = diagrams::record(&untraced(seed, first.profile), "");
     let trace = trace.ok_or_else(|| io::Error::other("the run cannot be recorded"))?;
-    pictures::show(&trace, &asked.wanted)
+    diagrams::show(&trace, &options.views)
 }

@@ -1,7 +1,7 @@
 //! Scenarios at the command line: playing a scenario, and shrinking a failing seed to a scenario.
 
-use crate::worlds::{now, profile, seed, world};
-use crate::{exit, hindered};
+use crate::seeds::{now, profile, seed, untraced};
+use crate::{exit, internal_error};
 use clap::Args;
 use sim::{Profile, Scenario, Verdict};
 use std::fs;
@@ -9,9 +9,8 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// A seed to be cut down.
 #[derive(Args)]
-pub(crate) struct Shrinking {
+pub(crate) struct ShrinkOptions {
     /// The seed of the failing run.
     #[arg(long, value_name = "N", value_parser = seed, default_value = "0")]
     seed: u64,
@@ -29,18 +28,16 @@ pub(crate) struct Shrinking {
     out: Option<PathBuf>,
 }
 
-/// Plays what a file says.
 pub(crate) fn play(file: &Path) -> ExitCode {
-    played(file).map_or_else(hindered, exit)
+    run_file(file).map_or_else(internal_error, exit)
 }
 
-/// Cuts a failing seed down.
-pub(crate) fn shrink(shrinking: &Shrinking) -> ExitCode {
-    shrunk(shrinking).map_or_else(hindered, exit)
+pub(crate) fn shrink(shrinking: &ShrinkOptions) -> ExitCode {
+    shrunk(shrinking).map_or_else(internal_error, exit)
 }
 
-/// Plays a scenario, and says what happened and whether that was expected.
-fn played(file: &Path) -> Result<Verdict, String> {
+/// Runs a scenario, and prints its result and transcript.
+fn run_file(file: &Path) -> Result<Verdict, String> {
     let name = file.display();
     let text = fs::read_to_string(file).map_err(|error| format!("{name}: {error}"))?;
     let scenario = Scenario::read(&text).map_err(|error| format!("{name}: {error}"))?;
@@ -64,14 +61,14 @@ fn played(file: &Path) -> Result<Verdict, String> {
 }
 
 /// Shrinks a failing seed, and prints the remaining scenario.
-fn shrunk(shrinking: &Shrinking) -> Result<Verdict, String> {
+fn shrunk(shrinking: &ShrinkOptions) -> Result<Verdict, String> {
     let started = now();
     let until = started + Duration::from_secs(shrinking.seconds);
-    let options = world(shrinking.seed, shrinking.profile);
-    let may_go_on = &mut || now() < until;
+    let options = untraced(shrinking.seed, shrinking.profile);
+    let has_time_left = &mut || now() < until;
     let shrunk = match &shrinking.mutant {
-        Some(mutant) => sim::shrink_hunt(mutant, &options, may_go_on),
-        None => sim::shrink(sim::record(&options).1, may_go_on, &mut |_| true),
+        Some(mutant) => sim::shrink_hunt(mutant, &options, has_time_left),
+        None => sim::shrink(sim::record(&options).1, has_time_left, &mut |_| true),
     };
     let shrunk = shrunk.ok_or_else(|| {
         format!(

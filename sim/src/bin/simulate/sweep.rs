@@ -1,6 +1,6 @@
 //! The crash sweep at the command line.
 
-use crate::{now, pictures};
+use crate::{diagrams, now};
 use clap::Args;
 use serde::Serialize;
 use sim::{Boundary, CrashRun, Sweep, SweepCounts, Tracing, Unsynced, Verdict};
@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 use std::thread;
 
-/// Failures that are told in full.
+/// Further failures are only listed.
 const STORIES_MAX: usize = 3;
 
 /// Crash the servers at all steps of a fixed run.
@@ -51,9 +51,9 @@ struct Line<'c> {
     sim_ms: u64,
 }
 
-/// The whole as a line of JSON.
+/// The totals as a line of JSON.
 #[derive(Serialize)]
-struct Whole<'c> {
+struct Summary<'c> {
     #[serde(flatten)]
     counts: &'c SweepCounts,
     outcomes: usize,
@@ -63,7 +63,7 @@ struct Whole<'c> {
 }
 
 /// Sweeps; exits with the verdict of the first failure.
-pub(crate) fn run(options: &Options, pictures: &Path) -> Verdict {
+pub(crate) fn run(options: &Options, directory: &Path) -> Verdict {
     let started = now();
     sim::activate(&options.mutant);
     let mut failures: Vec<CrashRun> = Vec::new();
@@ -85,7 +85,7 @@ pub(crate) fn run(options: &Options, pictures: &Path) -> Verdict {
         }
     };
     failures.sort_by_key(|crash| (crash.boundary.number, crash.unsynced, crash.down));
-    let whole = Whole {
+    let summary = Summary {
         counts: &counts,
         outcomes: options.outcome.map_or(Unsynced::ALL.len(), |_| 1),
         failures: failures.len(),
@@ -96,11 +96,11 @@ pub(crate) fn run(options: &Options, pictures: &Path) -> Verdict {
         seconds: started.elapsed().as_secs_f64(),
     };
     if options.json {
-        let words = serde_json::to_string(&whole).expect("words and numbers are JSON");
-        println!("{words}");
+        let description = serde_json::to_string(&summary).expect("plain data serialises");
+        println!("{description}");
     } else {
-        println!("{}", sentence(&whole));
-        tell(&failures, options, pictures);
+        println!("{}", summary_text(&summary));
+        print_failures(&failures, options, directory);
         if let Some(first) = failures.first() {
             println!("{}", command(first, options));
         }
@@ -109,7 +109,7 @@ pub(crate) fn run(options: &Options, pictures: &Path) -> Verdict {
     first.map_or(Verdict::Pass, |crash| crash.report.verdict)
 }
 
-/// Sweeps in as many threads as asked for; `each` says whether to go on.
+/// Runs the sweep on `--jobs` threads until `each` returns false.
 fn sweep(options: &Options, mut each: impl FnMut(CrashRun) -> bool) -> Result<SweepCounts, String> {
     let jobs = options.jobs;
     let (sender, receiver) = mpsc::sync_channel(64);
@@ -162,17 +162,17 @@ fn line(crash: &CrashRun) -> String {
         events: report.events,
         sim_ms: report.sim_ms,
     };
-    serde_json::to_string(&line).expect("words and numbers are JSON")
+    serde_json::to_string(&line).expect("plain data serialises")
 }
 
-fn tell(failures: &[CrashRun], options: &Options, pictures: &Path) {
+fn print_failures(failures: &[CrashRun], options: &Options, directory: &Path) {
     for crash in failures.iter().take(STORIES_MAX) {
-        println!("{}", words(crash));
+        println!("{}", description(crash));
         for line in &crash.report.story {
             println!("  {line}");
         }
         if options.at.is_some() {
-            match keep_pictures(crash, pictures) {
+            match save_diagrams(crash, directory) {
                 Ok(files) => files
                     .iter()
                     .for_each(|file| println!("  see {}", file.display())),
@@ -183,11 +183,11 @@ fn tell(failures: &[CrashRun], options: &Options, pictures: &Path) {
     }
     for crash in failures.iter().skip(STORIES_MAX) {
         let rule = crash.report.rule.as_deref().unwrap_or("unknown rule");
-        println!("{}: {rule}", words(crash));
+        println!("{}: {rule}", description(crash));
     }
 }
 
-fn words(crash: &CrashRun) -> String {
+fn description(crash: &CrashRun) -> String {
     let (unsynced, ms) = (crash.unsynced, crash.down / 1_000);
     format!(
         "{}, unsynced {unsynced}, back after {ms} ms",
@@ -204,7 +204,7 @@ fn command(crash: &CrashRun, options: &Options) -> String {
     command
 }
 
-fn keep_pictures(crash: &CrashRun, folder: &Path) -> std::io::Result<Vec<PathBuf>> {
+fn save_diagrams(crash: &CrashRun, directory: &Path) -> std::io::Result<Vec<PathBuf>> {
     let mut sweep = Sweep::default();
     sweep.trace = Tracing::Full;
     sweep.outcomes = vec![crash.unsynced];
@@ -222,22 +222,22 @@ fn keep_pictures(crash: &CrashRun, folder: &Path) -> std::io::Result<Vec<PathBuf
     trace.header.command = crash.command();
     let ms = crash.down / 1_000;
     let name = format!("sweep-{number}-{}-{ms}ms", crash.unsynced);
-    pictures::keep_in(&trace, &folder.join(name))
+    diagrams::save_in(&trace, &directory.join(name))
 }
 
-fn sentence(whole: &Whole<'_>) -> String {
-    let counts = whole.counts;
+fn summary_text(summary: &Summary<'_>) -> String {
+    let counts = summary.counts;
     let sections: Vec<String> = counts
         .sections
         .iter()
         .map(|(name, count)| format!("{name} {count}"))
         .collect();
-    let verdict = if whole.failures == 0 {
+    let verdict = if summary.failures == 0 {
         "Passed"
     } else {
         "FAILED"
     };
-    let extent = if whole.complete {
+    let extent = if summary.complete {
         "complete"
     } else {
         "partial"
@@ -250,13 +250,13 @@ fn sentence(whole: &Whole<'_>) -> String {
          Each crash is tried with {} outcomes for unsynced writes, and with an early and a late restart.
 \
          Steps by phase: {}",
-        whole.failures,
+        summary.failures,
         counts.runs,
-        whole.seconds,
+        summary.seconds,
         counts.boundaries,
         counts.effects,
         counts.disk,
-        whole.outcomes,
+        summary.outcomes,
         sections.join(", ")
     )
 }

@@ -36,7 +36,7 @@ impl Totals {
         self.client_ops += report.client_ops;
         self.txns += report.txns;
         self.exercised.extend(&report.exercised);
-        for (family, name, times) in struck(report) {
+        for (family, name, times) in injected(report) {
             let family = self.faults.entry(family).or_default();
             *family.entry(name).or_default() += times;
         }
@@ -157,7 +157,7 @@ pub(crate) fn wrapped(head: &str, list: &str) -> String {
 }
 
 /// The faults that struck in a run: heading, name and times.
-pub(crate) fn struck(report: &Report) -> impl Iterator<Item = (&'static str, &'static str, u64)> {
+pub(crate) fn injected(report: &Report) -> impl Iterator<Item = (&'static str, &'static str, u64)> {
     let catalogue = sim::catalogue();
     FaultKind::names().filter_map(move |name| {
         let times = report.faults.get(name).filter(|times| **times > 0)?;

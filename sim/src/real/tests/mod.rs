@@ -1,8 +1,8 @@
-//! A kept run against Apache's servers: the evidence passes, and damaged evidence fails.
+//! A recorded run against Apache: the evidence passes, and damaged evidence fails.
 
 mod plans;
 
-use super::{Blob, Evidence, Finding, LogFile, Piece, Speaker, Target, durable, judge, logs};
+use super::{Blob, Chunk, Evidence, Finding, LogFile, Sender, Target, check, durable, logs};
 use sim_oracles::rule::Rule;
 use sim_script::scenario::{Scenario, Verdict};
 use zk_types::{Record, Zxid};
@@ -18,14 +18,14 @@ fn rule(finding: &Finding) -> &str {
 }
 
 /// The pieces of all conversations.
-fn pieces(evidence: &mut Evidence) -> impl Iterator<Item = &mut Piece> {
+fn pieces(evidence: &mut Evidence) -> impl Iterator<Item = &mut Chunk> {
     let conversations = evidence.conversations.iter_mut();
     conversations.flat_map(|conversation| &mut conversation.pieces)
 }
 
 /// The first place of `wanted` in the bytes of servers.
-fn said<'e>(evidence: &'e mut Evidence, wanted: &[u8]) -> &'e mut [u8] {
-    let by_servers = pieces(evidence).filter(|piece| piece.from == Speaker::Server);
+fn find_in_replies<'e>(evidence: &'e mut Evidence, wanted: &[u8]) -> &'e mut [u8] {
+    let by_servers = pieces(evidence).filter(|piece| piece.from == Sender::Server);
     let mut found = by_servers.filter_map(|piece| {
         let all = piece.bytes.0.windows(wanted.len());
         let at = { all }.position(|bytes| bytes == wanted)?;
@@ -35,8 +35,8 @@ fn said<'e>(evidence: &'e mut Evidence, wanted: &[u8]) -> &'e mut [u8] {
 }
 
 #[test]
-fn what_was_seen_of_apaches_servers_passes() {
-    let finding = judge(&evidence());
+fn a_recorded_apache_run_passes() {
+    let finding = check(&evidence());
     assert_eq!((finding.violation, finding.verdict), (None, Verdict::Pass));
     assert!(finding.answers > 30 && finding.events > 5 && finding.txns > 10);
 }
@@ -51,11 +51,11 @@ fn evidence_is_read_as_it_is_written() {
 }
 
 #[test]
-fn data_that_nobody_wrote_are_noticed() {
+fn a_read_of_unwritten_data_is_noticed() {
     let mut evidence = evidence();
     // The answer to a read: five bytes that a client wrote.
-    said(&mut evidence, b"\0\0\0\x05proof")[4] = b'P';
-    let finding = judge(&evidence);
+    find_in_replies(&mut evidence, b"\0\0\0\x05proof")[4] = b'P';
+    let finding = check(&evidence);
     assert_eq!(rule(&finding), "H4 read result");
     assert_eq!(finding.verdict, Verdict::History);
 }
@@ -64,8 +64,8 @@ fn data_that_nobody_wrote_are_noticed() {
 fn an_event_that_never_came_is_noticed() {
     let mut evidence = evidence();
     let deleted = b"\0\0\0\x02\0\0\0\x03\0\0\0\x02/e";
-    said(&mut evidence, deleted)[deleted.len() - 1] = b'f';
-    assert_eq!(rule(&judge(&evidence)), "W2 watch fires");
+    find_in_replies(&mut evidence, deleted)[deleted.len() - 1] = b'f';
+    assert_eq!(rule(&check(&evidence)), "W2 watch fires");
 }
 
 #[test]
@@ -78,7 +78,7 @@ fn an_acknowledged_write_that_no_log_has_is_noticed() {
     }
     let torn = logs::committed(Target::Apache, &evidence.logs).expect("they agree");
     assert!(torn.len() < whole.len());
-    assert_eq!(rule(&judge(&evidence)), "H5 read committed");
+    assert_eq!(rule(&check(&evidence)), "H5 read committed");
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn a_write_that_took_effect_in_another_way_is_noticed() {
             file.bytes.0[at + 5] = b'f';
         }
     }
-    assert_eq!(rule(&judge(&evidence)), "H1 write result");
+    assert_eq!(rule(&check(&evidence)), "H1 write result");
 }
 
 #[test]
@@ -102,7 +102,7 @@ fn servers_whose_logs_differ_are_noticed() {
     let mut all = file.bytes.0.windows(path.len());
     let at = all.position(|bytes| bytes == path).expect("it is logged");
     file.bytes.0[at + 5] = b'f';
-    let finding = judge(&evidence);
+    let finding = check(&evidence);
     assert_eq!(rule(&finding), "S26 state machine safety");
     assert_eq!(finding.verdict, Verdict::Safety);
 }
@@ -110,27 +110,27 @@ fn servers_whose_logs_differ_are_noticed() {
 #[test]
 fn a_session_that_ended_early_is_noticed() {
     let mut evidence = evidence();
-    // The silent client was heard until just before its session ended.
-    let leader = evidence.reigns[0].server;
+    // Makes the silent client active until just before its session expired.
+    let leader = evidence.leaders[0].server;
     let silent = &mut evidence.conversations[0];
     silent.server = leader;
     for piece in &mut silent.pieces {
         piece.time += 8_000_000;
     }
-    assert_eq!(rule(&judge(&evidence)), "E3 no early expiry");
+    assert_eq!(rule(&check(&evidence)), "E3 no early expiry");
 }
 
 #[test]
-fn bytes_that_are_no_frame_are_noticed() {
+fn a_malformed_frame_is_noticed() {
     let mut evidence = evidence();
-    let answer = pieces(&mut evidence).find(|piece| piece.from == Speaker::Server);
+    let answer = pieces(&mut evidence).find(|piece| piece.from == Sender::Server);
     answer.expect("they answer").bytes.0[0] = 0xff;
-    let finding = judge(&evidence);
+    let finding = check(&evidence);
     assert_eq!(rule(&finding), Rule::ServerFrames.title());
 }
 
-/// The records that a world committed, and the logs on its servers' disks at the end.
-fn world() -> (Vec<Record>, Vec<Vec<LogFile>>) {
+/// The records that a run committed, and the logs on its servers' disks at the end.
+fn simulated_run() -> (Vec<Record>, Vec<Vec<LogFile>>) {
     let text = "ensemble 3 servers 2 clients\nknob segment_bytes = 4096\nat 2s: c1 create /a \"1\"\n\
                 at 2.1s: c2 create /a/b \"2\" times 3000\nwhen s3 applied 1.2: c1 set /a \"3\"\n\
                 when s3 applied 1.3: crash s3 lost back 2s\nat 4s: c2 set /a \"4\"\n\
@@ -148,8 +148,8 @@ fn world() -> (Vec<Record>, Vec<Vec<LogFile>>) {
 }
 
 #[test]
-fn the_logs_of_our_servers_tell_what_they_committed() {
-    let (records, logs) = world();
+fn committed_records_are_read_from_vivarium_logs() {
+    let (records, logs) = simulated_run();
     let read = logs::committed(Target::Vivarium, &logs).expect("they agree");
     assert_eq!(read, records);
     let last = records.last().map_or(Zxid::ZERO, |record| record.zxid);
@@ -158,8 +158,8 @@ fn the_logs_of_our_servers_tell_what_they_committed() {
 }
 
 #[test]
-fn logs_that_do_not_reach_back_to_the_beginning_tell_nothing() {
-    let (_, mut logs) = world();
+fn purged_logs_are_rejected() {
+    let (_, mut logs) = simulated_run();
     for files in &mut logs {
         let first = files.iter().map(|file| file.name.clone());
         let first = first.filter(|name| name.starts_with("log.")).min();

@@ -1,24 +1,26 @@
-//! Why something came to be: the way of a transaction, and what led to an event.
+//! The `why` command: a transaction's history, or an event's causes.
 
-use super::{Answer, Confusion, Replay, answer, at_clock};
+use super::{Answer, CommandError, Replay, answer, at_clock};
 use crate::trace::{EventId, Kind, LaneKind, TraceEvent};
 use serde_json::json;
 use sim_script::names::zxid_name;
 
-/// Events of a chain of causes that are told.
-const CHAIN_MAX: usize = 40;
+/// How many causes are listed.
+const CAUSES_MAX: usize = 40;
 
 impl Replay {
-    /// The way of a transaction.
-    pub(super) fn why_zxid(&self, zxid: u64) -> Result<Answer, Confusion> {
-        let way = self.trace.way_of(zxid);
-        if way.is_empty() {
-            return Err(Confusion::new(format!("{} is nowhere", zxid_name(zxid))));
+    pub(super) fn why_zxid(&self, zxid: u64) -> Result<Answer, CommandError> {
+        let steps = self.trace.lifecycle(zxid);
+        if steps.is_empty() {
+            return Err(CommandError::new(format!(
+                "no event concerns {}",
+                zxid_name(zxid)
+            )));
         }
-        let mut lines = vec![format!("the way of {}", zxid_name(zxid))];
-        lines.extend(way.iter().map(|id| self.stage_line(*id)));
+        let mut lines = vec![format!("history of {}", zxid_name(zxid))];
+        lines.extend(steps.iter().map(|id| self.stage_line(*id)));
         lines.push(self.holders(zxid));
-        let value = json!({"zxid": zxid_name(zxid), "way": self.list(&way).value});
+        let value = json!({"zxid": zxid_name(zxid), "way": self.list(&steps).value});
         Ok(answer(lines.join("\n"), value))
     }
 
@@ -32,18 +34,20 @@ impl Replay {
                 format!("{name} proposes it, first to {peer}")
             }
             (Kind::Sent, Some(peer)) => format!("{name} acknowledges it to {peer}"),
-            (Kind::Received, Some(peer)) => format!("{name} hears the acknowledgement of {peer}"),
+            (Kind::Received, Some(peer)) => {
+                format!("{name} receives the acknowledgement from {peer}")
+            }
             (Kind::Logged, _) => format!("{name} has it in memory: {}", event.words),
-            (Kind::Durable, _) => format!("{name} has it on disk for certain: {}", event.words),
+            (Kind::Durable, _) => format!("{name} has synced it: {}", event.words),
             (Kind::Committed, _) => format!("{name} knows that it is committed"),
             (Kind::Applied, _) => format!("{name} applies it"),
-            (Kind::Settled, _) => format!("{name} is told: {}", event.words),
+            (Kind::Settled, _) => format!("{name} receives the reply: {}", event.words),
             _ => format!("{name} {}: {}", event.kind.name(), event.words),
         };
         format!("  #{id:<6} {:>12}  {stage}", at_clock(event.time))
     }
 
-    /// On whose disks a transaction is, where the walk stands.
+    /// The servers on which a transaction is durable at the current event.
     fn holders(&self, zxid: u64) -> String {
         let is_about = |event: &TraceEvent| event.kind == Kind::Durable && event.concerns(zxid);
         let mut holders = Vec::new();
@@ -66,20 +70,20 @@ impl Replay {
         format!("  at #{} it is on {whose}", self.at)
     }
 
-    /// What led to an event, oldest first.
-    pub(super) fn why(&self, id: EventId) -> Result<Answer, Confusion> {
+    /// An event's causes, oldest first.
+    pub(super) fn why(&self, id: EventId) -> Result<Answer, CommandError> {
         let known = self.trace.event(id);
-        known.ok_or_else(|| Confusion::new(format!("there is no event #{id}")))?;
+        known.ok_or_else(|| CommandError::new(format!("there is no event #{id}")))?;
         let matters = |id: &EventId| {
             let event = self.trace.event(*id).expect("a cone holds events");
             !event.is_heartbeat() && event.kind != Kind::Disk
         };
         let cone: Vec<EventId> = self.trace.cone(id).into_iter().filter(matters).collect();
-        let left_out = cone.len().saturating_sub(CHAIN_MAX);
-        let mut told = self.list(&cone[left_out..]);
+        let left_out = cone.len().saturating_sub(CAUSES_MAX);
+        let mut shown = self.list(&cone[left_out..]);
         if left_out > 0 {
-            told.text = format!("{left_out} earlier ones are left out\n{}", told.text);
+            shown.text = format!("{left_out} earlier causes are omitted\n{}", shown.text);
         }
-        Ok(told)
+        Ok(shown)
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 impl Trace {
     /// The causal cone of an event: the event itself, and its direct and indirect causes.
-    pub fn cone(&self, of: EventId) -> BTreeSet<EventId> {
+    pub(crate) fn cone(&self, of: EventId) -> BTreeSet<EventId> {
         let mut cone = BTreeSet::new();
         let mut waiting = vec![of];
         while let Some(id) = waiting.pop() {
@@ -18,15 +18,15 @@ impl Trace {
         cone
     }
 
-    /// The cone of the broken rule; empty in a run that passed.
+    /// The cone of the violation; empty in a run that passed.
     pub fn violation_cone(&self) -> BTreeSet<EventId> {
         self.violation
             .map(|violation| self.cone(violation))
             .unwrap_or_default()
     }
 
-    /// A part of the chronicle: the last `limit` events up to the broken rule, or to the end.
-    /// Causes outside the part are forgotten.
+    /// A part of the trace: the last `limit` events up to the violation, or to the end. Causes outside the part are
+    /// forgotten.
     pub fn excerpt(&self, limit: usize) -> Trace {
         let end = self.violation.map_or(self.end(), |violation| violation + 1);
         let limit = EventId::try_from(limit).unwrap_or(EventId::MAX);
@@ -61,7 +61,7 @@ impl Trace {
         excerpt
     }
 
-    /// The first event of a lane in an excerpt that tells no state tells the one from before.
+    /// Copies the state from before the excerpt to the lane's first event, unless that has its own.
     fn carry_state_over(&mut self, whole: &Trace, lane: u16) {
         let Some((_, state)) = whole.state_before(lane, self.first) else {
             return;
@@ -74,10 +74,9 @@ impl Trace {
         }
     }
 
-    /// The way of a transaction, oldest first: the request, then the events in which servers logged the transaction,
-    /// made it durable, acknowledged, committed and applied it, and the answers.
-    pub fn way_of(&self, zxid: u64) -> Vec<EventId> {
-        let mut way = BTreeSet::new();
+    /// A transaction's events, oldest first: the request, each server's progress with it, and the replies.
+    pub(crate) fn lifecycle(&self, zxid: u64) -> Vec<EventId> {
+        let mut steps = BTreeSet::new();
         let mut seen = BTreeSet::new();
         for (id, event) in self.numbered().filter(|(_, event)| event.concerns(zxid)) {
             let is_ack = event.words.starts_with("ack ")
@@ -96,14 +95,14 @@ impl Trace {
             let goes_back = event.words.contains(" back to ");
             let key = (event.lane, event.kind, event.peer, goes_back);
             if is_step && (seen.insert(key) || goes_back || event.kind == Kind::Settled) {
-                way.insert(id);
+                steps.insert(id);
             }
         }
         if let Some((id, _)) = self.first_proposal(zxid) {
-            way.extend(self.request_behind(id));
-            way.insert(id);
+            steps.extend(self.originating_request(id));
+            steps.insert(id);
         }
-        way.into_iter().collect()
+        steps.into_iter().collect()
     }
 
     fn first_proposal(&self, zxid: u64) -> Option<(EventId, &TraceEvent)> {
@@ -112,16 +111,16 @@ impl Trace {
         })
     }
 
-    /// The nearest requests of clients among what an event came from.
-    fn request_behind(&self, of: EventId) -> Vec<EventId> {
+    /// The latest client request among an event's causes.
+    fn originating_request(&self, of: EventId) -> Vec<EventId> {
         let cone = self.cone(of);
         let path = self.event(of).and_then(|event| event.path.clone());
-        let is_it = |id: &EventId| {
+        let is_match = |id: &EventId| {
             self.event(*id).is_some_and(|event| {
                 event.kind == Kind::Invoked && (path.is_none() || event.path == path)
             })
         };
-        cone.into_iter().rev().filter(is_it).take(1).collect()
+        cone.into_iter().rev().filter(is_match).take(1).collect()
     }
 }
 
@@ -130,7 +129,7 @@ mod tests {
     use super::super::Recorder;
     use super::*;
 
-    fn chain(length: u64) -> Trace {
+    fn restarts(length: u64) -> Trace {
         let mut recorder = Recorder::new(1, 0);
         for step in 0..length {
             recorder.step(step);
@@ -141,15 +140,15 @@ mod tests {
     }
 
     #[test]
-    fn a_cone_holds_what_led_to_an_event_and_nothing_else() {
-        let trace = chain(3);
+    fn a_cone_contains_only_causes() {
+        let trace = restarts(3);
         assert_eq!(trace.cone(3).into_iter().collect::<Vec<_>>(), [2, 3]);
         assert!(trace.violation_cone().is_empty());
     }
 
     #[test]
     fn an_excerpt_keeps_the_numbers_of_its_events() {
-        let whole = chain(4);
+        let whole = restarts(4);
         let part = whole.excerpt(3);
         assert_eq!((part.first, part.end()), (5, 8));
         assert_eq!(part.event(6), whole.event(6));

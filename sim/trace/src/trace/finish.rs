@@ -1,5 +1,4 @@
-//! Completes a chronicle at its end with the transactions, the broken rule, and the stretches in which servers were
-//! down, paused or cut off.
+//! Completes a trace with transaction details, the violation, and the intervals of faults.
 
 use super::{Band, EventId, Kind, LaneId, Recorder, Trace, TraceEvent};
 use sim_oracles::collections::SortedMap;
@@ -9,17 +8,17 @@ use sim_oracles::violation::Violation;
 use sim_oracles::{collections, txn};
 use zk_types::RecordBody;
 
-/// The greatest number of events per lane that count as causes of a broken rule.
-const LEANS_MAX: usize = 4;
+/// The greatest number of events per lane that count as causes of a violation.
+const CAUSES_MAX: usize = 4;
 
 impl Recorder {
-    /// Ends the chronicle.
+    /// Ends the trace.
     pub fn finish(&mut self, violation: Option<&Violation>, ledger: &Ledger) -> Trace {
         if let Some(violation) = violation {
             self.violation(violation);
         }
         let mut trace = std::mem::take(&mut self.trace);
-        name_subjects(&mut trace.events, ledger);
+        add_sessions_and_paths(&mut trace.events, ledger);
         trace.bands = bands(&trace);
         trace
     }
@@ -37,7 +36,7 @@ impl Recorder {
             who.clone()
         };
         for lane in lanes {
-            causes.extend(self.leans_on(lane, &violation.zxids));
+            causes.extend(self.recent_events(lane, &violation.zxids));
         }
         collections::sort(&mut causes);
         causes.dedup();
@@ -61,8 +60,8 @@ impl Recorder {
             .unwrap_or(self.world())
     }
 
-    /// What a lane did last in this step, and last about these transactions.
-    fn leans_on(&self, lane: LaneId, zxids: &[u64]) -> Vec<EventId> {
+    /// A lane's last events that are in this step or concern these transactions.
+    fn recent_events(&self, lane: LaneId, zxids: &[u64]) -> Vec<EventId> {
         let concerns = |event: &TraceEvent| zxids.iter().any(|zxid| event.concerns(*zxid));
         let now = self.trace.events.last().map(|event| event.step);
         let of_lane = |(_, event): &(EventId, &TraceEvent)| {
@@ -73,7 +72,7 @@ impl Recorder {
             .iter()
             .rev()
             .filter(|(_, event)| Some(event.step) == now || concerns(event))
-            .take(LEANS_MAX)
+            .take(CAUSES_MAX)
             .map(|(id, _)| *id)
             .collect();
         if found.is_empty() {
@@ -83,8 +82,8 @@ impl Recorder {
     }
 }
 
-/// Events of a single transaction take over its session and its node.
-fn name_subjects(events: &mut [TraceEvent], ledger: &Ledger) {
+/// Labels each event of a single transaction with that transaction's session and path.
+fn add_sessions_and_paths(events: &mut [TraceEvent], ledger: &Ledger) {
     let subjects: SortedMap<u64, (i64, Option<String>)> = ledger
         .entries()
         .iter()
@@ -126,7 +125,7 @@ fn path_of(change: &Change) -> Option<String> {
     }
 }
 
-/// When servers were down, stood still, or were cut off.
+/// The intervals in which servers were down, paused or partitioned.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "most kinds neither begin nor end a stretch of time"
@@ -141,7 +140,7 @@ fn bands(trace: &Trace) -> Vec<Band> {
             Kind::Pause => (&[], Some(Kind::Pause)),
             Kind::Resume => (&[Kind::Pause], None),
             Kind::Cut => (&[Kind::Cut], Some(Kind::Cut)),
-            Kind::Mended => (&[Kind::Cut], None),
+            Kind::Healed => (&[Kind::Cut], None),
             _ => continue,
         };
         for kind in ends {
@@ -172,15 +171,18 @@ mod tests {
         for kind in [Kind::Pause, Kind::Crash, Kind::Start] {
             recorder.tell(kind, "s1", "");
         }
-        let told: Vec<_> = bands(&recorder.trace)
+        let shown: Vec<_> = bands(&recorder.trace)
             .into_iter()
             .map(|band| (band.kind, band.from, band.to))
             .collect();
-        assert_eq!(told, [(Kind::Pause, 0, Some(1)), (Kind::Crash, 1, Some(2))]);
+        assert_eq!(
+            shown,
+            [(Kind::Pause, 0, Some(1)), (Kind::Crash, 1, Some(2))]
+        );
     }
 
     #[test]
-    fn a_broken_rule_leans_on_what_was_done_about_its_transactions() {
+    fn a_violation_is_caused_by_the_events_of_its_transactions() {
         let mut recorder = Recorder::new(2, 0);
         for (step, (server, zxid)) in [(0, 7), (0, 8), (1, 7), (0, 9)].into_iter().enumerate() {
             recorder.step(u64::try_from(step).expect("few"));

@@ -1,23 +1,22 @@
-//! Frames in words, read by the oracles' own readers.
+//! Describes frames, using the oracles' parsers.
 
 use sim_oracles::peer_frames::{PeerState, Reader, Said};
 use sim_oracles::wire::{FrameKind, Request, Tap};
 use sim_script::names::zxid_name;
 
-/// What a frame says.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Saying {
+pub(super) struct Description {
     pub(super) words: String,
     pub(super) zxids: Option<(u64, u64)>,
     pub(super) session: Option<i64>,
     pub(super) path: Option<String>,
 }
 
-impl Saying {
+impl Description {
     fn of(words: String) -> Self {
-        Saying {
+        Description {
             words,
-            ..Saying::default()
+            ..Description::default()
         }
     }
 
@@ -28,16 +27,16 @@ impl Saying {
 }
 
 /// The meaning of a complete frame between servers.
-pub(super) fn between_servers(frame: &[u8]) -> Saying {
+pub(super) fn between_servers(frame: &[u8]) -> Description {
     match Reader::default().push(frame).as_deref() {
-        Ok([Said::Other]) => Saying::of(unjudged_words(frame)),
-        Ok([said]) => said_words(said),
-        Ok(_) | Err(_) => Saying::of(format!("{} bytes that are no frame", frame.len())),
+        Ok([Said::Other]) => Description::of(unparsed_name(frame)),
+        Ok([parsed]) => describe_peer_message(parsed),
+        Ok(_) | Err(_) => Description::of(format!("{} malformed bytes", frame.len())),
     }
 }
 
-/// The name of a frame that no judge looks into.
-fn unjudged_words(frame: &[u8]) -> String {
+/// The name of a frame that no oracle parses.
+fn unparsed_name(frame: &[u8]) -> String {
     let message = match frame.get(4..6) {
         Some([2, message]) => *message,
         Some([4, _]) => return "members".to_owned(),
@@ -58,20 +57,21 @@ fn unjudged_words(frame: &[u8]) -> String {
     name.to_owned()
 }
 
-fn said_words(said: &Said) -> Saying {
-    let with = |word: &str, zxid: u64| Saying::of(format!("{word} {}", zxid_name(zxid))).at(zxid);
-    match *said {
-        Said::LeaderInfo { epoch } => Saying::of(format!("leaderinfo epoch {epoch}")),
+fn describe_peer_message(parsed: &Said) -> Description {
+    let with =
+        |word: &str, zxid: u64| Description::of(format!("{word} {}", zxid_name(zxid))).at(zxid);
+    match *parsed {
+        Said::LeaderInfo { epoch } => Description::of(format!("leaderinfo epoch {epoch}")),
         Said::AckEpoch {
             ref segments,
             counted,
         } => {
             let last = segments.last().copied().unwrap_or_default();
-            let mut saying = with("ackepoch with", last);
+            let mut description = with("ackepoch with", last);
             if !counted {
-                saying.words.push_str(", not to be counted");
+                description.words.push_str(", not to be counted");
             }
-            saying
+            description
         }
         Said::Trunc { to } => with("trunc to", to),
         Said::Snap { zxid } => with("snap", zxid),
@@ -81,21 +81,23 @@ fn said_words(said: &Said) -> Saying {
         Said::Commit { zxid } => with("commit", zxid),
         Said::NewLeader { epoch, target } => {
             let words = format!("newleader epoch {epoch} at {}", zxid_name(target));
-            Saying::of(words).at(target)
+            Description::of(words).at(target)
         }
         Said::UpToDate { committed } => with("uptodate", committed),
         Said::Ping { round, committed } => {
-            Saying::of(format!("ping {round}, committed {}", zxid_name(committed)))
+            Description::of(format!("ping {round}, committed {}", zxid_name(committed)))
         }
-        Said::Heartbeat { timeout_ms } => Saying::of(format!("heartbeat, timeout {timeout_ms} ms")),
-        Said::Pong { round } => Saying::of(format!("pong {round}")),
+        Said::Heartbeat { timeout_ms } => {
+            Description::of(format!("heartbeat, timeout {timeout_ms} ms"))
+        }
+        Said::Pong { round } => Description::of(format!("pong {round}")),
         Said::Notification(notification) => {
             let looking = if notification.state == PeerState::Looking {
                 "looking"
             } else {
                 "settled"
             };
-            Saying::of(match notification.vote {
+            Description::of(match notification.vote {
                 None => format!("no vote, {looking}"),
                 Some((epoch, zxid, server)) => {
                     let zxid = zxid_name(zxid);
@@ -103,64 +105,62 @@ fn said_words(said: &Said) -> Saying {
                 }
             })
         }
-        Said::Other => Saying::of("another message".to_owned()),
+        Said::Other => Description::of("another message".to_owned()),
     }
 }
 
 /// The meaning of a complete frame from or to a client.
-pub(super) fn with_client(tap: &mut Tap, frame: &[u8], is_up: bool) -> Saying {
+pub(super) fn with_client(tap: &mut Tap, frame: &[u8], is_up: bool) -> Description {
     let read = if is_up {
         tap.up((0, 0), frame)
     } else {
         tap.down((0, 0), frame)
     };
-    let saying = match (read, tap.frames.pop()) {
-        (Ok(()), Some(frame)) => client_words(&frame.what),
-        (Ok(()), None) | (Err(_), _) => {
-            Saying::of(format!("{} bytes that are no frame", frame.len()))
-        }
+    let description = match (read, tap.frames.pop()) {
+        (Ok(()), Some(frame)) => describe_client_frame(&frame.what),
+        (Ok(()), None) | (Err(_), _) => Description::of(format!("{} malformed bytes", frame.len())),
     };
-    Saying {
-        session: saying.session.or(tap.session),
-        ..saying
+    Description {
+        session: description.session.or(tap.session),
+        ..description
     }
 }
 
-fn client_words(what: &FrameKind) -> Saying {
+fn describe_client_frame(what: &FrameKind) -> Description {
     match what {
         FrameKind::Connect {
             last_seen, session, ..
-        } => Saying {
+        } => Description {
             session: (*session != 0).then_some(*session),
-            ..Saying::of(format!(
+            ..Description::of(format!(
                 "connect session {session:#x}, has seen {}",
                 zxid_name(*last_seen)
             ))
         },
         FrameKind::Connected { session: 0, .. } => {
-            Saying::of("refused: session is over".to_owned())
+            Description::of("refused: session expired".to_owned())
         }
         FrameKind::Connected {
             session,
             timeout_ms,
             read_only,
             ..
-        } => Saying {
+        } => Description {
             session: Some(*session),
-            ..Saying::of(format!(
+            ..Description::of(format!(
                 "connected session {session:#x} for {timeout_ms} ms{}",
                 if *read_only { ", read only" } else { "" }
             ))
         },
-        FrameKind::Request { xid, request } => Saying {
+        FrameKind::Request { xid, request } => Description {
             path: path_of(request),
-            ..Saying::of(if *request == Request::Ping {
+            ..Description::of(if *request == Request::Ping {
                 "ping".to_owned()
             } else {
                 format!("{} #{xid}", request.words())
             })
         },
-        FrameKind::Reply { xid: -2, .. } => Saying::of("pong".to_owned()),
+        FrameKind::Reply { xid: -2, .. } => Description::of("pong".to_owned()),
         FrameKind::Reply {
             xid, zxid, error, ..
         } => {
@@ -169,14 +169,14 @@ fn client_words(what: &FrameKind) -> Saying {
                 0 => "ok".to_owned(),
                 code => format!("error {code}"),
             };
-            Saying::of(format!("reply #{xid} {outcome} at {}", zxid_name(zxid))).at(zxid)
+            Description::of(format!("reply #{xid} {outcome} at {}", zxid_name(zxid))).at(zxid)
         }
         FrameKind::Event { kind, path, zxid } => {
             let zxid = zxid.cast_unsigned();
             let zxid = if zxid == u64::MAX { 0 } else { zxid };
-            Saying {
+            Description {
                 path: Some(path.to_string()),
-                ..Saying::of(format!("watch: {} {path}", event_name(*kind))).at(zxid)
+                ..Description::of(format!("watch: {} {path}", event_name(*kind))).at(zxid)
             }
         }
     }

@@ -1,10 +1,10 @@
-//! Writes a chronicle while a world runs. The recorder only observes: recording does not change the world.
+//! Builds the trace of a run. Recording never changes the run.
 
 mod partitions;
 
 use super::{EventId, Header, Kind, Lane, LaneId, LaneKind, Trace, TraceEvent};
 use crate::trace::state::{ServerState, State};
-use crate::trace::wires::Wires;
+use crate::trace::streams::Streams;
 use sim_core::internal::{ConnNumber, Micros, Node, Port, Side, SimDisk};
 use sim_oracles::collections;
 use sim_oracles::collections::SortedMap;
@@ -13,10 +13,9 @@ use sim_script::names::{client_name, server_name, zxid_name};
 use std::collections::VecDeque;
 use wal::TaskId;
 
-/// Causes that an event names; of more the latest.
+/// An event keeps only this many of its latest causes.
 const CAUSES_MAX: usize = 24;
 
-/// Writes a chronicle.
 #[derive(Clone, Debug)]
 pub struct Recorder {
     pub(super) trace: Trace,
@@ -25,14 +24,14 @@ pub struct Recorder {
     step: u64,
     /// The number of the first event of this step.
     step_began: usize,
-    wires: Wires,
+    streams: Streams,
     /// The events of the current input, and the events of all inputs in this step.
     current: Vec<EventId>,
     batch: Vec<EventId>,
-    /// What each lane was last.
+    /// Each lane's last recorded state.
     states: Vec<Option<State>>,
     images: Vec<Image>,
-    /// By server and lane of its disk: what led to the operations that wait or are under way.
+    /// By server and disk queue: the causes of each pending operation.
     disk_asked: SortedMap<(usize, usize), VecDeque<Vec<EventId>>>,
     disk_done: SortedMap<(usize, TaskId), EventId>,
     /// By leader and learner: the last acknowledgement that the leader read.
@@ -41,7 +40,7 @@ pub struct Recorder {
     latest: SortedMap<(LaneId, Kind), EventId>,
     /// By client and ticket.
     asked: SortedMap<(LaneId, u64), EventId>,
-    /// By server: the machines that the server cannot hear or reach, in words.
+    /// By server: the machines that the server cannot receive from or send to, as text.
     cuts: Vec<String>,
 }
 
@@ -64,7 +63,7 @@ impl Recorder {
             now: 0,
             step: 0,
             step_began: 0,
-            wires: Wires::default(),
+            streams: Streams::default(),
             current: Vec::new(),
             batch: Vec::new(),
             images: vec![Image::default(); servers],
@@ -77,13 +76,13 @@ impl Recorder {
         }
     }
 
-    /// The chronicle so far.
+    /// The trace so far.
     #[cfg(test)]
     pub fn trace(&self) -> &Trace {
         &self.trace
     }
 
-    /// The next step of the world begins.
+    /// The next step of the run begins.
     pub fn step(&mut self, now: Micros) {
         self.now = now;
         self.step += 1;
@@ -92,7 +91,7 @@ impl Recorder {
         self.batch.clear();
     }
 
-    /// Something happened that has a name only.
+    /// Records an event that has only a description.
     pub fn tell(&mut self, kind: Kind, who: &str, words: &str) {
         let lane = self.trace.lane(who).unwrap_or(self.world());
         let id = self.push(lane, kind, words.to_owned());
@@ -127,32 +126,32 @@ impl Recorder {
         if dialler.max(accepter) >= usize::from(self.world()) {
             return;
         }
-        self.wires.connected(conn, (dialler, accepter));
-        for (end, saying) in self.wires.sent(conn, side, port, bytes) {
-            let is_ack = saying.words.starts_with("ack ");
+        self.streams.connected(conn, (dialler, accepter));
+        for (end, description) in self.streams.sent(conn, side, port, bytes) {
+            let is_ack = description.words.starts_with("ack ");
             let lane = self.lane_of(from);
-            let id = self.push(lane, Kind::Sent, saying.words);
+            let id = self.push(lane, Kind::Sent, description.words);
             let durable = self.latest_of(lane, Kind::Durable).filter(|_| is_ack);
             self.add_cause(id, durable);
             let peer = self.lane_of(to);
             let event = self.event(id);
             event.peer = Some(peer);
-            event.zxids = saying.zxids;
-            event.session = saying.session;
-            event.path = saying.path;
-            self.wires.under_way(conn, side, end, id);
+            event.zxids = description.zxids;
+            event.session = description.session;
+            event.path = description.path;
+            self.streams.in_flight(conn, side, end, id);
         }
     }
 
     /// Bytes of `side` reached the socket of the other end.
     pub fn arrived(&mut self, conn: ConnNumber, side: Side, bytes: usize) {
-        self.wires.arrived(conn, side, bytes);
+        self.streams.arrived(conn, side, bytes);
     }
 
     /// A server or client reads bytes that `side` sent, and is about to act on them.
     pub fn received(&mut self, at: Node, conn: ConnNumber, side: Side, bytes: usize) {
         let lane = self.lane_of(at);
-        let sendings = self.wires.read(conn, side, bytes);
+        let sendings = self.streams.read(conn, side, bytes);
         let mut read = Vec::new();
         for sending in sendings {
             let sent = self.event(sending).clone();
@@ -174,12 +173,16 @@ impl Recorder {
     /// A server or client learns that a connection is gone.
     pub fn lost(&mut self, at: Node, conn: ConnNumber) {
         let lane = self.lane_of(at);
-        let Some((dialler, accepter)) = self.wires.ends(conn) else {
+        let Some((dialler, accepter)) = self.streams.ends(conn) else {
             return self.handles(Vec::new());
         };
         let peer = self.lane_of(if dialler == at { accepter } else { dialler });
         let name = self.trace.lanes[usize::from(peer)].name.clone();
-        let id = self.push(lane, Kind::Lost, format!("connection with {name} is gone"));
+        let id = self.push(
+            lane,
+            Kind::Lost,
+            format!("connection with {name} is closed"),
+        );
         self.event(id).causes.clear();
         self.event(id).peer = Some(peer);
         let crash = self.latest_of(peer, Kind::Crash);
@@ -190,9 +193,9 @@ impl Recorder {
         self.handles(vec![id]);
     }
 
-    /// Looks which connections are gone, and what will never be read.
+    /// Records the undelivered messages of closed connections as dropped.
     pub fn sweep(&mut self, is_gone: impl Fn(ConnNumber) -> bool) {
-        for sending in self.wires.sweep(is_gone) {
+        for sending in self.streams.sweep(is_gone) {
             let sent = self.event(sending).clone();
             let lane = sent.peer.unwrap_or(sent.lane);
             let id = self.push(lane, Kind::Dropped, sent.words);
@@ -207,14 +210,14 @@ impl Recorder {
 
     // Disks.
 
-    /// A server gives its disk something to do.
+    /// A server submits a disk operation.
     pub fn disk_asked(&mut self, server: usize, lane: usize) {
         let causes = self.current.clone();
         let asked = self.disk_asked.entry((server, lane)).or_default();
         asked.push_back(causes);
     }
 
-    /// A disk has done something.
+    /// A disk operation completed.
     pub fn disk_done(&mut self, server: usize, lane: usize, words: String, id: Option<TaskId>) {
         let asked = self.disk_asked.get_mut(&(server, lane));
         let causes = asked.and_then(VecDeque::pop_front).unwrap_or_default();
@@ -226,13 +229,13 @@ impl Recorder {
         self.handles(vec![event]);
     }
 
-    /// A server hears from its disk.
+    /// A server receives the result of a disk task.
     pub fn disk_heard(&mut self, server: usize, id: TaskId) {
         let event = self.disk_done.remove(&(server, id));
         self.handles(event.into_iter().collect());
     }
 
-    /// A server's disk may hold more for certain than before.
+    /// Records changes in the durable contents of a server's disk.
     pub fn disk_seen(&mut self, server: usize, disk: &SimDisk) {
         let before = (self.images[server].last(), self.images[server].promise);
         if self.images[server].refresh(disk).is_none() {
@@ -242,15 +245,15 @@ impl Recorder {
         let (last, promise) = (image.last(), image.promise);
         let lane = self.lane_of(server);
         if last != before.0 {
-            let words = grown("on disk for certain", before.0, last);
+            let words = describe_move("durable", before.0, last);
             let id = self.push(lane, Kind::Durable, words);
-            self.event(id).zxids = Some(between(before.0, last));
+            self.event(id).zxids = Some(changed_range(before.0, last));
             self.latest.insert((lane, Kind::Durable), id);
         }
         if promise != before.1 {
             let words = match promise {
                 Some(promise) => format!(
-                    "promise of epoch {} on disk for certain, {:?}",
+                    "promise of epoch {} durable, {:?}",
                     promise.accepted, promise.standing
                 ),
                 None => "no promise on disk".to_owned(),
@@ -259,7 +262,7 @@ impl Recorder {
         }
     }
 
-    /// The last record that a server's disk holds for certain.
+    /// The last durable record on a server's disk.
     pub fn on_disk(&self, server: usize) -> u64 {
         self.images[server].last()
     }
@@ -283,7 +286,7 @@ impl Recorder {
         self.event(id).zxids = Some((zxid, zxid));
     }
 
-    /// A lane may be something else now.
+    /// Records a lane's state if it has changed.
     pub fn state(&mut self, lane: LaneId, state: State) {
         let before = self.states[usize::from(lane)].clone();
         if before.as_ref() == Some(&state) {
@@ -316,22 +319,22 @@ impl Recorder {
     fn transitions(&mut self, lane: LaneId, before: &ServerState, now: &ServerState) {
         let was_paused = before.is_up && before.is_paused;
         match (was_paused, now.is_paused) {
-            (false, true) => drop(self.push(lane, Kind::Pause, "stands still".to_owned())),
-            (true, false) if now.is_up => drop(self.push(lane, Kind::Resume, "goes on".to_owned())),
+            (false, true) => drop(self.push(lane, Kind::Pause, "is paused".to_owned())),
+            (true, false) if now.is_up => drop(self.push(lane, Kind::Resume, "resumes".to_owned())),
             _ => {}
         }
         if !now.is_up {
             return;
         }
         if before.logged != now.logged {
-            let words = grown("logged", before.logged, now.logged);
+            let words = describe_move("logged", before.logged, now.logged);
             let id = self.push(lane, Kind::Logged, words);
-            self.event(id).zxids = Some(between(before.logged, now.logged));
+            self.event(id).zxids = Some(changed_range(before.logged, now.logged));
         }
         if before.committed != now.committed {
-            let words = grown("committed", before.committed, now.committed);
+            let words = describe_move("committed", before.committed, now.committed);
             let id = self.push(lane, Kind::Committed, words);
-            self.event(id).zxids = Some(between(before.committed, now.committed));
+            self.event(id).zxids = Some(changed_range(before.committed, now.committed));
             self.counted_acks(lane, before.committed, id);
         }
     }
@@ -350,7 +353,7 @@ impl Recorder {
         self.add_cause(id, self.latest_of(lane, Kind::Durable));
     }
 
-    /// A client asks for something.
+    /// A client submits a request.
     pub fn invoked(&mut self, client: Node, ticket: u64, request: &str) {
         let (words, path) = request_words(request);
         let lane = self.lane_of(client);
@@ -374,14 +377,12 @@ impl Recorder {
         self.event(id).zxids = zxid.filter(|zxid| *zxid != 0).map(|zxid| (zxid, zxid));
     }
 
-    /// A client is told that a watch fired.
+    /// A client receives a watch event.
     pub fn fired(&mut self, client: Node, path: &str, zxid: Option<u64>, kind: &str) {
         let id = self.push(self.lane_of(client), Kind::Watch, format!("{kind} {path}"));
         self.event(id).path = Some(path.to_owned());
         self.event(id).zxids = zxid.map(|zxid| (zxid, zxid));
     }
-
-    // Helpers.
 
     /// The lanes with events in this step.
     pub fn touched(&self) -> Vec<LaneId> {
@@ -392,7 +393,7 @@ impl Recorder {
         lanes
     }
 
-    /// The number of the world's own lane.
+    /// The environment's lane, which is the last one.
     pub fn world(&self) -> LaneId {
         LaneId::try_from(self.trace.lanes.len() - 1).expect("few lanes")
     }
@@ -468,12 +469,12 @@ fn port_name(port: Port) -> &'static str {
 }
 
 /// The transactions that were added or taken away between two ends of a log.
-fn between(before: u64, now: u64) -> (u64, u64) {
+fn changed_range(before: u64, now: u64) -> (u64, u64) {
     let (low, high) = (before.min(now), before.max(now));
     (low + 1, high)
 }
 
-fn grown(what: &str, before: u64, now: u64) -> String {
+fn describe_move(what: &str, before: u64, now: u64) -> String {
     if now > before {
         format!("{what} up to {}", zxid_name(now))
     } else {
@@ -485,7 +486,7 @@ fn grown(what: &str, before: u64, now: u64) -> String {
     }
 }
 
-/// The name of a request and its path, from how it debugs.
+/// Extracts a request's name and path from its `Debug` text.
 fn request_words(request: &str) -> (String, Option<String>) {
     let name: String = request
         .chars()

@@ -6,9 +6,7 @@ use sim_script::names::{server_name, zxid_name};
 /// The state of a lane at one moment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum State {
-    /// A server.
     Server(Box<ServerState>),
-    /// A client.
     Client(ClientState),
 }
 
@@ -17,17 +15,17 @@ pub enum State {
 pub struct ServerState {
     /// Whether a process runs.
     pub is_up: bool,
-    /// Whether that process stands still.
+    /// Whether that process is paused.
     pub is_paused: bool,
-    /// Counts its starts.
+    /// How often the server has started.
     pub process: u64,
     /// The server's role in one word, empty while the server is down.
     pub role: String,
     /// The id of the server's leader.
     pub leader: Option<u64>,
-    /// How far its role has come.
+    /// The protocol phase.
     pub phase: String,
-    /// How far the disk can be trusted to remember promises.
+    /// The voter state.
     pub standing: String,
     /// The epoch that it promised.
     pub accepted: u32,
@@ -37,7 +35,7 @@ pub struct ServerState {
     pub logged: u64,
     /// The last durable record, as far as the server knows.
     pub durable: u64,
-    /// The last record that is surely on the disk.
+    /// The last record that is really durable.
     pub on_disk: u64,
     /// The highest commit point known to the server.
     pub committed: u64,
@@ -49,7 +47,7 @@ pub struct ServerState {
     pub vote: Option<(u32, u64, u64)>,
     /// Its election round.
     pub round: u64,
-    /// A leader's learners, each in words.
+    /// A leader's learners, each as text.
     pub learners: Vec<String>,
     /// Sessions that it knows.
     pub sessions: usize,
@@ -57,14 +55,14 @@ pub struct ServerState {
     pub nodes: usize,
     /// Inputs that wait to be handled.
     pub inputs: usize,
-    /// Disk operations that wait or are under way.
+    /// Disk operations that wait or are in progress.
     pub disk_operations: usize,
 }
 
 /// The state of a client at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientState {
-    /// Of its connection.
+    /// The connection state.
     pub connection: String,
     /// The server of the client's connection, counted from 0.
     pub server: Option<usize>,
@@ -72,21 +70,24 @@ pub struct ClientState {
     pub session: i64,
     /// Requests that wait for an answer.
     pub pending: usize,
-    /// Whether the client stands still.
+    /// Whether the client is paused.
     pub is_paused: bool,
 }
 
 impl State {
     /// Names and values, in the order in which people read them.
-    pub fn rows(&self) -> Vec<(&'static str, String)> {
+    pub(crate) fn rows(&self) -> Vec<(&'static str, String)> {
         match self {
             State::Server(server) => server.rows(),
             State::Client(client) => client.rows(),
         }
     }
 
-    /// What differs: name, value before, value now.
-    pub fn differences(&self, before: Option<&State>) -> Vec<(&'static str, String, String)> {
+    /// The changed rows: name, old value and new value.
+    pub(crate) fn differences(
+        &self,
+        before: Option<&State>,
+    ) -> Vec<(&'static str, String, String)> {
         let old = before.map(State::rows).unwrap_or_default();
         let value = |name: &str| {
             let found = old.iter().find(|(known, _)| *known == name);
@@ -110,7 +111,7 @@ impl State {
 
 impl ServerState {
     /// Whether the server runs, in a word.
-    pub fn status(&self) -> &'static str {
+    pub(crate) fn status(&self) -> &'static str {
         match (self.is_up, self.is_paused) {
             (false, _) => "down",
             (true, true) => "paused",
@@ -119,7 +120,7 @@ impl ServerState {
     }
 
     /// The role, in a few words.
-    pub fn role_words(&self) -> String {
+    pub(crate) fn role_words(&self) -> String {
         match self.leader {
             Some(leader) => format!("{} s{leader}", self.role),
             None => self.role.clone(),
@@ -190,7 +191,9 @@ impl ClientState {
     }
 
     fn line(&self) -> String {
-        let server = self.server.map_or_else(|| "nobody".to_owned(), server_name);
+        let server = self
+            .server
+            .map_or_else(|| "no server".to_owned(), server_name);
         format!(
             "{} to {server}, session {:#x}, {} pending",
             self.connection, self.session, self.pending
@@ -203,7 +206,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_difference_names_what_was_and_what_is() {
+    fn a_difference_has_the_old_and_the_new_value() {
         let before = State::Server(Box::default());
         let mut now = ServerState {
             is_up: true,

@@ -1,4 +1,4 @@
-//! A chronicle as text: one line per event.
+//! A trace as text: one line per event.
 
 use super::{EventId, Trace};
 use crate::notes::clock;
@@ -11,7 +11,7 @@ impl Trace {
         let mut text = String::new();
         for (id, _) in self.numbered() {
             let mark = if cone.contains(&id) { '*' } else { ' ' };
-            writeln!(text, "{mark}{}", self.line(id)).expect("a string takes all");
+            writeln!(text, "{mark}{}", self.line(id)).expect("writing to a string cannot fail");
         }
         text
     }
@@ -19,7 +19,7 @@ impl Trace {
     /// One event in one line.
     pub fn line(&self, id: EventId) -> String {
         let Some(event) = self.event(id) else {
-            return format!("#{id} is not here");
+            return format!("there is no event #{id}");
         };
         let mut line = format!(
             "#{id:<6} {}  {:<5} {:<9} {}",
@@ -34,11 +34,12 @@ impl Trace {
             } else {
                 "from"
             };
-            write!(line, " {towards} {}", self.name(peer)).expect("a string takes all");
+            write!(line, " {towards} {}", self.name(peer))
+                .expect("writing to a string cannot fail");
         }
         if !event.causes.is_empty() {
             let causes: Vec<String> = event.causes.iter().map(|id| format!("#{id}")).collect();
-            write!(line, "  <- {}", causes.join(" ")).expect("a string takes all");
+            write!(line, "  <- {}", causes.join(" ")).expect("writing to a string cannot fail");
         }
         line
     }

@@ -20,8 +20,8 @@ pub fn page(trace: &Trace) -> String {
         Some(rule) => format!("seed {}: {rule}", header.seed),
         None => format!("seed {}", header.seed),
     };
-    let data = serde_json::to_string(&Data::of(trace)).expect("memory takes all");
-    // Within the page's element no `<` may stand, or `</script>` would end it.
+    let data = serde_json::to_string(&Data::of(trace)).expect("plain data serialises");
+    // Escape `<`, or `</script>` in the data would end the element.
     let data = data.replace('<', "\\u003c");
     let parts = [
         ("{{title}}", escaped(&title)),
@@ -40,7 +40,7 @@ pub fn page(trace: &Trace) -> String {
     page + rest
 }
 
-/// Text as it may stand in HTML and SVG.
+/// Escapes text for HTML and SVG.
 pub(super) fn escaped(text: &str) -> String {
     text.replace('&', "&amp;")
         .replace('<', "&lt;")
@@ -48,8 +48,8 @@ pub(super) fn escaped(text: &str) -> String {
         .replace('"', "&quot;")
 }
 
-/// What the page's script reads: columns, numbers as differences from the row above, strings in
-/// one table (-1 for none).
+/// The input of the page's script, by column. Times and steps are delta-encoded, and strings are indexes into one table
+/// (-1 for none).
 #[derive(Serialize)]
 struct Data<'c> {
     header: &'c Header,
@@ -82,7 +82,7 @@ struct LaneData<'c> {
     kind: &'static str,
 }
 
-/// Every string once.
+/// A table of interned strings.
 #[derive(Default)]
 struct Strings {
     known: SortedMap<String, i64>,

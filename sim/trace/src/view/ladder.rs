@@ -19,11 +19,10 @@ pub enum Paint {
 pub struct Ladder {
     /// Columns of the terminal.
     pub width: usize,
-    /// Lines at most; of more the last.
+    /// Only this many of the last lines are shown.
     pub lines: usize,
-    /// Whether only what the broken rule came from is shown, messages too.
+    /// Show only the violation's causes, including messages.
     pub only_causes: bool,
-    /// Colours or none.
     pub paint: Paint,
 }
 
@@ -35,7 +34,7 @@ const CELL_MAX: usize = 8;
 /// Draws a ladder.
 pub fn ladder(trace: &Trace, options: &Ladder) -> String {
     let cone = trace.violation_cone();
-    let rungs = rungs(trace, &cone, options);
+    let rows = rows(trace, &cone, options);
     let servers: Vec<LaneId> = (0u16..)
         .zip(&trace.lanes)
         .filter(|(_, lane)| lane.kind == LaneKind::Server)
@@ -46,32 +45,33 @@ pub fn ladder(trace: &Trace, options: &Ladder) -> String {
     write_head(&mut text, trace, &servers, cell, options);
     let mut glyphs = vec![Glyph::Down; servers.len()];
     let mut from = trace.first;
-    for id in rungs {
-        follow(trace, &servers, from..id + 1, &mut glyphs);
+    for id in rows {
+        update_glyphs(trace, &servers, from..id + 1, &mut glyphs);
         from = id + 1;
         let is_cause = cone.contains(&id);
-        let event = trace.event(id).expect("rungs are events");
+        let event = trace.event(id).expect("rows are events");
         let mut line = format!("{} #{id:<6} ", clock(event.time));
         line.push(if is_cause { '*' } else { ' ' });
         for (column, server) in servers.iter().enumerate() {
-            let mark = if *server == event.lane {
-                mark_of(event)
+            let cell_text = if *server == event.lane {
+                label(event)
             } else {
                 glyphs[column].text()
             };
-            write!(line, " {}", fitted(mark, cell)).expect("a string takes all");
+            write!(line, " {}", fitted(cell_text, cell)).expect("writing to a string cannot fail");
         }
-        let told = told(trace, id, event);
+        let describe = describe(trace, id, event);
         let room = options.width.saturating_sub(line.chars().count() + 2);
-        write!(line, "  {}", shortened(&told, room.max(24))).expect("a string takes all");
+        write!(line, "  {}", shortened(&describe, room.max(24)))
+            .expect("writing to a string cannot fail");
         text.push_str(&painted(line.trim_end(), event, is_cause, options.paint));
         text.push('\n');
     }
     text
 }
 
-fn rungs(trace: &Trace, cone: &BTreeSet<EventId>, options: &Ladder) -> Vec<EventId> {
-    let is_rung = |(id, event): &(EventId, &TraceEvent)| {
+fn rows(trace: &Trace, cone: &BTreeSet<EventId>, options: &Ladder) -> Vec<EventId> {
+    let is_row = |(id, event): &(EventId, &TraceEvent)| {
         let is_cause = cone.contains(id);
         if options.only_causes {
             return is_cause && !event.is_heartbeat() && event.kind != Kind::Disk;
@@ -80,15 +80,15 @@ fn rungs(trace: &Trace, cone: &BTreeSet<EventId>, options: &Ladder) -> Vec<Event
         (event.kind.is_transition() && of_server && event.kind != Kind::Dropped)
             || (is_cause && event.kind != Kind::Disk)
     };
-    let mut rungs: Vec<EventId> = trace
+    let mut rows: Vec<EventId> = trace
         .numbered()
         .rev()
-        .filter(is_rung)
+        .filter(is_row)
         .take(options.lines)
         .map(|(id, _)| id)
         .collect();
-    rungs.reverse();
-    rungs
+    rows.reverse();
+    rows
 }
 
 fn cell_width(width: usize, servers: usize) -> usize {
@@ -101,9 +101,10 @@ fn cell_width(width: usize, servers: usize) -> usize {
 fn write_head(text: &mut String, trace: &Trace, servers: &[LaneId], cell: usize, options: &Ladder) {
     let mut head = " ".repeat(GUTTER - 1);
     for server in servers {
-        write!(head, " {}", fitted(trace.name(*server), cell)).expect("a string takes all");
+        write!(head, " {}", fitted(trace.name(*server), cell))
+            .expect("writing to a string cannot fail");
     }
-    head.push_str("  what, and what the server is then");
+    head.push_str("  event [resulting state]");
     text.push_str(&shortened(&head, options.width));
     text.push('\n');
 }
@@ -143,7 +144,12 @@ impl Glyph {
     }
 }
 
-fn follow(trace: &Trace, servers: &[LaneId], ids: std::ops::Range<EventId>, glyphs: &mut [Glyph]) {
+fn update_glyphs(
+    trace: &Trace,
+    servers: &[LaneId],
+    ids: std::ops::Range<EventId>,
+    glyphs: &mut [Glyph],
+) {
     for event in ids.filter_map(|id| trace.event(id)) {
         let column = servers.iter().position(|server| *server == event.lane);
         if let (Some(column), Some(State::Server(state))) = (column, &event.state) {
@@ -152,7 +158,7 @@ fn follow(trace: &Trace, servers: &[LaneId], ids: std::ops::Range<EventId>, glyp
     }
 }
 
-fn mark_of(event: &TraceEvent) -> &'static str {
+fn label(event: &TraceEvent) -> &'static str {
     match event.kind {
         Kind::Sent => "send",
         Kind::Received => "read",
@@ -164,28 +170,28 @@ fn mark_of(event: &TraceEvent) -> &'static str {
         Kind::Committed => "commit",
         Kind::Applied => "apply",
         Kind::Became => "role",
-        Kind::Crash => "DIES",
+        Kind::Crash => "CRASH",
         Kind::Start => "START",
         Kind::Pause => "PAUSE",
         Kind::Resume => "RESUME",
         Kind::Cut => "CUT",
-        Kind::Mended => "HEALED",
-        Kind::Violation => "BROKEN",
+        Kind::Healed => "HEALED",
+        Kind::Violation => "VIOLATED",
         Kind::Fault | Kind::Invoked | Kind::Settled | Kind::Watch | Kind::Session | Kind::Note => {
             "note"
         }
     }
 }
 
-fn told(trace: &Trace, id: EventId, event: &TraceEvent) -> String {
+fn describe(trace: &Trace, id: EventId, event: &TraceEvent) -> String {
     let name = trace.name(event.lane);
     let peer = event.peer.map_or_else(String::new, |peer| {
-        let way = if event.kind == Kind::Sent {
+        let direction = if event.kind == Kind::Sent {
             "to"
         } else {
             "from"
         };
-        format!(" {way} {}", trace.name(peer))
+        format!(" {direction} {}", trace.name(peer))
     });
     let what = format!("{name} {}{peer}", event.words);
     let state = match trace.state_at(event.lane, id) {
@@ -212,7 +218,7 @@ fn painted(line: &str, event: &TraceEvent, is_cause: bool, paint: Paint) -> Stri
         (Paint::Plain, _) => return line.to_owned(),
         (Paint::Colours, Kind::Violation) => "1;31",
         (Paint::Colours, Kind::Crash | Kind::Fault | Kind::Cut | Kind::Pause) => "31",
-        (Paint::Colours, Kind::Start | Kind::Mended | Kind::Resume) => "32",
+        (Paint::Colours, Kind::Start | Kind::Healed | Kind::Resume) => "32",
         (Paint::Colours, Kind::Became) => "35",
         (Paint::Colours, _) if is_cause => "33",
         (Paint::Colours, _) => return line.to_owned(),

@@ -13,7 +13,7 @@ const LEFT: usize = 92;
 const LANE: usize = 112;
 const WORDS_MAX: usize = 52;
 
-/// Draws the last `rows` events that matter: the causes of the broken rule, and the states of the servers meanwhile.
+/// Draws the last `rows` events that matter: the causes of the violation, and the states of the servers meanwhile.
 pub fn drawing(trace: &Trace, rows: usize) -> String {
     let rows = chosen(trace, rows);
     let lanes = lanes(trace, &rows);
@@ -38,12 +38,12 @@ struct Sheet<'c> {
 fn chosen(trace: &Trace, limit: usize) -> BTreeMap<EventId, usize> {
     let cone = trace.violation_cone();
     let matters = |(id, event): &(EventId, &TraceEvent)| {
-        let is_loud = matches!(
+        let is_major = matches!(
             event.kind,
             Kind::Became | Kind::Crash | Kind::Start | Kind::Pause | Kind::Cut | Kind::Violation
         );
         let is_cause = cone.contains(id) && event.kind != Kind::Disk;
-        !event.is_heartbeat() && (is_loud || is_cause || (cone.is_empty() && is_told(event)))
+        !event.is_heartbeat() && (is_major || is_cause || (cone.is_empty() && is_shown(event)))
     };
     let mut found: Vec<EventId> = trace
         .numbered()
@@ -56,7 +56,7 @@ fn chosen(trace: &Trace, limit: usize) -> BTreeMap<EventId, usize> {
     found.into_iter().zip(0..).collect()
 }
 
-fn is_told(event: &TraceEvent) -> bool {
+fn is_shown(event: &TraceEvent) -> bool {
     !matches!(event.kind, Kind::Disk | Kind::Note | Kind::Dropped)
 }
 
@@ -240,8 +240,8 @@ impl Sheet<'_> {
                 format!("{name} sends {} to {}", event.words, self.trace.name(peer))
             }
             (Kind::Received, _) => format!("{name} reads {}", event.words),
-            (Kind::Dropped, _) => format!("{} never comes to {name}", event.words),
-            (Kind::Violation, _) => "the rule is broken".to_owned(),
+            (Kind::Dropped, _) => format!("{} never reaches {name}", event.words),
+            (Kind::Violation, _) => "the rule is violated".to_owned(),
             (Kind::Invoked, _) => format!("{name} asks: {}", event.words),
             _ => format!("{name} {}", event.words),
         };
@@ -288,7 +288,8 @@ fn sign(kind: Kind, x: usize, y: usize) -> String {
 }
 
 fn add(svg: &mut String, arguments: std::fmt::Arguments<'_>) {
-    svg.write_fmt(arguments).expect("a string takes all");
+    svg.write_fmt(arguments)
+        .expect("writing to a string cannot fail");
 }
 
 fn style() -> &'static str {

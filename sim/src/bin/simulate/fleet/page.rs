@@ -1,7 +1,7 @@
 //! The page about a fleet: a single file that needs no network.
 
 use super::Catch;
-use super::found::{Failure, Found};
+use super::findings::{Failure, Findings};
 use crate::measured::{Counter, Measured};
 use sim::FaultKind;
 use std::collections::BTreeMap;
@@ -27,8 +27,7 @@ vector-effect: non-scaling-stroke; }
 @media (max-width: 45rem) { .columns { columns: 1; } }
 ";
 
-/// The page.
-pub(super) fn page(found: &Found, catch: &Catch, passed: Duration) -> String {
+pub(super) fn page(found: &Findings, catch: &Catch, passed: Duration) -> String {
     let mut page = format!(
         "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
@@ -46,7 +45,7 @@ pub(super) fn page(found: &Found, catch: &Catch, passed: Duration) -> String {
     page
 }
 
-fn verdict(found: &Found) -> String {
+fn verdict(found: &Findings) -> String {
     match found.failures.len() {
         0 => "nothing failed".to_owned(),
         1 => "one failure".to_owned(),
@@ -54,7 +53,7 @@ fn verdict(found: &Found) -> String {
     }
 }
 
-fn heading(page: &mut String, found: &Found, catch: &Catch, passed: Duration) {
+fn heading(page: &mut String, found: &Findings, catch: &Catch, passed: Duration) {
     let worlds = catch.worlds();
     put(
         page,
@@ -100,14 +99,14 @@ fn tell(page: &mut String, failure: &Failure) {
     );
 }
 
-/// How many worlds ended in each second.
+/// How many runs ended in each second.
 fn pace(page: &mut String, catch: &Catch, passed: Duration) {
     let seconds = passed.as_secs_f64().max(1.0);
     let most = catch.pace.iter().copied().max().unwrap_or(1).max(1);
     let mut points = String::new();
     for (at, worlds) in catch.pace.iter().enumerate() {
         let height = 100.0 - *worlds as f64 * 100.0 / most as f64;
-        write!(points, "{at},{height:.1} ").expect("a string takes all");
+        write!(points, "{at},{height:.1} ").expect("writing to a string cannot fail");
     }
     put(
         page,
@@ -182,7 +181,8 @@ fn line(lines: &mut String, name: &str, counter: Counter) {
 }
 
 fn put(page: &mut String, words: core::fmt::Arguments<'_>) {
-    page.write_fmt(words).expect("a string takes all");
+    page.write_fmt(words)
+        .expect("writing to a string cannot fail");
 }
 
 fn escaped(text: &str) -> String {
@@ -198,8 +198,8 @@ mod tests {
     use sim::{Options, Report};
 
     #[test]
-    fn a_page_tells_how_to_repeat_and_shrink_and_needs_nothing_else() {
-        let mut found = Found::starting_with(0);
+    fn the_page_is_self_contained_and_shows_the_commands() {
+        let mut found = Findings::starting_with(0);
         found.add(&Report::of_harness(&Options::seed(7), "<b>&"));
         let page = page(&found, &Catch::default(), Duration::from_secs(1));
         assert!(page.contains("cargo xtask simulate --seed 7 --profile swarm"));

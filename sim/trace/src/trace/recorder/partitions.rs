@@ -1,4 +1,4 @@
-//! Records which machines a server cannot hear or reach.
+//! Records which machines a server cannot receive from or send to.
 
 use super::{Recorder, port_name};
 use crate::trace::Kind;
@@ -6,7 +6,7 @@ use sim_core::internal::{Node, Port};
 use sim_oracles::collections::SortedMap;
 
 impl Recorder {
-    /// Partitions may have changed: updates the machines that servers cannot hear or reach.
+    /// Partitions may have changed: updates the machines that servers cannot receive from or send to.
     pub fn cuts(&mut self, is_blocked: impl Fn(Node, Node, Port) -> bool) {
         for server in 0..self.servers {
             let words = self.cut_words(server, &is_blocked);
@@ -14,12 +14,12 @@ impl Recorder {
                 continue;
             }
             let lane = self.lane_of(server);
-            let (kind, told) = if words.is_empty() {
-                (Kind::Mended, "hears and reaches everybody".to_owned())
+            let (kind, shown) = if words.is_empty() {
+                (Kind::Healed, "is no longer partitioned".to_owned())
             } else {
                 (Kind::Cut, words.clone())
             };
-            let id = self.push(lane, kind, told);
+            let id = self.push(lane, kind, shown);
             self.add_cause(id, self.latest_of(self.world(), Kind::Fault));
             self.cuts[server] = words;
         }
@@ -64,10 +64,12 @@ impl Recorder {
             (true, true) => String::new(),
             _ if to == from => format!("is cut off from {}", words(&to)),
             (false, true) => format!("cannot reach {}", words(&to)),
-            (true, false) => format!("cannot hear {}", words(&from)),
-            (false, false) => format!("cannot reach {}; cannot hear {}", words(&to), words(&from)),
+            (true, false) => format!("cannot receive from {}", words(&from)),
+            (false, false) => format!(
+                "cannot reach {}; cannot receive from {}",
+                words(&to),
+                words(&from)
+            ),
         }
     }
-
-    // Clients.
 }

@@ -9,14 +9,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{fs, io};
 
-/// Events of a page; of more the last.
+/// A page shows only this many of the last events.
 const PAGE_EVENTS: usize = 60_000;
 const DRAWING_ROWS: usize = 64;
 const LADDER_LINES: usize = 400;
 
-/// The views to write of the first failing world, or else of the first world.
+/// The views to write of the first failing run, or else of the first run.
 #[derive(Args, Clone, Default)]
-pub(crate) struct Wanted {
+pub(crate) struct Views {
     /// Write every event and its causes to FILE: as text if FILE ends in `.txt`, otherwise in the format that `replay` reads.
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
@@ -39,14 +39,14 @@ fn event(text: &str) -> Result<EventId, String> {
     number.map_err(|error| format!("{text} is not an event number: {error}"))
 }
 
-impl Wanted {
-    pub(crate) fn is_nothing(&self) -> bool {
+impl Views {
+    pub(crate) fn is_empty(&self) -> bool {
         let files = [&self.trace, &self.html, &self.svg];
         files.iter().all(|file| file.is_none()) && !self.ladder && self.until.is_none()
     }
 }
 
-/// Runs a world and records it; the mutant, if any, is switched on meanwhile.
+/// Runs a run and records it; the mutant, if any, is switched on meanwhile.
 pub(crate) fn record(options: &Options, mutant: &str) -> Option<Box<Trace>> {
     sim::activate(mutant);
     let report = sim::run(&Options {
@@ -64,57 +64,56 @@ pub(crate) fn record(options: &Options, mutant: &str) -> Option<Box<Trace>> {
     Some(trace)
 }
 
-/// Writes and prints what is wanted of a run.
-pub(crate) fn show(trace: &Trace, wanted: &Wanted) -> io::Result<()> {
-    if let Some(file) = &wanted.trace {
+pub(crate) fn show(trace: &Trace, views: &Views) -> io::Result<()> {
+    if let Some(file) = &views.trace {
         let is_text = file.extension().is_some_and(|extension| extension == "txt");
         let bytes = if is_text {
             trace.text().into_bytes()
         } else {
             trace.to_bytes()
         };
-        put(file, &bytes)?;
+        write(file, &bytes)?;
     }
-    if let Some(file) = &wanted.html {
-        put(file, page(&trace.excerpt(PAGE_EVENTS)).as_bytes())?;
+    if let Some(file) = &views.html {
+        write(file, page(&trace.excerpt(PAGE_EVENTS)).as_bytes())?;
     }
-    if let Some(file) = &wanted.svg {
-        put(file, drawing(trace, DRAWING_ROWS).as_bytes())?;
+    if let Some(file) = &views.svg {
+        write(file, drawing(trace, DRAWING_ROWS).as_bytes())?;
     }
-    if wanted.ladder {
+    if views.ladder {
         let is_terminal = io::stdout().is_terminal();
         let width = terminal_size::terminal_size().map_or(120, |(width, _)| usize::from(width.0));
-        print!("{}", climb(trace, width, is_terminal));
+        print!("{}", render_ladder(trace, width, is_terminal));
     }
-    if let Some(event) = wanted.until {
+    if let Some(event) = views.until {
         print_until(trace, event);
     }
     Ok(())
 }
 
-/// Writes everything there is to see of a failure into a folder of its own; gives the files.
-pub(crate) fn keep(trace: &Trace, folder: &Path) -> io::Result<Vec<PathBuf>> {
-    keep_in(trace, &folder.join(trace.header.seed.to_string()))
+/// Saves all views in a subdirectory named after the seed, and returns the files.
+pub(crate) fn save(trace: &Trace, directory: &Path) -> io::Result<Vec<PathBuf>> {
+    save_in(trace, &directory.join(trace.header.seed.to_string()))
 }
 
-/// As [`keep`], into this folder.
-pub(crate) fn keep_in(trace: &Trace, folder: &Path) -> io::Result<Vec<PathBuf>> {
-    fs::create_dir_all(folder)?;
+/// As [`save`], into this directory.
+pub(crate) fn save_in(trace: &Trace, directory: &Path) -> io::Result<Vec<PathBuf>> {
+    fs::create_dir_all(directory)?;
     let files =
-        ["page.html", "drawing.svg", "ladder.txt", "trace.bin"].map(|name| folder.join(name));
+        ["page.html", "drawing.svg", "ladder.txt", "trace.bin"].map(|name| directory.join(name));
     let [html, svg, ladder, file] = &files;
-    let wanted = Wanted {
+    let views = Views {
         trace: Some(file.clone()),
         html: Some(html.clone()),
         svg: Some(svg.clone()),
-        ..Wanted::default()
+        ..Views::default()
     };
-    show(trace, &wanted)?;
-    put(ladder, climb(trace, 160, false).as_bytes())?;
+    show(trace, &views)?;
+    write(ladder, render_ladder(trace, 160, false).as_bytes())?;
     Ok(files.to_vec())
 }
 
-fn climb(trace: &Trace, width: usize, is_terminal: bool) -> String {
+fn render_ladder(trace: &Trace, width: usize, is_terminal: bool) -> String {
     let layout = Ladder {
         width,
         lines: LADDER_LINES,
@@ -142,7 +141,7 @@ fn print_until(trace: &Trace, event: EventId) {
     }
 }
 
-fn put(file: &Path, bytes: &[u8]) -> io::Result<()> {
+fn write(file: &Path, bytes: &[u8]) -> io::Result<()> {
     fs::write(file, bytes).map_err(|error| {
         let what = format!("cannot write {}: {error}", file.display());
         io::Error::new(error.kind(), what)

@@ -1,4 +1,4 @@
-//! What servers say of themselves, asked again and again by a thread for each of them.
+//! Polls each server with `srvr`, on its own thread.
 
 use super::clock::Clock;
 use sim::Micros;
@@ -13,29 +13,28 @@ use std::time::Duration;
 pub(crate) enum Mode {
     Leader,
     Follower,
-    Alone,
+    Standalone,
 }
 
-/// What a server said last.
+/// The result of the last poll.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct View {
-    /// The server's mode and last applied transaction; `None` while the server serves nobody.
+    /// The server's mode and last applied zxid; `None` while it is not serving.
     pub(crate) serves: Option<(Mode, u64)>,
     /// Whether the server accepted the connection.
     pub(crate) answers: bool,
-    /// The time of the question.
+    /// When the poll started.
     pub(crate) asked: Micros,
 }
 
-/// Looks at all servers.
-pub(crate) struct Observer {
+pub(crate) struct Monitor {
     views: Vec<Arc<Mutex<View>>>,
 }
 
-const BETWEEN: Duration = Duration::from_millis(10);
-const PATIENCE: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+const TIMEOUT: Duration = Duration::from_millis(500);
 
-impl Observer {
+impl Monitor {
     pub(crate) fn start(servers: &[SocketAddr], clock: Clock) -> Self {
         let watch = |server: &SocketAddr| {
             let view = Arc::new(Mutex::new(View::default()));
@@ -50,12 +49,12 @@ impl Observer {
                         asked,
                     };
                     *seen.lock().unwrap_or_else(PoisonError::into_inner) = fresh;
-                    clock.wait(BETWEEN);
+                    clock.wait(POLL_INTERVAL);
                 }
             });
             view
         };
-        Observer {
+        Monitor {
             views: servers.iter().map(watch).collect(),
         }
     }
@@ -67,8 +66,8 @@ impl Observer {
 }
 
 fn srvr(server: SocketAddr) -> Option<String> {
-    let mut socket = TcpStream::connect_timeout(&server, PATIENCE).ok()?;
-    socket.set_read_timeout(Some(PATIENCE)).ok()?;
+    let mut socket = TcpStream::connect_timeout(&server, TIMEOUT).ok()?;
+    socket.set_read_timeout(Some(TIMEOUT)).ok()?;
     socket.write_all(b"srvr").ok()?;
     let mut answer = String::new();
     socket.read_to_string(&mut answer).ok()?;
@@ -83,7 +82,7 @@ fn read(answer: &str) -> Option<(Mode, u64)> {
     let mode = match field("Mode:")? {
         "leader" => Mode::Leader,
         "follower" => Mode::Follower,
-        "standalone" => Mode::Alone,
+        "standalone" => Mode::Standalone,
         _ => return None,
     };
     let zxid = field("Zxid:")?.strip_prefix("0x")?;
@@ -95,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_serves_when_it_says_what_it_is_and_has() {
+    fn srvr_output_gives_the_mode_and_the_zxid() {
         let text = "Zookeeper version: x\nZxid: 0x10000000a\nMode: leader\nNode count: 5\n";
         assert_eq!(read(text), Some((Mode::Leader, 0x1_0000_000a)));
         let text = "This ZooKeeper instance is not currently serving requests\n";

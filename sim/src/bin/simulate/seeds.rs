@@ -1,4 +1,4 @@
-//! The runs named on the command line, and the time that computing took.
+//! Options and helpers that the subcommands share.
 
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
@@ -9,7 +9,7 @@ use std::{env, fs};
 
 /// Independent runs, each decided by its seed.
 #[derive(Args, Clone)]
-pub(crate) struct Worlds {
+pub(crate) struct Selection {
     /// The seed: a decimal number or a commit hash (only the hash's first 16 digits are used).
     #[arg(long, value_name = "N", value_parser = seed, conflicts_with = "seeds")]
     seed: Option<u64>,
@@ -21,8 +21,8 @@ pub(crate) struct Worlds {
     pub(crate) profile: Profile,
 }
 
-impl Worlds {
-    /// The seeds of the worlds; seed 0 by default.
+impl Selection {
+    /// The seeds of the runs; seed 0 by default.
     pub(crate) fn seeds(&self) -> Range<u64> {
         match (self.seed, &self.seeds) {
             (Some(seed), _) => seed..seed.saturating_add(1),
@@ -31,14 +31,12 @@ impl Worlds {
         }
     }
 
-    /// The first of them.
     pub(crate) fn first(&self) -> Options {
-        world(self.seeds().start, self.profile)
+        untraced(self.seeds().start, self.profile)
     }
 }
 
-/// A world that nobody records.
-pub(crate) fn world(seed: u64, profile: Profile) -> Options {
+pub(crate) fn untraced(seed: u64, profile: Profile) -> Options {
     Options {
         seed,
         profile,
@@ -88,12 +86,12 @@ pub(crate) fn seed(text: &str) -> Result<u64, String> {
         .map_err(|_| format!("{text} is not a seed: give a decimal number or a commit hash"))
 }
 
-/// Where pictures and reports are kept unless something else is said.
-pub(crate) fn kept() -> PathBuf {
+/// The default directory for diagrams and reports.
+pub(crate) fn output_directory() -> PathBuf {
     let root = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("..");
     let target = env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
     let kept = root.join(target).join("simulate");
-    // The path without `..`, if the folder exists.
+    // The path without `..`, if the directory exists.
     match root.canonicalize() {
         Ok(canonical) => canonical.join(kept.strip_prefix(&root).unwrap_or(&kept)),
         Err(_) => kept,
@@ -102,8 +100,8 @@ pub(crate) fn kept() -> PathBuf {
 
 /// Milliseconds of computing that this thread has had; 0 where the system does not say.
 pub(crate) fn cpu_ms() -> f64 {
-    let told = fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
-    let nanos = told.split_whitespace().next();
+    let stat = fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
+    let nanos = stat.split_whitespace().next();
     let micros = nanos
         .and_then(|nanos| nanos.parse::<u64>().ok())
         .unwrap_or(0)

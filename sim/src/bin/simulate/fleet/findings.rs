@@ -1,4 +1,4 @@
-//! What fleets have found: failures by their signature, and how far the seeds have come.
+//! The state that `fleet` saves: failures by signature, and the next seed.
 
 use serde::{Deserialize, Serialize};
 use sim::{Profile, Report, Verdict};
@@ -9,12 +9,11 @@ use std::path::{Path, PathBuf};
 /// The greatest number of seeds listed for a failure.
 const NAMED_MAX: usize = 12;
 
-/// The failures found by all fleets since the first round.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Found {
-    /// The first round.
+pub(crate) struct Findings {
+    /// The first seed.
     pub(crate) first: u64,
-    /// The round to go on with: all before it have ended.
+    /// The seed to resume at: all earlier ones have finished.
     pub(crate) next: u64,
     /// Failures with the fewest events come first.
     pub(crate) failures: Vec<Failure>,
@@ -33,27 +32,26 @@ pub(crate) struct Failure {
     pub(crate) story: Vec<String>,
 }
 
-impl Found {
-    /// Nothing yet.
+impl Findings {
     pub(crate) fn starting_with(round: u64) -> Self {
-        Found {
+        Findings {
             first: round,
             next: round,
             failures: Vec::new(),
         }
     }
 
-    fn file(folder: &Path) -> PathBuf {
-        folder.join("found.json")
+    fn file(directory: &Path) -> PathBuf {
+        directory.join("found.json")
     }
 
     /// The findings of the last fleet; empty without an earlier fleet.
-    pub(crate) fn load(folder: &Path) -> Result<Self, String> {
-        let file = Found::file(folder);
+    pub(crate) fn load(directory: &Path) -> Result<Self, String> {
+        let file = Findings::file(directory);
         let bytes = match fs::read(&file) {
             Ok(bytes) => bytes,
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                return Ok(Found::starting_with(0));
+                return Ok(Findings::starting_with(0));
             }
             Err(error) => return Err(format!("cannot read {}: {error}", file.display())),
         };
@@ -65,13 +63,12 @@ impl Found {
         })
     }
 
-    /// Leaves it for the next fleet.
-    pub(crate) fn save(&self, folder: &Path) -> Result<(), String> {
-        let text = serde_json::to_string_pretty(self).expect("words and numbers are JSON");
-        super::put(&Found::file(folder), &text)
+    pub(crate) fn save(&self, directory: &Path) -> Result<(), String> {
+        let text = serde_json::to_string_pretty(self).expect("plain data serialises");
+        super::put(&Findings::file(directory), &text)
     }
 
-    /// Takes a report; whether it failed.
+    /// Returns whether the run failed.
     pub(crate) fn add(&mut self, report: &Report) -> bool {
         if report.passed() {
             return false;
@@ -86,7 +83,7 @@ impl Found {
         true
     }
 
-    /// How often a world failed.
+    /// The number of failed runs.
     pub(crate) fn times(&self) -> u64 {
         self.failures.iter().map(|failure| failure.times).sum()
     }
@@ -113,9 +110,9 @@ impl Failure {
             (self.clone(), other)
         };
         first.times += second.times;
-        for world in second.worlds {
-            if !first.worlds.contains(&world) {
-                first.worlds.push(world);
+        for untraced in second.worlds {
+            if !first.worlds.contains(&untraced) {
+                first.worlds.push(untraced);
             }
         }
         first.worlds.truncate(NAMED_MAX);
@@ -127,12 +124,10 @@ impl Failure {
         format!("--seed {seed} --profile {profile}")
     }
 
-    /// What runs it again.
     pub(crate) fn command(&self) -> String {
         format!("cargo xtask simulate {}", self.options())
     }
 
-    /// What cuts it down.
     pub(crate) fn shrinking(&self) -> String {
         format!(
             "cargo xtask simulate shrink {} --out found.zks",
@@ -140,7 +135,6 @@ impl Failure {
         )
     }
 
-    /// Seeds that fail so.
     pub(crate) fn seeds(&self) -> String {
         let names = self.worlds.iter().map(|(p, seed)| format!("{p} {seed}"));
         names.collect::<Vec<String>>().join(", ")
@@ -165,15 +159,15 @@ mod tests {
             profile: Profile::Lite,
             ..sim::Options::seed(seed)
         };
-        let mut report = Report::of_harness(&options, "made up");
+        let mut report = Report::of_harness(&options, "synthetic");
         report.events = events;
         report.signature = Some(signature.to_owned());
         report
     }
 
     #[test]
-    fn failures_of_one_signature_are_one_with_its_shortest_run() {
-        let mut found = Found::starting_with(0);
+    fn failures_with_one_signature_are_merged_under_the_shortest_run() {
+        let mut found = Findings::starting_with(0);
         for (seed, events, signature) in [(1, 90, "a"), (2, 30, "b"), (3, 20, "a")] {
             assert!(found.add(&failing(seed, events, signature)));
         }
@@ -190,17 +184,17 @@ mod tests {
     }
 
     #[test]
-    fn the_next_fleet_knows_what_the_last_one_found() {
-        let folder = std::env::temp_dir().join(format!("fleet-{}", std::process::id()));
-        fs::create_dir_all(&folder).unwrap();
-        assert_eq!(Found::load(&folder).unwrap().next, 0);
-        let mut found = Found::starting_with(7);
+    fn findings_are_saved_and_loaded() {
+        let directory = std::env::temp_dir().join(format!("fleet-{}", std::process::id()));
+        fs::create_dir_all(&directory).unwrap();
+        assert_eq!(Findings::load(&directory).unwrap().next, 0);
+        let mut found = Findings::starting_with(7);
         found.next = 12;
         found.add(&failing(1, 90, "a"));
-        found.save(&folder).unwrap();
-        assert_eq!(Found::load(&folder).unwrap(), found);
-        fs::write(Found::file(&folder), "{").unwrap();
-        assert!(Found::load(&folder).unwrap_err().contains("--from 0"));
-        fs::remove_dir_all(&folder).unwrap();
+        found.save(&directory).unwrap();
+        assert_eq!(Findings::load(&directory).unwrap(), found);
+        fs::write(Findings::file(&directory), "{").unwrap();
+        assert!(Findings::load(&directory).unwrap_err().contains("--from 0"));
+        fs::remove_dir_all(&directory).unwrap();
     }
 }

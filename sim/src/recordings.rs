@@ -1,4 +1,4 @@
-//! What really happened to a server, run again from its recording.
+//! Replays the recording of a real server.
 
 use recording::{Ending, ReplayError, Replayed};
 use sim_script::scenario::Verdict;
@@ -22,8 +22,8 @@ pub fn replay_recording(directory: &Path) -> (Verdict, String) {
     let mut verdict = Verdict::Pass;
     let mut text = String::new();
     for run in runs {
-        let (of_run, line) = words(recording::replay(&run));
-        writeln!(text, "{}: {line}", run.display()).expect("a string takes all");
+        let (of_run, line) = describe(recording::replay(&run));
+        writeln!(text, "{}: {line}", run.display()).expect("writing to a string cannot fail");
         if verdict == Verdict::Pass {
             verdict = of_run;
         }
@@ -31,7 +31,7 @@ pub fn replay_recording(directory: &Path) -> (Verdict, String) {
     (verdict, text.trim_end().to_owned())
 }
 
-fn words(replayed: Result<Replayed, ReplayError>) -> (Verdict, String) {
+fn describe(replayed: Result<Replayed, ReplayError>) -> (Verdict, String) {
     let run = match replayed {
         Ok(run) => run,
         Err(error) => return (Verdict::Harness, error.to_string()),
@@ -39,8 +39,8 @@ fn words(replayed: Result<Replayed, ReplayError>) -> (Verdict, String) {
     let ending = match run.ending {
         Ending::ServerEnded => "the server ended",
         Ending::ServerPanicked => "the server panicked",
-        Ending::Full => "as much was recorded as was allowed",
-        Ending::CutOff => "it was cut off",
+        Ending::Full => "the recording reached its size limit",
+        Ending::CutOff => "the recording was cut off",
     };
     let counts = format!(
         "{} operations of recovery, {} inputs and {} outputs in {:.3} s of the server's time, \
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_directory_without_a_recording_is_no_pass() {
+    fn a_missing_recording_is_an_error() {
         let (verdict, text) = replay_recording(Path::new("/nowhere"));
         assert_eq!(verdict, Verdict::Harness);
         assert!(text.contains("/nowhere"), "{text}");

@@ -1,38 +1,31 @@
-//! Plays a scenario against real servers and judges what came of it. `cargo xtask simulate real` starts the servers and
-//! this program, and carries out the program's orders on the servers.
+//! Runs a scenario against real servers and checks the result. `cargo xtask simulate real` launches the servers and
+//! this program, and injects the faults that it requests.
 #![expect(clippy::print_stdout, reason = "the output of a program")]
 
-#[path = "real/client.rs"]
 mod client;
-#[path = "real/clock.rs"]
 mod clock;
-#[path = "real/ending.rs"]
 mod ending;
-#[path = "real/observer.rs"]
-mod observer;
-#[path = "real/player.rs"]
-mod player;
-#[path = "real/stage.rs"]
-mod stage;
+mod launcher;
+mod monitor;
+mod runner;
 
-use self::player::Player;
-use self::stage::Stage;
+use self::launcher::Launcher;
+use self::runner::Runner;
 use serde_json::json;
-use sim::real::{Evidence, Finding, Plan, Target, judge};
+use sim::real::{Evidence, Finding, Plan, Target, check};
 use sim::{Options, Profile, Scenario, Tracing, Verdict};
 use std::fs;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// What the command line asks for.
 struct Arguments {
-    /// A scenario, or evidence that was kept.
+    /// A scenario, or saved evidence.
     file: PathBuf,
-    /// In place of a scenario, what this seed's clients ask for.
+    /// Run this seed's script instead of a scenario.
     seed: Option<u64>,
     target: Target,
-    /// The address of the program that runs the servers; `None` to judge old evidence again.
-    stage: Option<String>,
+    /// The launcher's address; `None` to check saved evidence.
+    launcher: Option<String>,
     slower: u64,
     is_json: bool,
     /// Where to keep the evidence.
@@ -55,17 +48,17 @@ fn parse(mut words: impl Iterator<Item = String>) -> Result<Arguments, String> {
         file: PathBuf::new(),
         seed: None,
         target: Target::Vivarium,
-        stage: None,
+        launcher: None,
         slower: 1,
         is_json: false,
         evidence: None,
     };
     while let Some(word) = words.next() {
-        let mut value = || words.next().ok_or_else(|| format!("{word} wants a value"));
+        let mut value = || words.next().ok_or_else(|| format!("{word} needs a value"));
         match word.as_str() {
             "--apache" => arguments.target = Target::Apache,
             "--json" => arguments.is_json = true,
-            "--stage" => arguments.stage = Some(value()?),
+            "--stage" => arguments.launcher = Some(value()?),
             "--slower" => {
                 let times = value()?;
                 let slower = times.parse().map_err(|error| format!("{times}: {error}"));
@@ -84,27 +77,32 @@ fn parse(mut words: impl Iterator<Item = String>) -> Result<Arguments, String> {
 }
 
 fn run(arguments: &Arguments) -> Result<Verdict, String> {
-    let Some(stage) = &arguments.stage else {
+    let Some(launcher) = &arguments.launcher else {
         let name = arguments.file.display();
         let evidence: Evidence =
             serde_json::from_str(&text(arguments)?).map_err(|error| format!("{name}: {error}"))?;
-        return Ok(tell(arguments, &judge(&evidence), &[]));
+        return Ok(print_finding(arguments, &check(&evidence), &[]));
     };
     let plan = plan(arguments)?;
     let milder = plan.milder.clone();
-    let speaks = !arguments.is_json;
-    let player = Player::new(plan, arguments.target, Stage::connect(stage)?, speaks)?;
-    let played = player.play()?;
+    let is_verbose = !arguments.is_json;
+    let runner = Runner::new(
+        plan,
+        arguments.target,
+        Launcher::connect(launcher)?,
+        is_verbose,
+    )?;
+    let outcome = runner.run()?;
     if let Some(file) = &arguments.evidence {
-        let json = serde_json::to_string(&played.evidence).map_err(|error| error.to_string())?;
+        let json = serde_json::to_string(&outcome.evidence).map_err(|error| error.to_string())?;
         fs::write(file, json).map_err(|error| format!("{}: {error}", file.display()))?;
     }
-    let mut finding = judge(&played.evidence);
-    if let (Verdict::Pass, Some(missing)) = (finding.verdict, played.missing) {
-        finding.verdict = missing.verdict;
-        finding.violation = Some((missing.rule.to_string(), missing.seen));
+    let mut finding = check(&outcome.evidence);
+    if let (Verdict::Pass, Some(failure)) = (finding.verdict, outcome.failure) {
+        finding.verdict = failure.verdict;
+        finding.violation = Some((failure.rule.to_string(), failure.seen));
     }
-    Ok(tell(arguments, &finding, &milder))
+    Ok(print_finding(arguments, &finding, &milder))
 }
 
 fn text(arguments: &Arguments) -> Result<String, String> {
@@ -112,7 +110,6 @@ fn text(arguments: &Arguments) -> Result<String, String> {
     fs::read_to_string(&arguments.file).map_err(|error| format!("{name}: {error}"))
 }
 
-/// The plan of the run.
 fn plan(arguments: &Arguments) -> Result<Plan, String> {
     if let Some(seed) = arguments.seed {
         let options = Options {
@@ -132,8 +129,7 @@ fn plan(arguments: &Arguments) -> Result<Plan, String> {
     })
 }
 
-/// Says what the oracles say.
-fn tell(arguments: &Arguments, finding: &Finding, milder: &[String]) -> Verdict {
+fn print_finding(arguments: &Arguments, finding: &Finding, milder: &[String]) -> Verdict {
     let (rule, seen) = finding.violation.clone().unzip();
     if arguments.is_json {
         let object = json!({
@@ -152,7 +148,7 @@ fn tell(arguments: &Arguments, finding: &Finding, milder: &[String]) -> Verdict 
         return finding.verdict;
     }
     for line in milder {
-        println!("milder than in a simulated world: {line}");
+        println!("milder than in simulation: {line}");
     }
     println!(
         "{}: {} answers, {} watch events, {} transactions",
@@ -166,7 +162,6 @@ fn tell(arguments: &Arguments, finding: &Finding, milder: &[String]) -> Verdict 
     finding.verdict
 }
 
-/// The exit code that says a verdict.
 fn exit(verdict: Verdict) -> ExitCode {
     ExitCode::from(match verdict {
         Verdict::Pass => 0,

@@ -1,5 +1,4 @@
-//! The connection to the program that runs the servers and the wires: a line of JSON for an order, and a line for its
-//! result.
+//! The connection to the process that runs the servers and proxies. Each request and reply is one line of JSON.
 
 use serde_json::{Value, json};
 use sim::real::{Direction, Plan};
@@ -7,60 +6,59 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::PathBuf;
 
-/// A connection to whoever has the servers.
-pub(crate) struct Stage {
+pub(crate) struct Launcher {
     lines: BufReader<TcpStream>,
 }
 
-/// Where everything is.
 #[derive(serde::Deserialize)]
-pub(crate) struct Places {
-    /// Of each server: where it takes clients, without a wire in between.
+pub(crate) struct Layout {
+    /// Each server's client port, without a proxy.
     pub(crate) servers: Vec<SocketAddr>,
-    /// By client and server: the wire between them.
+    /// By client and server: the proxy between them.
     pub(crate) clients: Vec<Vec<SocketAddr>>,
-    /// Of each server: the folder of its data.
+    /// Each server's data directory.
     pub(crate) homes: Vec<PathBuf>,
 }
 
-impl Stage {
+impl Launcher {
     pub(crate) fn connect(address: &str) -> Result<Self, String> {
         let socket = TcpStream::connect(address);
-        let socket = socket.map_err(|error| format!("nobody has servers at {address}: {error}"))?;
-        Ok(Stage {
+        let socket = socket
+            .map_err(|error| format!("cannot connect to the launcher at {address}: {error}"))?;
+        Ok(Launcher {
             lines: BufReader::new(socket),
         })
     }
 
     /// Starts the servers, and waits until they serve.
-    pub(crate) fn prepare(&mut self, plan: &Plan, clients: usize) -> Result<Places, String> {
+    pub(crate) fn prepare(&mut self, plan: &Plan, clients: usize) -> Result<Layout, String> {
         let wanted = json!({
             "servers": plan.servers,
             "clients": clients,
             "lines": plan.lines,
         });
-        let places = self.ask(&json!({ "prepare": wanted }))?;
-        serde_json::from_value(places).map_err(|error| error.to_string())
+        let layout = self.ask(&json!({ "prepare": wanted }))?;
+        serde_json::from_value(layout).map_err(|error| error.to_string())
     }
 
-    /// Does something to a server: `kill`, `start`, `wipe`, `stop`, `cont`.
-    pub(crate) fn tell(&mut self, what: &str, server: usize) -> Result<(), String> {
+    /// Applies `kill`, `start`, `wipe`, `stop` or `cont` to a server.
+    pub(crate) fn control(&mut self, what: &str, server: usize) -> Result<(), String> {
         self.ask(&json!({ what: server })).map(drop)
     }
 
-    /// Nothing passes there, and everything everywhere else.
+    /// Blocks these directions, and unblocks all others.
     pub(crate) fn block(&mut self, ways: &[Direction]) -> Result<(), String> {
         self.ask(&json!({ "block": ways })).map(drop)
     }
 
-    /// Which servers ended by themselves.
-    pub(crate) fn look(&mut self) -> Result<Option<String>, String> {
+    /// Describes the servers that exited unexpectedly, if any.
+    pub(crate) fn exited(&mut self) -> Result<Option<String>, String> {
         let died = self.ask(&json!({ "look": null }))?;
         Ok(died.as_str().map(str::to_owned))
     }
 
     fn ask(&mut self, what: &Value) -> Result<Value, String> {
-        let gone = |error: std::io::Error| format!("whoever had the servers is gone: {error}");
+        let gone = |error: std::io::Error| format!("lost the connection to the launcher: {error}");
         let line = format!("{what}\n");
         self.lines
             .get_mut()

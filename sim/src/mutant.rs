@@ -1,4 +1,4 @@
-//! Looking for a world that notices a mutant.
+//! Looking for a run that notices a mutant.
 
 use crate::shrink::{Shrunk, shrink};
 use sim_engine::run::{record, run, run_script};
@@ -12,11 +12,11 @@ pub struct Kill {
     pub mutant: String,
     /// The seed that noticed.
     pub seed: u64,
-    /// The profile of the world.
+    /// The profile of the run.
     pub profile: Profile,
     /// The verdict of the run with the mutant.
     pub verdict: Verdict,
-    /// The rule that was broken.
+    /// The rule that was violated.
     pub rule: String,
     /// The failure as [`crate::Report::story`] tells it.
     pub story: Vec<String>,
@@ -63,11 +63,11 @@ pub fn hunt(
 pub fn shrink_hunt(
     mutant: &str,
     options: &Options,
-    may_go_on: &mut dyn FnMut() -> bool,
+    has_time_left: &mut dyn FnMut() -> bool,
 ) -> Option<Shrunk> {
     activate(mutant);
     let (_, script) = record(options);
-    let shrunk = shrink(script, may_go_on, &mut |script| {
+    let shrunk = shrink(script, has_time_left, &mut |script| {
         activate("");
         let report = run_script(script, Tracing::Off);
         activate(mutant);

@@ -1,35 +1,22 @@
 //! The simulator's command line. `cargo xtask simulate` builds and runs it.
 #![expect(clippy::print_stdout, reason = "the output of a program")]
 
-#[path = "simulate/faults.rs"]
+mod debugger;
+mod diagrams;
 mod faults;
-#[path = "simulate/fleet.rs"]
 mod fleet;
-#[path = "simulate/golden.rs"]
 mod golden;
-#[cfg(mutants)]
-#[path = "simulate/hunt.rs"]
-mod hunt;
-#[path = "simulate/measured.rs"]
 mod measured;
-#[path = "simulate/pictures.rs"]
-mod pictures;
-#[path = "simulate/reports.rs"]
+#[cfg(mutants)]
+mod mutant;
 mod reports;
-#[path = "simulate/run.rs"]
 mod run;
-#[path = "simulate/scenarios.rs"]
 mod scenarios;
-#[path = "simulate/sweep.rs"]
+mod seeds;
 mod sweep;
-#[path = "simulate/totals.rs"]
 mod totals;
-#[path = "simulate/walk.rs"]
-mod walk;
-#[path = "simulate/worlds.rs"]
-mod worlds;
 
-use self::worlds::now;
+use self::seeds::now;
 use clap::{Parser, Subcommand};
 use sim::Verdict;
 use std::path::PathBuf;
@@ -49,7 +36,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
     subcommand_negates_reqs = true,
     after_help = EXAMPLES
 )]
-struct Words {
+struct Arguments {
     #[command(subcommand)]
     task: Option<Task>,
     #[command(flatten)]
@@ -91,9 +78,9 @@ enum Task {
     /// Run seeds on all cores for a while, and write an HTML report.
     Fleet(fleet::Options),
     /// Reduce a failing run to a short scenario.
-    Shrink(scenarios::Shrinking),
+    Shrink(scenarios::ShrinkOptions),
     /// Step forwards and backwards through a run, and ask what caused an event.
-    Replay(walk::Options),
+    Replay(debugger::Options),
     /// Replay what `vivarium serve --record` recorded.
     ReplayRecording {
         /// The directory given to `--record`, or one of its subdirectories (one per server start).
@@ -115,28 +102,28 @@ enum Task {
 fn main() -> ExitCode {
     // A reader such as `head` may close the pipe, and `println!` would panic.
     sigpipe::reset();
-    let words = match Words::try_parse() {
-        Ok(words) => words,
-        // Help, or what is wrong with the options: clap prints either, and exits with 0 or 2.
+    let arguments = match Arguments::try_parse() {
+        Ok(arguments) => arguments,
+        // Prints the help or the error, and exits with 0 or 2.
         Err(error) => error.exit(),
     };
-    match words.task {
-        None => run::run(&words.run, run::Mode::Once),
+    match arguments.task {
+        None => run::run(&arguments.run, run::Mode::Once),
         Some(Task::Twice(options)) => run::run(&options, run::Mode::Twice),
         Some(Task::Faults(options)) => faults::run(&options),
-        Some(Task::Sweep(options)) => exit(sweep::run(&options, &worlds::kept())),
+        Some(Task::Sweep(options)) => exit(sweep::run(&options, &seeds::output_directory())),
         Some(Task::Fleet(options)) => fleet::run(&options),
         Some(Task::Shrink(shrinking)) => scenarios::shrink(&shrinking),
-        Some(Task::Replay(options)) => walk::run(&options),
+        Some(Task::Replay(options)) => debugger::run(&options),
         Some(Task::ReplayRecording { directory }) => {
             let (verdict, text) = sim::replay_recording(&directory);
             println!("{text}");
             exit(verdict)
         }
         Some(Task::Golden(options)) => golden::run(&options),
-        Some(Task::Mutants | Task::Coverage | Task::Real) => {
-            hindered("this command builds other programs: run it through `cargo xtask simulate`")
-        }
+        Some(Task::Mutants | Task::Coverage | Task::Real) => internal_error(
+            "this command builds other programs: run it through `cargo xtask simulate`",
+        ),
         Some(Task::Profiles) => {
             println!("{}", sim::Profile::ALL.map(sim::Profile::name).join("\n"));
             ExitCode::SUCCESS
@@ -144,7 +131,6 @@ fn main() -> ExitCode {
     }
 }
 
-/// The exit code for a verdict.
 fn exit(verdict: Verdict) -> ExitCode {
     ExitCode::from(code(verdict))
 }
@@ -162,7 +148,7 @@ fn code(verdict: Verdict) -> u8 {
 }
 
 /// Reports an error of the simulator itself.
-fn hindered(what: impl core::fmt::Display) -> ExitCode {
+fn internal_error(what: impl core::fmt::Display) -> ExitCode {
     println!("{what}");
     exit(Verdict::Harness)
 }
@@ -174,7 +160,10 @@ mod tests {
 
     #[test]
     fn the_help_lists_every_command_and_its_examples_fit_a_terminal() {
-        let help = Words::command().term_width(80).render_help().to_string();
+        let help = Arguments::command()
+            .term_width(80)
+            .render_help()
+            .to_string();
         assert!(help.contains("\n  mutants ") && help.contains("\n  coverage "));
         assert!(help.contains(EXAMPLES), "{help}");
     }

@@ -1,7 +1,7 @@
-//! Walks through a recorded run, by hand or by a list of commands.
+//! The debugger's command line, interactive or scripted.
 
-use crate::worlds::Worlds;
-use crate::{hindered, pictures};
+use crate::seeds::Selection;
+use crate::{diagrams, internal_error};
 use clap::Args;
 use rustyline::error::ReadlineError;
 use rustyline::history::MemHistory;
@@ -13,11 +13,10 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// The run to walk through, and the commands.
 #[derive(Args)]
 pub(crate) struct Options {
     #[command(flatten)]
-    worlds: Worlds,
+    selection: Selection,
     /// Read a saved trace instead of running a seed.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["seed", "seeds", "profile", "mutant"])]
     trace: Option<PathBuf>,
@@ -37,25 +36,25 @@ pub(crate) struct Options {
     json: bool,
 }
 
-/// Walks through the first seed, or through a trace that was kept.
+/// Debugs the first seed, or a saved trace.
 pub(crate) fn run(options: &Options) -> ExitCode {
     let trace = match &options.trace {
         Some(file) => fs::read(file)
             .map_err(|error| format!("cannot read {}: {error}", file.display()))
             .and_then(|bytes| Trace::from_bytes(&bytes).map_err(|error| error.to_string())),
-        None => pictures::record(&options.worlds.first(), &options.mutant)
+        None => diagrams::record(&options.selection.first(), &options.mutant)
             .map(|trace| *trace)
             .ok_or_else(|| "the run cannot be recorded".to_owned()),
     };
-    match trace.and_then(|trace| walk(trace, options)) {
+    match trace.and_then(|trace| debug(trace, options)) {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
-        Err(error) => hindered(error),
+        Err(error) => internal_error(error),
     }
 }
 
-/// Walks through a run; returns whether all commands were understood.
-fn walk(trace: Trace, options: &Options) -> Result<bool, String> {
+/// Returns whether all commands were valid.
+fn debug(trace: Trace, options: &Options) -> Result<bool, String> {
     let header = trace.header.clone();
     let (events, violation) = (trace.end(), trace.violation);
     let mut replay = Replay::new(trace);
@@ -63,16 +62,16 @@ fn walk(trace: Trace, options: &Options) -> Result<bool, String> {
         let commands = commands.split([';', '\n']).map(str::trim);
         return Ok(commands
             .filter(|command| !command.is_empty())
-            .map(|command| follow(&mut replay, command, options.json))
-            .take_while(|followed| *followed != Followed::Quit)
-            .filter(|followed| *followed == Followed::Lost)
+            .map(|command| execute(&mut replay, command, options.json))
+            .take_while(|status| *status != Status::Quit)
+            .filter(|status| *status == Status::Invalid)
             .count()
             == 0);
     }
     println!("seed {}, {events} events: {}", header.seed, header.verdict);
     if let (Some(rule), Some(violation)) = (&header.rule, violation) {
         println!(
-            "rule: {rule}\nseen: {}\nbroken in event #{violation}",
+            "rule: {rule}\nseen: {}\nviolated at event #{violation}",
             header.seen
         );
     }
@@ -86,7 +85,7 @@ fn walk(trace: Trace, options: &Options) -> Result<bool, String> {
                 editor
                     .add_history_entry(&line)
                     .map_err(|error| error.to_string())?;
-                if follow(&mut replay, &line, options.json) == Followed::Quit {
+                if execute(&mut replay, &line, options.json) == Status::Quit {
                     return Ok(true);
                 }
             }
@@ -97,37 +96,37 @@ fn walk(trace: Trace, options: &Options) -> Result<bool, String> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Followed {
+enum Status {
     Done,
-    Lost,
+    Invalid,
     Quit,
 }
 
-fn follow(replay: &mut Replay, command: &str, is_json: bool) -> Followed {
-    let followed = replay.follow(command);
+fn execute(replay: &mut Replay, command: &str, is_json: bool) -> Status {
+    let status = replay.execute(command);
     if is_json {
-        let line = match &followed {
+        let line = match &status {
             Ok(answer) => json!({"command": command, "at": replay.at(), "answer": answer.value}),
-            Err(confusion) => json!({"command": command, "error": confusion.to_string()}),
+            Err(error) => json!({"command": command, "error": error.to_string()}),
         };
         println!("{line}");
     }
-    match followed {
+    match status {
         Ok(answer) => {
             if !is_json && !answer.text.is_empty() {
                 println!("{}", answer.text);
             }
             if answer.is_last {
-                Followed::Quit
+                Status::Quit
             } else {
-                Followed::Done
+                Status::Done
             }
         }
-        Err(confusion) => {
+        Err(error) => {
             if !is_json {
-                println!("{confusion}");
+                println!("{error}");
             }
-            Followed::Lost
+            Status::Invalid
         }
     }
 }

@@ -1,6 +1,6 @@
-//! Judging what real servers did, by the oracles of simulated worlds.
+//! Applies the simulator's oracles to a run on real servers.
 
-use super::{Conversation, Evidence, Speaker};
+use super::{Conversation, Evidence, Sender};
 use crate::real::logs::committed;
 use sim_core::internal::Micros;
 use sim_oracles::collections::{SortedMap, SortedSet};
@@ -17,26 +17,26 @@ use sim_script::names::{client_name, server_name};
 use sim_script::scenario::Verdict;
 use sim_script::settings::Locality;
 
-/// A clock that shows a second in a second.
-const RIGHT_RATE: u64 = 1_000_000;
+/// The rate of a clock without drift, in parts per million.
+const EXACT_CLOCK_RATE: u64 = 1_000_000;
 
-/// What the oracles say.
+/// The result of checking a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     /// The outcome.
     pub verdict: Verdict,
-    /// The rule that was broken, as a sentence, and what was seen; `None` when nothing was.
+    /// The violated rule and the observation, if the run failed.
     pub violation: Option<(String, String)>,
     /// Requests that were answered.
     pub answers: u64,
-    /// Watch events that came.
+    /// Watch events that were received.
     pub events: u64,
     /// Transactions that were committed.
     pub txns: u64,
 }
 
 /// Compares the answers that clients saw with the servers' logs.
-pub fn judge(evidence: &Evidence) -> Finding {
+pub fn check(evidence: &Evidence) -> Finding {
     let mut finding = Finding {
         verdict: Verdict::Pass,
         violation: None,
@@ -44,14 +44,14 @@ pub fn judge(evidence: &Evidence) -> Finding {
         events: 0,
         txns: 0,
     };
-    if let Err(violation) = hold(evidence, &mut finding) {
+    if let Err(violation) = run_oracles(evidence, &mut finding) {
         finding.verdict = violation.verdict;
         finding.violation = Some((violation.rule.to_string(), violation.seen));
     }
     finding
 }
 
-fn hold(evidence: &Evidence, finding: &mut Finding) -> Result<(), Violation> {
+fn run_oracles(evidence: &Evidence, finding: &mut Finding) -> Result<(), Violation> {
     let taps: Vec<Tap> = evidence
         .conversations
         .iter()
@@ -100,19 +100,19 @@ fn tap(conversation: &Conversation) -> Result<Tap, Violation> {
     for piece in &conversation.pieces {
         let when = (piece.order, piece.time);
         let (read, who, rule) = match piece.from {
-            Speaker::Client => (
+            Sender::Client => (
                 tap.up(when, &piece.bytes.0),
                 client_name(conversation.client),
                 Rule::ClientFrames,
             ),
-            Speaker::Server => (
+            Sender::Server => (
                 tap.down(when, &piece.bytes.0),
                 server_name(conversation.server),
                 Rule::ServerFrames,
             ),
         };
         if read.is_err() {
-            let seen = format!("{who} sends bytes that are no frame");
+            let seen = format!("{who} sends a malformed frame");
             return Err(rule
                 .violated(seen)
                 .client(conversation.client)
@@ -123,11 +123,11 @@ fn tap(conversation: &Conversation) -> Result<Tap, Violation> {
 }
 
 fn terms(evidence: &Evidence) -> SortedMap<u32, Term> {
-    let terms = evidence.reigns.iter().map(|led| {
+    let terms = evidence.leaders.iter().map(|led| {
         let term = Term {
             server: led.server,
             since: led.since,
-            clock_rate: RIGHT_RATE,
+            clock_rate: EXACT_CLOCK_RATE,
         };
         (led.epoch, term)
     });

@@ -1,0 +1,356 @@
+//! Runs a plan: passes requests to the clients, and faults to the launcher.
+
+use super::client::{Capture, ClientEvent, RealClient};
+use super::clock::Clock;
+use super::ending::{Failure, logs_of, paths};
+use super::launcher::{Launcher, Layout};
+use super::monitor::{Mode, Monitor};
+use sim::real::{Deed, Direction, Evidence, Leadership, Plan, Target, durable};
+use sim::{Fact, Micros};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
+
+/// The scheduled end of a fault.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Repair {
+    Start(usize),
+    Continue(usize),
+    Unblock(usize),
+}
+
+/// The results of a run.
+pub(crate) struct Outcome {
+    pub(crate) evidence: Evidence,
+    /// Why service did not come back, if it did not.
+    pub(crate) failure: Option<Failure>,
+}
+
+pub(crate) struct Runner {
+    pub(crate) plan: Plan,
+    pub(crate) target: Target,
+    pub(crate) launcher: Launcher,
+    pub(crate) layout: Layout,
+    pub(crate) clock: Clock,
+    pub(crate) monitor: Monitor,
+    pub(crate) clients: Vec<RealClient>,
+    pub(crate) capture: Capture,
+    /// Whether each server has a process.
+    pub(crate) is_running: Vec<bool>,
+    is_paused: Vec<bool>,
+    /// Servers that lost their data and have not served since, with the time of the loss.
+    lost: BTreeMap<usize, Micros>,
+    blocks: Vec<Vec<Direction>>,
+    due: Vec<(Micros, Repair)>,
+    leaders: BTreeMap<u32, Leadership>,
+    modes: Vec<Option<Mode>>,
+    is_verbose: bool,
+}
+
+impl Runner {
+    /// Starts the servers; time begins when all servers serve.
+    pub(crate) fn new(
+        plan: Plan,
+        target: Target,
+        mut launcher: Launcher,
+        is_verbose: bool,
+    ) -> Result<Self, String> {
+        // An additional client per server inspects the server at the end.
+        let layout = launcher.prepare(&plan, plan.clients + plan.servers)?;
+        let clock = Clock::start();
+        let client = |index: usize| {
+            let proxies = layout.clients[index].iter().copied().enumerate().collect();
+            RealClient::new(index, proxies, plan.session_timeout)
+        };
+        Ok(Runner {
+            monitor: Monitor::start(&layout.servers, clock),
+            clients: (0..plan.clients).map(client).collect(),
+            capture: Capture::default(),
+            is_running: vec![true; plan.servers],
+            is_paused: vec![false; plan.servers],
+            lost: BTreeMap::new(),
+            blocks: Vec::new(),
+            due: Vec::new(),
+            leaders: BTreeMap::new(),
+            modes: vec![None; plan.servers],
+            plan,
+            target,
+            launcher,
+            layout,
+            clock,
+            is_verbose,
+        })
+    }
+
+    pub(crate) fn run(mut self) -> Result<Outcome, String> {
+        let now = self.clock.now();
+        for client in &mut self.clients {
+            client.start(now, &mut self.capture);
+        }
+        let timed = std::mem::take(&mut self.plan.timed);
+        let anchored = std::mem::take(&mut self.plan.anchored);
+        let deeds = timed.iter().map(|(_, deed)| deed);
+        let paths = paths(deeds.chain(anchored.iter().map(|(_, deed)| deed)));
+        let (mut timed, mut anchored) = (timed.into_iter().peekable(), anchored.into_iter());
+        let mut next = anchored.next();
+        while self.clock.now() < self.plan.ends {
+            self.poll()?;
+            let now = self.clock.now();
+            while let Some((_, deed)) = timed.next_if(|(at, _)| *at <= now) {
+                self.perform(&deed)?;
+            }
+            while let Some((fact, deed)) = next.take() {
+                if !self.is_true(&fact)? {
+                    next = Some((fact, deed));
+                    break;
+                }
+                self.perform(&deed)?;
+                next = anchored.next();
+            }
+        }
+        self.heal()?;
+        let mut failure = self.ending(&paths)?;
+        if let (None, Some((fact, _))) = (&failure, &next) {
+            failure = Some(Failure::fact(fact));
+        }
+        self.finish(failure)
+    }
+
+    fn finish(mut self, failure: Option<Failure>) -> Result<Outcome, String> {
+        for client in &self.clients {
+            client.mark_open(&mut self.capture);
+        }
+        let ended = self.clock.now();
+        let died = self.launcher.exited()?;
+        for server in 0..self.plan.servers {
+            if self.is_running[server] {
+                self.launcher.control("kill", server)?;
+            }
+        }
+        let failure = died.map(Failure::server).or(failure);
+        let homes = self.layout.homes.iter();
+        let evidence = Evidence {
+            target: self.target,
+            tick: self.plan.tick,
+            began_ms: self.clock.began_ms(),
+            ended,
+            conversations: self.capture.conversations,
+            logs: homes.map(|home| logs_of(home)).collect(),
+            leaders: self.leaders.into_values().collect(),
+        };
+        Ok(Outcome { evidence, failure })
+    }
+
+    /// Waits briefly, polls the clients and servers, and ends the faults that are due.
+    pub(crate) fn poll(&mut self) -> Result<(), String> {
+        self.clock.wait(POLL_INTERVAL);
+        let now = self.clock.now();
+        for client in &mut self.clients {
+            client.poll(now, &mut self.capture);
+        }
+        self.log_client_events();
+        self.record_modes();
+        let due = std::mem::take(&mut self.due);
+        for (at, due) in due {
+            if at > now {
+                self.due.push((at, due));
+                continue;
+            }
+            self.repair(due)?;
+        }
+        Ok(())
+    }
+
+    fn repair(&mut self, due: Repair) -> Result<(), String> {
+        match due {
+            Repair::Start(server) => {
+                self.log(&format!("s{} starts", server + 1));
+                self.launcher.control("start", server)?;
+                self.is_running[server] = true;
+            }
+            Repair::Continue(server) => {
+                if self.is_paused[server] && self.is_running[server] {
+                    self.launcher.control("cont", server)?;
+                }
+                self.is_paused[server] = false;
+            }
+            Repair::Unblock(number) => {
+                self.blocks[number].clear();
+                self.launcher.block(&self.blocks.concat())?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Records changes of mode, and the leader of each epoch.
+    fn record_modes(&mut self) {
+        for server in 0..self.plan.servers {
+            let view = self.monitor.view(server);
+            let serves = view.serves.filter(|_| self.is_running[server]);
+            if let Some((mode, zxid)) = serves {
+                let epoch = u32::try_from(zxid >> 32).unwrap_or(u32::MAX);
+                if mode != Mode::Follower && epoch > 0 {
+                    self.leaders.entry(epoch).or_insert(Leadership {
+                        epoch,
+                        server,
+                        since: self.clock.now(),
+                    });
+                }
+                if self
+                    .lost
+                    .get(&server)
+                    .is_some_and(|since| view.asked > *since)
+                {
+                    self.lost.remove(&server);
+                }
+            }
+            let mode = serves.map(|(mode, _)| mode);
+            if self.modes[server] != mode {
+                self.modes[server] = mode;
+                let words = match mode {
+                    Some(Mode::Leader) => "leads",
+                    Some(Mode::Follower) => "follows",
+                    Some(Mode::Standalone) => "serves alone",
+                    None => "is not serving",
+                };
+                self.log(&format!("s{} {words}", server + 1));
+            }
+        }
+    }
+
+    fn is_true(&self, fact: &Fact) -> Result<bool, String> {
+        let mode = |server: usize| {
+            let view = self.monitor.view(server);
+            let serves = view.serves.filter(|_| self.is_running[server]);
+            serves.map(|(mode, _)| mode)
+        };
+        Ok(match *fact {
+            Fact::Durable { server, zxid } => {
+                let files = logs_of(&self.layout.homes[server]);
+                durable(self.target, &files) >= zxid
+            }
+            Fact::Applied { server, zxid } => {
+                let serves = self.monitor.view(server).serves;
+                serves.is_some_and(|(_, applied)| applied >= zxid.0)
+            }
+            Fact::Leads(server) => matches!(mode(server), Some(Mode::Leader | Mode::Standalone)),
+            Fact::Follows(server) => mode(server) == Some(Mode::Follower),
+            Fact::Looks(server) => {
+                let view = self.monitor.view(server);
+                self.is_running[server] && view.answers && view.serves.is_none()
+            }
+            Fact::IsDown(server) => !self.is_running[server],
+            Fact::Connected(client) => self.clients[client].is_connected(),
+            Fact::Answered { client, count } => self.clients[client].answered >= count,
+        })
+    }
+
+    fn perform(&mut self, deed: &Deed) -> Result<(), String> {
+        let now = self.clock.now();
+        match deed {
+            Deed::Ask { client, ask } => self.clients[*client].execute(ask, now, &mut self.capture),
+            Deed::Kill {
+                server,
+                wipes,
+                back,
+            } => self.kill(*server, *wipes, *back)?,
+            Deed::Pause { server, length } => {
+                if self.is_running[*server] && !self.is_paused[*server] {
+                    self.log(&format!("s{} is paused", server + 1));
+                    self.launcher.control("stop", *server)?;
+                    self.is_paused[*server] = true;
+                    self.due.push((now + length, Repair::Continue(*server)));
+                }
+            }
+            Deed::PauseClient { client, length } => {
+                self.log(&format!("c{} is paused", client + 1));
+                self.clients[*client].pause_until(now + length);
+            }
+            Deed::Block { ways, length } => {
+                self.log(&format!("{} directions are blocked", ways.len()));
+                self.due
+                    .push((now + length, Repair::Unblock(self.blocks.len())));
+                self.blocks.push(ways.clone());
+                self.launcher.block(&self.blocks.concat())?;
+            }
+        }
+        Ok(())
+    }
+
+    fn kill(&mut self, server: usize, wipes: bool, back: Option<Micros>) -> Result<(), String> {
+        let now = self.clock.now();
+        let name = format!("s{}", server + 1);
+        if wipes {
+            // As in simulation, at most a minority may have lost its data.
+            let wiped = self.lost.len() + usize::from(!self.lost.contains_key(&server));
+            if wiped > (self.plan.servers - 1) / 2 {
+                self.log(&format!(
+                    "{name} keeps its data: too many others lost theirs"
+                ));
+                return Ok(());
+            }
+        } else if !self.is_running[server] {
+            return Ok(());
+        }
+        if self.is_running[server] {
+            self.log(&format!("{name} is killed"));
+            self.launcher.control("kill", server)?;
+            self.is_running[server] = false;
+            self.is_paused[server] = false;
+        }
+        if wipes {
+            self.log(&format!("{name} loses its data"));
+            self.launcher.control("wipe", server)?;
+            self.lost.insert(server, now);
+        }
+        if let Some(back) = back {
+            self.due.retain(|(_, due)| *due != Repair::Start(server));
+            self.due.push((now + back, Repair::Start(server)));
+        }
+        Ok(())
+    }
+
+    /// Ends all faults.
+    fn heal(&mut self) -> Result<(), String> {
+        self.log("all healed");
+        self.due.clear();
+        self.blocks.clear();
+        self.launcher.block(&[])?;
+        for server in 0..self.plan.servers {
+            if !self.is_running[server] {
+                self.repair(Repair::Start(server))?;
+            }
+            self.repair(Repair::Continue(server))?;
+        }
+        for client in &mut self.clients {
+            client.pause_until(0);
+        }
+        Ok(())
+    }
+
+    fn log_client_events(&mut self) {
+        let mut lines = Vec::new();
+        for (index, client) in self.clients.iter_mut().enumerate() {
+            for event in client.events.drain(..) {
+                let name = index + 1;
+                lines.push(match event {
+                    ClientEvent::State(state) => format!("c{name} is {state:?}"),
+                    ClientEvent::Lost { server, why } => {
+                        format!("c{name} lost s{}: {why}", server + 1)
+                    }
+                });
+            }
+        }
+        for line in lines {
+            self.log(&line);
+        }
+    }
+
+    pub(crate) fn log(&self, words: &str) {
+        if self.is_verbose {
+            let now = self.clock.now();
+            println!("{:4}.{:06} {words}", now / 1_000_000, now % 1_000_000);
+        }
+    }
+}

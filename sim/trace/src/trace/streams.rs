@@ -1,0 +1,188 @@
+//! Assigns the bytes of connections to messages, and notes which messages were read.
+
+use super::EventId;
+use crate::trace::frames::{Description, between_servers, with_client};
+use sim_core::internal::{ConnNumber, Node, Port, Side};
+use sim_oracles::collections::SortedMap;
+use sim_oracles::wire::Tap;
+use std::collections::VecDeque;
+
+/// Sizes of a frame's length prefix, and of the checksum after a peer frame.
+const LENGTH_BYTES: usize = 4;
+const CHECKSUM_BYTES: usize = 4;
+
+/// The connections with messages.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Streams {
+    conns: SortedMap<ConnNumber, Connection>,
+    /// The dialling and the dialled machine of connections, including closed connections.
+    ends: SortedMap<ConnNumber, (Node, Node)>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Connection {
+    directions: [Direction; 2],
+    tap: Tap,
+}
+
+/// One direction.
+#[derive(Clone, Debug, Default)]
+struct Direction {
+    /// The beginning of a frame whose end was not sent yet.
+    rest: Vec<u8>,
+    /// Bytes of whole frames that were sent.
+    sent: u64,
+    /// Bytes that reached the socket of the other end, and bytes that the other end has read.
+    arrived: u64,
+    read: u64,
+    /// Unread messages: the position of the message's end, and the message's event.
+    in_flight: VecDeque<(u64, EventId)>,
+}
+
+impl Streams {
+    /// Notes the ends of a connection.
+    pub(super) fn connected(&mut self, conn: ConnNumber, ends: (Node, Node)) {
+        self.ends.insert(conn, ends);
+    }
+
+    /// The dialling and the dialled machine.
+    pub(super) fn ends(&self, conn: ConnNumber) -> Option<(Node, Node)> {
+        self.ends.get(&conn).copied()
+    }
+
+    /// Adds sent bytes. Returns the end offset and description of each frame that they complete.
+    pub(super) fn sent(
+        &mut self,
+        conn: ConnNumber,
+        side: Side,
+        port: Port,
+        bytes: &[u8],
+    ) -> Vec<(u64, Description)> {
+        let connection = self.conns.entry(conn).or_default();
+        let direction = &mut connection.directions[side.index()];
+        direction.rest.extend_from_slice(bytes);
+        let trailer = if port == Port::Client {
+            0
+        } else {
+            CHECKSUM_BYTES
+        };
+        let mut parsed = Vec::new();
+        while let Some(length) = frame_length(&direction.rest, trailer) {
+            let rest = direction.rest.split_off(length);
+            let frame = std::mem::replace(&mut direction.rest, rest);
+            direction.sent += u64::try_from(length).expect("a length");
+            let description = match port {
+                Port::Client => with_client(&mut connection.tap, &frame, side == Side::Dialler),
+                Port::Election | Port::Quorum => between_servers(&frame),
+            };
+            parsed.push((direction.sent, description));
+        }
+        parsed
+    }
+
+    /// Notes the event of a message that was just sent.
+    pub(super) fn in_flight(&mut self, conn: ConnNumber, side: Side, end: u64, event: EventId) {
+        let connection = self.conns.entry(conn).or_default();
+        connection.directions[side.index()]
+            .in_flight
+            .push_back((end, event));
+    }
+
+    /// Bytes of `side` reached the socket of the other end.
+    pub(super) fn arrived(&mut self, conn: ConnNumber, side: Side, bytes: usize) {
+        if let Some(connection) = self.conns.get_mut(&conn) {
+            connection.directions[side.index()].arrived += u64::try_from(bytes).expect("a length");
+        }
+    }
+
+    /// The other end read bytes of `side`. Returns the events of messages that were read to the end.
+    pub(super) fn read(&mut self, conn: ConnNumber, side: Side, bytes: usize) -> Vec<EventId> {
+        let Some(connection) = self.conns.get_mut(&conn) else {
+            return Vec::new();
+        };
+        let direction = &mut connection.directions[side.index()];
+        direction.read += u64::try_from(bytes).expect("a length");
+        let mut whole = Vec::new();
+        while let Some((_, event)) = direction
+            .in_flight
+            .pop_front_if(|(end, _)| *end <= direction.read)
+        {
+            whole.push(event);
+        }
+        whole
+    }
+
+    /// Forgets closed connections, and returns their undelivered messages.
+    pub(super) fn sweep(&mut self, is_gone: impl Fn(ConnNumber) -> bool) -> Vec<EventId> {
+        let mut lost = Vec::new();
+        self.conns.retain(|conn, connection| {
+            if !is_gone(*conn) {
+                return true;
+            }
+            for direction in &mut connection.directions {
+                let arrived = direction.arrived;
+                let delivered = direction
+                    .in_flight
+                    .iter()
+                    .filter(|(end, _)| *end <= arrived)
+                    .count();
+                lost.extend(
+                    direction
+                        .in_flight
+                        .drain(delivered..)
+                        .map(|(_, event)| event),
+                );
+            }
+            connection
+                .directions
+                .iter()
+                .any(|direction| !direction.in_flight.is_empty())
+        });
+        lost
+    }
+}
+
+fn frame_length(bytes: &[u8], trailer: usize) -> Option<usize> {
+    let (length, _) = bytes.split_first_chunk::<LENGTH_BYTES>()?;
+    let length = usize::try_from(u32::from_be_bytes(*length)).ok()?;
+    let whole = length.checked_add(LENGTH_BYTES + trailer)?;
+    (whole <= bytes.len()).then_some(whole)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const COMMIT: [u8; 15] = [
+        0, 0, 0, 7, 2, 0x0b, 0x82, 0x80, 0x80, 0x80, 0x10, 1, 2, 3, 4,
+    ];
+
+    #[test]
+    fn a_message_is_read_when_its_last_byte_is() {
+        let mut streams = Streams::default();
+        assert!(
+            streams
+                .sent(7, Side::Dialler, Port::Quorum, &COMMIT[..5])
+                .is_empty()
+        );
+        let parsed = streams.sent(7, Side::Dialler, Port::Quorum, &COMMIT[5..]);
+        assert_eq!(parsed.len(), 1);
+        assert_eq!(parsed[0].1.words, "commit 1.2");
+        streams.in_flight(7, Side::Dialler, parsed[0].0, 40);
+        assert!(streams.read(7, Side::Dialler, 14).is_empty());
+        assert_eq!(streams.read(7, Side::Dialler, 1), [40]);
+    }
+
+    #[test]
+    fn closing_a_connection_drops_its_undelivered_messages() {
+        let mut streams = Streams::default();
+        for event in [1, 2] {
+            let parsed = streams.sent(7, Side::Accepter, Port::Quorum, &COMMIT);
+            streams.in_flight(7, Side::Accepter, parsed[0].0, event);
+        }
+        streams.arrived(7, Side::Accepter, 20);
+        assert!(streams.sweep(|_| false).is_empty());
+        assert_eq!(streams.sweep(|_| true), [2]);
+        assert_eq!(streams.read(7, Side::Accepter, 15), [1]);
+    }
+}
