@@ -1,7 +1,4 @@
-//! Kinds of faults and rules of the oracles, parsed from the tables of `sim/faults.md` and
-//! `sim/oracles.md`.
-
-use sim_oracles::rule::Rule;
+//! The kinds of faults, parsed from the tables in `sim/faults.md`.
 
 const FAULTS: &str = include_str!("../faults.md");
 
@@ -12,7 +9,7 @@ pub struct CatalogueEntry {
     pub number: u32,
     /// The heading of its table: network, disks, processes.
     pub family: &'static str,
-    /// What happens, in words.
+    /// What happens, as text.
     pub name: &'static str,
     /// Counters of a report that rise when the fault happens.
     pub counters: Vec<&'static str>,
@@ -22,28 +19,10 @@ pub struct CatalogueEntry {
     pub reaction: &'static str,
 }
 
-/// The rules of one table.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RuleFamily {
-    /// The heading of the table.
-    pub name: &'static str,
-    /// Numbers of the rules with a checking function.
-    pub rules: Vec<&'static str>,
-}
-
 /// All kinds of faults.
 pub fn catalogue() -> Vec<CatalogueEntry> {
-    rows(FAULTS).filter_map(fault).collect()
-}
-
-/// All checked rules, by table.
-pub fn rules() -> Vec<RuleFamily> {
-    let families = Rule::ALL.chunk_by(|one, next| one.family() == next.family());
-    families
-        .map(|rules| RuleFamily {
-            name: rules[0].family().name(),
-            rules: rules.iter().map(|rule| rule.id()).collect(),
-        })
+    rows(FAULTS)
+        .filter_map(|(family, cells)| fault(family, &cells))
         .collect()
 }
 
@@ -57,7 +36,7 @@ fn rows(page: &'static str) -> impl Iterator<Item = (&'static str, Vec<&'static 
     })
 }
 
-fn fault((family, cells): (&'static str, Vec<&'static str>)) -> Option<CatalogueEntry> {
+fn fault(family: &'static str, cells: &[&'static str]) -> Option<CatalogueEntry> {
     let [number, name, counters, scenarios, reaction] = cells[..] else {
         return None;
     };
@@ -93,17 +72,5 @@ mod tests {
             let name = fault.name();
             assert!(counters.contains(&name), "sim/faults.md misses {name:?}");
         }
-    }
-
-    #[test]
-    fn rules_are_listed_by_their_headings() {
-        let families = rules();
-        let safety = families.iter().find(|family| family.name == "Safety");
-        assert!(safety.expect("there is one").rules.contains(&"S22"));
-        assert!(
-            families
-                .iter()
-                .all(|family| !family.rules.contains(&"rule"))
-        );
     }
 }

@@ -7,8 +7,8 @@ pub mod real;
 mod recordings;
 mod shrink;
 
-pub use self::catalogue::{CatalogueEntry, RuleFamily, catalogue, rules};
-pub use self::mutant::{Kill, activate, hunt, shrink_hunt};
+pub use self::catalogue::{CatalogueEntry, catalogue};
+pub use self::mutant::{activate, kills, shrink_with_mutant};
 pub use self::recordings::replay_recording;
 pub use self::shrink::{Shrunk, Size, shrink};
 pub use sim_core::internal::{
@@ -36,4 +36,4 @@ pub use sim_script::script::{Ask, Op, Script};
 pub use sim_script::settings::{
     DiskFault, DiskKnobs, FaultKind, Locality, Minority, Settings, WorkWeights,
 };
-pub use sim_trace::{replay, trace, view};
+pub use sim_trace::{replay, story, trace, view};

@@ -1,57 +1,21 @@
-//! Looking for a run that notices a mutant.
+//! Searches for runs that detect a mutant.
 
 use crate::shrink::{Shrunk, shrink};
+use sim_engine::report::Report;
 use sim_engine::run::{record, run, run_script};
-use sim_script::options::{Options, Profile, Tracing};
-use sim_script::scenario::Verdict;
+use sim_script::options::{Options, Tracing};
 
-/// How a mutant died.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Kill {
-    /// The name of the mutant.
-    pub mutant: String,
-    /// The seed that noticed.
-    pub seed: u64,
-    /// The profile of the run.
-    pub profile: Profile,
-    /// The verdict of the run with the mutant.
-    pub verdict: Verdict,
-    /// The rule that was violated.
-    pub rule: String,
-    /// The failure as [`crate::Report::story`] tells it.
-    pub story: Vec<String>,
-}
-
-/// Runs seeds against the named mutant, and returns the seeds that notice the mutant, lazily. A seed that also fails
-/// without the mutant is skipped.
+/// The reports of those `runs` that fail with the mutant and pass without it. The active mutant is global, so no other
+/// thread may simulate meanwhile.
 ///
 /// # Panics
-/// In a build without `--cfg mutants`, which has no mutants to switch on.
-pub fn hunt(
-    mutant: &str,
-    profile: Profile,
-    seeds: impl IntoIterator<Item = u64>,
-) -> impl Iterator<Item = Kill> {
-    seeds.into_iter().filter_map(move |seed| {
-        let options = Options {
-            seed,
-            profile,
-            trace: Tracing::Off,
-        };
+/// In a build without `--cfg mutants`.
+pub fn kills(mutant: &str, runs: impl Iterator<Item = Options>) -> impl Iterator<Item = Report> {
+    runs.filter_map(move |options| {
         activate(mutant);
         let report = run(&options);
         activate("");
-        if report.passed() || !run(&options).passed() {
-            return None;
-        }
-        Some(Kill {
-            mutant: mutant.to_owned(),
-            seed,
-            profile,
-            verdict: report.verdict,
-            rule: report.rule.unwrap_or_default(),
-            story: report.story,
-        })
+        (!report.passed() && run(&options).passed()).then_some(report)
     })
 }
 
@@ -59,8 +23,8 @@ pub fn hunt(
 /// not notice the mutant.
 ///
 /// # Panics
-/// As [`hunt`].
-pub fn shrink_hunt(
+/// As [`kills`].
+pub fn shrink_with_mutant(
     mutant: &str,
     options: &Options,
     has_time_left: &mut dyn FnMut() -> bool,

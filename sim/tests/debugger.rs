@@ -2,15 +2,9 @@
 
 use sim::replay::*;
 use sim::trace::Kind;
-use sim_script::options::{Options, Profile, Tracing};
 
 fn replay() -> Replay {
-    let options = Options {
-        seed: 1,
-        profile: Profile::Lite,
-        trace: Tracing::Full,
-    };
-    Replay::new(*sim::run(&options).trace.expect("tracing is on"))
+    Replay::new(*crate::diagrams::trace())
 }
 
 #[test]

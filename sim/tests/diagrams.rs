@@ -2,15 +2,16 @@
 
 use sim::trace::{LaneKind, Trace};
 use sim::view::{Ladder, Paint, drawing, ladder, page};
-use sim::{Options, Profile, Tracing};
+use sim::{Scenario, Tracing};
 
-fn trace() -> Box<Trace> {
-    let options = Options {
-        seed: 1,
-        profile: Profile::Lite,
-        trace: Tracing::Full,
-    };
-    sim::run(&options).trace.expect("tracing is on")
+/// A short run of three servers, with two writes.
+pub(crate) fn trace() -> Box<Trace> {
+    let text = "ensemble 3 servers 1 clients\nat 2s: c1 create /a \"1\"\n\
+                at 3s: c1 set /a \"2\"\nfaults end at 4s\n";
+    let scenario = Scenario::read(text).expect("a valid scenario");
+    sim::run_script(&scenario.script, Tracing::Full)
+        .trace
+        .expect("tracing is on")
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Worlds with chosen faults, and kept ones.
+//! The simulator's integration tests, in one binary.
 
 mod beyond;
 mod breakage;
@@ -14,6 +14,7 @@ mod migration;
 mod mishaps;
 mod one_bad_server;
 mod operator;
+mod output;
 mod scenario_files;
 mod scenarios;
 mod scripts;

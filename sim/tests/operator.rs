@@ -1,22 +1,10 @@
 //! Runs of the profile `operator`.
 
-use sim::{Options, Profile, Tracing};
-use std::collections::BTreeSet;
+use sim::{Options, Profile};
 
 #[test]
 fn the_operator_completes_each_kind_of_command_and_makes_each_kind_of_mistake() {
-    let mut counted = BTreeSet::new();
-    // The last two lose a majority.
-    for seed in (0..10).chain([14, 17]) {
-        let report = sim::run(&Options {
-            seed,
-            profile: Profile::Operator,
-            trace: Tracing::Off,
-        });
-        assert!(report.passed(), "{}", report.story.join("\n"));
-        counted.extend(report.faults.into_keys());
-    }
-    for what in [
+    let mut missing = vec![
         "members succeeded",
         "members failed",
         "members interrupted",
@@ -32,7 +20,17 @@ fn the_operator_completes_each_kind_of_command_and_makes_each_kind_of_mistake() 
         "old template",
         "refound",
         "refound refused",
-    ] {
-        assert!(counted.contains(&*format!("operator: {what}")), "{what}");
+    ];
+    for seed in 0..500 {
+        let report = sim::run(&Options {
+            profile: Profile::Operator,
+            ..Options::seed(seed)
+        });
+        assert!(report.passed(), "{}", report.story.join("\n"));
+        missing.retain(|event| !report.faults.contains_key(&*format!("operator: {event}")));
+        if missing.is_empty() {
+            return;
+        }
     }
+    panic!("no run had {missing:?}");
 }

@@ -1,9 +1,8 @@
-//! A crash at any step of a fixed run breaks no rule. Here at a few of them; `cargo xtask simulate
-//! sweep` crashes at all.
+//! A sample of the crash sweep; `cargo xtask simulate sweep` runs all of it.
 
 use sim::Sweep;
 
-/// Boundaries of which one is crashed at.
+/// One crash point in this many is tried.
 const EVERY: u64 = 211;
 
 #[test]
@@ -16,7 +15,7 @@ fn a_crash_anywhere_in_election_sync_broadcast_snapshot_and_log_roll_breaks_no_r
         }
         true
     });
-    let counts = counts.expect("the base run has what it is there for");
+    let counts = counts.expect("the base run covers every phase");
     assert!(failures.is_empty(), "{failures:#?}");
     assert!(counts.effects > 500 && counts.disk > 300, "{counts:?}");
     assert!(
@@ -30,16 +29,16 @@ fn a_crash_anywhere_in_election_sync_broadcast_snapshot_and_log_roll_breaks_no_r
 #[test]
 fn a_crash_is_the_same_run_every_time() {
     let again = || {
-        let mut chains = Vec::new();
+        let mut hashes = Vec::new();
         let swept = Sweep::default().run(&|number| number == 700, &mut |crash| {
-            chains.push(crash.report.trace_hash);
-            chains.len() < 6
+            hashes.push(crash.report.trace_hash);
+            hashes.len() < 6
         });
-        swept.expect("the base run has what it is there for");
-        chains
+        swept.expect("the base run covers every phase");
+        hashes
     };
-    let chains = again();
-    assert_eq!(chains.len(), 6);
-    assert_eq!(chains, again());
-    assert!(chains.windows(2).all(|pair| pair[0] != pair[1]));
+    let hashes = again();
+    assert_eq!(hashes.len(), 6);
+    assert_eq!(hashes, again());
+    assert!(hashes.windows(2).all(|pair| pair[0] != pair[1]));
 }

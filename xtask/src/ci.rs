@@ -17,7 +17,7 @@ Usage: cargo xtask ci [--long]
 /// The long searches, as commands of `cargo xtask`.
 const LONG: [&[&str]; 2] = [
     &["interop", "--only", "differential"],
-    &["mutants", "--quick", "--seeds", "200"],
+    &["mutants", "--quick"],
 ];
 
 /// Runs all checks, also after a failure.

@@ -43,7 +43,11 @@ fn search(args: &[OsString]) -> Search {
         .iter()
         .filter_map(seed_count)
         .any(|count| count > SHORT_SEEDS_MAX);
-    let is_long = has_many_seeds || matches!(args.first(), Some(&"fleet" | &"sweep" | &"faults"));
+    let is_long = has_many_seeds
+        || matches!(
+            args.first(),
+            Some(&"fleet" | &"sweep" | &"faults" | &"weights")
+        );
     if is_long && !args.contains(&"--help") {
         Search::Long
     } else {
@@ -52,6 +56,9 @@ fn search(args: &[OsString]) -> Search {
 }
 
 fn has_mutant(args: &[OsString]) -> bool {
+    if args.first().is_some_and(|command| command == "weights") {
+        return true;
+    }
     let mut args = args.iter().map(|arg| arg.to_string_lossy());
     args.any(|arg| arg == "--mutant" || arg.starts_with("--mutant="))
 }
@@ -96,6 +103,7 @@ mod tests {
     fn the_mutant_option_is_detected() {
         assert!(has_mutant(&args("--seed 3 --mutant ack-early")));
         assert!(has_mutant(&args("shrink --mutant=ack-early")));
+        assert!(has_mutant(&args("weights")));
         assert!(!has_mutant(&args("--seeds 0..3")));
     }
 }

@@ -110,8 +110,12 @@ fn for_the_same_seed_the_loop_of_the_shells_has_the_chain_of_the_simulators_host
         let all = (0..).map(options);
         all.filter(|options| !sim::drawn(options).contains("probes"))
     };
-    let lite = without_probes(Profile::Lite).take(4);
-    for options in lite.chain(without_probes(Profile::Swarm).take(2)) {
+    let swarm = without_probes(Profile::Swarm).take(2);
+    let all = swarm.chain(without_probes(Profile::Lite).take(100));
+    for (done, options) in all.enumerate() {
+        if done >= 6 && processes > 10 && outputs > 1_000 {
+            break;
+        }
         let Options { seed, profile, .. } = options;
         let simulated = home.path().join(format!("{profile}-{seed}"));
         let report = sim::record_servers(&options, &simulated);

@@ -1,5 +1,4 @@
-//! The event loop and the hosts of a simulated run, with the clients, the nemesis and the operator.
-
+#![doc = include_str!("../README.md")]
 #![forbid(unsafe_code)]
 #![allow(missing_docs, reason = "only the simulator uses this crate")]
 

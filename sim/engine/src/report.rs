@@ -9,7 +9,7 @@ use sim_script::options::{Options, Profile};
 use sim_script::scenario::Verdict;
 use sim_trace::story::command;
 use sim_trace::trace::Trace;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The results of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -40,8 +40,6 @@ pub struct Report {
     pub recovery: Recovery,
     /// How often each kind of fault struck.
     pub faults: BTreeMap<&'static str, u64>,
-    /// The ids of the rules that were checked.
-    pub exercised: BTreeSet<&'static str>,
     /// How often each rule was checked or excused.
     #[serde(skip)]
     pub rules: Tally,
@@ -71,7 +69,6 @@ impl Report {
             recovery_ms: None,
             recovery: Recovery::default(),
             faults: BTreeMap::new(),
-            exercised: BTreeSet::new(),
             rules: Tally::default(),
             drawn: String::new(),
             story: vec![format!("the simulator panicked: {what}"), command(options)],

@@ -105,7 +105,10 @@ pub fn run_twice(options: &Options) -> Report {
         ];
         let window = one.trace_hash.differs_within(&other.trace_hash);
         second.story.extend(difference(options, window));
-        let command = format!("cargo xtask simulate twice --seed {}", options.seed);
+        let command = format!(
+            "cargo xtask simulate twice --seed {} --profile {}",
+            options.seed, options.profile
+        );
         second.story.push(command);
     }
     second
@@ -211,7 +214,6 @@ pub(crate) fn report(
         recovery_ms: world.recovery.map(|time| time / 1_000),
         recovery: world.stages,
         faults: counters(world),
-        exercised: rules.checked_rules().map(Rule::id).collect(),
         rules,
         drawn,
         story,

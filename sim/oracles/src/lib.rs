@@ -1,6 +1,4 @@
-//! The oracles. They look at disks, connections and applied transactions, and share no code with the servers. They also
-//! check real servers, so no module below imports the simulation; `evidence` defines their input.
-
+#![doc = include_str!("../README.md")]
 #![forbid(unsafe_code)]
 #![allow(missing_docs, reason = "only the simulator uses this crate")]
 

@@ -1,5 +1,4 @@
-//! A simulated run as plain data: settings, profiles, operations, faults and scenario files.
-
+#![doc = include_str!("../README.md")]
 #![forbid(unsafe_code)]
 #![allow(missing_docs, reason = "only the simulator uses this crate")]
 

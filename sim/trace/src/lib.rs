@@ -1,5 +1,4 @@
-//! The trace of a simulated run, its diagrams and the debugger.
-
+#![doc = include_str!("../README.md")]
 #![forbid(unsafe_code)]
 #![allow(missing_docs, reason = "only the simulator uses this crate")]
 

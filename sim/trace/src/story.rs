@@ -8,11 +8,14 @@ use sim_script::options::{Options, Profile};
 /// How many notes a story shows.
 const EVENTS_MAX: usize = 6;
 
+pub const RULE_PREFIX: &str = "rule: ";
+pub const COMMAND_PREFIX: &str = "cargo xtask simulate";
+
 /// The setup, the rule, the observation, the preceding notes, and the command that reproduces the run.
 pub fn tell(options: &Options, drawn: &str, violation: &Violation, notes: &Notes) -> Vec<String> {
     let mut story = vec![
         format!("seed {} ({}): {drawn}", options.seed, options.profile),
-        format!("rule: {}", violation.rule),
+        format!("{RULE_PREFIX}{}", violation.rule),
         format!("seen: {}", violation.seen),
     ];
     if !violation.zxids.is_empty() {
@@ -41,7 +44,7 @@ pub fn command(options: &Options) -> String {
     } else {
         format!(" --profile {}", options.profile)
     };
-    format!("cargo xtask simulate --seed {}{profile}", options.seed)
+    format!("{COMMAND_PREFIX} --seed {}{profile}", options.seed)
 }
 
 /// The last notes about faults, and about the servers and clients concerned, in order.

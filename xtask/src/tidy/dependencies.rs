@@ -1,12 +1,11 @@
-//! What a pure crate may depend on: a short list of libraries, and the crates below it.
+//! Checks dependencies. A pure crate may use only a short list of libraries, and the crates below it.
 
 use super::{Findings, PURE};
 use anyhow::Result;
 use std::collections::BTreeSet;
 use xtask::{cargo, output};
 
-/// Libraries that build without std and are worth their weight. Without std `time` is a calendar and
-/// no clock.
+/// Allowed libraries; all build without std. Without std, `time` cannot read the clock.
 const LIBRARIES: [&str; 18] = [
     "adler2",
     "base64",
@@ -28,8 +27,7 @@ const LIBRARIES: [&str; 18] = [
     "xxhash-rust",
 ];
 
-/// For each pure crate, the crates of this workspace it may know. Types, then wire beside domain,
-/// then the two machines made of them; a wire crate may know a domain crate, never the reverse.
+/// The workspace crates that each pure crate may use. A wire crate may use a domain crate, never the reverse.
 const LAYERS: [(&str, &[&str]); 18] = [
     ("zk-types", &[]),
     ("auth", &["zk-types"]),
@@ -84,7 +82,7 @@ const LAYERS: [(&str, &[&str]); 18] = [
     ),
 ];
 
-/// Libraries one might reach for, why a pure crate cannot have them, and what it takes instead.
+/// Common libraries that a pure crate may not use, with the reason and the replacement.
 const INSTEAD: [(&str, &str, &str); 15] = [
     (
         "ahash",
@@ -115,7 +113,7 @@ const INSTEAD: [(&str, &str, &str); 15] = [
     ),
     (
         "indexmap",
-        "its hasher is seeded by chance",
+        "its hasher is seeded randomly",
         "alloc::collections::BTreeMap",
     ),
     ("log", "it is a global", "an event among the outputs"),
@@ -147,11 +145,27 @@ const INSTEAD: [(&str, &str, &str); 15] = [
     ),
 ];
 
-/// What a crate must not make its users compile, even indirectly.
-const KEPT_OUT: [(&str, &[&str]); 3] = [
+/// Dependencies that a crate must not have, even indirectly.
+const KEPT_OUT: [(&str, &[&str]); 6] = [
+    // The oracles must not share the server's bugs, and must also work on real servers.
+    ("sim-oracles", &["replica"]),
+    ("sim-script", &["replica"]),
+    ("sim-trace", &["replica"]),
     ("wal-fs", &["replica", "mio", "rustls", "tokio"]),
     ("shell-smol", &["mio", "ring", "rustls", "tokio"]),
     ("shell-tokio", &["shell-std"]),
+];
+
+/// Unpublished packages, which libraries may use only in their tests.
+const TOOLS: [&str; 8] = [
+    "sim",
+    "sim-engine",
+    "sim-oracles",
+    "sim-script",
+    "sim-trace",
+    "load",
+    "workbench",
+    "xtask",
 ];
 
 pub(super) fn check(findings: &mut Findings) -> Result<()> {
@@ -173,7 +187,7 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
                 if !allowed.contains(&dependency.as_str()) {
                     findings.error(format!(
                         "{name} depends on {dependency}: dependencies point one way, \
-                         types ← wire ← domain ← replica ← shells; {name} may know {}",
+                         types ← wire ← domain ← replica ← shells; {name} may use {}",
                         listed(allowed)
                     ));
                 }
@@ -182,16 +196,9 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
             }
         }
     }
-    let tools = ["load", "workbench", "xtask"];
-    for name in members
-        .iter()
-        .filter(|name| !tools.contains(&name.as_str()))
-    {
-        let forbidden = ["sim", "load", "workbench", "xtask"];
-        for dependency in direct(name)?
-            .iter()
-            .filter(|all| forbidden.contains(&all.as_str()))
-        {
+    let is_tool = |name: &&String| TOOLS.contains(&name.as_str());
+    for name in members.iter().filter(|name| !is_tool(name)) {
+        for dependency in direct(name)?.iter().filter(is_tool) {
             findings.error(format!(
                 "{name} depends on {dependency}, which is a tool, not a library"
             ));
@@ -296,21 +303,21 @@ mod tests {
                     .expect("a layer names pure crates");
                 assert!(
                     !theirs.contains(&name),
-                    "{name} and {other} know each other"
+                    "{name} and {other} depend on each other"
                 );
             }
         }
     }
 
     #[test]
-    fn domain_crates_never_know_wire_crates() {
+    fn domain_crates_never_use_wire_crates() {
         for domain in ["auth", "znode-tree", "watch", "session", "zab-core", "wal"] {
             let (_, below) = LAYERS
                 .iter()
                 .find(|(of, _)| *of == domain)
                 .expect("a domain crate is pure");
             for wire in ["jute", "zk-proto", "quorum-proto"] {
-                assert!(!below.contains(&wire), "{domain} knows {wire}");
+                assert!(!below.contains(&wire), "{domain} depends on {wire}");
             }
         }
     }

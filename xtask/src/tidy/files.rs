@@ -72,6 +72,7 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
     {
         if folder
             .strip_prefix("crates/")
+            .or_else(|| folder.strip_prefix("sim/"))
             .is_some_and(|name| !name.contains('/'))
         {
             check_readme(folder, findings);

@@ -29,6 +29,9 @@ const CHECKED_CRATES: [&str; 14] = [
     "zoo-cfg",
 ];
 
+const CHECKED_SIMULATOR_CRATES: [&str; 4] =
+    ["sim/engine", "sim/oracles", "sim/script", "sim/trace"];
+
 /// The directory and struct name of each state machine in `replica`. Only `replica.rs` may connect them.
 const MACHINES: [(&str, &str); 5] = [
     ("endpoints", "Endpoints"),
@@ -43,8 +46,13 @@ type Module = Vec<String>;
 
 pub(super) fn check(findings: &mut Findings) -> Result<()> {
     let names = tracked()?;
-    for name in CHECKED_CRATES {
-        let folder = format!("crates/{name}/src/");
+    let crates = CHECKED_CRATES.map(|name| format!("crates/{name}"));
+    for name in crates
+        .iter()
+        .map(String::as_str)
+        .chain(CHECKED_SIMULATOR_CRATES)
+    {
+        let folder = format!("{name}/src/");
         let mut sources = BTreeMap::new();
         for file in names.iter().filter(|file| file.ends_with(".rs")) {
             if let Some(path) = file.strip_prefix(&folder) {
@@ -53,11 +61,11 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
         }
         let uses = uses(&sources);
         for cycle in cycles(&uses) {
-            findings.error(format!("crates/{name}: {cycle}"));
+            findings.error(format!("{name}: {cycle}"));
         }
-        if name == "replica" {
+        if name == "crates/replica" {
             for message in isolation_errors(&uses, &sources) {
-                findings.error(format!("crates/{name}: {message}"));
+                findings.error(format!("{name}: {message}"));
             }
         }
     }

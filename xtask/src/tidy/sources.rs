@@ -60,11 +60,6 @@ pub(super) fn check(findings: &mut Findings) -> Result<()> {
                 findings.error(format!("{name}:{finding}"));
             }
         }
-        if !is_test && name.starts_with("sim/src/oracles") {
-            for finding in simulator_imports(text) {
-                findings.error(format!("{name}:{finding}"));
-            }
-        }
     }
     Ok(())
 }
@@ -150,20 +145,6 @@ fn impure_uses(text: &str) -> impl Iterator<Item = String> {
         })
 }
 
-/// Finds an oracle's imports from the rest of the simulator, outside tests. Oracles must also work on real servers.
-fn simulator_imports(text: &str) -> impl Iterator<Item = String> {
-    numbered(text)
-        .take_while(|(_, line)| line.trim() != "mod tests {")
-        .filter(|(_, line)| line.contains("crate::") && !line.contains("crate::oracle"))
-        .filter(|(_, line)| !line.contains("crate::collections"))
-        .map(|(number, line)| {
-            format!(
-                "{number}: an oracle depends on the simulation it checks: {}",
-                line.trim()
-            )
-        })
-}
-
 fn numbered(text: &str) -> impl Iterator<Item = (usize, &str)> {
     text.lines()
         .enumerate()
@@ -207,13 +188,6 @@ mod tests {
             "crates/a/src/cluster"
         ));
         assert!(!belongs("crates/a/src/clusters.rs", "crates/a/src/cluster"));
-    }
-
-    #[test]
-    fn an_oracle_that_imports_the_simulator_is_found() {
-        let text = "use crate::oracle::wire::Tap;\nuse crate::world::World;\n";
-        let found: Vec<String> = simulator_imports(text).collect();
-        assert!(found.len() == 1 && found[0].starts_with("2: "), "{found:?}");
     }
 
     #[test]

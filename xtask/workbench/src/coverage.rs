@@ -25,7 +25,15 @@ const CRATES: [&str; 8] = [
 ];
 
 /// Generic and inlined code is counted only if the crate that instantiates it is instrumented too.
-const CALLERS: [&str; 3] = ["sim", "sim-core", "recording"];
+const CALLERS: [&str; 7] = [
+    "sim",
+    "sim-engine",
+    "sim-oracles",
+    "sim-script",
+    "sim-trace",
+    "sim-core",
+    "recording",
+];
 
 /// Set while cargo calls this program as its compiler wrapper.
 const WRAPPER: &str = "VIVARIUM_COVERAGE_WRAPPER";
@@ -103,7 +111,7 @@ fn tool(name: &str) -> Result<PathBuf> {
         let fits = |candidate: &String| {
             exists(candidate)
                 && output(program(candidate).arg("--version"))
-                    .is_ok_and(|said| said.contains(&format!("version {major}.")))
+                    .is_ok_and(|version| version.contains(&format!("version {major}.")))
         };
         let candidates = [name.to_owned(), format!("{name}-{major}")];
         let found = candidates.into_iter().find(fits).with_context(|| {

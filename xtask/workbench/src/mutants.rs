@@ -3,10 +3,11 @@
 
 mod table;
 
-use self::table::{Killer, Table};
+use self::table::Table;
 use crate::process::{build_mutants, cargo, output, program, root, with_mutants};
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use clap::Args;
+use serde::Deserialize;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs;
@@ -16,7 +17,7 @@ use std::sync::{Mutex, mpsc};
 use std::thread;
 use std::time::Instant;
 
-/// Twenty that die soon, from every crate that has one and by many rules.
+/// Twenty mutants that are detected quickly, from many crates and by many rules.
 const QUICK: [&str; 20] = [
     "ack-before-durable",
     "change-keeps-the-mzxid",
@@ -43,12 +44,18 @@ const QUICK: [&str; 20] = [
 /// Which mutants to try, and how.
 #[derive(Args)]
 pub(crate) struct Options {
-    /// How many seeds to try for each mutant.
-    #[arg(long, default_value_t = 1_000)]
-    seeds: u64,
-    /// The profile of the runs. Some mutants need a profile of their own, which is chosen automatically.
-    #[arg(long, default_value = "swarm")]
-    profile: String,
+    /// The CPU time after which a mutant counts as a survivor. The default is 60, or no limit with --seeds.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    seconds: Option<u64>,
+    /// Try at most this many seeds for each mutant.
+    #[arg(long, value_name = "N")]
+    seeds: Option<u64>,
+    /// The first seed.
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    from: u64,
+    /// Run only this profile, instead of all profiles in the order of `fleet`.
+    #[arg(long)]
+    profile: Option<String>,
     /// Try only these mutants, separated by commas.
     #[arg(long, value_delimiter = ',', conflicts_with = "quick")]
     only: Vec<String>,
@@ -61,7 +68,7 @@ pub(crate) struct Options {
     /// How many mutants to try in parallel. The default is the number of cores.
     #[arg(long)]
     jobs: Option<usize>,
-    /// Write the seeds and rules that killed them into sim/mutants.md.
+    /// Write the rules that killed them into sim/mutants.md.
     #[arg(long, conflicts_with = "profile")]
     bless: bool,
     /// Print one JSON object per mutant instead of text.
@@ -69,18 +76,30 @@ pub(crate) struct Options {
     json: bool,
 }
 
-/// What became of one mutant.
-struct Hunted {
+/// The result for one mutant.
+struct Outcome {
     name: String,
-    /// The crate whose code it is.
     package: String,
-    /// The seeds that noticed, in the order in which they were asked, and the rules they broke. A crate's tests have no
-    /// seed.
-    kills: Vec<(Option<u64>, String)>,
+    search: Search,
     seconds: f64,
 }
 
-/// Hunts; fails when a mutant survives.
+/// The output of `simulate fleet --mutant NAME --json`.
+#[derive(Deserialize)]
+struct Search {
+    kills: Vec<Kill>,
+    cpu_seconds: f64,
+}
+
+/// A run that detected the mutant. A crate's tests have neither a seed nor a profile.
+#[derive(Deserialize)]
+struct Kill {
+    seed: Option<u64>,
+    profile: Option<String>,
+    rule: String,
+}
+
+/// Fails if a mutant survives.
 pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     let mut mutants = mutants()?;
     let quick: Vec<String> = QUICK.iter().map(|&name| name.to_owned()).collect();
@@ -93,32 +112,33 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     }
     mutants.retain(|name, _| only.is_empty() || only.contains(name));
     let simulator = build_mutants()?;
-    let started = Instant::now();
     let table = Table::load()?;
     let mut blessed = table.clone();
     if !options.json {
-        println!("{:<44} {:<12} {:>6}  rule", "mutant", "crate", "seed");
+        println!(
+            "{:<44} {:<12} {:>6}  {:<18} rule",
+            "mutant", "crate", "CPU s", "run"
+        );
     }
     let mut survivors = Vec::new();
+    let mut cpu_seconds = 0.0;
     let count = mutants.len();
-    side_by_side(options, &simulator, mutants, &table, |hunted| {
-        print(options, &hunted);
-        match hunted.kills.first() {
-            Some((Some(seed), rule)) => blessed.note(&hunted.name, *seed, rule),
-            Some((None, _)) => {}
-            None => survivors.push(hunted.name),
+    in_parallel(options, &simulator, mutants, &table, |outcome| {
+        print(options, &outcome);
+        cpu_seconds += outcome.search.cpu_seconds;
+        match outcome.search.kills.first() {
+            Some(kill) if kill.seed.is_some() => blessed.set_rule(&outcome.name, &kill.rule),
+            Some(_) => {}
+            None => survivors.push(outcome.name),
         }
     })?;
     if options.bless {
         blessed.save()?;
     }
     if !options.json {
+        let killed = count - survivors.len();
         println!(
-            "{} of {count} mutants killed, by tests or within {} runs of {} each, in {} s",
-            count - survivors.len(),
-            options.seeds,
-            options.profile,
-            started.elapsed().as_secs(),
+            "{killed} of {count} mutants killed; the runs took {cpu_seconds:.1} s of CPU time"
         );
         for name in &survivors {
             println!("{name} survived");
@@ -131,45 +151,47 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     })
 }
 
-fn print(options: &Options, hunted: &Hunted) {
-    let rules: BTreeSet<&str> = hunted.kills.iter().map(|(_, rule)| &**rule).collect();
-    let first = hunted.kills.first();
+fn print(options: &Options, outcome: &Outcome) {
+    let Outcome { name, package, .. } = outcome;
+    let Search { kills, cpu_seconds } = &outcome.search;
+    let rules: BTreeSet<&str> = kills.iter().map(|kill| kill.rule.as_str()).collect();
+    let first = kills.first();
+    let seed = first.and_then(|kill| kill.seed);
+    let profile = first.and_then(|kill| kill.profile.as_deref());
+    let profile = profile.or(options.profile.as_deref()).unwrap_or("all");
     if options.json {
         let object = json!({
-            "mutant": hunted.name,
-            "crate": hunted.package,
-            "profile": options.profile,
+            "mutant": name,
+            "crate": package,
+            "profile": profile,
             "killed": first.is_some(),
-            "seed": first.and_then(|(seed, _)| *seed),
-            "rule": first.map(|(_, rule)| rule),
+            "seed": seed,
+            "rule": first.map(|kill| &kill.rule),
             "rules": rules,
-            "seeds_that_notice": options.count.then_some(hunted.kills.len()),
+            "seeds_that_notice": options.count.then_some(kills.len()),
             "seeds_at_most": options.seeds,
-            "seconds": hunted.seconds,
+            "seconds": outcome.seconds,
+            "cpu_seconds": cpu_seconds,
         });
         println!("{object}");
         return;
     }
-    let (name, package) = (&hunted.name, &hunted.package);
-    match first {
-        None => println!("{name:<44} {package:<12} {:>6}  survived", "-"),
-        Some((None, tests)) => println!("{name:<44} {package:<12} {:>6}  {tests}", "-"),
-        Some((Some(seed), _)) if options.count => {
-            let kills = hunted.kills.len();
-            let rules: Vec<&str> = rules.into_iter().collect();
-            let rules = rules.join(" / ");
-            println!("{name:<44} {package:<12} {seed:>6}  {kills} seeds: {rules}");
-        }
-        Some((Some(seed), rule)) => println!("{name:<44} {package:<12} {seed:>6}  {rule}"),
-    }
+    let run = seed.map_or_else(|| "-".to_owned(), |seed| format!("{profile} {seed}"));
+    let rules = Vec::from_iter(rules).join(" / ");
+    let result = match kills.len() {
+        0 => "survived".to_owned(),
+        count if options.count => format!("{count} seeds: {rules}"),
+        _ => rules,
+    };
+    println!("{name:<44} {package:<12} {cpu_seconds:>6.1}  {run:<18} {result}");
 }
 
-fn side_by_side(
+fn in_parallel(
     options: &Options,
     simulator: &Path,
     mutants: BTreeMap<String, String>,
     table: &Table,
-    mut tell: impl FnMut(Hunted),
+    mut report: impl FnMut(Outcome),
 ) -> Result<()> {
     let jobs = options
         .jobs
@@ -181,106 +203,72 @@ fn side_by_side(
             let (sender, waiting) = (sender.clone(), &waiting);
             scope.spawn(move || {
                 loop {
-                    let next = waiting.lock().expect("nobody panics").pop_front();
+                    let next = waiting.lock().expect("no thread panics").pop_front();
                     let Some((name, package)) = next else {
                         return;
                     };
-                    let hunted = match table.killer(&name) {
-                        Some(Killer::Tests(tested)) if !options.count => {
-                            hunt_by_tests(name, package, tested)
-                        }
-                        Some(Killer::Seed(seed)) => {
-                            hunt(options, simulator, name, package, Some(seed))
-                        }
-                        Some(Killer::Tests(_)) | None => {
-                            hunt(options, simulator, name, package, None)
-                        }
+                    let started = Instant::now();
+                    let search = match table.tested_by(&name).filter(|_| !options.count) {
+                        Some(tested) => search_tests(&name, tested),
+                        None => search_runs(options, simulator, &name),
                     };
-                    if sender.send(hunted).is_err() {
+                    let outcome = search.map(|search| Outcome {
+                        name,
+                        package,
+                        search,
+                        seconds: started.elapsed().as_secs_f64(),
+                    });
+                    if sender.send(outcome).is_err() {
                         return;
                     }
                 }
             });
         }
         drop(sender);
-        for hunted in receiver {
-            tell(hunted?);
+        for outcome in receiver {
+            report(outcome?);
         }
         Ok(())
     })
 }
 
-/// Runs seeds with one mutant switched on; in this mode the simulator prints
-/// `killed <seed> <rule>` for every one that fails and passes without the mutant.
-fn hunt(
-    options: &Options,
-    simulator: &Path,
-    name: String,
-    package: String,
-    first: Option<u64>,
-) -> Result<Hunted> {
-    let started = Instant::now();
-    // Only clients that follow recipes run this crate, and ask whether their session is certain.
-    let operations = ["members-", "restore-", "reconfig-", "refound-"];
-    let profile = if package == "recipes" || name.starts_with("certain-") {
-        "recipes"
-    } else if operations.iter().any(|start| name.starts_with(start)) {
-        "operator"
-    } else if package == "apache-peer" || name.contains("cutover") {
-        "migration"
-    } else {
-        &options.profile
-    };
+fn search_runs(options: &Options, simulator: &Path, name: &str) -> Result<Search> {
+    let default_seconds = options.seeds.map_or(60, |_| u64::MAX);
+    let seconds = options.seconds.unwrap_or(default_seconds);
     let mut command = program(simulator);
-    command.args(["--mutant", &name, "--profile", profile]);
-    command.args(["--seeds", &format!("0..{}", options.seeds)]);
-    if let Some(seed) = first.filter(|seed| *seed < options.seeds && !options.count) {
-        command.args(["--first", &seed.to_string()]);
-    }
-    if options.count {
-        command.arg("--count");
-    }
+    command.args(["fleet", "--json", "--mutant", name]);
+    command.arg(format!("--from={}", options.from));
+    command.arg(format!("--seconds={seconds}"));
+    command.args(options.seeds.map(|runs| format!("--runs={runs}")));
+    command.args(options.profile.iter().flat_map(|name| ["--profile", name]));
+    command.args(options.count.then_some("--count"));
     let output = command.output().context("cannot start the simulator")?;
-    let printed = String::from_utf8_lossy(&output.stdout);
-    let mut kills = Vec::new();
-    for line in printed.lines() {
-        let kill = line.strip_prefix("killed ").and_then(|rest| {
-            let (seed, rule) = rest.split_once(' ')?;
-            Some((Some(seed.parse().ok()?), rule.to_owned()))
-        });
-        match kill {
-            Some(kill) => kills.push(kill),
-            None => bail!("the simulator failed on {name}: {line}"),
-        }
-    }
-    ensure!(
-        !kills.is_empty() || output.status.success(),
-        "the simulator ended with {} on {name}: {}",
-        output.status,
-        String::from_utf8_lossy(&output.stderr)
-    );
-    Ok(Hunted {
-        name,
-        package,
-        kills,
-        seconds: started.elapsed().as_secs_f64(),
+    serde_json::from_slice(&output.stdout).with_context(|| {
+        format!(
+            "the simulator ended with {} on {name}: {}{}",
+            output.status,
+            String::from_utf8_lossy(&output.stdout),
+            String::from_utf8_lossy(&output.stderr)
+        )
     })
 }
 
 /// Runs the tests that the crate `tested` has for mutants. The tests print the name of each killed mutant.
-fn hunt_by_tests(name: String, package: String, tested: &str) -> Result<Hunted> {
+fn search_tests(name: &str, tested: &str) -> Result<Search> {
     static PRINTED: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
-    let started = Instant::now();
-    let mut by_package = PRINTED.lock().expect("nobody panics");
+    let mut by_package = PRINTED.lock().expect("no thread panics");
     if !by_package.contains_key(tested) {
         by_package.insert(tested.to_owned(), run_tests(tested)?);
     }
     let is_noticed = by_package[tested].contains(&format!("{name}: "));
-    Ok(Hunted {
-        name,
-        kills: Vec::from_iter(is_noticed.then(|| (None, format!("tests of `{tested}`")))),
-        package,
-        seconds: started.elapsed().as_secs_f64(),
+    let kill = is_noticed.then(|| Kill {
+        seed: None,
+        profile: None,
+        rule: format!("tests of `{tested}`"),
+    });
+    Ok(Search {
+        kills: Vec::from_iter(kill),
+        cpu_seconds: 0.0,
     })
 }
 
@@ -300,7 +288,7 @@ fn run_tests(package: &str) -> Result<String> {
     Ok(printed)
 }
 
-/// The names that stand in the sources of the crates, each with its crate.
+/// The mutants in the crates' sources, each with its crate.
 fn mutants() -> Result<BTreeMap<String, String>> {
     let listed = output(program("git").args(["ls-files", "--", "crates/*.rs"]))?;
     let mut names = BTreeMap::new();
@@ -334,17 +322,17 @@ mod tests {
 
     #[test]
     fn the_table_lists_the_mutants_of_the_sources_and_so_the_quick_ones() {
-        let there = mutants().unwrap();
+        let defined = mutants().unwrap();
         for name in QUICK {
-            assert!(there.contains_key(name), "{name}");
+            assert!(defined.contains_key(name), "{name}");
         }
         let table = Table::load().unwrap();
         let listed: BTreeSet<&str> = table.names().collect();
-        let there: BTreeSet<&str> = there.keys().map(String::as_str).collect();
-        let odd: Vec<_> = listed.symmetric_difference(&there).collect();
+        let defined: BTreeSet<&str> = defined.keys().map(String::as_str).collect();
+        let mismatched: Vec<_> = listed.symmetric_difference(&defined).collect();
         assert!(
-            odd.is_empty(),
-            "{odd:?}: in {TABLE} or in the sources alone"
+            mismatched.is_empty(),
+            "{mismatched:?}: in {TABLE} or in the sources alone"
         );
     }
 }

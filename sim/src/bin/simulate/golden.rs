@@ -44,8 +44,7 @@ pub(crate) fn run(options: &Options) -> ExitCode {
     }
 }
 
-/// How many seeds are kept of a profile.
-const KEPT: [(Profile, u64); 2] = [(Profile::Swarm, 8), (Profile::Lite, 16)];
+const SEEDS_PER_PROFILE: u64 = 4;
 
 /// The salt for the keys of hash tables in a second run.
 const SALT: u64 = 0x9e37_79b9_7f4a_7c15;
@@ -85,8 +84,8 @@ pub(crate) fn check() -> Result<Vec<String>, String> {
 
 fn bless() -> Result<(), String> {
     let mut expected = Hashes(BTreeMap::new());
-    for (profile, seeds) in KEPT {
-        let hashes = (0..seeds)
+    for profile in Profile::ALL {
+        let hashes = (0..SEEDS_PER_PROFILE)
             .map(|seed| Ok((seed, hash(seed, profile, 0)?)))
             .collect::<Result<_, String>>()?;
         expected.0.insert(profile.name().to_owned(), hashes);

@@ -3,11 +3,13 @@
 
 mod debugger;
 mod diagrams;
+mod failure;
 mod faults;
 mod fleet;
 mod golden;
-mod measured;
-#[cfg(mutants)]
+mod schedule;
+mod weights;
+
 mod mutant;
 mod reports;
 mod run;
@@ -67,6 +69,9 @@ Exit codes:
   14  two runs of one seed differed
   15  the simulator itself failed";
 
+const NO_MUTANTS: &str =
+    "this build has no mutants: run the command through `cargo xtask simulate`";
+
 #[derive(Subcommand)]
 enum Task {
     /// Run each seed twice, and check that both runs produce the same events.
@@ -75,7 +80,7 @@ enum Task {
     Faults(faults::Options),
     /// Repeat one predefined run, crashing each server in turn at each step.
     Sweep(sweep::Options),
-    /// Run seeds on all cores for a while, and write an HTML report.
+    /// Run all profiles on all cores for a while, and write an HTML report.
     Fleet(fleet::Options),
     /// Reduce a failing run to a short scenario.
     Shrink(scenarios::ShrinkOptions),
@@ -90,6 +95,8 @@ enum Task {
     Golden(golden::Options),
     /// Turn on each deliberate bug in turn, and search for a seed that detects it.
     Mutants,
+    /// Measure how many deliberate bugs each profile detects, and update its share of `fleet` in sim/weights.txt.
+    Weights(weights::Options),
     /// Measure the simulator's line coverage of the protocol crates.
     Coverage,
     /// Inject the faults of a seed or scenario into real servers, and apply the simulator's correctness checks.
@@ -120,6 +127,7 @@ fn main() -> ExitCode {
             println!("{text}");
             exit(verdict)
         }
+        Some(Task::Weights(options)) => weights::run(&options),
         Some(Task::Golden(options)) => golden::run(&options),
         Some(Task::Mutants | Task::Coverage | Task::Real) => internal_error(
             "this command builds other programs: run it through `cargo xtask simulate`",

@@ -1,40 +1,46 @@
-//! Switches a mutant on and looks for runs that notice.
+//! Runs a range of seeds with a mutant.
 
 use crate::run::Options;
 use crate::seeds::untraced;
-use crate::{diagrams, exit};
-use sim::Verdict;
+use crate::{diagrams, exit, failure};
+use sim::{Report, Verdict};
 use std::io;
 use std::process::ExitCode;
 
-/// Looks for one seed that notices the mutant, or for all such seeds. Prints `killed <seed> <rule>` for each.
-pub(crate) fn run(options: &Options) -> ExitCode {
-    let (known, mutant) = (options.first, options.mutant.as_deref().unwrap_or_default());
+/// Prints `killed <seed> <rule>` for the first seed that detects the mutant, or with `--count` for each.
+pub(crate) fn run(mutant: &str, options: &Options) -> ExitCode {
     let others = options
         .selection
         .seeds()
-        .filter(|seed| Some(*seed) != known);
-    let seeds = known.into_iter().chain(others);
-    let mut last = Verdict::Pass;
-    for kill in sim::hunt(mutant, options.selection.profile, seeds) {
-        println!("killed {} {}", kill.seed, kill.rule.replace('\n', " "));
-        last = kill.verdict;
-        if let Err(error) = show(&kill, options) {
+        .filter(|seed| Some(*seed) != options.first);
+    let seeds = options.first.into_iter().chain(others);
+    let runs = seeds.map(|seed| untraced(seed, options.selection.profile));
+    let mut verdict = Verdict::Pass;
+    for kill in sim::kills(mutant, runs) {
+        println!("killed {} {}", kill.seed, failure::rule(&kill));
+        verdict = kill.verdict;
+        if !options.count {
+            print!("{}", failure::details(&kill.story));
+        }
+        if let Err(error) = show(mutant, &kill, options) {
             println!("{error}");
         }
         if !options.count {
+            println!("{} --mutant {mutant}", failure::command(&kill));
             break;
         }
     }
-    exit(last)
+    if verdict == Verdict::Pass {
+        println!("{mutant} survived");
+    }
+    exit(verdict)
 }
 
-/// Shows what is wanted of a run in which a mutant died.
-fn show(kill: &sim::Kill, options: &Options) -> io::Result<()> {
+fn show(mutant: &str, kill: &Report, options: &Options) -> io::Result<()> {
     if options.views.is_empty() {
         return Ok(());
     }
-    let trace = diagrams::record(&untraced(kill.seed, kill.profile), &kill.mutant);
+    let trace = diagrams::record(&untraced(kill.seed, kill.profile), mutant);
     let trace = trace.ok_or_else(|| io::Error::other("the run cannot be recorded"))?;
     diagrams::show(&trace, &options.views)
 }

@@ -4,7 +4,7 @@ use crate::diagrams::{self, Views};
 use crate::reports::{json, reports};
 use crate::seeds::{Selection, now, output_directory, untraced};
 use crate::totals::{Totals, wrapped};
-use crate::{exit, internal_error, scenarios};
+use crate::{NO_MUTANTS, exit, failure, internal_error, scenarios};
 use clap::Args;
 use sim::{Report, Verdict};
 use std::path::PathBuf;
@@ -53,17 +53,14 @@ pub(crate) enum Mode {
 
 pub(crate) fn run(options: &Options, mode: Mode) -> ExitCode {
     if options.mutant.is_some() && cfg!(not(mutants)) {
-        return internal_error(
-            "this build has no mutants: run the command through `cargo xtask simulate`",
-        );
+        return internal_error(NO_MUTANTS);
     }
     if let Some(file) = &options.scenario {
         sim::activate(options.mutant.as_deref().unwrap_or_default());
-        return scenarios::play(file);
+        return scenarios::play(file, options.mutant.as_deref());
     }
-    #[cfg(mutants)]
-    if options.mutant.is_some() {
-        return crate::mutant::run(options);
+    if let Some(mutant) = &options.mutant {
+        return crate::mutant::run(mutant, options);
     }
     seeds(options, mode)
 }
@@ -94,11 +91,11 @@ fn seeds(options: &Options, mode: Mode) -> ExitCode {
         };
         let seconds = started.elapsed().as_secs_f64();
         if !is_one {
-            print!("{}", totals.words(&how, seconds));
-        } else if failures.is_empty() {
+            print!("{}", totals.headline(&how, seconds));
+        }
+        if failures.is_empty() {
             print!("{}", totals.details());
         }
-        print_failures(&failures, options);
     }
     if !options.views.is_empty()
         && let Err(error) = show_first(&failures, options)
@@ -106,7 +103,7 @@ fn seeds(options: &Options, mode: Mode) -> ExitCode {
         return internal_error(error);
     }
     if !options.json {
-        print_command(&failures);
+        print_failures(&failures, options);
     }
     exit(
         failures
@@ -139,19 +136,18 @@ fn print_one(report: &Report, options: &Options) {
     println!("Trace hash: {:032x}", report.trace_hash);
 }
 
-/// Tells the first stories, and keeps pictures of them.
+/// Prints the first failures in full, and saves their diagrams. The output ends with a command.
 fn print_failures(failures: &[Report], options: &Options) {
+    if failures.len() > STORIES_MAX {
+        let seeds: Vec<String> = failures
+            .iter()
+            .map(|report| report.seed.to_string())
+            .collect();
+        println!("\nFailed seeds: {}", seeds.join(" "));
+    }
     for report in failures.iter().take(STORIES_MAX) {
-        println!();
-        println!(
-            "seed {} failed ({:?}): {}",
-            report.seed,
-            report.verdict,
-            report.rule.as_deref().unwrap_or("unknown rule")
-        );
-        for line in &report.story {
-            println!("  {line}");
-        }
+        println!("\nseed {} failed: {}", report.seed, failure::rule(report));
+        print!("{}", failure::details(&report.story));
         match save_diagrams(report, options) {
             Ok(files) => {
                 for file in files {
@@ -160,24 +156,7 @@ fn print_failures(failures: &[Report], options: &Options) {
             }
             Err(error) => println!("  cannot write the diagrams: {error}"),
         }
-    }
-    if failures.len() > STORIES_MAX {
-        let more: Vec<String> = failures
-            .iter()
-            .skip(STORIES_MAX)
-            .map(|report| report.seed.to_string())
-            .collect();
-        println!("\nalso failed: {}", more.join(" "));
-    }
-}
-
-/// The last line of a failure is the command that repeats the first one.
-fn print_command(failures: &[Report]) {
-    if let Some(first) = failures.first() {
-        println!(
-            "\ncargo xtask simulate --seed {} --profile {}",
-            first.seed, first.profile
-        );
+        println!("{}", failure::command(report));
     }
 }
 

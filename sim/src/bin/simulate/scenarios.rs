@@ -1,7 +1,7 @@
 //! Scenarios at the command line: playing a scenario, and shrinking a failing seed to a scenario.
 
 use crate::seeds::{now, profile, seed, untraced};
-use crate::{exit, internal_error};
+use crate::{exit, failure, internal_error};
 use clap::Args;
 use sim::{Profile, Scenario, Verdict};
 use std::fs;
@@ -28,8 +28,8 @@ pub(crate) struct ShrinkOptions {
     out: Option<PathBuf>,
 }
 
-pub(crate) fn play(file: &Path) -> ExitCode {
-    run_file(file).map_or_else(internal_error, exit)
+pub(crate) fn play(file: &Path, mutant: Option<&str>) -> ExitCode {
+    run_file(file, mutant).map_or_else(internal_error, exit)
 }
 
 pub(crate) fn shrink(shrinking: &ShrinkOptions) -> ExitCode {
@@ -37,7 +37,7 @@ pub(crate) fn shrink(shrinking: &ShrinkOptions) -> ExitCode {
 }
 
 /// Runs a scenario, and prints its result and transcript.
-fn run_file(file: &Path) -> Result<Verdict, String> {
+fn run_file(file: &Path, mutant: Option<&str>) -> Result<Verdict, String> {
     let name = file.display();
     let text = fs::read_to_string(file).map_err(|error| format!("{name}: {error}"))?;
     let scenario = Scenario::read(&text).map_err(|error| format!("{name}: {error}"))?;
@@ -52,9 +52,15 @@ fn run_file(file: &Path) -> Result<Verdict, String> {
     if outcome.surprise.is_none() {
         return Ok(Verdict::Pass);
     }
-    for line in &outcome.report.story {
-        println!("{line}");
-    }
+    // The story's notes are already in the transcript.
+    let mut story = outcome.report.story;
+    story.retain(|line| line.starts_with(char::is_alphabetic));
+    print!("{}", failure::details(&story));
+    let mutant = mutant.map(|name| format!(" --mutant {name}"));
+    println!(
+        "cargo xtask simulate --scenario {name}{}",
+        mutant.unwrap_or_default()
+    );
     let verdict = outcome.report.verdict;
     let is_other = verdict == Verdict::Pass;
     Ok(if is_other { Verdict::Harness } else { verdict })
@@ -67,7 +73,7 @@ fn shrunk(shrinking: &ShrinkOptions) -> Result<Verdict, String> {
     let options = untraced(shrinking.seed, shrinking.profile);
     let has_time_left = &mut || now() < until;
     let shrunk = match &shrinking.mutant {
-        Some(mutant) => sim::shrink_hunt(mutant, &options, has_time_left),
+        Some(mutant) => sim::shrink_with_mutant(mutant, &options, has_time_left),
         None => sim::shrink(sim::record(&options).1, has_time_left, &mut |_| true),
     };
     let shrunk = shrunk.ok_or_else(|| {
@@ -76,9 +82,8 @@ fn shrunk(shrinking: &ShrinkOptions) -> Result<Verdict, String> {
             options.seed
         )
     })?;
-    for line in &shrunk.report.story {
-        println!("{line}");
-    }
+    println!("{}", failure::rule(&shrunk.report));
+    println!("{}", failure::details(&shrunk.report.story));
     let text = shrunk.scenario(options.seed).print()?;
     println!("{text}");
     if let Some(file) = &shrinking.out {

@@ -5,6 +5,7 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use sim::{Options, Profile, Tracing};
 use std::ops::Range;
 use std::path::PathBuf;
+use std::sync::LazyLock;
 use std::{env, fs};
 
 /// Independent runs, each decided by its seed.
@@ -98,20 +99,28 @@ pub(crate) fn output_directory() -> PathBuf {
     }
 }
 
-/// Milliseconds of computing that this thread has had; 0 where the system does not say.
+/// This thread's CPU time in milliseconds. Falls back to the wall clock on systems that do not report it.
 pub(crate) fn cpu_ms() -> f64 {
+    static START: LazyLock<std::time::Instant> = LazyLock::new(now);
     let stat = fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
-    let nanos = stat.split_whitespace().next();
-    let micros = nanos
-        .and_then(|nanos| nanos.parse::<u64>().ok())
-        .unwrap_or(0)
-        / 1_000;
-    micros as f64 / 1_000.0
+    match stat.split_whitespace().next().map(str::parse::<u64>) {
+        Some(Ok(nanos)) => (nanos / 1_000) as f64 / 1_000.0,
+        Some(Err(_)) | None => START.elapsed().as_secs_f64() * 1_000.0,
+    }
+}
+
+/// Yields items until this thread has used `seconds` more CPU time.
+pub(crate) fn for_cpu_seconds<I: IntoIterator>(
+    items: I,
+    seconds: f64,
+) -> impl Iterator<Item = I::Item> {
+    let end = cpu_ms() + seconds * 1_000.0;
+    items.into_iter().take_while(move |_| cpu_ms() < end)
 }
 
 #[expect(
     clippy::disallowed_methods,
-    reason = "says how long the worlds took; steers nothing"
+    reason = "limits searches, and never affects a run"
 )]
 pub(crate) fn now() -> std::time::Instant {
     std::time::Instant::now()

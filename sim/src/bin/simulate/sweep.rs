@@ -101,9 +101,6 @@ pub(crate) fn run(options: &Options, directory: &Path) -> Verdict {
     } else {
         println!("{}", summary_text(&summary));
         print_failures(&failures, options, directory);
-        if let Some(first) = failures.first() {
-            println!("{}", command(first, options));
-        }
     }
     let first = failures.first();
     first.map_or(Verdict::Pass, |crash| crash.report.verdict)
@@ -166,8 +163,12 @@ fn line(crash: &CrashRun) -> String {
 }
 
 fn print_failures(failures: &[CrashRun], options: &Options, directory: &Path) {
+    for crash in failures.iter().skip(STORIES_MAX) {
+        let rule = crash.report.rule.as_deref().unwrap_or("unknown rule");
+        println!("{}: {rule}", description(crash));
+    }
     for crash in failures.iter().take(STORIES_MAX) {
-        println!("{}", description(crash));
+        println!("\n{}", description(crash));
         for line in &crash.report.story {
             println!("  {line}");
         }
@@ -179,11 +180,7 @@ fn print_failures(failures: &[CrashRun], options: &Options, directory: &Path) {
                 Err(error) => println!("  cannot write the diagrams: {error}"),
             }
         }
-        println!("  {}\n", command(crash, options));
-    }
-    for crash in failures.iter().skip(STORIES_MAX) {
-        let rule = crash.report.rule.as_deref().unwrap_or("unknown rule");
-        println!("{}: {rule}", description(crash));
+        println!("{}", command(crash, options));
     }
 }
 

@@ -1,11 +1,14 @@
 //! The summary of one run or of many.
 
 use sim::{FaultKind, Recoveries, Report};
-use std::collections::{BTreeMap, BTreeSet};
+use sim_oracles::rule::{Family, Rule, Tally};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::sync::LazyLock;
 
-/// The greatest number of kinds of faults that a line names; further kinds are only counted.
+/// How many kinds of faults, or rules, a line names; the rest are only counted.
 const KINDS_NAMED: usize = 6;
+const RULES_NAMED: usize = 4;
 
 /// The width at which lists are wrapped.
 const COLUMNS: usize = 100;
@@ -19,11 +22,11 @@ pub(crate) struct Totals {
     sim_ms: u64,
     client_ops: u64,
     txns: u64,
-    exercised: BTreeSet<&'static str>,
-    /// How often each kind of fault struck, by its heading in `sim/faults.md`.
+    pub(crate) rules: Tally,
+    /// How often each kind of fault was injected, by its heading in `sim/faults.md`.
     faults: BTreeMap<&'static str, BTreeMap<&'static str, u64>>,
     /// Combines the trace hashes, in the order of the seeds.
-    chain: u128,
+    trace_hash: u128,
     pub(crate) recoveries: Recoveries,
 }
 
@@ -35,17 +38,17 @@ impl Totals {
         self.sim_ms += report.sim_ms;
         self.client_ops += report.client_ops;
         self.txns += report.txns;
-        self.exercised.extend(&report.exercised);
+        self.rules.merge(&report.rules);
         for (family, name, times) in injected(report) {
             let family = self.faults.entry(family).or_default();
             *family.entry(name).or_default() += times;
         }
-        self.chain = self.chain.rotate_left(1) ^ report.trace_hash;
+        self.trace_hash = self.trace_hash.rotate_left(1) ^ report.trace_hash;
         self.recoveries.add(&report.recovery);
     }
 
-    /// The verdict, the size of the runs, and the details.
-    pub(crate) fn words(&self, how: &str, seconds: f64) -> String {
+    /// The verdict and the size of the runs.
+    pub(crate) fn headline(&self, how: &str, seconds: f64) -> String {
         let verdict = match self.runs - self.passed {
             0 => format!("Passed: all {} runs", self.runs),
             failed => format!("FAILED: {failed} of {} runs", self.runs),
@@ -53,27 +56,21 @@ impl Totals {
         format!(
             "{verdict} ({how}) in {seconds:.1} s\n\
              Ran {} operations and {} transactions in {} s of simulated time ({} events).\n\
-             Combined trace hash: {:032x}\n{}",
+             Combined trace hash: {:032x}\n",
             self.client_ops,
             self.txns,
             self.sim_ms / 1000,
             self.events,
-            self.chain,
-            self.details()
+            self.trace_hash,
         )
     }
 
     /// The faults, the rules, and how soon service came back.
     pub(crate) fn details(&self) -> String {
-        [
-            self.faults_in_words(),
-            self.rules_in_words(),
-            self.recovery_in_words(),
-        ]
-        .concat()
+        [self.faults_text(), self.rules_text(), self.recovery_text()].concat()
     }
 
-    fn faults_in_words(&self) -> String {
+    pub(crate) fn faults_text(&self) -> String {
         if self.faults.is_empty() {
             return "No faults were injected.\n".to_owned();
         }
@@ -101,31 +98,29 @@ impl Totals {
         lines
     }
 
-    /// The rules that the runs exercised, by the headings of their tables.
-    fn rules_in_words(&self) -> String {
-        let mut lines = String::new();
-        for family in sim::rules() {
-            let stretches = family.rules.split(|rule| !self.exercised.contains(rule));
-            let stretches = stretches.flat_map(|rules| rules.chunk_by(|a, b| is_next(a, b)));
-            let stretches: Vec<String> = stretches
-                .map(|rules| match rules {
-                    [first, _, .., last] => format!("{first}-{last}"),
-                    _ => rules.join(", "),
-                })
+    /// One line for each family of rules, naming those that were checked most often.
+    fn rules_text(&self) -> String {
+        let mut rules = Rule::ALL.to_vec();
+        rules.retain(|rule| rule.family() != Family::Harness && self.rules.checked(*rule) > 0);
+        rules.sort_by_key(|rule| (rule.family(), std::cmp::Reverse(self.rules.checked(*rule))));
+        let mut text = format!("Checked {} rules (sim/oracles.md):\n", rules.len());
+        for family in rules.chunk_by(|a, b| a.family() == b.family()) {
+            let names: Vec<&str> = family
+                .iter()
+                .take(RULES_NAMED)
+                .map(|rule| rule.name())
                 .collect();
-            if !stretches.is_empty() {
-                let head = format!("  {}: ", family.name);
-                lines.push_str(&wrapped(&head, &stretches.join(", ")));
-            }
+            let list = match family.len() - names.len() {
+                0 => names.join(", "),
+                more => format!("{} and {more} more", names.join(", ")),
+            };
+            text.push_str(&wrapped(&format!("  {}: ", family[0].family()), &list));
         }
-        if !lines.is_empty() {
-            lines.insert_str(0, "Rules exercised (sim/oracles.md):\n");
-        }
-        lines
+        text
     }
 
     /// How soon service came back after the last fault, one line for each stage.
-    fn recovery_in_words(&self) -> String {
+    pub(crate) fn recovery_text(&self) -> String {
         let mut lines = String::new();
         for (stage, found) in self.recoveries.distributions() {
             writeln!(lines, "  {stage}: {found}").expect("writing to a string cannot fail");
@@ -137,13 +132,7 @@ impl Totals {
     }
 }
 
-/// Whether two rules of a family have consecutive numbers.
-fn is_next(rule: &str, next: &str) -> bool {
-    let number = |rule: &str| rule.get(1..)?.parse::<u32>().ok();
-    number(rule).map(|number| number + 1) == number(next)
-}
-
-/// A list behind a heading, broken into lines after commas.
+/// A list after a heading, wrapped at commas.
 pub(crate) fn wrapped(head: &str, list: &str) -> String {
     let (mut text, mut line) = (String::new(), head.to_owned());
     for item in list.split_inclusive(", ") {
@@ -156,12 +145,12 @@ pub(crate) fn wrapped(head: &str, list: &str) -> String {
     text + &line + "\n"
 }
 
-/// The faults that struck in a run: heading, name and times.
-pub(crate) fn injected(report: &Report) -> impl Iterator<Item = (&'static str, &'static str, u64)> {
-    let catalogue = sim::catalogue();
+/// A run's faults: family, name and count.
+fn injected(report: &Report) -> impl Iterator<Item = (&'static str, &'static str, u64)> {
+    static CATALOGUE: LazyLock<Vec<sim::CatalogueEntry>> = LazyLock::new(sim::catalogue);
     FaultKind::names().filter_map(move |name| {
         let times = report.faults.get(name).filter(|times| **times > 0)?;
-        let kind = catalogue.iter().find(|kind| kind.counters.contains(&name));
+        let kind = CATALOGUE.iter().find(|kind| kind.counters.contains(&name));
         Some((kind.map_or("Others", |kind| kind.family), name, *times))
     })
 }
@@ -172,18 +161,17 @@ mod tests {
     use sim::Options;
 
     #[test]
-    fn a_summary_has_the_verdict_first_and_only_the_exercised_rules() {
+    fn a_summary_counts_failures_and_faults_but_no_other_events() {
         let mut report = Report::of_harness(&Options::seed(7), "");
         report.faults.insert("cut", 3);
         report.faults.insert("bytes swallowed", 45_000);
-        report.exercised = ["D1", "D2", "D3", "D5", "L1"].into();
         let mut totals = Totals::default();
         totals.add(&report);
-        let words = totals.words("once", 1.0);
-        assert!(words.contains("  Network: 3 (cut 3)\n"), "{words}");
-        assert!(!words.contains("45000"), "{words}");
-        assert!(words.starts_with("FAILED: 1 of 1 runs"), "{words}");
-        let rules = "):\n  Disks: D1-D3, D5\n  Liveness: L1\n";
-        assert!(words.ends_with(rules), "{words}");
+        assert!(
+            totals
+                .headline("once", 1.0)
+                .starts_with("FAILED: 1 of 1 runs")
+        );
+        assert!(totals.faults_text().ends_with(":\n  Network: 3 (cut 3)\n"));
     }
 }

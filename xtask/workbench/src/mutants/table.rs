@@ -6,15 +6,7 @@ use std::fs;
 
 pub(super) const TABLE: &str = "sim/mutants.md";
 
-/// What killed a mutant when the table was written.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Killer<'t> {
-    Seed(u64),
-    /// The tests of this crate, because simulated runs seldom reach the mutant.
-    Tests(&'t str),
-}
-
-/// The lines of the page. A row begins with the name of a mutant, and ends with a seed and a rule.
+/// The lines of the page. A row begins with the name of a mutant, and ends with a rule that kills it.
 #[derive(Clone)]
 pub(super) struct Table(Vec<String>);
 
@@ -33,19 +25,18 @@ impl Table {
         self.0.iter().filter_map(|line| name_in(line))
     }
 
-    pub(super) fn killer(&self, name: &str) -> Option<Killer<'_>> {
+    /// The crate whose tests must kill the mutant, if simulated runs seldom reach it.
+    pub(super) fn tested_by(&self, name: &str) -> Option<&str> {
         let row = self.0.iter().find(|line| name_in(line) == Some(name))?;
-        let (_, seed, rule) = cells(row)?;
-        if let Some(rest) = rule.strip_prefix("tests of `") {
-            return rest.split('`').next().map(Killer::Tests);
-        }
-        seed.parse().ok().map(Killer::Seed)
+        row.split_once("| tests of `")?.1.split('`').next()
     }
 
-    pub(super) fn note(&mut self, name: &str, seed: u64, rule: &str) {
+    /// Records the rule's id and name; its sentence is in `sim/oracles.md`.
+    pub(super) fn set_rule(&mut self, name: &str, rule: &str) {
+        let title = rule.split_once(':').map_or(rule, |(title, _)| title);
         for row in self.0.iter_mut().filter(|line| name_in(line) == Some(name)) {
-            if let Some((front, ..)) = cells(row) {
-                *row = format!("{front}| {seed} | {rule} |");
+            if let Some((front, _)) = row.trim_end_matches('|').rsplit_once('|') {
+                *row = format!("{front}| {title} |");
             }
         }
     }
@@ -55,28 +46,17 @@ fn name_in(line: &str) -> Option<&str> {
     line.strip_prefix("| `")?.split('`').next()
 }
 
-/// The front of a row, its seed and its rule.
-fn cells(row: &str) -> Option<(&str, &str, &str)> {
-    let (rest, rule) = row.strip_suffix('|')?.rsplit_once('|')?;
-    let (front, seed) = rest.rsplit_once('|')?;
-    Some((front, seed.trim(), rule.trim()))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_row_remembers_its_killer() {
-        let rows = [
-            "| `a` | x | | 7 | S1 old |",
-            "| `ab` | y | | | tests of `wal` |",
-        ];
+    fn a_row_ends_with_a_rule_or_a_crates_tests() {
+        let rows = ["| `a` | x | | S1 old |", "| `ab` | y | | tests of `wal` |"];
         let mut table = Table(rows.map(str::to_owned).into());
-        assert_eq!(table.killer("a"), Some(Killer::Seed(7)));
-        assert_eq!(table.killer("ab"), Some(Killer::Tests("wal")));
-        assert_eq!(table.killer("b"), None);
-        table.note("a", 9, "S2 new");
-        assert_eq!(table.0, ["| `a` | x | | 9 | S2 new |", rows[1]]);
+        assert_eq!(table.tested_by("a"), None);
+        assert_eq!(table.tested_by("ab"), Some("wal"));
+        table.set_rule("a", "S2 new: a sentence");
+        assert_eq!(table.0, ["| `a` | x | | S2 new |", rows[1]]);
     }
 }

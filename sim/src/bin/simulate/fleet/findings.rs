@@ -1,13 +1,15 @@
 //! The state that `fleet` saves: failures by signature, and the next seed.
 
+use crate::failure;
 use serde::{Deserialize, Serialize};
 use sim::{Profile, Report, Verdict};
+use std::fmt;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 /// The greatest number of seeds listed for a failure.
-const NAMED_MAX: usize = 12;
+const SEEDS_MAX: usize = 12;
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Findings {
@@ -26,17 +28,18 @@ pub(crate) struct Failure {
     pub(crate) verdict: Verdict,
     pub(crate) rule: String,
     /// Seeds with this failure; the seed with the fewest events comes first.
-    pub(crate) worlds: Vec<(Profile, u64)>,
+    #[serde(rename = "worlds")]
+    pub(crate) runs: Vec<(Profile, u64)>,
     pub(crate) events: u64,
     pub(crate) times: u64,
     pub(crate) story: Vec<String>,
 }
 
 impl Findings {
-    pub(crate) fn starting_with(round: u64) -> Self {
+    pub(crate) fn starting_with(seed: u64) -> Self {
         Findings {
-            first: round,
-            next: round,
+            first: seed,
+            next: seed,
             failures: Vec::new(),
         }
     }
@@ -65,7 +68,7 @@ impl Findings {
 
     pub(crate) fn save(&self, directory: &Path) -> Result<(), String> {
         let text = serde_json::to_string_pretty(self).expect("plain data serialises");
-        super::put(&Findings::file(directory), &text)
+        super::write_atomically(&Findings::file(directory), &text)
     }
 
     /// Returns whether the run failed.
@@ -96,7 +99,7 @@ impl Failure {
             signature: report.signature.clone().unwrap_or_else(|| rule.clone()),
             verdict: report.verdict,
             rule,
-            worlds: vec![(report.profile, report.seed)],
+            runs: vec![(report.profile, report.seed)],
             events: report.events,
             times: 1,
             story: report.story.clone(),
@@ -110,25 +113,30 @@ impl Failure {
             (self.clone(), other)
         };
         first.times += second.times;
-        for untraced in second.worlds {
-            if !first.worlds.contains(&untraced) {
-                first.worlds.push(untraced);
+        for run in second.runs {
+            if !first.runs.contains(&run) {
+                first.runs.push(run);
             }
         }
-        first.worlds.truncate(NAMED_MAX);
+        first.runs.truncate(SEEDS_MAX);
         *self = first;
     }
 
     fn options(&self) -> String {
-        let (profile, seed) = self.worlds[0];
+        let (profile, seed) = self.runs[0];
         format!("--seed {seed} --profile {profile}")
     }
 
     pub(crate) fn command(&self) -> String {
-        format!("cargo xtask simulate {}", self.options())
+        let twice = if self.verdict == Verdict::Nondeterminism {
+            "twice "
+        } else {
+            ""
+        };
+        format!("cargo xtask simulate {twice}{}", self.options())
     }
 
-    pub(crate) fn shrinking(&self) -> String {
+    pub(crate) fn shrink_command(&self) -> String {
         format!(
             "cargo xtask simulate shrink {} --out found.zks",
             self.options()
@@ -136,17 +144,16 @@ impl Failure {
     }
 
     pub(crate) fn seeds(&self) -> String {
-        let names = self.worlds.iter().map(|(p, seed)| format!("{p} {seed}"));
+        let names = self.runs.iter().map(|(p, seed)| format!("{p} {seed}"));
         names.collect::<Vec<String>>().join(", ")
     }
+}
 
-    /// The failure in a few lines.
-    pub(crate) fn lines(&self) -> Vec<String> {
-        let mut lines = vec![format!("{} × {}", self.times, self.rule)];
-        lines.push(format!("  {:?}, seeds {}", self.verdict, self.seeds()));
-        lines.extend(self.story.iter().map(|line| format!("  {line}")));
-        lines.push(format!("  {}", self.shrinking()));
-        lines
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "{} × {}", self.times, self.rule)?;
+        writeln!(f, "  seeds: {}", self.seeds())?;
+        write!(f, "{}{}", failure::details(&self.story), self.command())
     }
 }
 
@@ -166,16 +173,26 @@ mod tests {
     }
 
     #[test]
-    fn failures_with_one_signature_are_merged_under_the_shortest_run() {
-        let mut found = Findings::starting_with(0);
-        for (seed, events, signature) in [(1, 90, "a"), (2, 30, "b"), (3, 20, "a")] {
-            assert!(found.add(&failing(seed, events, signature)));
+    fn a_failure_prints_its_rule_its_story_and_its_command_once() {
+        let mut failure = Failure::of(&failing(3, 20, "a"));
+        failure.story.insert(0, format!("rule: {}", failure.rule));
+        let text = failure.to_string();
+        for part in [&failure.rule, "synthetic", "cargo xtask"] {
+            assert_eq!(text.matches(part).count(), 1, "{text}");
         }
-        let [first, second] = &found.failures[..] else {
-            panic!("{found:?}")
+    }
+
+    #[test]
+    fn failures_with_one_signature_are_merged_under_the_shortest_run() {
+        let mut findings = Findings::starting_with(0);
+        for (seed, events, signature) in [(1, 90, "a"), (2, 30, "b"), (3, 20, "a")] {
+            assert!(findings.add(&failing(seed, events, signature)));
+        }
+        let [first, second] = &findings.failures[..] else {
+            panic!("{findings:?}")
         };
         assert_eq!((first.times, first.events), (2, 20));
-        assert_eq!(first.worlds, [(Profile::Lite, 3), (Profile::Lite, 1)]);
+        assert_eq!(first.runs, [(Profile::Lite, 3), (Profile::Lite, 1)]);
         assert_eq!(
             first.command(),
             "cargo xtask simulate --seed 3 --profile lite"
@@ -188,11 +205,11 @@ mod tests {
         let directory = std::env::temp_dir().join(format!("fleet-{}", std::process::id()));
         fs::create_dir_all(&directory).unwrap();
         assert_eq!(Findings::load(&directory).unwrap().next, 0);
-        let mut found = Findings::starting_with(7);
-        found.next = 12;
-        found.add(&failing(1, 90, "a"));
-        found.save(&directory).unwrap();
-        assert_eq!(Findings::load(&directory).unwrap(), found);
+        let mut findings = Findings::starting_with(7);
+        findings.next = 12;
+        findings.add(&failing(1, 90, "a"));
+        findings.save(&directory).unwrap();
+        assert_eq!(Findings::load(&directory).unwrap(), findings);
         fs::write(Findings::file(&directory), "{").unwrap();
         assert!(Findings::load(&directory).unwrap_err().contains("--from 0"));
         fs::remove_dir_all(&directory).unwrap();

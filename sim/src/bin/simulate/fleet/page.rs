@@ -1,10 +1,10 @@
 //! The page about a fleet: a single file that needs no network.
 
-use super::Catch;
 use super::findings::{Failure, Findings};
-use crate::measured::{Counter, Measured};
+use super::rules;
+use super::statistics::{Counter, Statistics};
+use crate::failure;
 use sim::FaultKind;
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
@@ -27,107 +27,130 @@ vector-effect: non-scaling-stroke; }
 @media (max-width: 45rem) { .columns { columns: 1; } }
 ";
 
-pub(super) fn page(found: &Findings, catch: &Catch, passed: Duration) -> String {
+pub(super) fn page(found: &Findings, statistics: &Statistics, elapsed: Duration) -> String {
     let mut page = format!(
         "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
          <title>Fleet: {}</title>\n<style>\n{STYLE}</style></head><body>\n",
-        escaped(&verdict(found))
+        escaped(&verdict(found, statistics))
     );
-    heading(&mut page, found, catch, passed);
+    heading(&mut page, found, statistics, elapsed);
     for failure in &found.failures {
-        tell(&mut page, failure);
+        failure_section(&mut page, failure);
     }
-    pace(&mut page, catch, passed);
-    recovery(&mut page, catch);
-    counters(&mut page, catch);
+    pace(&mut page, statistics, elapsed);
+    recovery(&mut page, statistics);
+    rule_table(&mut page, statistics);
+    counters(&mut page, statistics);
     page.push_str("</body></html>\n");
     page
 }
 
-fn verdict(found: &Findings) -> String {
+fn verdict(found: &Findings, statistics: &Statistics) -> String {
     match found.failures.len() {
+        0 if statistics.misses_rules() => "some rules were never checked".to_owned(),
         0 => "nothing failed".to_owned(),
         1 => "one failure".to_owned(),
         kinds => format!("{kinds} failures"),
     }
 }
 
-fn heading(page: &mut String, found: &Findings, catch: &Catch, passed: Duration) {
-    let worlds = catch.worlds();
-    put(
+fn heading(page: &mut String, found: &Findings, statistics: &Statistics, elapsed: Duration) {
+    let has_passed = found.failures.is_empty() && !statistics.misses_rules();
+    append(
         page,
         format_args!(
-            "<h1 class=\"{}\">{}</h1>\n<p class=\"pale\">{worlds} runs in this fleet ({} swarm, \
-             {} lite, {} others) in {} s, {:.0} s of CPU time; rounds {} to {} since the first \
-             fleet.</p>\n",
-            if found.failures.is_empty() {
-                "ok"
-            } else {
-                "missed"
-            },
-            escaped(&verdict(found)),
-            catch.swarm.worlds,
-            catch.lite.worlds,
-            catch.others.worlds,
-            passed.as_secs(),
-            catch.cpu_ms / 1_000.0,
+            "<h1 class=\"{}\">{}</h1>\n<p class=\"pale\">{} runs in {} s. The failures cover seeds {}..{}.</p>\n\
+             <pre>{}</pre>\n",
+            if has_passed { "ok" } else { "missed" },
+            verdict(found, statistics),
+            statistics.runs(),
+            elapsed.as_secs(),
             found.first,
-            found.next
+            found.next,
+            statistics.profile_table()
         ),
     );
 }
 
-/// A failure, with the commands that repeat and shrink its run.
-fn tell(page: &mut String, failure: &Failure) {
-    put(
+fn rule_table(page: &mut String, statistics: &Statistics) {
+    append(
         page,
         format_args!(
-            "<section class=\"failed\"><h2>{}</h2>\n<p>{} times, {:?}; {} events in its shortest \
+            "<h2>Rules</h2>\n<p>{}</p>\n<table><tr><th></th><th class=\"number\">checked</th>\
+             <th class=\"number\">excused</th><th>reasons</th></tr>\n",
+            escaped(&statistics.never_checked_text())
+        ),
+    );
+    for row in rules::rows(&statistics.totals.rules) {
+        let reasons: Vec<String> = row
+            .reasons
+            .iter()
+            .map(|(reason, count)| format!("{count} {}", escaped(reason)))
+            .collect();
+        append(
+            page,
+            format_args!(
+                "<tr><td class=\"{}\">{} {}</td><td class=\"number\">{}</td>\
+                 <td class=\"number\">{}</td><td class=\"pale\">{}</td></tr>\n",
+                if row.checked == 0 { "missed" } else { "" },
+                row.id,
+                escaped(row.name),
+                row.checked,
+                row.excused,
+                reasons.join("<br>")
+            ),
+        );
+    }
+    page.push_str("</table>\n");
+}
+
+/// A failure, with the commands that repeat and shrink its run.
+fn failure_section(page: &mut String, failure: &Failure) {
+    append(
+        page,
+        format_args!(
+            "<section class=\"failed\"><h2>{}</h2>\n<p>{} times; {} events in its shortest \
              run. Seeds: {}.</p>\n<p class=\"pale\">{}</p>\n<pre>{}</pre>\n<pre>{}\n{}</pre>\
              </section>\n",
             escaped(&failure.rule),
             failure.times,
-            failure.verdict,
             failure.events,
             escaped(&failure.seeds()),
             escaped(&failure.signature),
-            escaped(&failure.story.join("\n")),
+            escaped(&failure::details(&failure.story)),
             escaped(&failure.command()),
-            escaped(&failure.shrinking())
+            escaped(&failure.shrink_command())
         ),
     );
 }
 
 /// How many runs ended in each second.
-fn pace(page: &mut String, catch: &Catch, passed: Duration) {
-    let seconds = passed.as_secs_f64().max(1.0);
-    let most = catch.pace.iter().copied().max().unwrap_or(1).max(1);
+fn pace(page: &mut String, statistics: &Statistics, elapsed: Duration) {
+    let seconds = elapsed.as_secs_f64().max(1.0);
+    let most = statistics.pace.iter().copied().max().unwrap_or(1).max(1);
     let mut points = String::new();
-    for (at, worlds) in catch.pace.iter().enumerate() {
-        let height = 100.0 - *worlds as f64 * 100.0 / most as f64;
+    for (at, runs) in statistics.pace.iter().enumerate() {
+        let height = 100.0 - *runs as f64 * 100.0 / most as f64;
         write!(points, "{at},{height:.1} ").expect("writing to a string cannot fail");
     }
-    put(
+    append(
         page,
         format_args!(
-            "<h2>Runs per second</h2>\n<p>{:.1} on average; swarm {:.1} and lite {:.1} for each \
-             second of one core.</p>\n\
+            "<h2>Runs per second</h2>\n<p>{:.1} on average.</p>\n\
              <svg viewBox=\"0 0 {} 100\" preserveAspectRatio=\"none\" role=\"img\" \
              aria-label=\"runs that ended in each tenth of a minute, {most} at most\">\
              <polyline points=\"{points}\"/></svg>\n",
-            catch.worlds() as f64 / seconds,
-            catch.swarm.per_second(),
-            catch.lite.per_second(),
-            catch.pace.len().saturating_sub(1).max(1),
+            statistics.runs() as f64 / seconds,
+            statistics.pace.len().saturating_sub(1).max(1),
         ),
     );
 }
 
-fn recovery(page: &mut String, catch: &Catch) {
-    page.push_str("<h2>How soon service is back, in ticks after the last fault</h2>\n<table>\n");
-    for (stage, found) in catch.totals.recoveries.distributions() {
-        put(
+fn recovery(page: &mut String, statistics: &Statistics) {
+    page.push_str("<h2>Recovery, in ticks after the last fault</h2>\n<table>\n");
+    for (stage, found) in statistics.totals.recoveries.distributions() {
+        append(
             page,
             format_args!("<tr><td>{stage}</td><td>{found}</td></tr>\n"),
         );
@@ -136,28 +159,19 @@ fn recovery(page: &mut String, catch: &Catch) {
 }
 
 /// Counters of faults, and further counters.
-fn counters(page: &mut String, catch: &Catch) {
-    let mut sums: BTreeMap<&str, Counter> = BTreeMap::new();
-    let all = [&catch.swarm, &catch.lite, &catch.others];
-    for (name, counter) in all
-        .into_iter()
-        .flat_map(|Measured { counters, .. }| counters)
-    {
-        let sum = sums.entry(name).or_default();
-        sum.times += counter.times;
-        sum.worlds += counter.worlds;
-    }
+fn counters(page: &mut String, statistics: &Statistics) {
+    let mut sums = statistics.counters.clone();
     let mut faults = String::new();
     for name in FaultKind::names() {
         line(&mut faults, name, sums.remove(name).unwrap_or_default());
     }
-    let mut marks = String::new();
+    let mut others = String::new();
     for (name, counter) in sums {
-        line(&mut marks, name, counter);
+        line(&mut others, name, counter);
     }
     let head = "<tr><th></th><th class=\"number\">times</th><th class=\"number\">runs</th></tr>";
-    for (title, lines) in [("Faults", faults), ("What else happened", marks)] {
-        put(
+    for (title, lines) in [("Faults", faults), ("Other events", others)] {
+        append(
             page,
             format_args!(
                 "<h2>{title}</h2>\n<div class=\"columns\"><table>{head}\n{lines}</table></div>\n"
@@ -168,20 +182,20 @@ fn counters(page: &mut String, catch: &Catch) {
 
 fn line(lines: &mut String, name: &str, counter: Counter) {
     let class = if counter.times == 0 { "missed" } else { "" };
-    put(
+    append(
         lines,
         format_args!(
             "<tr><td class=\"{class}\">{}</td><td class=\"number\">{}</td>\
              <td class=\"number\">{}</td></tr>\n",
             escaped(name),
             counter.times,
-            counter.worlds
+            counter.runs
         ),
     );
 }
 
-fn put(page: &mut String, words: core::fmt::Arguments<'_>) {
-    page.write_fmt(words)
+fn append(page: &mut String, html: core::fmt::Arguments<'_>) {
+    page.write_fmt(html)
         .expect("writing to a string cannot fail");
 }
 
@@ -201,7 +215,7 @@ mod tests {
     fn the_page_is_self_contained_and_shows_the_commands() {
         let mut found = Findings::starting_with(0);
         found.add(&Report::of_harness(&Options::seed(7), "<b>&"));
-        let page = page(&found, &Catch::default(), Duration::from_secs(1));
+        let page = page(&found, &Statistics::default(), Duration::from_secs(1));
         assert!(page.contains("cargo xtask simulate --seed 7 --profile swarm"));
         assert!(page.contains("cargo xtask simulate shrink --seed 7"));
         assert!(page.contains("&lt;b&gt;&amp;") && !page.contains("<b>"));

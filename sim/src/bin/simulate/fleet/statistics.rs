@@ -1,0 +1,116 @@
+//! The statistics of one invocation of `fleet`.
+
+use super::rules::never_checked;
+use crate::totals::{Totals, wrapped};
+use serde::Serialize;
+use sim::{Profile, Report};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// A search of all profiles that takes this much CPU time must check every rule.
+const LONG_SEARCH_MS: f64 = 300_000.0;
+
+#[derive(Default)]
+pub(super) struct Statistics {
+    pub(super) totals: Totals,
+    pub(super) profiles: BTreeMap<Profile, Usage>,
+    pub(super) counters: BTreeMap<&'static str, Counter>,
+    /// The number of runs that ended in each tenth of a minute.
+    pub(super) pace: Vec<u64>,
+}
+
+#[derive(Default, Serialize)]
+pub(super) struct Usage {
+    runs: u64,
+    cpu_ms: f64,
+}
+
+/// How often something occurred, and in how many runs.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Counter {
+    pub(super) times: u64,
+    pub(super) runs: u64,
+}
+
+impl Statistics {
+    pub(super) fn add(&mut self, report: &Report, cpu_ms: f64, elapsed: Duration) {
+        self.totals.add(report);
+        let usage = self.profiles.entry(report.profile).or_default();
+        usage.runs += 1;
+        usage.cpu_ms += cpu_ms;
+        for (name, times) in &report.faults {
+            let counter = self.counters.entry(name).or_default();
+            counter.times += times;
+            counter.runs += u64::from(*times > 0);
+        }
+        let tenth = usize::try_from(elapsed.as_secs() / 6).expect("no search takes that long");
+        if self.pace.len() <= tenth {
+            self.pace.resize(tenth + 1, 0);
+        }
+        self.pace[tenth] += 1;
+    }
+
+    pub(super) fn runs(&self) -> u64 {
+        self.profiles.values().map(|usage| usage.runs).sum()
+    }
+
+    pub(super) fn cpu_ms(&self) -> f64 {
+        self.profiles.values().map(|usage| usage.cpu_ms).sum()
+    }
+
+    /// Whether the search was long enough to check every rule, and did not.
+    pub(super) fn misses_rules(&self) -> bool {
+        self.cpu_ms() >= LONG_SEARCH_MS
+            && self.profiles.len() == Profile::ALL.len()
+            && !never_checked(&self.totals.rules).is_empty()
+    }
+
+    pub(super) fn never_checked_text(&self) -> String {
+        let rules = never_checked(&self.totals.rules).join(", ");
+        if rules.is_empty() {
+            "Every rule was checked.\n".to_owned()
+        } else if self.misses_rules() {
+            wrapped("FAILED: a long search never checked ", &rules)
+        } else {
+            wrapped("Not checked in this search: ", &rules)
+        }
+    }
+
+    pub(super) fn profile_table(&self) -> String {
+        let mut lines = vec![format!(
+            "{:<10} {:>9} {:>12}\n",
+            "Profile", "runs", "CPU seconds"
+        )];
+        for (profile, usage) in &self.profiles {
+            let seconds = usage.cpu_ms / 1_000.0;
+            lines.push(format!(
+                "{:<10} {:>9} {seconds:>12.1}\n",
+                profile.name(),
+                usage.runs
+            ));
+        }
+        lines.concat()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::seeds::untraced;
+
+    #[test]
+    fn only_a_long_search_of_all_profiles_fails_for_unchecked_rules() {
+        let search = |profiles: &[Profile], cpu_ms| {
+            let mut statistics = Statistics::default();
+            for profile in profiles {
+                let report = Report::of_harness(&untraced(0, *profile), "");
+                statistics.add(&report, cpu_ms, Duration::ZERO);
+            }
+            statistics
+        };
+        assert!(!search(&Profile::ALL, 1.0).misses_rules());
+        assert!(!search(&[Profile::Lite], LONG_SEARCH_MS).misses_rules());
+        let text = search(&Profile::ALL, LONG_SEARCH_MS).never_checked_text();
+        assert!(text.starts_with("FAILED") && text.contains("S21"), "{text}");
+    }
+}

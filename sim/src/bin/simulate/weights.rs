@@ -1,0 +1,130 @@
+//! Regenerates `sim/weights.txt`. All profiles search for a sample of the mutants with equal CPU time, and each gets a
+//! share in proportion to the mutants that it kills first.
+
+use crate::schedule::{Schedule, Weight};
+use crate::seeds::{cpu_ms, for_cpu_seconds, untraced};
+use crate::{NO_MUTANTS, internal_error};
+use clap::Args;
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
+use sim::Profile;
+use std::fs;
+use std::path::Path;
+use std::process::ExitCode;
+
+/// Every profile gets at least this share, in per mille: a sample misses the bugs that only it can find.
+const SHARE_MIN: u64 = 30;
+/// The CPU time after which a mutant is skipped.
+const MUTANT_SECONDS: f64 = 4.0;
+/// The part of the time that is spent on measuring what a run costs.
+const TIMING_PART: f64 = 0.15;
+
+const HEADER: &str = "\
+# Written by `cargo xtask simulate weights`.
+# profile, share of the CPU time in per mille, CPU time of a run in milliseconds
+";
+
+#[derive(Args)]
+pub(crate) struct Options {
+    /// The CPU time to spend. A longer measurement samples more mutants.
+    #[arg(long, value_name = "N", default_value_t = 180, value_parser = clap::value_parser!(u32).range(1..))]
+    seconds: u32,
+    /// The first seed, which also selects the sample.
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    from: u64,
+}
+
+pub(crate) fn run(options: &Options) -> ExitCode {
+    if cfg!(not(mutants)) {
+        return internal_error(NO_MUTANTS);
+    }
+    regenerate(options).map_or_else(internal_error, |()| ExitCode::SUCCESS)
+}
+
+fn regenerate(options: &Options) -> Result<(), String> {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let page = fs::read_to_string(directory.join("mutants.md"))
+        .map_err(|error| format!("cannot read sim/mutants.md: {error}"))?;
+    let seconds = f64::from(options.seconds);
+    let timing_seconds = seconds * TIMING_PART / Profile::ALL.len() as f64;
+    let equal = Profile::ALL.map(|profile| Weight {
+        profile,
+        share: 1,
+        run_ms: run_ms(profile, options.from, timing_seconds),
+    });
+
+    // One schedule serves all mutants, so that each meets other seeds and no profile is always first.
+    let mut schedule = Schedule::new(&equal, options.from);
+    let mut killers = Vec::new();
+    for mutant in for_cpu_seconds(
+        shuffled_mutants(&page, options.from),
+        seconds * (1.0 - TIMING_PART),
+    ) {
+        let kill = sim::kills(mutant, for_cpu_seconds(&mut schedule, MUTANT_SECONDS)).next();
+        let killer = kill.map(|report| report.profile);
+        println!("{mutant:<44} {}", killer.map_or("skipped", Profile::name));
+        killers.extend(killer);
+    }
+
+    let rows = equal.map(
+        |Weight {
+             profile, run_ms, ..
+         }| {
+            format!(
+                "{:<10} {:>4} {run_ms:>6}\n",
+                profile.name(),
+                share(profile, &killers)
+            )
+        },
+    );
+    let table = HEADER.to_owned() + &rows.concat();
+    print!("\n{table}");
+    fs::write(directory.join("weights.txt"), table)
+        .map_err(|error| format!("cannot write sim/weights.txt: {error}"))
+}
+
+#[expect(
+    clippy::cast_possible_truncation,
+    reason = "a run takes seconds at most"
+)]
+fn run_ms(profile: Profile, first_seed: u64, seconds: f64) -> u64 {
+    let started = cpu_ms();
+    let mut runs = 0_u32;
+    for seed in for_cpu_seconds(first_seed..=u64::MAX, seconds) {
+        sim::run(&untraced(seed, profile));
+        runs += 1;
+    }
+    let average = (cpu_ms() - started) / f64::from(runs.max(1));
+    (average.round() as i64).unsigned_abs().max(1)
+}
+
+/// The mutants of `sim/mutants.md`, except those that are left to their crate's tests.
+fn shuffled_mutants(page: &str, seed: u64) -> Vec<&str> {
+    let rows = page.lines().filter(|row| !row.contains("| tests of `"));
+    let mut names: Vec<&str> = rows
+        .filter_map(|row| row.strip_prefix("| `")?.split('`').next())
+        .collect();
+    let mut random = ChaCha8Rng::seed_from_u64(seed);
+    names.sort_by_cached_key(|_| random.next_u64());
+    names
+}
+
+fn share(profile: Profile, killers: &[Profile]) -> u64 {
+    let kills = killers.iter().filter(|killer| **killer == profile).count();
+    let rest = 1_000 - SHARE_MIN * Profile::ALL.len() as u64;
+    SHARE_MIN + rest * kills as u64 / killers.len().max(1) as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shares_follow_the_kills_above_a_floor() {
+        let killers = [Profile::Lite, Profile::Lite, Profile::Swarm];
+        let extra = |profile| share(profile, &killers) - SHARE_MIN;
+        assert_eq!(extra(Profile::Quiet), 0);
+        assert!(extra(Profile::Swarm) > 200);
+        assert_eq!(extra(Profile::Lite) / 2, extra(Profile::Swarm));
+    }
+}

@@ -1,0 +1,48 @@
+//! The output of the `simulate` binary.
+
+use serde_json::Value;
+use sim_oracles::rule::Rule;
+use std::fs;
+use std::process::Command;
+
+const DIRECTORY: &str = env!("CARGO_TARGET_TMPDIR");
+
+fn simulate(arguments: &str, exit_code: i32) -> String {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_simulate"));
+    command.current_dir(DIRECTORY).args(arguments.split(' '));
+    let output = command.output().expect("the binary starts");
+    let text = String::from_utf8(output.stdout).expect("the output is text");
+    assert_eq!(output.status.code(), Some(exit_code), "{text}");
+    text
+}
+
+#[test]
+fn a_pass_names_the_checked_rules_briefly_and_without_ids() {
+    let text = simulate("--seed 0 --profile quiet", 0);
+    assert!(
+        text.starts_with("Passed") && text.lines().count() < 40,
+        "{text}"
+    );
+    let named = Rule::ALL.iter().filter(|rule| text.contains(rule.name()));
+    assert!(named.count() >= 10, "{text}");
+    assert!(
+        Rule::ALL.iter().all(|rule| !text.contains(rule.id())),
+        "{text}"
+    );
+}
+
+#[test]
+fn fleet_reports_checks_by_rule_and_resumes_at_the_next_seed() {
+    let text = simulate("fleet --out fleet --runs 3 --from 10", 0);
+    assert!(
+        text.contains("excused") && text.contains("seeds 10..13"),
+        "{text}"
+    );
+    let json = simulate("fleet --out fleet --runs 2 --json", 0);
+    let json: Value = serde_json::from_str(&json).expect("one object");
+    assert_eq!(json["rounds"][1], 15);
+    let rules = json["rules"].as_array().expect("a list of rules");
+    assert!(rules.iter().any(|rule| rule["checked"].as_u64() > Some(0)));
+    let page = fs::read_to_string(format!("{DIRECTORY}/fleet/report.html"));
+    assert!(page.expect("a report").contains(Rule::WriteResult.title()));
+}
