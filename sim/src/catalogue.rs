@@ -57,8 +57,8 @@ fn quoted(cell: &'static str) -> Vec<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_script::fault::mishap::MishapKind;
-    use sim_script::settings::{DiskFault, FaultKind};
+
+    use sim_script::settings::FaultKind;
 
     #[test]
     fn whatever_a_seed_may_draw_is_in_the_catalogue() {
@@ -66,9 +66,7 @@ mod tests {
             .into_iter()
             .flat_map(|kind| kind.counters)
             .collect();
-        let mishaps = MishapKind::ALL.into_iter().map(FaultKind::Mishap);
-        let of_disks = DiskFault::ALL.into_iter().map(FaultKind::Disk);
-        for fault in FaultKind::ALL.into_iter().chain(mishaps).chain(of_disks) {
+        for fault in FaultKind::ALL {
             let name = fault.name();
             assert!(counters.contains(&name), "sim/faults.md misses {name:?}");
         }

@@ -12,8 +12,8 @@ pub use self::mutant::{activate, kills, shrink_with_mutant};
 pub use self::recordings::replay_recording;
 pub use self::shrink::{Shrunk, Size, shrink};
 pub use sim_core::internal::{
-    Dials, Domain, IoFault as Trouble, Key, LieKind, Micros, NetKnobs, NoiseRules, Port,
-    Rule as NoiseRule, Side, Survival, Tape, Volume,
+    Dials, Domain, IoFault, Key, LieKind, Micros, NetKnobs, NoiseRules, Port, Rule as NoiseRule,
+    Side, Survival, Tape, Volume,
 };
 pub use sim_engine::report::Report;
 pub use sim_engine::run::{
@@ -25,15 +25,12 @@ pub use sim_engine::stage::{Sizes, Stage};
 pub use sim_engine::sweep::{Boundary, CrashRun, Place, Sweep, SweepCounts, Unsynced};
 pub use sim_engine::world::checkpoint::Snapshot;
 pub use sim_oracles::liveness::{Distribution, Recoveries, Recovery};
-pub use sim_script::fault::change::Change;
-pub use sim_script::fault::harm::Harm;
-pub use sim_script::fault::mishap::{Limits, Mishap, MishapKind, StormKind};
-pub use sim_script::fault::{Action, Crash, CrashKind, Partition, Seat, Strike};
+pub use sim_script::fault::{
+    Crash, CrashKind, Fault, Injection, Limits, MemberRole, Partition, StormKind,
+};
 pub use sim_script::names::{ConnName, Machine};
 pub use sim_script::options::{Options, Profile, Tracing};
 pub use sim_script::scenario::{Anchored, Expect, Fact, ReadError, Scenario, Verdict, What};
 pub use sim_script::script::{Ask, Op, Script};
-pub use sim_script::settings::{
-    DiskFault, DiskKnobs, FaultKind, Locality, Minority, Settings, WorkWeights,
-};
+pub use sim_script::settings::{DiskKnobs, FaultKind, Locality, Minority, Settings, WorkWeights};
 pub use sim_trace::{replay, story, trace, view};

@@ -85,14 +85,14 @@ pub fn shrink(
     }
     let before = Size {
         ops: done.ops.len(),
-        deviations: done.strikes.len() + tape.len(),
+        deviations: done.faults.len() + tape.len(),
         events: report.events,
     };
     let mut shrinker = Shrinker {
         signature: signature(&report),
         best: Script {
             ops: done.ops,
-            strikes: done.strikes,
+            faults: done.faults,
             ..script
         },
         report,
@@ -106,7 +106,7 @@ pub fn shrink(
         before,
         after: Size {
             ops: done.ops.len(),
-            deviations: done.strikes.len() + tape.len(),
+            deviations: done.faults.len() + tape.len(),
             events: report.events,
         },
         script: shrinker.best,
@@ -139,7 +139,7 @@ impl Shrinker<'_> {
         for _ in 0..ROUNDS_MAX {
             let before = self.best.clone();
             self.shrink_ensemble();
-            self.shrink_strikes();
+            self.shrink_faults();
             self.shrink_ops();
             self.shrink_noise();
             self.reset_knobs();
@@ -181,10 +181,10 @@ impl Shrinker<'_> {
         let end = self.report.sim_ms * 1_000 + 1_000;
         self.offer_with(|script| {
             script.ops.retain(|op| op.at <= end);
-            script.strikes.retain(|strike| strike.at <= end);
+            script.faults.retain(|injection| injection.at <= end);
         });
         let last_op = self.best.ops.last().map_or(0, |op| op.at);
-        let last_strike = self.best.strikes.last().map_or(0, |strike| strike.at);
+        let last_strike = self.best.faults.last().map_or(0, |injection| injection.at);
         let last = last_op.max(last_strike) + 1_000;
         let tick = self.best.knobs.tick;
         for after in [1_000, tick, tick * 4, tick * 20] {

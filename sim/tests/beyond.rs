@@ -1,8 +1,7 @@
 //! More than any ensemble survives: service ends, and nobody is told anything wrong.
 
-use sim::{
-    Action, Crash, CrashKind, Harm, Options, Profile, Report, Sizes, Stage, Tracing, Trouble,
-};
+use crate::disks::power_loss;
+use sim::{Crash, CrashKind, Fault, IoFault, Options, Profile, Report, Sizes, Stage, Tracing};
 
 fn harmed(seed: u64, harm: impl Fn(&mut Stage, usize)) -> Report {
     let sizes = Sizes {
@@ -20,7 +19,7 @@ fn harmed(seed: u64, harm: impl Fn(&mut Stage, usize)) -> Report {
 
 fn back_soon() -> Crash {
     Crash {
-        death: CrashKind::Process,
+        kind: CrashKind::Process,
         key: 3,
         restart_after: Some(300_000),
     }
@@ -32,18 +31,18 @@ fn times(report: &Report, what: &str) -> u64 {
 
 #[test]
 fn where_most_disks_are_new_nobody_serves_what_one_remembers() {
-    let fate = back_soon();
+    let crash = back_soon();
     let report = harmed(1, |stage, server| {
-        assert!(stage.inject(Action::Wipe { server, fate }));
+        assert!(stage.inject(Fault::Wipe { server, crash }));
     });
     assert_eq!(times(&report, "a stop with a reason"), 1);
 }
 
 #[test]
 fn where_most_promises_are_lost_nobody_leads() {
-    let fate = back_soon();
+    let crash = back_soon();
     let report = harmed(2, |stage, server| {
-        assert!(stage.inject(Action::PromiseLoss { server, fate }));
+        assert!(stage.inject(Fault::LosePromise { server, crash }));
     });
     assert_eq!(times(&report, "a stop with a reason"), 1);
 }
@@ -52,7 +51,12 @@ fn where_most_promises_are_lost_nobody_leads() {
 fn where_most_logs_miss_a_record_nobody_leads() {
     let report = harmed(3, |stage, server| {
         let (file, offset) = stage.old_sector(server);
-        assert!(stage.harm(server, Harm::Misdirect { file, offset }, true));
+        assert!(stage.inject(Fault::MisdirectWrite {
+            server,
+            file,
+            offset,
+            crash: power_loss()
+        }));
     });
     assert_eq!(times(&report, "a stop with a reason"), 1);
 }
@@ -60,9 +64,14 @@ fn where_most_logs_miss_a_record_nobody_leads() {
 #[test]
 fn where_no_disk_has_space_writes_end_and_come_back_with_it() {
     let report = harmed(4, |stage, server| {
-        let trouble = Trouble::Full;
-        let length = 1_500_000;
-        assert!(stage.harm(server, Harm::Trouble { trouble, length }, false));
+        let error = IoFault::Full;
+        let duration = 1_500_000;
+        assert!(stage.inject(Fault::IoErrors {
+            server,
+            error,
+            duration,
+            crash: None
+        }));
     });
     assert_eq!(times(&report, "a stop with a reason"), 0);
 }

@@ -1,7 +1,7 @@
 //! Disks that fail, rot and lie, one at a time, in small worlds driven by hand.
 
 use client_core::{ClientRequest, Create, CreateMode, CreateReply, Response};
-use sim::{Harm, LieKind, Report, Sizes, Stage, Trouble};
+use sim::{Crash, Fault, IoFault, LieKind, Report, Sizes, Stage};
 use zk_types::{Acl, Perms};
 
 const NODE: &str = "/acknowledged";
@@ -50,12 +50,12 @@ fn ended(mut stage: Stage) -> Report {
     stage.finish()
 }
 
-fn times(report: &Report, what: &str) -> u64 {
-    report.faults.get(what).copied().unwrap_or_default()
+pub(crate) fn power_loss() -> Option<Crash> {
+    Some(Crash::lost().back_after(1_000_000))
 }
 
-fn trouble(trouble: Trouble, length: u64) -> Harm {
-    Harm::Trouble { trouble, length }
+fn times(report: &Report, what: &str) -> u64 {
+    report.faults.get(what).copied().unwrap_or_default()
 }
 
 #[test]
@@ -63,7 +63,12 @@ fn what_a_failed_sync_gave_up_is_not_acknowledged_from_the_cache() {
     for seed in 1..4 {
         let mut stage = begun(seed, 10_000);
         let follower = stage.follower();
-        assert!(stage.harm(follower, trouble(Trouble::SyncError, 60_000_000), false));
+        assert!(stage.inject(Fault::IoErrors {
+            server: follower,
+            error: IoFault::SyncError,
+            duration: 60_000_000,
+            crash: None
+        }));
         stage.work_ms(4_000);
         stage.cut_power(follower);
         stage.work_ms(500);
@@ -76,16 +81,21 @@ fn what_a_failed_sync_gave_up_is_not_acknowledged_from_the_cache() {
 #[test]
 fn a_server_stops_when_an_operation_fails_and_comes_back() {
     let kinds = [
-        (Trouble::WriteError, "write error"),
-        (Trouble::ShortWrite, "short write"),
-        (Trouble::NoDescriptor, "out of descriptors"),
-        (Trouble::ReadOnly, "read-only disk"),
-        (Trouble::LogGone, "log disk gone"),
+        (IoFault::WriteError, "write error"),
+        (IoFault::ShortWrite, "short write"),
+        (IoFault::NoDescriptor, "out of descriptors"),
+        (IoFault::ReadOnly, "read-only disk"),
+        (IoFault::LogGone, "log disk gone"),
     ];
     for (kind, name) in kinds {
         let mut stage = begun(5, 200);
         let leader = stage.leader();
-        assert!(stage.harm(leader, trouble(kind, 2_000_000), false));
+        assert!(stage.inject(Fault::IoErrors {
+            server: leader,
+            error: kind,
+            duration: 2_000_000,
+            crash: None
+        }));
         stage.work_ms(4_000);
         let report = ended(stage);
         assert!(times(&report, name) > 0, "{name}");
@@ -96,7 +106,12 @@ fn a_server_stops_when_an_operation_fails_and_comes_back() {
 fn a_lost_disk_of_snapshots_stops_a_server_until_it_is_back() {
     let mut stage = begun(6, 20);
     let leader = stage.leader();
-    assert!(stage.harm(leader, trouble(Trouble::SnapshotsGone, 2_000_000), false));
+    assert!(stage.inject(Fault::IoErrors {
+        server: leader,
+        error: IoFault::SnapshotsGone,
+        duration: 2_000_000,
+        crash: None
+    }));
     stage.work_ms(4_000);
     let report = ended(stage);
     assert!(times(&report, "snapshot disk gone") > 0);
@@ -113,7 +128,12 @@ fn snapshots_wait_for_space_and_nobody_stops() {
     let mut stage = begun_with(7, sizes);
     let leader = stage.leader();
     let deaths = stage.noted("dies");
-    assert!(stage.harm(leader, trouble(Trouble::Full, 1_500_000), false));
+    assert!(stage.inject(Fault::IoErrors {
+        server: leader,
+        error: IoFault::Full,
+        duration: 1_500_000,
+        crash: None
+    }));
     stage.work_ms(1_000);
     assert_eq!(stage.noted("dies"), deaths);
     stage.work_ms(3_000);
@@ -127,8 +147,12 @@ fn a_log_that_has_room_does_not_wait_for_snapshots_that_have_none() {
     let mut stage = begun(7, 20);
     let deaths = stage.noted("dies");
     for server in 0..3 {
-        let full = trouble(Trouble::SnapshotsFull, 60_000_000);
-        assert!(stage.harm(server, full, false));
+        assert!(stage.inject(Fault::IoErrors {
+            server,
+            error: IoFault::SnapshotsFull,
+            duration: 60_000_000,
+            crash: None
+        }));
     }
     stage.work_ms(10_000);
     assert_eq!(stage.noted("dies"), deaths);
@@ -140,7 +164,12 @@ fn a_log_that_has_room_does_not_wait_for_snapshots_that_have_none() {
 fn space_that_is_missing_at_a_sync_stops_a_server() {
     let mut stage = begun(8, 20);
     let leader = stage.leader();
-    assert!(stage.harm(leader, trouble(Trouble::FullAtSync, 2_000_000), false));
+    assert!(stage.inject(Fault::IoErrors {
+        server: leader,
+        error: IoFault::FullAtSync,
+        duration: 2_000_000,
+        crash: None
+    }));
     stage.work_ms(4_000);
     let report = ended(stage);
     assert!(times(&report, "disk full at a sync") > 0);
@@ -150,11 +179,12 @@ fn space_that_is_missing_at_a_sync_stops_a_server() {
 fn a_sync_of_a_snapshot_may_end_long_after_later_ones_of_the_log() {
     let mut stage = begun(9, 20);
     for server in 0..3 {
-        let harm = Harm::StallLane {
+        assert!(stage.inject(Fault::StallQueue {
+            server,
             background: true,
-            length: 1_500_000,
-        };
-        assert!(stage.harm(server, harm, false));
+            duration: 1_500_000,
+            crash: None
+        }));
     }
     stage.work_ms(4_000);
     ended(stage);
@@ -167,7 +197,12 @@ fn rot_in_one_copy_of_a_small_file_costs_nothing() {
             let mut stage = begun(10, 10_000);
             let follower = stage.follower();
             let file = file.to_owned();
-            assert!(stage.harm(follower, Harm::RotCopy { file, copy }, true));
+            assert!(stage.inject(Fault::CorruptCopy {
+                server: follower,
+                file,
+                copy,
+                crash: power_loss()
+            }));
             stage.work_ms(1_000);
             ended(stage);
         }
@@ -179,7 +214,11 @@ fn a_server_without_a_manifest_is_brought_up_again() {
     let mut stage = begun(11, 10_000);
     let follower = stage.follower();
     let file = "manifest".to_owned();
-    assert!(stage.harm(follower, Harm::LoseCopies { file }, true));
+    assert!(stage.inject(Fault::CorruptCopies {
+        server: follower,
+        file,
+        crash: power_loss()
+    }));
     stage.work_ms(2_000);
     ended(stage);
 }
@@ -189,7 +228,11 @@ fn a_server_that_cannot_tell_whose_its_data_is_refuses_to_start() {
     let mut stage = begun(12, 10_000);
     let follower = stage.follower();
     let file = "identity".to_owned();
-    assert!(stage.harm(follower, Harm::LoseCopies { file }, true));
+    assert!(stage.inject(Fault::CorruptCopies {
+        server: follower,
+        file,
+        crash: power_loss()
+    }));
     stage.work_ms(3_000);
     let report = ended(stage);
     assert_eq!(times(&report, "refused to start"), 1);
@@ -201,7 +244,12 @@ fn sectors_that_went_astray_are_noticed() {
     let mut stage = begun(13, 10_000);
     let follower = stage.follower();
     let (file, offset) = stage.old_sector(follower);
-    assert!(stage.harm(follower, Harm::Misdirect { file, offset }, true));
+    assert!(stage.inject(Fault::MisdirectWrite {
+        server: follower,
+        file,
+        offset,
+        crash: power_loss()
+    }));
     stage.work_ms(2_000);
     let report = ended(stage);
     assert_eq!(times(&report, "misdirected write"), 1);
@@ -210,7 +258,13 @@ fn sectors_that_went_astray_are_noticed() {
     let follower = stage.follower();
     let (file, offset) = stage.old_sector(follower);
     let key = 3;
-    assert!(stage.harm(follower, Harm::Misread { file, offset, key }, true));
+    assert!(stage.inject(Fault::MisdirectRead {
+        server: follower,
+        file,
+        offset,
+        key,
+        crash: power_loss()
+    }));
     stage.work_ms(2_000);
     let report = ended(stage);
     assert_eq!(times(&report, "misdirected read"), 1);
@@ -221,7 +275,12 @@ fn a_server_that_cannot_read_its_log_stops_until_it_has_another_disk() {
     let mut stage = begun(15, 10_000);
     let follower = stage.follower();
     let (file, offset) = stage.old_sector(follower);
-    assert!(stage.harm(follower, Harm::Unreadable { file, offset }, true));
+    assert!(stage.inject(Fault::BreakSector {
+        server: follower,
+        file,
+        offset,
+        crash: power_loss()
+    }));
     stage.work_ms(3_000);
     let report = ended(stage);
     assert!(times(&report, "unreadable sector") > 0);
@@ -233,7 +292,11 @@ fn a_snapshot_that_is_cut_off_is_replaced_by_an_older_one_or_by_the_leaders() {
     for permille in [0, 500, 999] {
         let mut stage = begun(16, 20);
         let follower = stage.follower();
-        assert!(stage.harm(follower, Harm::CutSnapshot { permille }, true));
+        assert!(stage.inject(Fault::TruncateSnapshot {
+            server: follower,
+            permille,
+            crash: power_loss()
+        }));
         stage.work_ms(2_000);
         ended(stage);
     }
@@ -245,7 +308,10 @@ fn a_segment_that_is_gone_is_missed() {
         let mut stage = begun(seed, 10_000);
         stage.work_ms(4_000);
         let follower = stage.follower();
-        if !stage.harm(follower, Harm::LoseSegment, true) {
+        if !stage.inject(Fault::LoseSegment {
+            server: follower,
+            crash: power_loss(),
+        }) {
             return false;
         }
         stage.work_ms(2_000);
@@ -260,7 +326,11 @@ fn stray_files_mean_nothing() {
     for key in 0..4 {
         let mut stage = begun(18, 40);
         let follower = stage.follower();
-        assert!(stage.harm(follower, Harm::Litter { key }, true));
+        assert!(stage.inject(Fault::AddStrayFiles {
+            server: follower,
+            key,
+            crash: power_loss()
+        }));
         stage.work_ms(1_000);
         ended(stage);
     }
@@ -278,7 +348,12 @@ fn a_disk_that_lied_about_what_others_hold_does_no_harm() {
             let mut stage = begun(seed, 10_000);
             let follower = stage.follower();
             let key = seed;
-            assert!(stage.harm(follower, Harm::Lie { kind, key }, false));
+            assert!(stage.inject(Fault::LyingDisk {
+                server: follower,
+                kind,
+                key,
+                crash: None
+            }));
             stage.work_ms(100);
             stage.pass_ms(1_000);
             stage.cut_power(follower);
@@ -295,10 +370,18 @@ fn a_restored_backup_is_brought_up_to_date() {
     let mut stage = begun(26, 10_000);
     let follower = stage.follower();
     let kind = LieKind::OldBackup;
-    assert!(stage.harm(follower, Harm::Lie { kind, key: 0 }, false));
+    assert!(stage.inject(Fault::LyingDisk {
+        server: follower,
+        kind,
+        key: 0,
+        crash: None
+    }));
     stage.work_ms(1_000);
     stage.pass_ms(1_000);
-    assert!(stage.harm(follower, Harm::Restore, true));
+    assert!(stage.inject(Fault::RestoreBackup {
+        server: follower,
+        crash: power_loss()
+    }));
     stage.work_ms(2_000);
     let report = ended(stage);
     assert_eq!(times(&report, "old backup"), 1);
@@ -308,8 +391,13 @@ fn a_restored_backup_is_brought_up_to_date() {
 fn servers_with_each_others_disks_refuse_to_start() {
     let mut stage = begun(27, 10_000);
     let (one, with) = (stage.leader(), stage.follower());
-    let length = 3_000_000;
-    assert!(stage.harm(one, Harm::Swap { with, length }, true));
+    let duration = 3_000_000;
+    assert!(stage.inject(Fault::SwapDisks {
+        server: one,
+        with,
+        duration,
+        crash: power_loss()
+    }));
     stage.work_ms(6_000);
     let report = ended(stage);
     assert!(times(&report, "refused to start") >= 2);

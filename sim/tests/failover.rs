@@ -1,7 +1,7 @@
 //! What clients see of a silent leader, and of a bad disk.
 
 use crate::one_bad_server::create;
-use sim::{Action, Machine, Partition, Sizes, Stage};
+use sim::{Fault, Machine, Partition, Sizes, Stage};
 
 const MS: u64 = 1_000;
 const TIMEOUT: u64 = 400 * MS;
@@ -38,13 +38,16 @@ fn epochs(stage: &Stage) -> usize {
     stage.noted("is leading epoch")
 }
 
-fn pause(server: usize, length: u64) -> Action {
-    Action::Pause { server, length }
+fn pause(server: usize, duration: u64) -> Fault {
+    Fault::Pause { server, duration }
 }
 
-fn isolate(server: usize, length: u64) -> Action {
-    let rift = Partition::Around(server);
-    Action::Block { rift, length }
+fn isolate(server: usize, duration: u64) -> Fault {
+    let partition = Partition::Isolate(server);
+    Fault::Partition {
+        partition,
+        duration,
+    }
 }
 
 #[test]
@@ -96,17 +99,20 @@ fn neither_one_follower_nor_a_pause_of_all_servers_causes_an_election() {
     let mut stage = stage(3, 0, false);
     let (leader, follower) = (stage.leader(), stage.follower());
     let (from, to) = (Machine::Server(leader), Machine::Server(follower));
-    let (rift, length) = (Partition::OneWay { from, to }, TIMEOUT * 5);
+    let (partition, duration) = (Partition::OneWay { from, to }, TIMEOUT * 5);
     let followed = stage.noted("is following");
     for faults in [
-        vec![Action::Block { rift, length }],
-        vec![pause(follower, length)],
-        vec![pause(0, length), pause(1, length), pause(2, length)],
+        vec![Fault::Partition {
+            partition,
+            duration,
+        }],
+        vec![pause(follower, duration)],
+        vec![pause(0, duration), pause(1, duration), pause(2, duration)],
     ] {
         for fault in faults {
             assert!(stage.inject(fault));
         }
-        stage.pass_ms(length * 2 / MS);
+        stage.pass_ms(duration * 2 / MS);
     }
     assert_eq!(stage.noted("LeaderSilent"), 1);
     assert_eq!((epochs(&stage), stage.noted("is following")), (1, followed));
@@ -120,10 +126,10 @@ fn the_clients_of_a_server_whose_disk_hangs_wait_at_most_once() {
         let mut servers = (0..3).filter(|server| (*server == leader) == is_leader);
         let bad = servers.find_map(|server| Some((server, client_of(&stage, server)?)));
         let (server, client) = bad.expect("it has a client");
-        let (length, began) = (SYNC_LIMIT * 3, stage.now());
-        assert!(stage.inject(Action::StallDisk { server, length }));
+        let (duration, began) = (SYNC_LIMIT * 3, stage.now());
+        assert!(stage.inject(Fault::StallDisk { server, duration }));
         let mut waits = Vec::new();
-        while stage.now() < began + length {
+        while stage.now() < began + duration {
             let asked = stage.now();
             while stage
                 .ask(client, create(format!("/{}", stage.now())))
@@ -149,8 +155,8 @@ fn an_ensemble_whose_disks_are_all_slow_keeps_its_leader() {
     let mut stage = seeded_stage(19, 3, 0, false);
     for round in 0..4 {
         for server in 0..3 {
-            let length = 1_500 * MS + 100 * MS * u64::try_from((server + round) % 3).unwrap();
-            assert!(stage.inject(Action::StallDisk { server, length }));
+            let duration = 1_500 * MS + 100 * MS * u64::try_from((server + round) % 3).unwrap();
+            assert!(stage.inject(Fault::StallDisk { server, duration }));
         }
         stage.work_ms(2_200);
     }

@@ -1,6 +1,6 @@
 //! Servers that diverge, and files that rot while their server runs.
 
-use sim::{Action, Crash, Sizes, Stage};
+use sim::{Crash, Fault, Sizes, Stage};
 
 /// A run with some history.
 fn begun(sizes: Sizes) -> Stage {
@@ -25,7 +25,7 @@ fn with_snapshots() -> Sizes {
 
 /// The ensemble is idle afterwards.
 fn misapply(stage: &mut Stage, server: usize) {
-    assert!(stage.inject(Action::Misapply { server }));
+    assert!(stage.inject(Fault::Misapply { server }));
     stage.work_ms(100);
 }
 
@@ -52,15 +52,15 @@ fn a_server_may_lose_power_while_it_sets_its_files_aside() {
     for times in 1..=6 {
         let mut stage = begun(with_snapshots());
         let server = stage.leader();
-        let fate = Crash {
+        let crash = Crash {
             restart_after: Some(100_000),
             ..Crash::lost()
         };
-        assert!(stage.inject(Action::DieAtFile {
+        assert!(stage.inject(Fault::CrashAtFile {
             server,
             prefix: "diverged-".to_owned(),
             times,
-            fate,
+            crash,
         }));
         misapply(&mut stage, server);
         stage.pass_ms(1_000);
@@ -77,12 +77,12 @@ fn a_scrubbed_server_restarts_without_its_corrupt_files() {
     });
     let server = stage.follower();
     let (file, offset) = stage.old_sector(server);
-    assert!(stage.inject(Action::Rot {
+    assert!(stage.inject(Fault::FlipBit {
         server,
         file,
         offset,
         bit: 0,
-        fate: None,
+        crash: None,
     }));
     stage.pass_ms(3_000);
     assert_eq!(stage.noted("FileCorrupt"), 1);

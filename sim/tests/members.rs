@@ -1,12 +1,12 @@
 //! Worlds whose members change.
 
-use sim::{Action, Seat, Sizes, Stage};
+use sim::{Fault, MemberRole, Sizes, Stage};
 
-const VOTES: Seat = Seat::Votes(1);
+const VOTES: MemberRole = MemberRole::Voter(1);
 
-fn change(stage: &mut Stage, seats: &[Seat]) {
-    let seats = seats.to_vec();
-    assert!(stage.inject(Action::Members { seats }));
+fn change(stage: &mut Stage, roles: &[MemberRole]) {
+    let roles = roles.to_vec();
+    assert!(stage.inject(Fault::Reconfig { roles }));
     stage.pass_ms(2_000);
     stage.settle();
 }
@@ -19,16 +19,16 @@ fn an_ensemble_grows_and_shrinks_while_clients_write() {
         ..Sizes::default()
     };
     let mut stage = Stage::new(1, sizes);
-    let (out, observes) = (Seat::Out, Seat::Observes);
-    for seats in [
+    let (out, observes) = (MemberRole::Absent, MemberRole::Observer);
+    for roles in [
         [VOTES, VOTES, VOTES, observes, out],
         [VOTES, out, out, out, out],
-        [VOTES, observes, VOTES, VOTES, Seat::Votes(3)],
+        [VOTES, observes, VOTES, VOTES, MemberRole::Voter(3)],
         [out, VOTES, VOTES, VOTES, out],
         [VOTES; 5],
     ] {
         stage.work_ms(500);
-        change(&mut stage, &seats);
+        change(&mut stage, &roles);
         stage.work_ms(500);
     }
     stage.finish();
@@ -43,10 +43,10 @@ fn a_leader_that_leaves_is_replaced_at_once() {
     for seed in 0..5 {
         let mut stage = Stage::new(seed, sizes);
         let leader = stage.leader();
-        let mut seats = vec![VOTES; 3];
-        seats[leader] = Seat::Out;
+        let mut roles = vec![VOTES; 3];
+        roles[leader] = MemberRole::Absent;
         let before = stage.now();
-        assert!(stage.inject(Action::Members { seats }));
+        assert!(stage.inject(Fault::Reconfig { roles }));
         stage.until_led_by_another(leader);
         assert!(stage.now() - before < 500_000, "seed {seed}");
         stage.finish();
@@ -63,8 +63,8 @@ fn members_may_change_while_a_server_is_cut_off_or_dies() {
     for seed in 0..10 {
         let mut stage = Stage::new(seed, sizes);
         let leader = stage.leader();
-        let seats = vec![Seat::Out, VOTES, VOTES, VOTES];
-        assert!(stage.inject(Action::Members { seats }));
+        let roles = vec![MemberRole::Absent, VOTES, VOTES, VOTES];
+        assert!(stage.inject(Fault::Reconfig { roles }));
         if seed % 2 == 0 {
             stage.isolate(leader);
         } else {
@@ -101,7 +101,7 @@ fn observers_find_another_server_when_the_one_they_follow_is_cut_off_or_dies() {
     }
 }
 
-const OUT: Seat = Seat::Out;
+const OUT: MemberRole = MemberRole::Absent;
 
 fn stop(stage: &mut Stage, server: usize) {
     stage.kill(server);
@@ -110,7 +110,7 @@ fn stop(stage: &mut Stage, server: usize) {
 
 /// Server 0, seated as `first`, knows only servers 1 and 2. While it is down, the members become `seats`, and server 3
 /// comes to lead.
-fn after_a_missed_reconfiguration(seed: u64, first: Seat, seats: [Seat; 4]) -> Stage {
+fn after_a_missed_reconfiguration(seed: u64, first: MemberRole, roles: [MemberRole; 4]) -> Stage {
     let sizes = Sizes {
         servers: 4,
         reconfigures: true,
@@ -124,8 +124,8 @@ fn after_a_missed_reconfiguration(seed: u64, first: Seat, seats: [Seat; 4]) -> S
     stage.edit_members(0, &before);
     stage.leader();
     stage.pass_ms(3_000);
-    let seats = seats.to_vec();
-    assert!(stage.inject(Action::Members { seats }));
+    let roles = roles.to_vec();
+    assert!(stage.inject(Fault::Reconfig { roles }));
     stage.pass_ms(2_000);
     // With equal logs, the highest id is elected.
     for _ in 0..10 {
@@ -145,7 +145,7 @@ fn a_server_that_was_down_finds_a_leader_that_joined_meanwhile() {
     // A voter, an observer, and a voter that is removed.
     for (seed, before, after) in [
         (1, VOTES, VOTES),
-        (2, Seat::Observes, Seat::Observes),
+        (2, MemberRole::Observer, MemberRole::Observer),
         (3, VOTES, OUT),
     ] {
         let mut stage = after_a_missed_reconfiguration(seed, before, [after, VOTES, OUT, VOTES]);

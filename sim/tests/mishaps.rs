@@ -3,8 +3,7 @@
 
 use client_core::{ClientRequest, Create, CreateMode, CreateReply};
 use sim::{
-    Action, ConnName, Dials, Limits, Machine, Mishap, Partition, Port, Report, Side, Sizes, Stage,
-    StormKind,
+    ConnName, Dials, Fault, Limits, Machine, Partition, Port, Report, Side, Sizes, Stage, StormKind,
 };
 use zk_types::{Acl, Perms};
 
@@ -20,8 +19,8 @@ fn create(path: &str) -> ClientRequest {
     })
 }
 
-fn happens(stage: &mut Stage, mishap: Mishap) {
-    assert!(stage.inject(Action::Mishap(mishap)));
+fn happens(stage: &mut Stage, fault: Fault) {
+    assert!(stage.inject(fault));
 }
 
 /// The connection by which a follower follows.
@@ -44,24 +43,24 @@ fn of_client(stage: &Stage) -> ConnName {
 }
 
 /// Work goes on for a while under a mishap, and everybody is served afterwards.
-fn survives(seed: u64, mishap: impl FnOnce(&mut Stage) -> Mishap) -> Report {
+fn survives(seed: u64, fault: impl FnOnce(&mut Stage) -> Fault) -> Report {
     let mut stage = Stage::new(seed, Sizes::default());
     stage.work_ms(500);
-    let mishap = mishap(&mut stage);
-    happens(&mut stage, mishap);
+    let fault = fault(&mut stage);
+    happens(&mut stage, fault);
     stage.work_ms(4_000);
     stage.finish()
 }
 
 #[test]
 fn a_link_that_is_gone_unseen_is_given_up_and_replaced() {
-    let halve = |stage: &mut Stage| Mishap::Halve {
+    let halve = |stage: &mut Stage| Fault::Blackhole {
         conn: following(stage),
     };
     let report = survives(1, halve);
     assert!(report.faults["bytes swallowed"] > 0);
     let lose = |side| {
-        move |stage: &mut Stage| Mishap::LoseAfter {
+        move |stage: &mut Stage| Fault::BlackholeAfter {
             conn: following(stage),
             side,
             bytes: 100,
@@ -69,7 +68,7 @@ fn a_link_that_is_gone_unseen_is_given_up_and_replaced() {
     };
     assert!(survives(2, lose(Side::Dialler)).faults["bytes swallowed"] > 0);
     assert!(survives(3, lose(Side::Accepter)).faults["bytes swallowed"] > 0);
-    let half_open = |stage: &mut Stage| Mishap::Halve {
+    let half_open = |stage: &mut Stage| Fault::Blackhole {
         conn: of_client(stage),
     };
     survives(4, half_open);
@@ -77,7 +76,7 @@ fn a_link_that_is_gone_unseen_is_given_up_and_replaced() {
 
 #[test]
 fn a_closed_link_is_dialled_again() {
-    let finish = |stage: &mut Stage| Mishap::Finish {
+    let finish = |stage: &mut Stage| Fault::Close {
         conn: following(stage),
     };
     survives(5, finish);
@@ -86,10 +85,10 @@ fn a_closed_link_is_dialled_again() {
 #[test]
 fn a_reader_that_stands_still_holds_up_nobody_else() {
     for side in [Side::Dialler, Side::Accepter] {
-        let stall = |stage: &mut Stage| Mishap::StallReader {
+        let stall = |stage: &mut Stage| Fault::StallReader {
             conn: of_client(stage),
             side,
-            length: 2 * SECOND,
+            duration: 2 * SECOND,
         };
         let report = survives(6, stall);
         assert!(report.faults["bytes held by their reader"] > 0);
@@ -101,13 +100,13 @@ fn a_client_whose_dials_fail_goes_to_another_server() {
     for dials in [Dials::Refused, Dials::Ignored] {
         let mut stage = Stage::new(7, Sizes::default());
         let server = stage.server_of(0).expect("it is served");
-        let mishap = Mishap::Dials {
+        let fault = Fault::FailDials {
             server,
             port: Port::Client,
             dials,
-            length: 60 * SECOND,
+            duration: 60 * SECOND,
         };
-        happens(&mut stage, mishap);
+        happens(&mut stage, fault);
         stage.disconnect(0);
         stage.pass_ms(20_000);
         let now = stage.server_of(0).expect("it is served again");
@@ -120,13 +119,13 @@ fn a_client_whose_dials_fail_goes_to_another_server() {
 fn a_follower_that_cannot_dial_its_leader_comes_back_when_it_can() {
     let mut stage = Stage::new(8, Sizes::default());
     let (from, to) = (stage.follower(), stage.leader());
-    let mishap = Mishap::Lead {
+    let fault = Fault::Misresolve {
         from: Machine::Server(from),
         to,
         instead: None,
-        length: 3 * SECOND,
+        duration: 3 * SECOND,
     };
-    happens(&mut stage, mishap);
+    happens(&mut stage, fault);
     stage.kill(from);
     stage.start(from);
     stage.work_ms(2_000);
@@ -141,13 +140,13 @@ fn whoever_finds_another_server_under_a_name_is_served_or_turned_away() {
     let (follower, leader) = (stage.follower(), stage.leader());
     let other = (0..3).find(|server| ![follower, leader].contains(server));
     for from in [Machine::Server(follower), Machine::Client(0)] {
-        let mishap = Mishap::Lead {
+        let fault = Fault::Misresolve {
             from,
             to: leader,
             instead: other,
-            length: 5 * SECOND,
+            duration: 5 * SECOND,
         };
-        happens(&mut stage, mishap);
+        happens(&mut stage, fault);
     }
     stage.kill(follower);
     stage.start(follower);
@@ -171,62 +170,68 @@ fn a_leader_that_sees_two_halves_goes_on_and_so_does_a_ring() {
     for left in &others[..2] {
         apart.extend(others[2..].iter().map(|right| (*left, *right)));
     }
-    let length = 10 * SECOND;
-    let rift = Partition::Apart(apart);
-    stage.inject(Action::Block { rift, length });
+    let duration = 10 * SECOND;
+    let partition = Partition::Pairs(apart);
+    stage.inject(Fault::Partition {
+        partition,
+        duration,
+    });
     stage.work_ms(2_000);
     stage.ask(0, create("/bridged")).expect("a quorum talks");
     assert_eq!(stage.leader(), leader);
     stage.pass_ms(10_000);
     let ring = [(0, 2), (0, 3), (1, 3), (1, 4), (2, 4)].to_vec();
-    let rift = Partition::Apart(ring);
-    stage.inject(Action::Block { rift, length });
+    let partition = Partition::Pairs(ring);
+    stage.inject(Fault::Partition {
+        partition,
+        duration,
+    });
     stage.work_ms(5_000);
     stage.finish();
 }
 
 #[test]
 fn slow_machines_and_narrow_paths_delay_and_lose_nothing() {
-    let length = 3 * SECOND;
+    let duration = 3 * SECOND;
     let machine = Machine::Server;
-    let slow = |stage: &mut Stage| Mishap::Slow {
+    let slow = |stage: &mut Stage| Fault::Delay {
         machine: machine(stage.follower()),
-        by: 50_000,
-        length,
+        delay: 50_000,
+        duration,
     };
     survives(11, slow);
-    let cap = |stage: &mut Stage| Mishap::Cap {
+    let cap = |stage: &mut Stage| Fault::Throttle {
         machine: machine(stage.leader()),
         rate: 20_000,
-        length,
+        duration,
     };
     let report = survives(12, cap);
     assert!(report.faults["bytes behind a bandwidth cap"] > 0);
-    let cpu = |stage: &mut Stage| Mishap::SlowCpu {
+    let cpu = |stage: &mut Stage| Fault::SlowCpu {
         server: stage.leader(),
         times: 50,
-        length,
+        duration,
     };
     survives(13, cpu);
 }
 
 #[test]
 fn a_wall_clock_that_stands_still_or_goes_back_stops_nothing() {
-    let freeze = |stage: &mut Stage| Mishap::FreezeWall {
+    let freeze = |stage: &mut Stage| Fault::FreezeClock {
         server: stage.leader(),
-        length: 3 * SECOND,
+        duration: 3 * SECOND,
     };
     survives(14, freeze);
     let mut stage = Stage::new(15, Sizes::default());
     let server = stage.leader();
     let by_ms = -1_000;
-    stage.inject(Action::WallJump { server, by_ms });
+    stage.inject(Fault::JumpClock { server, by_ms });
     stage.work_ms(2_000);
     // A machine that moves: it stands still past every limit, and its clock shows another time.
-    let length = 6 * SECOND;
-    stage.inject(Action::Pause { server, length });
+    let duration = 6 * SECOND;
+    stage.inject(Fault::Pause { server, duration });
     let by_ms = 60_000;
-    stage.inject(Action::WallJump { server, by_ms });
+    stage.inject(Fault::JumpClock { server, by_ms });
     stage.work_ms(10_000);
     stage.settle();
     stage.finish();
@@ -236,15 +241,15 @@ fn a_wall_clock_that_stands_still_or_goes_back_stops_nothing() {
 fn a_server_that_starts_twice_while_its_clock_stands_still_gives_no_session_id_twice() {
     let mut stage = Stage::new(20, Sizes::default());
     let server = stage.follower();
-    let length = 120 * SECOND;
-    happens(&mut stage, Mishap::FreezeWall { server, length });
+    let duration = 120 * SECOND;
+    happens(&mut stage, Fault::FreezeClock { server, duration });
     for _ in 0..2 {
         stage.kill(server);
         stage.start(server);
         stage.settle();
         let kind = StormKind::Silence;
         let count = 50;
-        let storm = Mishap::Storm {
+        let storm = Fault::Storm {
             kind,
             server,
             count,
@@ -263,8 +268,8 @@ fn a_server_that_starts_twice_while_its_clock_stands_still_gives_no_session_id_t
 fn all_servers_stand_still_together_and_go_on() {
     let mut stage = Stage::new(16, Sizes::default());
     for server in 0..3 {
-        let length = 6 * SECOND;
-        stage.inject(Action::Pause { server, length });
+        let duration = 6 * SECOND;
+        stage.inject(Fault::Pause { server, duration });
     }
     stage.work_ms(12_000);
     stage.finish();
@@ -283,7 +288,7 @@ fn servers_start_again_one_by_one_with_other_limits() {
             chunk_bytes: 100,
             outstanding_max: 5,
         };
-        happens(&mut stage, Mishap::Retune { server, limits });
+        happens(&mut stage, Fault::SetLimits { server, limits });
         stage.work_ms(1_000);
         stage.kill(server);
         stage.work_ms(500);
@@ -302,7 +307,7 @@ fn sessions_that_fall_silent_together_end_together() {
     let server = stage.follower();
     let kind = StormKind::Silence;
     let count = 200;
-    let storm = Mishap::Storm {
+    let storm = Fault::Storm {
         kind,
         server,
         count,
@@ -318,7 +323,7 @@ fn sessions_that_fall_silent_together_end_together() {
 #[test]
 fn many_watches_fire_for_one_change_and_a_long_pipeline_is_answered_in_order() {
     for (kind, count) in [(StormKind::Watches, 300), (StormKind::Pipeline, 1_000)] {
-        let storm = |stage: &mut Stage| Mishap::Storm {
+        let storm = |stage: &mut Stage| Fault::Storm {
             kind,
             server: stage.follower(),
             count,

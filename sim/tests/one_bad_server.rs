@@ -2,7 +2,7 @@
 //! grow.
 
 use client_core::{ClientRequest, Create, CreateMode, CreateReply};
-use sim::{Action, Machine, Partition, Port, Sizes, Stage};
+use sim::{Fault, Machine, Partition, Port, Sizes, Stage};
 use zk_types::{Acl, Perms};
 
 const SECOND: u64 = 1_000_000;
@@ -43,9 +43,12 @@ fn the_others_go_on(mut ail: impl FnMut(&mut Stage, usize, usize)) {
     stage.finish();
 }
 
-fn rift(stage: &mut Stage, rift: Partition) {
-    let length = SECOND / 2;
-    assert!(stage.inject(Action::Block { rift, length }));
+fn partition(stage: &mut Stage, partition: Partition) {
+    let duration = SECOND / 2;
+    assert!(stage.inject(Fault::Partition {
+        partition,
+        duration
+    }));
 }
 
 #[test]
@@ -59,11 +62,11 @@ fn a_server_that_starts_and_dies_again_and_again_disturbs_nobody() {
 #[test]
 fn a_server_with_a_slow_disk_disturbs_nobody() {
     the_others_go_on(|stage, _, server| {
-        let (times, length) = (1_000, SECOND / 2);
-        assert!(stage.inject(Action::SlowDisk {
+        let (times, duration) = (1_000, SECOND / 2);
+        assert!(stage.inject(Fault::SlowDisk {
             server,
             times,
-            length
+            duration
         }));
     });
 }
@@ -71,8 +74,8 @@ fn a_server_with_a_slow_disk_disturbs_nobody() {
 #[test]
 fn a_server_whose_disk_does_nothing_disturbs_nobody() {
     the_others_go_on(|stage, _, server| {
-        let length = SECOND / 2;
-        assert!(stage.inject(Action::StallDisk { server, length }));
+        let duration = SECOND / 2;
+        assert!(stage.inject(Fault::StallDisk { server, duration }));
     });
 }
 
@@ -80,7 +83,7 @@ fn a_server_whose_disk_does_nothing_disturbs_nobody() {
 fn a_server_that_does_not_hear_its_leader_disturbs_nobody() {
     the_others_go_on(|stage, leader, bad| {
         let (from, to) = (Machine::Server(leader), Machine::Server(bad));
-        rift(stage, Partition::OneWay { from, to });
+        partition(stage, Partition::OneWay { from, to });
     });
 }
 
@@ -88,20 +91,20 @@ fn a_server_that_does_not_hear_its_leader_disturbs_nobody() {
 fn a_server_that_its_leader_does_not_hear_disturbs_nobody() {
     the_others_go_on(|stage, leader, bad| {
         let (from, to) = (Machine::Server(bad), Machine::Server(leader));
-        rift(stage, Partition::OneWay { from, to });
+        partition(stage, Partition::OneWay { from, to });
     });
 }
 
 #[test]
 fn a_server_that_is_cut_off_now_and_then_disturbs_nobody() {
-    the_others_go_on(|stage, _, bad| rift(stage, Partition::Around(bad)));
+    the_others_go_on(|stage, _, bad| partition(stage, Partition::Isolate(bad)));
 }
 
 #[test]
 fn a_server_that_stands_still_now_and_then_disturbs_nobody() {
     the_others_go_on(|stage, _, server| {
-        let length = SECOND / 2;
-        assert!(stage.inject(Action::Pause { server, length }));
+        let duration = SECOND / 2;
+        assert!(stage.inject(Fault::Pause { server, duration }));
     });
 }
 
@@ -115,12 +118,15 @@ fn a_candidate_that_cannot_be_reached_is_passed_over() {
         for server in 0..best {
             stage.kill(server);
         }
-        let rift = Partition::AtPort {
+        let partition = Partition::AtPort {
             server: best,
             port: Port::Quorum,
         };
-        let length = 60 * SECOND;
-        assert!(stage.inject(Action::Block { rift, length }));
+        let duration = 60 * SECOND;
+        assert!(stage.inject(Fault::Partition {
+            partition,
+            duration
+        }));
         stage.pass_ms(3_000);
         for server in 0..best {
             stage.start(server);

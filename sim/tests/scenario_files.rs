@@ -75,8 +75,8 @@ fn a_recorded_run_has_words_that_are_the_same_run() {
             expect: Expect::Pass,
         };
         // The kind of a fault is for counting alone, and has no words.
-        for strike in &mut scenario.script.strikes {
-            strike.fault = None;
+        for injection in &mut scenario.script.faults {
+            injection.kind = None;
         }
         let Ok(text) = scenario.print() else {
             continue;

@@ -48,7 +48,7 @@ fn half_of_a_script_is_a_run_that_passes() {
             number % 2 == 0
         };
         script.ops.retain(|_| every_other());
-        script.strikes.retain(|_| every_other());
+        script.faults.retain(|_| every_other());
         let report = sim::run_script(&script, Tracing::Off);
         assert!(report.passed(), "{:#?}", report.story);
     }

@@ -1,7 +1,7 @@
 //! Volumes that are small beside what is written to them.
 
 use client_core::{ClientRequest, Create, CreateMode, CreateReply};
-use sim::{Harm, Report, Sizes, Stage, Trouble, Volume};
+use sim::{Fault, IoFault, Report, Sizes, Stage, Volume};
 use zk_types::{Acl, Perms};
 
 const NODE: &str = "/large";
@@ -65,8 +65,13 @@ fn a_lone_server_waits_for_space_even_in_a_segment_filled_with_zeros() {
     };
     let mut stage = begun(3, 1, volume);
     let deaths = stage.noted("dies");
-    let (trouble, length) = (Trouble::Full, 1_500_000);
-    assert!(stage.harm(0, Harm::Trouble { trouble, length }, false));
+    let (error, duration) = (IoFault::Full, 1_500_000);
+    assert!(stage.inject(Fault::IoErrors {
+        server: 0,
+        error,
+        duration,
+        crash: None
+    }));
     overwrite(&mut stage, 3);
     assert_eq!(stage.noted("dies"), deaths);
     stage.settle();
@@ -78,8 +83,13 @@ fn a_lone_server_waits_for_space_even_in_a_segment_filled_with_zeros() {
 fn writes_wait_while_other_programs_fill_the_volume() {
     let mut stage = begun(4, 1, Volume::default());
     // No client gives up on its connection within this time.
-    let (free, length) = (1_000, 500_000);
-    assert!(stage.harm(0, Harm::Fill { free, length }, false));
+    let (free, duration) = (1_000, 500_000);
+    assert!(stage.inject(Fault::FillDisk {
+        server: 0,
+        free,
+        duration,
+        crash: None
+    }));
     overwrite(&mut stage, 8);
     stage.settle();
     let report = stage.finish();

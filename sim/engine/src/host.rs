@@ -22,10 +22,11 @@ use self::files::Files;
 use self::records::Records;
 pub(crate) use self::security::{logins, origin};
 use self::words::words;
+use crate::event::Event;
+use crate::event::HostEvent;
+use crate::net::AddressChanges;
 use crate::net::Net;
 use crate::panics;
-use crate::world::Event;
-use crate::world::deployment::Deployed;
 use replica::io::Input;
 use replica::{Config, ConnId, PeerKerberosAnswer, PeerKerberosToken, Replica, StartError};
 use sim_core::internal::{
@@ -37,7 +38,7 @@ use sim_oracles::collections::SortedMap;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
-use sim_script::fault::{Crash, CrashKind, Seat};
+use sim_script::fault::{Crash, CrashKind, MemberRole};
 use sim_script::members::{members, members_of, with_others};
 use sim_script::names::server_name;
 use sim_script::settings::Settings;
@@ -60,23 +61,28 @@ pub(crate) struct Context<'w> {
     pub(crate) oracles: &'w mut Oracles,
     pub(crate) settings: &'w Settings,
     pub(crate) noise: &'w Noise,
-    pub(crate) deployed: &'w Deployed,
+    pub(crate) deployed: &'w AddressChanges,
 }
 
-/// What a host waits for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum HostEvent {
-    /// Inputs are waiting.
-    Run,
-    /// The replica's deadline may have come.
-    Timer,
-    /// The operation under way in a lane is done.
-    Disk(usize),
-    /// The process starts.
-    Start,
-    /// The process goes on after a pause.
-    Resume,
+/// Borrows a [`Context`] field by field, which leaves the hosts and the taps free to be borrowed too.
+macro_rules! context {
+    ($owner:expr) => {
+        $crate::host::context!($owner.env, $owner.ensemble)
+    };
+    ($env:expr, $ensemble:expr) => {
+        &mut $crate::host::Context {
+            queue: &mut $env.queue,
+            net: &mut $env.net,
+            trace_hash: &mut $env.trace_hash,
+            notes: &mut $env.notes,
+            settings: &$env.settings,
+            noise: &$env.noise,
+            oracles: &mut $ensemble.oracles,
+            deployed: &$ensemble.deployment,
+        }
+    };
 }
+pub(crate) use context;
 
 /// Why a server cannot start from its disk, and is to say so.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -402,8 +408,8 @@ impl Host {
         }
     }
 
-    pub(crate) fn edit_members(&mut self, seats: &[Seat]) {
-        self.members = members_of(seats);
+    pub(crate) fn edit_members(&mut self, roles: &[MemberRole]) {
+        self.members = members_of(roles);
     }
 
     /// Ends the process, and perhaps the machine.
@@ -429,7 +435,7 @@ impl Host {
             .filter_map(|lane| std::mem::take(lane).running?.what_may_be_left())
             .collect();
         let rng = &mut Rng::new(fate.key, Stream::Crash, 0);
-        match fate.death {
+        match fate.kind {
             CrashKind::Process | CrashKind::Disk | CrashKind::Refusal => {
                 self.disk.process_died(&running, rng);
                 cx.net.process_down(self.index);
@@ -440,12 +446,12 @@ impl Host {
             }
         }
         cx.trace_hash
-            .push(now, 21, self.name(), format!("{:?}", fate.death).as_bytes());
+            .push(now, 21, self.name(), format!("{:?}", fate.kind).as_bytes());
         cx.notes.tell(
             Kind::Crash,
             now,
             server_name(self.index),
-            format!("dies: {}", words(fate.death)),
+            format!("dies: {}", words(fate.kind)),
         );
     }
 

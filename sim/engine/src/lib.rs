@@ -2,6 +2,11 @@
 #![forbid(unsafe_code)]
 #![allow(missing_docs, reason = "only the simulator uses this crate")]
 
+mod console;
+mod ensemble;
+mod environment;
+mod event;
+mod handle;
 mod host;
 mod migration;
 mod nemesis;

@@ -4,35 +4,17 @@
 mod apache;
 mod operator;
 
-use self::apache::{Apache, ApacheEvent};
-use self::operator::{Operator, OperatorEvent};
-use crate::world::context;
-use crate::world::{Event, World};
+use self::apache::Apache;
+use self::operator::Operator;
+use crate::event::MigrationEvent;
+use crate::handle::Handle;
+use crate::host::context;
 use client_core::{ClientRequest, CreateMode};
 use sim_core::internal::{Node, Side, SocketEvent, SocketIo};
 use sim_oracles::violation::Violation;
 use sim_script::names::Machine;
 use sim_script::script::{Ask, Op};
 use sim_script::settings::Settings;
-
-/// What a migration waits for.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum MigrationEvent {
-    Apache(ApacheEvent),
-    Operator(OperatorEvent),
-}
-
-impl From<ApacheEvent> for Event {
-    fn from(event: ApacheEvent) -> Event {
-        Event::Migration(MigrationEvent::Apache(event))
-    }
-}
-
-impl From<OperatorEvent> for Event {
-    fn from(event: OperatorEvent) -> Event {
-        Event::Migration(MigrationEvent::Operator(event))
-    }
-}
 
 /// What a migration adds to a run.
 #[derive(Clone)]
@@ -78,6 +60,56 @@ impl Migration {
     pub(crate) fn missing(&self) -> Option<String> {
         self.operator.missing()
     }
+
+    /// Starts the old ensemble and the operator, before the clients.
+    pub(crate) fn begin(&mut self, cx: &mut Handle<'_>) {
+        let Migration { apache, operator } = self;
+        apache.begin(context!(cx));
+        operator.begin(apache, cx);
+    }
+
+    /// From now on the old ensemble has no faults, and the operator makes no mistakes.
+    pub(crate) fn heal(&mut self, cx: &mut Handle<'_>) {
+        let Migration { apache, operator } = self;
+        apache.heal();
+        operator.heal(cx);
+    }
+
+    pub(crate) fn handle_event(
+        &mut self,
+        event: MigrationEvent,
+        cx: &mut Handle<'_>,
+    ) -> Result<(), Violation> {
+        let Migration { apache, operator } = self;
+        match event {
+            MigrationEvent::Apache(event) => apache.event(event, context!(cx)),
+            MigrationEvent::Operator(event) => operator.event(event, apache, cx),
+        }
+    }
+
+    /// News for an old server or for the operator.
+    pub(crate) fn receive(
+        &mut self,
+        told: SocketEvent,
+        cx: &mut Handle<'_>,
+    ) -> Result<(), Violation> {
+        let Migration { apache, operator } = self;
+        if told.node == operator.node {
+            return operator.told(told, apache, cx);
+        }
+        if let SocketIo::Accepted(port) = told.io {
+            cx.env.net.accepted(told.node, port);
+            let from = cx.env.net.name(told.conn).map(|name| name.from);
+            // The client was redirected while it was connecting.
+            if matches!(from, Some(Machine::Client(client)) if !operator.may_use_old_servers(client))
+            {
+                cx.env.net.close(told.conn, Side::Accepter);
+                return Ok(());
+            }
+        }
+        apache.told(told, context!(cx));
+        Ok(())
+    }
 }
 
 /// Whether Apache 3.4 knows this kind of znode.
@@ -90,63 +122,4 @@ fn is_classic(mode: CreateMode) -> bool {
         EphemeralSequential,
     ]
     .contains(&mode)
-}
-
-impl World {
-    /// Starts the old ensemble and the operator, before the clients.
-    pub(crate) fn begin_migration(&mut self) -> Result<(), Violation> {
-        self.with_migration(|Migration { apache, operator }, world| {
-            apache.begin(context!(world));
-            operator.begin(apache, world);
-            Ok(())
-        })
-    }
-
-    /// From now on the old ensemble has no faults, and the operator makes no mistakes.
-    pub(crate) fn heal_migration(&mut self) -> Result<(), Violation> {
-        self.with_migration(|Migration { apache, operator }, world| {
-            apache.heal();
-            operator.heal(world);
-            Ok(())
-        })
-    }
-
-    pub(crate) fn migration_event(&mut self, event: MigrationEvent) -> Result<(), Violation> {
-        self.with_migration(|Migration { apache, operator }, world| match event {
-            MigrationEvent::Apache(event) => apache.event(event, context!(world)),
-            MigrationEvent::Operator(event) => operator.event(event, apache, world),
-        })
-    }
-
-    /// News for an old server or for the operator.
-    pub(crate) fn migration_told(&mut self, told: SocketEvent) -> Result<(), Violation> {
-        self.with_migration(|Migration { apache, operator }, world| {
-            if told.node == operator.node {
-                return operator.told(told, apache, world);
-            }
-            if let SocketIo::Accepted(port) = told.io {
-                world.net.accepted(told.node, port);
-                let from = world.net.name(told.conn).map(|name| name.from);
-                // The client was redirected while it was connecting.
-                if matches!(from, Some(Machine::Client(client)) if !operator.may_use_old_servers(client)) {
-                    world.net.close(told.conn, Side::Accepter);
-                    return Ok(());
-                }
-            }
-            apache.told(told, context!(world));
-            Ok(())
-        })
-    }
-
-    fn with_migration(
-        &mut self,
-        act: impl FnOnce(&mut Migration, &mut World) -> Result<(), Violation>,
-    ) -> Result<(), Violation> {
-        let Some(mut migration) = self.migration.take() else {
-            return Ok(());
-        };
-        let result = act(&mut migration, self);
-        self.migration = Some(migration);
-        result
-    }
 }

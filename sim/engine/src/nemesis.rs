@@ -1,205 +1,178 @@
-//! The one who breaks things: when, what, where, and for how long, all as the seed says, and
-//! never more than the budget allows. What it does is drawn first, as data, and then done.
+//! The nemesis decides which faults happen when. It draws them as data, and the [`Injector`] applies them, so a script
+//! can take the place of the nemesis.
+//!
+//! Each family of faults has one module that draws, applies and heals its faults.
 
-mod apply;
-mod apply_mishap;
-mod beyond;
+#![expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "each module handles one family of faults"
+)]
+
+mod clients;
+mod disks;
 mod draw;
-mod draw_mishap;
-mod harm;
-mod servers;
-mod suggest;
+mod injector;
+mod members;
+mod network;
+mod processes;
 
-use crate::world::{Event, World};
-use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, Survival};
-use sim_oracles::collections::SortedMap;
+use self::draw::Draw;
+pub(crate) use self::injector::Injector;
+use crate::environment::Environment;
+use crate::event::Event;
+use crate::handle::Handle;
+use sim_core::internal::{Micros, Rng};
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
-use sim_script::fault::{Crash, CrashKind, Strike};
-use sim_script::settings::Settings;
+use sim_script::fault::{Family, Fault, FaultKind};
+use sim_script::settings::deployment::Layout;
 
-/// The longest time that something stays broken, in microseconds.
-const LONGEST: Micros = 24_000_000;
-
-/// The one who breaks things.
 #[derive(Clone, Debug)]
 pub(crate) struct Nemesis {
     rng: Rng,
-    suggest_rng: Rng,
-    /// The faults to be healed, by number; `None` for healed faults.
-    active: Vec<Option<ActiveFault>>,
-    counters: SortedMap<&'static str, u64>,
-    /// Faults that struck.
-    struck: u64,
-    /// Whether some disk lied, and whether something was done that no server can tell.
-    pub(crate) lied: bool,
-    pub(crate) has_undetectable_damage: bool,
-}
-
-/// Something that can be taken back.
-#[derive(Clone, Debug)]
-enum ActiveFault {
-    Paths(Vec<(Node, Node, Port)>),
-    Clog(Node, Node, Port),
-    SlowDisk(usize),
-    Trouble(usize),
-    Fill(usize),
-    /// Two servers run with each other's disk.
-    Swap(usize, usize),
-    /// The links of a server between servers are reset when this is taken back.
-    Links(usize),
-    Cap(Node, Node, Port),
-    Reader(ConnNumber, Side),
-    Dials(usize, Port),
-    Name(Node, usize),
-    SlowCpu(usize),
-    FrozenWall(usize),
+    suggestion_rng: Rng,
+    address_rng: Rng,
+    pub(crate) injected: u64,
+    delay: Micros,
 }
 
 impl Nemesis {
     pub(crate) fn new(seed: u64) -> Self {
         Nemesis {
             rng: Rng::new(seed, Stream::Nemesis, 0),
-            suggest_rng: Rng::new(seed, Stream::Nemesis, 2),
-            active: Vec::new(),
-            counters: SortedMap::new(),
-            struck: 0,
-            lied: false,
-            has_undetectable_damage: false,
+            suggestion_rng: Rng::new(seed, Stream::Nemesis, 2),
+            address_rng: Rng::new(seed, Stream::Nemesis, 0xdea),
+            injected: 0,
+            delay: 0,
         }
     }
 
-    /// When to strike first.
-    pub(crate) fn first(&mut self, settings: &Settings) -> Micros {
-        // Half of all worlds are left to form an ensemble first.
+    pub(crate) fn begin(&mut self, env: &mut Environment) {
+        let settings = &env.settings;
         let grace = if self.rng.percent(50) {
             settings.tick * 10
         } else {
             0
         };
-        grace + self.rng.range(0, settings.fault_interval)
-    }
-
-    /// How often each kind of fault struck.
-    pub(crate) fn counters(&self) -> &SortedMap<&'static str, u64> {
-        &self.counters
-    }
-
-    /// Counts something.
-    pub(crate) fn count(&mut self, what: &'static str) {
-        *self.counters.entry(what).or_default() += 1;
-    }
-
-    /// Counts a fault that struck.
-    pub(crate) fn struck(&mut self, what: &'static str) {
-        self.struck += 1;
-        self.count(what);
-    }
-
-    /// Whether too few faults struck so far to let the world be.
-    pub(crate) fn owes_faults(&self, settings: &Settings) -> bool {
-        !settings.faults.is_empty() && self.struck < settings.faults_least
-    }
-
-    /// Whether fewer faults struck than the world is to see at least, for the time that has passed.
-    fn is_late(&self, now: Micros, settings: &Settings) -> bool {
-        self.struck * settings.safety < settings.faults_least * now
-    }
-
-    fn duration(&mut self, settings: &Settings) -> Micros {
-        // Faults must often outlast the failover timeout, or no silent leader would be replaced.
-        if let Some(timeout) = settings.failover_timeout
-            && self.rng.percent(40)
-        {
-            return self.rng.range(timeout, timeout * 4).min(LONGEST);
+        env.queue.at(
+            grace + self.rng.range(0, settings.fault_interval),
+            Event::DrawFault,
+        );
+        if settings.deployment.layout != Layout::Plain {
+            env.queue.at(settings.safety / 10, Event::ChangeAddresses);
         }
-        let longest = (settings.tick * 24).min(settings.safety / 8).min(LONGEST);
-        let shortest = (settings.tick / 4).clamp(1, longest);
-        self.rng.log_uniform(shortest, longest)
+        if let Some(interval) = settings.adversary {
+            env.queue.at(interval, Event::Suggest);
+        }
     }
 
-    fn survival(&mut self, settings: &Settings) -> Survival {
-        let torn = if settings.disk.torn {
-            Survival::Torn
+    /// Picks one of the run's kinds of fault, by weight.
+    pub(crate) fn draw_kind(&mut self, env: &Environment) -> FaultKind {
+        let (rng, settings) = (&mut self.rng, &env.settings);
+        let mean = settings.fault_interval;
+        let quiet = if rng.percent(10) {
+            (mean * 6).min(settings.safety / 8)
         } else {
-            Survival::Mixed
+            0
         };
-        self.rng
-            .pick(&[Survival::Lost, Survival::Lost, Survival::Mixed, torn, torn])
-    }
-
-    fn fate(&mut self, death: CrashKind, settings: &Settings) -> Crash {
-        Crash {
-            death,
-            key: self.rng.next_u64(),
-            restart_after: Some(self.duration(settings)),
-        }
-    }
-
-    fn power_loss(&mut self, settings: &Settings) -> Crash {
-        let survival = self.survival(settings);
-        self.fate(CrashKind::Power(survival), settings)
-    }
-
-    fn death_by_plan(&mut self, settings: &Settings) -> Crash {
-        let survival = self.survival(settings);
-        let death = if self.rng.percent(30) {
-            CrashKind::Process
-        } else {
-            CrashKind::Power(survival)
-        };
-        self.fate(death, settings)
-    }
-
-    fn keep(&mut self, breakage: ActiveFault) -> usize {
-        self.active.push(Some(breakage));
-        self.active.len() - 1
-    }
-}
-
-impl World {
-    /// Breaks something, and decides when to come again.
-    pub(crate) fn strike(&mut self) -> Result<(), Violation> {
-        if self.settings.faults.is_empty() || !self.injects_faults() {
-            return Ok(());
-        }
-        let is_late = self.nemesis.is_late(self.queue.now(), &self.settings);
-        let rng = &mut self.nemesis.rng;
-        let mean = self.settings.fault_interval;
-        let quiet = (mean * 6).min(self.settings.safety / 8);
-        let quiet = if rng.percent(10) { quiet } else { 0 };
-        let again = if rng.percent(self.settings.together) {
-            rng.log_uniform(1_000, self.settings.tick)
+        self.delay = if rng.percent(settings.together) {
+            rng.log_uniform(1_000, settings.tick)
         } else {
             rng.range(mean / 4, mean * 2) + quiet
         };
-        let weights = self.settings.faults.iter();
-        let total: u64 = weights.map(|(_, weight)| u64::from(*weight)).sum();
-        let mut left = rng.below(total);
-        let chosen = self.settings.faults.iter().find(|(_, weight)| {
-            let here = left < u64::from(*weight);
-            left = left.saturating_sub(u64::from(*weight));
-            here
-        });
-        let (fault, _) = *chosen.expect("a number below the total falls on an entry");
-        let mut label = Some(fault);
-        for action in self.draw(fault)? {
-            let strike = Strike {
-                at: self.queue.now(),
-                action,
-                fault: label,
-            };
-            if self.inject(strike)? {
-                label = None;
+        if self.injected * settings.safety < settings.faults_least * env.queue.now() {
+            self.delay = self.delay.min(mean / 4);
+        }
+        let mut left = rng.below(
+            settings
+                .faults
+                .iter()
+                .map(|(_, weight)| u64::from(*weight))
+                .sum(),
+        );
+        for (kind, weight) in &settings.faults {
+            match left.checked_sub(u64::from(*weight)) {
+                Some(rest) => left = rest,
+                None => return *kind,
             }
         }
-        // Where nothing could be done, or too little was, something is tried soon.
-        let again = if label.is_none() && !is_late {
-            again
-        } else {
-            again.min(mean / 4)
+        unreachable!("a number below the total falls on an entry")
+    }
+
+    /// Draws the faults that make up a kind; none if the run has no target for it now.
+    pub(crate) fn draw(
+        &mut self,
+        kind: FaultKind,
+        cx: &mut Handle<'_>,
+    ) -> Result<Vec<Fault>, Violation> {
+        let draw = &mut Draw::new(&mut self.rng, cx);
+        if draw.settings.servers < kind.servers_min() {
+            return Ok(Vec::new());
+        }
+        let faults = match kind.family() {
+            Family::Processes => processes::draw(kind, draw),
+            Family::Network => network::draw(kind, draw),
+            Family::Disks => disks::draw(kind, draw)?,
+            Family::Members => members::draw(kind, draw),
+            Family::Clients => clients::draw(kind, draw),
         };
-        self.queue.after(again, Event::Strike);
-        Ok(())
+        Ok(faults.unwrap_or_default())
+    }
+
+    /// Schedules the next draw, which comes soon if the last one had no effect.
+    pub(crate) fn schedule_next(&mut self, was_injected: bool, env: &mut Environment) {
+        self.injected += u64::from(was_injected);
+        let delay = if was_injected {
+            self.delay
+        } else {
+            self.delay.min(env.settings.fault_interval / 4)
+        };
+        env.queue.after(delay, Event::DrawFault);
+    }
+
+    /// Suggests a leader to some looking servers. An election is only a hint, so safety must not depend on its result.
+    pub(crate) fn suggest_leader(&mut self, cx: &mut Handle<'_>) {
+        let Some(interval) = cx.env.settings.adversary else {
+            return;
+        };
+        let (rng, servers) = (&mut self.suggestion_rng, cx.ensemble.hosts.len());
+        let looking: Vec<usize> = (0..servers)
+            .filter(|server| cx.ensemble.is_looking(*server))
+            .collect();
+        cx.env
+            .queue
+            .after(rng.range(interval / 4, interval * 2), Event::Suggest);
+        let leader = if looking.is_empty() || rng.percent(30) {
+            rng.index(servers)
+        } else {
+            rng.pick(&looking)
+        };
+        let share = rng.pick(&[100, 100, 50, 20]);
+        for server in looking.into_iter().filter(|_| rng.percent(share)) {
+            cx.env.inject(Fault::Suggest { server, leader });
+        }
+    }
+
+    /// Makes the next change that the run's address layout calls for.
+    pub(crate) fn change_addresses(&mut self, cx: &mut Handle<'_>) {
+        let (rng, length) = (&mut self.address_rng, cx.env.settings.safety);
+        cx.env
+            .queue
+            .after(rng.range(length / 40, length / 4), Event::ChangeAddresses);
+        let server = rng.index(cx.ensemble.hosts.len());
+        let fault = match cx.env.settings.deployment.layout {
+            Layout::Plain | Layout::TwoNetworks | Layout::Firewall => return,
+            Layout::Names if cx.env.queue.now() < length * 3 / 4 => return,
+            Layout::Names => Fault::LoseName { server },
+            Layout::Wildcards => Fault::RestateMembers,
+            Layout::MovingPorts => Fault::ChangePorts {
+                quorum: rng.pick(&[2888, 2890, 2891]),
+            },
+            Layout::Move if cx.ensemble.deployment.moved.is_some() => Fault::CorrectAddresses,
+            Layout::Copy | Layout::Move if rng.percent(50) => Fault::RestateMembers,
+            Layout::Copy => Fault::MoveAll,
+            Layout::Move => Fault::Move { server },
+        };
+        cx.env.inject(fault);
     }
 }

@@ -2,9 +2,10 @@
 
 mod location;
 
-pub(crate) use self::location::Location;
+pub(crate) use self::location::{AddressChanges, Location};
 use replica::{ListenAddress, PortRole};
 use sim_core::internal::{ConnKey, ConnNumber, NetKnobs, Network, Node, Noise, Port};
+use sim_oracles::collections::SortedSet;
 use sim_script::names::{ConnName, Machine};
 use std::ops::{Deref, DerefMut};
 
@@ -16,6 +17,8 @@ pub(crate) struct Net {
     machines: Vec<Machine>,
     /// By node: see [`Location`].
     sites: Vec<u8>,
+    /// The operator shares the first client's machine, and owns these of its connections.
+    pub(crate) operator_conns: SortedSet<ConnNumber>,
 }
 
 impl Net {
@@ -26,6 +29,7 @@ impl Net {
         }
         Net {
             network,
+            operator_conns: SortedSet::new(),
             sites: vec![0; machines.len()],
             machines,
         }

@@ -1,7 +1,5 @@
 //! The results of a run.
 
-mod sampling;
-
 use serde::Serialize;
 use sim_oracles::liveness::Recovery;
 use sim_oracles::rule::{Rule, Tally};

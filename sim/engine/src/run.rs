@@ -1,9 +1,9 @@
 //! The functions that start a run.
 
-use crate::nemesis::Nemesis;
+use crate::environment::Phase;
 use crate::panics;
 use crate::report::Report;
-use crate::world::{Phase, World};
+use crate::world::World;
 use core::ops::Range;
 use sim_core::internal::{Noise, SimDisk, Tape};
 use sim_oracles::rule::{Rule, Tally};
@@ -35,7 +35,7 @@ pub fn record(options: &Options) -> (Report, Script) {
 /// Runs a seed with other keys in the hash tables of its servers. The run must be the same.
 pub fn run_with_hash_salt(options: &Options, salt: u64) -> Report {
     let mut world = World::new(options);
-    for host in &mut world.hosts {
+    for host in &mut world.ensemble.hosts {
         host.salt_hashes(salt);
     }
     finish(options, &mut world)
@@ -64,7 +64,7 @@ pub fn run_script_with_tape(script: &Script) -> (Report, Tape, Script) {
     let noise = Noise::new(script.seed, &script.noise).taped();
     let mut world = World::play(Arc::new(script.clone()), noise, Tracing::Off);
     let report = finish(&options, &mut world);
-    (report, world.noise.tape(), world.script())
+    (report, world.env.noise.tape(), world.script())
 }
 
 fn finish(options: &Options, world: &mut World) -> Report {
@@ -79,7 +79,11 @@ pub(crate) fn finish_with(
 ) -> Report {
     let finished = panics::catch(|| {
         let outcome = go(world);
-        let outcome = world.excused(outcome);
+        let outcome = outcome.or_else(|violation| {
+            world
+                .ensemble
+                .excuse_undetectable_damage(violation, &mut world.env)
+        });
         report(options, world, &outcome)
     });
     match finished {
@@ -103,7 +107,7 @@ pub fn run_twice(options: &Options) -> Report {
             ),
             format!("{} and {} events", first.events, second.events),
         ];
-        let window = one.trace_hash.differs_within(&other.trace_hash);
+        let window = one.env.trace_hash.differs_within(&other.env.trace_hash);
         second.story.extend(difference(options, window));
         let command = format!(
             "cargo xtask simulate twice --seed {} --profile {}",
@@ -118,15 +122,19 @@ pub fn run_twice(options: &Options) -> Report {
 fn difference(options: &Options, window: Range<u64>) -> Vec<String> {
     let [one, other] = [(); 2].map(|()| {
         let mut world = World::new(options);
-        world.trace_hash.keep(window.clone());
+        world.env.trace_hash.keep(window.clone());
         // Whatever is broken on the way was told by the run that led here.
         let mut step = world.begin();
-        while step.is_ok() && world.phase != Phase::Over && world.trace_hash.events() < window.end {
+        while step.is_ok()
+            && world.env.phase != Phase::Over
+            && world.env.trace_hash.events() < window.end
+        {
             step = world.step();
         }
         world
     });
-    let Some((number, first, second)) = one.trace_hash.first_difference(&other.trace_hash) else {
+    let Some((number, first, second)) = one.env.trace_hash.first_difference(&other.env.trace_hash)
+    else {
         return vec![format!(
             "the events from {} to {} do not differ when they are run again",
             window.start, window.end
@@ -148,7 +156,7 @@ pub fn drawn(options: &Options) -> String {
 /// Runs a seed, and records the processes of its servers in folders below `directory`.
 pub fn record_servers(options: &Options, directory: &Path) -> Report {
     let mut world = World::new(options);
-    for (index, host) in world.hosts.iter_mut().enumerate() {
+    for (index, host) in world.ensemble.hosts.iter_mut().enumerate() {
         host.record(directory.join(format!("server-{}", index + 1)));
     }
     let outcome = world.run();
@@ -156,13 +164,13 @@ pub fn record_servers(options: &Options, directory: &Path) -> Report {
 }
 
 fn counters(world: &World) -> BTreeMap<&'static str, u64> {
-    let mut counters = BTreeMap::from_iter(Nemesis::counters(&world.nemesis).clone());
-    counters.extend(world.net.counters());
-    for host in &world.hosts {
+    let mut counters = BTreeMap::from_iter(world.env.counters.clone());
+    counters.extend(world.env.net.counters());
+    for host in &world.ensemble.hosts {
         host.disk.counters().add_to(&mut counters);
     }
-    let clocks = u64::try_from(world.hosts.len()).expect("few servers");
-    if world.settings.drift_ppm > 0 {
+    let clocks = u64::try_from(world.ensemble.hosts.len()).expect("few servers");
+    if world.env.settings.drift_ppm > 0 {
         counters.insert("clocks that drift", clocks);
     }
     counters
@@ -173,13 +181,13 @@ pub(crate) fn report(
     world: &mut World,
     outcome: &Result<(), Violation>,
 ) -> Report {
-    let drawn = world.settings.words();
+    let drawn = world.env.settings.words();
     let violation = outcome.as_ref().err();
     let signature = outcome.as_ref().err().map(Violation::signature);
     let (verdict, rule, story) = match outcome {
         Ok(()) => (Verdict::Pass, None, Vec::new()),
         Err(violation) => {
-            let story = story::tell(options, &drawn, violation, &world.notes);
+            let story = story::tell(options, &drawn, violation, &world.env.notes);
             (violation.verdict, Some(violation.rule.to_string()), story)
         }
     };
@@ -206,11 +214,16 @@ pub(crate) fn report(
         verdict,
         rule,
         signature,
-        trace_hash: world.trace_hash.value(),
-        events: world.trace_hash.events(),
-        sim_ms: world.queue.now() / 1_000,
-        client_ops: world.clients.iter().map(|client| client.answered).sum(),
-        txns: u64::try_from(world.oracles.ledger.entries().len()).expect("a length"),
+        trace_hash: world.env.trace_hash.value(),
+        events: world.env.trace_hash.events(),
+        sim_ms: world.env.queue.now() / 1_000,
+        client_ops: world
+            .workload
+            .clients
+            .iter()
+            .map(|client| client.answered)
+            .sum(),
+        txns: u64::try_from(world.ensemble.oracles.ledger.entries().len()).expect("a length"),
         recovery_ms: world.recovery.map(|time| time / 1_000),
         recovery: world.stages,
         faults: counters(world),
@@ -226,10 +239,15 @@ pub fn records_and_disks(script: Script) -> (Vec<Record>, Vec<SimDisk>) {
     let noise = Noise::new(script.seed, &script.noise);
     let mut world = World::play(Arc::new(script), noise, Tracing::Off);
     world.run().expect("the script passes");
-    let entries = world.oracles.ledger.entries().iter();
+    let entries = world.ensemble.oracles.ledger.entries().iter();
     let records = entries.map(|entry| entry.record.clone()).collect();
     (
         records,
-        world.hosts.into_iter().map(|host| host.disk).collect(),
+        world
+            .ensemble
+            .hosts
+            .into_iter()
+            .map(|host| host.disk)
+            .collect(),
     )
 }

@@ -1,16 +1,16 @@
 //! Playing scenarios in the simulated world.
 
+use crate::environment::Phase;
 use crate::report::Report;
 use crate::run;
-use crate::world::{Phase, World};
+use crate::world::World;
 use sim_core::internal::Noise;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
-use sim_script::fault::Strike;
+
 use sim_script::options::{Options, Tracing};
 use sim_script::scenario::Fact;
 use sim_script::scenario::{Anchored, Expect, Scenario, Verdict, What};
-use sim_script::script::Op;
 use std::sync::Arc;
 use zab_core::Role;
 
@@ -37,7 +37,7 @@ pub fn run_scenario(scenario: &Scenario) -> Outcome {
     let mut world = World::play(Arc::new(script.clone()), noise, Tracing::Off);
     let mut waiting = scenario.anchored.iter();
     let report = run::finish_with(&options, &mut world, |world| play(world, &mut waiting));
-    let transcript = world.notes.lines();
+    let transcript = world.env.notes.lines();
     let left = waiting.as_slice().first();
     let surprise = surprise(&scenario.expect, &report).or_else(|| {
         let left = left.filter(|_| report.passed())?;
@@ -52,10 +52,10 @@ pub fn run_scenario(scenario: &Scenario) -> Outcome {
 
 fn play(world: &mut World, waiting: &mut std::slice::Iter<'_, Anchored>) -> Result<(), Violation> {
     world.begin()?;
-    while world.phase != Phase::Over {
+    while world.env.phase != Phase::Over {
         world.step()?;
         while let Some(next) = waiting.as_slice().first()
-            && world.phase == Phase::Faults
+            && world.env.phase == Phase::Faults
             && is_true(next.fact, world)?
         {
             waiting.next();
@@ -66,20 +66,9 @@ fn play(world: &mut World, waiting: &mut std::slice::Iter<'_, Anchored>) -> Resu
 }
 
 fn happen(world: &mut World, what: &What) -> Result<(), Violation> {
-    let at = world.queue.now();
     match what {
-        What::Ask { client, ask } => world.obey(Op {
-            at,
-            client: *client,
-            ask: ask.clone(),
-        }),
-        What::Do(action) => world
-            .inject(Strike {
-                at,
-                action: action.clone(),
-                fault: None,
-            })
-            .map(drop),
+        What::Ask { client, ask } => world.submit(*client, ask.clone()),
+        What::Do(fault) => world.inject(fault.clone(), None).map(drop),
     }
 }
 
@@ -102,33 +91,42 @@ fn surprise(expect: &Expect, report: &Report) -> Option<String> {
 /// Whether the fact is true now.
 fn is_true(fact: Fact, world: &mut World) -> Result<bool, Violation> {
     let role = |world: &World, server: usize| {
-        let replica = world.hosts.get(server).and_then(|host| host.replica());
+        let replica = world
+            .ensemble
+            .hosts
+            .get(server)
+            .and_then(|host| host.replica());
         replica.map(|replica| replica.role())
     };
     Ok(match fact {
         Fact::Durable { server, zxid } => {
-            let Some(host) = world.hosts.get(server) else {
+            let Some(host) = world.ensemble.hosts.get(server) else {
                 return Ok(false);
             };
-            world.oracles.durable(server, &host.disk)? >= zxid.0
+            world.ensemble.oracles.durable(server, &host.disk)? >= zxid.0
         }
         Fact::Applied { server, zxid } => {
-            let replica = world.hosts.get(server).and_then(|host| host.replica());
+            let replica = world
+                .ensemble
+                .hosts
+                .get(server)
+                .and_then(|host| host.replica());
             replica.is_some_and(|replica| replica.observe().applied >= zxid)
         }
         Fact::Leads(server) => matches!(role(world, server), Some(Role::Leading { .. })),
         Fact::Follows(server) => matches!(role(world, server), Some(Role::Following { .. })),
         Fact::Looks(server) => matches!(role(world, server), Some(Role::Looking)),
         Fact::IsDown(server) => {
-            let has_run = server < world.hosts.len() && world.oracles.incarnation(server) > 0;
+            let has_run = server < world.ensemble.hosts.len()
+                && world.ensemble.oracles.incarnation(server) > 0;
             has_run && role(world, server).is_none()
         }
         Fact::Connected(client) => {
-            let client = world.clients.get(client);
+            let client = world.workload.clients.get(client);
             client.is_some_and(|client| client.open_tap().is_some())
         }
         Fact::Answered { client, count } => {
-            let client = world.clients.get(client);
+            let client = world.workload.clients.get(client);
             client.is_some_and(|client| client.answered >= count)
         }
     })

@@ -1,5 +1,6 @@
 //! A world driven by hand: what a test does to an ensemble, in the order it says.
 
+use crate::ensemble::Ensemble;
 use crate::report::Report;
 use crate::run;
 use crate::workload::client::Aim;
@@ -7,10 +8,10 @@ use crate::world::World;
 use client_core::{ClientError, ClientRequest, Response};
 use sim_core::internal::{Micros, Volume};
 use sim_oracles::violation::Violation;
-use sim_script::fault::harm::Harm;
-use sim_script::fault::{Action, Crash, CrashKind, Partition, Seat, Strike};
+use sim_script::fault::FaultKind;
+use sim_script::fault::{Crash, CrashKind, Fault, MemberRole, Partition};
 use sim_script::options::{Options, Profile, Tracing};
-use sim_script::script::{Ask, Op};
+use sim_script::script::Ask;
 use sim_script::settings::security::PeerAuth;
 use sim_script::settings::{Locality, Minority, Settings};
 use sim_trace::story;
@@ -62,7 +63,7 @@ pub struct Sizes {
     pub failover_ms: Option<u64>,
     /// The scrub interval; `None` without scrubbing.
     pub scrub_ms: Option<u64>,
-    /// Whether [`Action::Misapply`] is possible. No client reads `/zookeeper` then.
+    /// Whether [`Fault::Misapply`] is possible. No client reads `/zookeeper` then.
     pub diverges: bool,
 }
 
@@ -137,7 +138,7 @@ impl Stage {
         settings.safety = Micros::MAX / 4;
         settings.by_hand = true;
         let mut world = World::with(seed, settings, Tracing::Off);
-        for client in &mut world.clients {
+        for client in &mut world.workload.clients {
             client.aim = Aim::Rest;
             client.keep_answers();
         }
@@ -146,7 +147,12 @@ impl Stage {
         let begun = stage.world.begin();
         stage.expect(begun);
         stage.until("everybody is served", |world| {
-            world.leader().is_some() && world.clients.iter().all(|c| c.open_tap().is_some())
+            world.ensemble.leader().is_some()
+                && world
+                    .workload
+                    .clients
+                    .iter()
+                    .all(|c| c.open_tap().is_some())
         });
         stage
     }
@@ -156,8 +162,8 @@ impl Stage {
     /// # Panics
     /// As every method.
     pub fn pass_ms(&mut self, ms: u64) {
-        let end = self.world.queue.now() + ms * 1_000;
-        while self.world.queue.now() < end {
+        let end = self.world.env.queue.now() + ms * 1_000;
+        while self.world.env.queue.now() < end {
             let step = self.world.step();
             self.expect(step);
         }
@@ -165,7 +171,7 @@ impl Stage {
 
     /// The time, in microseconds since the world began.
     pub fn now(&self) -> u64 {
-        self.world.queue.now()
+        self.world.env.queue.now()
     }
 
     /// Lets every client ask for whatever the workload draws, for a while.
@@ -183,8 +189,8 @@ impl Stage {
     /// # Panics
     /// As every method, and when there is no leader for long.
     pub fn leader(&mut self) -> usize {
-        self.until("somebody leads", |world| world.leader().is_some());
-        self.world.leader().expect("that was waited for")
+        self.until("somebody leads", |world| world.ensemble.leader().is_some());
+        self.world.ensemble.leader().expect("that was waited for")
     }
 
     /// Waits until another server than `old` leads.
@@ -193,7 +199,7 @@ impl Stage {
     /// As [`Stage::leader`].
     pub fn until_led_by_another(&mut self, old: usize) {
         self.until("somebody else leads", |world| {
-            world.leader().is_some_and(|leader| leader != old)
+            world.ensemble.leader().is_some_and(|leader| leader != old)
         });
     }
 
@@ -202,7 +208,7 @@ impl Stage {
     /// # Panics
     /// As [`Stage::leader`].
     pub fn follower(&mut self) -> usize {
-        (self.leader() + 1) % self.world.settings.servers
+        (self.leader() + 1) % self.world.env.settings.servers
     }
 
     /// Asks, and waits for the answer.
@@ -214,27 +220,23 @@ impl Stage {
     /// As every method.
     pub fn ask(&mut self, client: usize, request: ClientRequest) -> Result<Response, ClientError> {
         self.until("the client can ask", |world| {
-            world.clients[client].can_ask()
+            world.workload.clients[client].can_ask()
         });
-        let ticket = self.world.clients[client].next_ticket();
-        let asked = self.world.obey(Op {
-            at: self.world.queue.now(),
-            client,
-            ask: Ask::Request(request),
-        });
+        let ticket = self.world.workload.clients[client].next_ticket();
+        let asked = self.world.submit(client, Ask::Request(request));
         self.expect(asked);
         self.until("an answer comes", |world| {
-            world.clients[client].has_answer(ticket)
+            world.workload.clients[client].has_answer(ticket)
         });
-        self.world.clients[client]
+        self.world.workload.clients[client]
             .take_answer(ticket)
             .expect("that was waited for")
     }
 
     /// Which server a client is connected to.
     pub fn server_of(&self, client: usize) -> Option<usize> {
-        let tap = self.world.clients[client].open_tap()?;
-        Some(self.world.taps[tap].server)
+        let tap = self.world.workload.clients[client].open_tap()?;
+        Some(self.world.env.taps[tap].server)
     }
 
     /// How many sessions every server knows, and how many one alone.
@@ -242,7 +244,13 @@ impl Stage {
     /// # Panics
     /// When a server is down.
     pub fn sessions(&self) -> (usize, usize) {
-        let replicas: Vec<_> = self.world.hosts.iter().map(|host| host.replica()).collect();
+        let replicas: Vec<_> = self
+            .world
+            .ensemble
+            .hosts
+            .iter()
+            .map(|host| host.replica())
+            .collect();
         let each = || replicas.iter().map(|replica| replica.expect("it runs"));
         let global = each().map(|replica| replica.sessions().len()).max();
         let local = each().map(replica::Replica::local_sessions_open).sum();
@@ -251,14 +259,12 @@ impl Stage {
 
     /// Breaks a client's connection.
     pub fn disconnect(&mut self, client: usize) {
-        if let Some(conn) = self.world.clients[client].conn() {
-            self.world.net.reset(conn);
-        }
+        self.world.disconnect(client);
     }
 
     /// Lets a client stand still from now on, without its connection ending.
     pub fn freeze(&mut self, client: usize) {
-        self.world.clients[client].pause();
+        self.world.workload.clients[client].pause();
     }
 
     /// Cuts a server off from all others, but not from clients, for two seconds.
@@ -266,9 +272,9 @@ impl Stage {
     /// # Panics
     /// As every method.
     pub fn isolate(&mut self, server: usize) {
-        self.inject(Action::Block {
-            rift: Partition::Around(server),
-            length: 2_000_000,
+        self.inject(Fault::Partition {
+            partition: Partition::Isolate(server),
+            duration: 2_000_000,
         });
     }
 
@@ -277,11 +283,11 @@ impl Stage {
     /// # Panics
     /// As every method.
     pub fn kill(&mut self, server: usize) {
-        let fate = Crash {
-            death: CrashKind::Process,
+        let crash = Crash {
+            kind: CrashKind::Process,
             ..Crash::lost()
         };
-        self.inject(Action::Die { server, fate });
+        self.inject(Fault::Crash { server, crash });
     }
 
     /// Takes a machine's power; everything unsynced is gone.
@@ -289,20 +295,20 @@ impl Stage {
     /// # Panics
     /// As every method.
     pub fn cut_power(&mut self, server: usize) {
-        let fate = Crash::lost();
-        self.inject(Action::Die { server, fate });
+        let crash = Crash::lost();
+        self.inject(Fault::Crash { server, crash });
     }
 
     /// Takes a machine's power before the effect that is this many after the next.
     ///
     /// # Panics
     /// As every method.
-    pub fn cut_power_after(&mut self, server: usize, effects: u64) {
-        let fate = Crash::lost();
-        self.inject(Action::DieAfter {
+    pub fn cut_power_after(&mut self, server: usize, outputs: u64) {
+        let crash = Crash::lost();
+        self.inject(Fault::CrashAtOutput {
             server,
-            effects,
-            fate,
+            outputs,
+            crash,
         });
     }
 
@@ -310,26 +316,15 @@ impl Stage {
     ///
     /// # Panics
     /// As every method.
-    pub fn inject(&mut self, action: Action) -> bool {
-        let inflicted = self.world.inject(Strike {
-            at: self.world.queue.now(),
-            action,
-            fault: None,
-        });
+    pub fn inject(&mut self, fault: Fault) -> bool {
+        let inflicted = self.world.inject(fault, None);
         self.expect(inflicted)
     }
 
-    /// Does something to the disk of a server, which loses its power with it if `dies`, and starts
-    /// again a second later; false as [`Stage::inject`].
-    ///
-    /// # Panics
-    /// As every method.
-    pub fn harm(&mut self, server: usize, harm: Harm, dies: bool) -> bool {
-        let fate = dies.then(|| Crash {
-            restart_after: Some(1_000_000),
-            ..Crash::lost()
-        });
-        self.inject(Action::Disk { server, harm, fate })
+    /// Lets the nemesis draw faults of this kind. Returns whether any was injected.
+    pub fn inject_kind(&mut self, kind: FaultKind) -> bool {
+        let injected = self.world.inject_kind(kind);
+        self.expect(injected)
     }
 
     /// File and offset of an old record in a server's log, in a sector whose loss is noticed.
@@ -337,7 +332,7 @@ impl Stage {
     /// # Panics
     /// As every method, and when there is none.
     pub fn old_sector(&mut self, server: usize) -> (String, usize) {
-        let World { oracles, hosts, .. } = &mut self.world;
+        let Ensemble { oracles, hosts, .. } = &mut self.world.ensemble;
         let places = oracles.proven_sectors(server, &hosts[server]);
         let place = self.expect(places).into_iter().next_back();
         let (file, offset) = place.expect("the log is long enough");
@@ -346,7 +341,7 @@ impl Stage {
 
     /// Name of the newest snapshot on a server's disk.
     pub fn snapshot_of(&self, server: usize) -> Option<String> {
-        let newest = self.world.hosts[server].disk.newest_snapshot();
+        let newest = self.world.ensemble.hosts[server].disk.newest_snapshot();
         newest.map(|file| file.name)
     }
 
@@ -355,20 +350,21 @@ impl Stage {
     /// # Panics
     /// When the server runs.
     pub fn wipe(&mut self, server: usize) {
-        let host = &mut self.world.hosts[server];
+        let host = &mut self.world.ensemble.hosts[server];
         assert!(host.replica().is_none(), "a running server keeps its disk");
-        host.is_marked = false;
-        self.world.replace_disk(server);
+        self.world.ensemble.wipe(server);
     }
 
     /// Replaces the members in a server's config file, from its next start on.
-    pub fn edit_members(&mut self, server: usize, seats: &[Seat]) {
-        self.world.hosts[server].edit_members(seats);
+    pub fn edit_members(&mut self, server: usize, roles: &[MemberRole]) {
+        self.world.ensemble.hosts[server].edit_members(roles);
     }
 
     /// Starts a server that is down.
     pub fn start(&mut self, server: usize) {
-        self.world.start_after(server, 0);
+        self.world
+            .ensemble
+            .start_after(server, 0, &mut self.world.env);
     }
 
     /// Waits until every server serves and has applied everything that was committed.
@@ -377,9 +373,17 @@ impl Stage {
     /// As every method.
     pub fn settle(&mut self) {
         self.until("servers agree", |world| {
-            world.hosts.iter().all(|host| host.replica().is_some())
-                && world.leader().is_some()
-                && world.oracles.disagreement(&world.hosts).is_none()
+            world
+                .ensemble
+                .hosts
+                .iter()
+                .all(|host| host.replica().is_some())
+                && world.ensemble.leader().is_some()
+                && world
+                    .ensemble
+                    .oracles
+                    .disagreement(&world.ensemble.hosts)
+                    .is_none()
         });
     }
 
@@ -387,6 +391,7 @@ impl Stage {
     /// the protocol use.
     pub fn noted(&self, word: &str) -> usize {
         self.world
+            .env
             .notes
             .kept()
             .iter()
@@ -405,17 +410,20 @@ impl Stage {
     }
 
     fn aim(&mut self, aim: Aim) {
-        for client in &mut self.world.clients {
+        for client in &mut self.world.workload.clients {
             client.aim = aim;
         }
     }
 
     fn until(&mut self, what: &str, done: impl Fn(&World) -> bool) {
-        let end = self.world.queue.now() + PATIENCE_MS * 1_000;
+        let end = self.world.env.queue.now() + PATIENCE_MS * 1_000;
         while !done(&self.world) {
             let step = self.world.step();
             self.expect(step);
-            assert!(self.world.queue.now() < end, "waited in vain until {what}");
+            assert!(
+                self.world.env.queue.now() < end,
+                "waited in vain until {what}"
+            );
         }
     }
 
@@ -423,8 +431,8 @@ impl Stage {
         match outcome {
             Ok(value) => value,
             Err(violation) => {
-                let drawn = self.world.settings.words();
-                let story = story::tell(&self.options, &drawn, &violation, &self.world.notes);
+                let drawn = self.world.env.settings.words();
+                let story = story::tell(&self.options, &drawn, &violation, &self.world.env.notes);
                 panic!("\n{}", story.join("\n"))
             }
         }

@@ -1,16 +1,18 @@
 //! The crash sweep: at every step of a fixed run, every server crashes, with every fate of unsynced writes, and
 //! restarts soon or late. A crash is a separate run, which branches off the base run and is judged to its end.
 
-use crate::host::{Host, HostEvent};
+use crate::environment::Phase;
+use crate::event::{Event, HostEvent};
+use crate::host::Host;
 use crate::report::Report;
 use crate::run;
-use crate::world::{Event, Phase, World};
+use crate::world::World;
 use core::fmt;
 use core::str::FromStr;
 use serde::Serialize;
 use sim_core::internal::{Micros, Noise, Survival};
 use sim_oracles::violation::Violation;
-use sim_script::fault::{Action, Crash, CrashKind, Strike};
+use sim_script::fault::{Crash, CrashKind, Fault};
 use sim_script::names::server_name;
 use sim_script::options::{Options, Tracing};
 use sim_script::scenario::Scenario;
@@ -50,7 +52,7 @@ impl Unsynced {
     /// Every outcome.
     pub const ALL: [Unsynced; 3] = [Unsynced::Lost, Unsynced::Torn, Unsynced::Kept];
 
-    fn death(self) -> CrashKind {
+    fn kind(self) -> CrashKind {
         match self {
             Unsynced::Lost => CrashKind::Power(Survival::Lost),
             Unsynced::Torn => CrashKind::Power(Survival::Torn),
@@ -204,11 +206,11 @@ impl Sweep {
         let mut found = Vec::new();
         let mut rolls = false;
         let end = self.along_base(&mut |world, step| {
-            rolls |= world.hosts.iter().any(has_rolled);
+            rolls |= world.ensemble.hosts.iter().any(has_rolled);
             let Some((server, event)) = next_step(world) else {
                 return true;
             };
-            let at = world.queue.now();
+            let at = world.env.queue.now();
             for place in places(world, server, event) {
                 let number = u64::try_from(found.len()).expect("a length");
                 found.push(Boundary {
@@ -246,7 +248,7 @@ impl Sweep {
         self.along_base(&mut |world, step| {
             while let Some(boundary) = left.next_if(|one| one.step == step) {
                 for (unsynced, down) in pairs(&self.outcomes, &DOWN) {
-                    let report = self.crash(world, &boundary, boundary.fate(unsynced, down));
+                    let report = self.crash(world, &boundary, boundary.crash(unsynced, down));
                     counts.runs += 1;
                     if !each(CrashRun {
                         boundary,
@@ -273,7 +275,7 @@ impl Sweep {
         let mut world = World::play(self.script.clone(), noise, self.trace);
         world.begin().map_err(fails)?;
         for step in 0.. {
-            if world.phase != Phase::Faults || !before(&world, step) {
+            if world.env.phase != Phase::Faults || !before(&world, step) {
                 break;
             }
             world.step().map_err(fails)?;
@@ -282,7 +284,7 @@ impl Sweep {
     }
 
     /// Crashes a server in the next step, and lets the world run to its end.
-    fn crash(&self, before: &World, boundary: &Boundary, fate: Crash) -> Report {
+    fn crash(&self, before: &World, boundary: &Boundary, crash: Crash) -> Report {
         let options = Options {
             seed: self.script.seed,
             profile: self.script.profile,
@@ -290,9 +292,9 @@ impl Sweep {
         };
         let mut world = before.clone();
         let mut report = run::finish_with(&options, &mut world, |world| {
-            plan(world, boundary.server, boundary.place, fate)?;
+            plan(world, boundary.server, boundary.place, crash)?;
             world.step()?;
-            let is_down = world.hosts[boundary.server].replica().is_none();
+            let is_down = world.ensemble.hosts[boundary.server].replica().is_none();
             assert!(is_down, "the server crashes: {boundary}");
             world.finish()
         });
@@ -312,9 +314,9 @@ impl Boundary {
         section.expect("the first begins at 0")
     }
 
-    fn fate(&self, unsynced: Unsynced, down: Micros) -> Crash {
+    fn crash(&self, unsynced: Unsynced, down: Micros) -> Crash {
         Crash {
-            death: unsynced.death(),
+            kind: unsynced.kind(),
             // Another part of a torn write is left each time.
             key: self.number << 1 | u64::from(down == DOWN[0]),
             restart_after: Some(down),
@@ -346,48 +348,43 @@ fn pairs<A: Copy, B: Copy>(some: &[A], others: &[B]) -> impl Iterator<Item = (A,
 }
 
 /// Lets a server crash at a place of its next step.
-fn plan(world: &mut World, server: usize, place: Place, fate: Crash) -> Result<(), Violation> {
-    let runs = world.hosts[server].replica().is_some();
-    let action = match place {
-        Place::Effect(effects) if runs => Action::DieAfter {
+fn plan(world: &mut World, server: usize, place: Place, crash: Crash) -> Result<(), Violation> {
+    let runs = world.ensemble.hosts[server].replica().is_some();
+    let fault = match place {
+        Place::Effect(effects) if runs => Fault::CrashAtOutput {
             server,
-            effects,
-            fate,
+            outputs: effects,
+            crash,
         },
-        Place::Effect(effects) => Action::DieAgain {
+        Place::Effect(effects) => Fault::CrashAfterStart {
             server,
-            effects,
-            fate,
+            outputs: effects,
+            crash,
         },
-        Place::DiskBusy => Action::Die { server, fate },
-        Place::DiskDone => Action::DieAtFile {
+        Place::DiskBusy => Fault::Crash { server, crash },
+        Place::DiskDone => Fault::CrashAtFile {
             server,
             prefix: String::new(),
             times: 1,
-            fate,
+            crash,
         },
-        Place::Recovery(operations) => Action::DieInRecovery {
+        Place::Recovery(operations) => Fault::CrashInRecovery {
             server,
             operations,
-            fate,
+            crash,
         },
     };
-    let at = world.queue.now();
-    let possible = world.inject(Strike {
-        at,
-        action,
-        fault: None,
-    })?;
+    let possible = world.inject(fault, None)?;
     assert!(possible, "a server is crashed where it is");
     Ok(())
 }
 
 /// The server that takes the next step, and why.
 fn next_step(world: &World) -> Option<(usize, HostEvent)> {
-    let Event::Host(server, process, event) = world.queue.peek()? else {
+    let Event::Host(server, process, event) = world.env.queue.peek()? else {
         return None;
     };
-    let host = &world.hosts[*server];
+    let host = &world.ensemble.hosts[*server];
     let happens = if *event == HostEvent::Start {
         host.replica().is_none()
     } else {
@@ -399,7 +396,7 @@ fn next_step(world: &World) -> Option<(usize, HostEvent)> {
 /// The places to crash in the next step of the world, a step of `server`.
 fn places(world: &World, server: usize, event: HostEvent) -> Vec<Place> {
     let mut after = world.clone();
-    let effects = |world: &World| world.hosts[server].effects;
+    let effects = |world: &World| world.ensemble.hosts[server].effects;
     let mut found = match event {
         HostEvent::Disk(_) => vec![Place::DiskBusy, Place::DiskDone],
         HostEvent::Start => (0..).map_while(|at| recovery(world, server, at)).collect(),
@@ -417,7 +414,10 @@ fn recovery(world: &World, server: usize, operations: u32) -> Option<Place> {
     let place = Place::Recovery(operations);
     plan(&mut trial, server, place, Crash::lost()).ok()?;
     trial.step().ok()?;
-    trial.hosts[server].replica().is_none().then_some(place)
+    trial.ensemble.hosts[server]
+        .replica()
+        .is_none()
+        .then_some(place)
 }
 
 fn has_rolled(host: &Host) -> bool {
@@ -430,7 +430,7 @@ fn has_rolled(host: &Host) -> bool {
 
 /// What the base run is there for, and did not have.
 fn missing(world: &World, rolls: bool) -> Option<&'static str> {
-    let notes = world.notes.kept();
+    let notes = world.env.notes.kept();
     let has = |words: &str| notes.iter().any(|note| note.what.contains(words));
     if !rolls {
         return Some("log roll");

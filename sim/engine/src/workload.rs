@@ -1,5 +1,6 @@
 //! What clients ask for. Keys are few, so that clients meet; a value names its writer.
 
+mod actor;
 pub(crate) mod client;
 pub(crate) mod hostile;
 mod known;
@@ -9,6 +10,7 @@ pub(crate) mod recipe_client;
 pub(crate) mod recipe_workload;
 mod recipes;
 
+pub(crate) use self::actor::Workload;
 pub(crate) use self::known::Known;
 use client_core::{AddWatchMode, ClientRequest, Create, CreateMode, CreateReply, MultiOp, Watcher};
 use sim_core::internal::Rng;

@@ -1,171 +1,50 @@
-//! Everything there is: servers, clients, the network between them, and what is due when.
+//! The event loop. It owns the environment, the ensemble and the actors, and passes each event to the one it is for.
 
 pub mod checkpoint;
-pub mod deployment;
 mod director;
 mod ending;
-mod watcher;
+mod sampling;
 
-use self::deployment::Deployed;
 use self::director::Director;
-use crate::host::{Host, HostEvent, Step};
-use crate::migration::{Migration, MigrationEvent};
-use crate::nemesis::Nemesis;
-use crate::net::Net;
+use crate::console;
+use crate::ensemble::Ensemble;
+use crate::environment::{Effect, Environment, Phase};
+use crate::event::Event;
+use crate::handle::Handle;
+use crate::host::context;
+use crate::migration::Migration;
+use crate::nemesis::{Injector, Nemesis};
 use crate::operator::Operator;
-use crate::workload::client::{ClientEvent, SimClient};
-use crate::workload::hostile::Hostile;
-use crate::workload::misbehaving::Rude;
-use crate::workload::probe::Probes;
-use crate::workload::recipe_workload::RecipeWorkload;
-use sim_core::internal::{
-    ConnNumber, Domain, Micros, Named, NetEvent, Noise, NoiseRules, Queue, SocketEvent, SocketIo,
-};
-use sim_oracles::checks::Oracles;
+use crate::workload::Workload;
+use sim_core::internal::{Micros, Noise, NoiseRules, Side, SocketEvent, SocketIo};
 use sim_oracles::liveness::{Activity, Recovery};
 use sim_oracles::rule::{Rule, Tally};
 use sim_oracles::violation::Violation;
-use sim_oracles::wire::Tap;
-use sim_script::fault::{Crash, CrashKind, Strike};
-use sim_script::names::{Machine, server_name};
+use sim_script::fault::{Fault, FaultKind};
+use sim_script::names::Machine;
 use sim_script::options::{Options, Profile, Tracing};
 use sim_script::script::{Op, Script};
 use sim_script::settings::Settings;
-use sim_trace::hash::TraceHash;
-use sim_trace::notes::Notes;
 use sim_trace::shared_list::Log;
 use std::sync::Arc;
 
 /// Events after which an endless world is given up.
 const EVENTS_MAX: u64 = 20_000_000;
 
-/// Something that is due.
-#[derive(Clone, Debug)]
-pub(crate) enum Event {
-    /// An event of the network, with the name of the connection or machine concerned.
-    Net(NetEvent, u64),
-    /// An event of a server; void if the server has started again since.
-    Host(usize, u64, HostEvent),
-    /// Of a client.
-    Client(usize, ClientEvent),
-    /// Of a client without manners.
-    Rude(ConnNumber),
-    /// A probe's pause is over.
-    Probe(ConnNumber),
-    /// New probes connect.
-    SendProbes,
-    /// A client thinks of something to ask for.
-    Think(usize),
-    /// What the script asks for next.
-    ScriptedOp,
-    /// What the script does next.
-    ScriptedStrike,
-    /// The nemesis strikes.
-    Strike,
-    /// Servers that look for a leader are told whom to follow.
-    Suggest,
-    /// An operator changes addresses.
-    Deploy,
-    /// The nemesis takes something back.
-    Heal(usize),
-    /// The director looks whether the world has come far enough.
-    Look,
-    /// Of the old ensemble or the operator of a migration.
-    Migration(MigrationEvent),
-    /// A timer of the operator may be due.
-    Operator,
-    /// Somebody looks at the console.
-    Watch,
-}
-
-impl Named for Event {
-    /// What is drawn or written down comes first, in one order whichever of the two it is.
-    fn name(&self) -> u64 {
-        let number = |index: &usize| u64::try_from(*index).expect("few of them");
-        match self {
-            Event::Strike
-            | Event::Deploy
-            | Event::Suggest
-            | Event::SendProbes
-            | Event::ScriptedStrike => 0,
-            Event::Think(_) | Event::ScriptedOp => 1,
-            Event::Heal(_) => 2,
-            Event::Look => 3,
-            Event::Operator => 20,
-            Event::Watch => 25,
-            Event::Host(index, _, event) => {
-                let event = match event {
-                    HostEvent::Run => 0,
-                    HostEvent::Timer => 1,
-                    HostEvent::Start => 2,
-                    HostEvent::Resume => 3,
-                    HostEvent::Disk(lane) => 4 + number(lane),
-                };
-                1 << 60 | number(index) << 8 | event
-            }
-            Event::Client(index, event) => {
-                let event = match event {
-                    ClientEvent::Timer => 0,
-                    ClientEvent::Prove => 1,
-                    ClientEvent::NewSession => 2,
-                    ClientEvent::Resume => 3,
-                };
-                2 << 60 | number(index) << 8 | event
-            }
-            Event::Rude(conn) | Event::Probe(conn) => 3 << 60 | number(conn),
-            Event::Net(_, name) => 4 << 60 | name,
-            Event::Migration(_) => 7 << 60,
-        }
-    }
-}
-
-/// How far a world has come.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Phase {
-    /// Faults strike; only safety is asked for.
-    Faults,
-    /// Everything is whole again: service must come back.
-    Healed {
-        /// By when.
-        until: Micros,
-    },
-    /// Nobody asks for anything more; everything in flight arrives.
-    Quiet {
-        /// Until when.
-        until: Micros,
-    },
-    /// The end.
-    Over,
-}
-
 /// Everything there is.
 #[derive(Clone)]
 pub(crate) struct World {
     pub(crate) profile: Profile,
-    pub(crate) director: Director,
-    pub(crate) noise: Noise,
-    /// What clients asked for, and what was done to the world.
-    pub(crate) ops: Log<Op>,
-    pub(crate) strikes: Log<Strike>,
-    pub(crate) settings: Settings,
-    pub(crate) queue: Queue<Event>,
-    pub(crate) net: Net,
-    pub(crate) hosts: Vec<Host>,
-    pub(crate) clients: Vec<SimClient>,
-    pub(crate) hostile: Hostile,
-    pub(crate) rude: Rude,
-    pub(crate) probes: Probes,
-    pub(crate) migration: Option<Box<Migration>>,
-    pub(crate) taps: Vec<Tap>,
-    pub(crate) trace_hash: TraceHash,
-    pub(crate) notes: Notes,
-    pub(crate) oracles: Oracles,
-    pub(crate) nemesis: Nemesis,
-    pub(crate) deployed: Deployed,
-    pub(crate) phase: Phase,
-    /// Results of the clients' recipes.
-    pub(crate) recipe_workload: RecipeWorkload,
-    pub(crate) operator: Operator,
+    director: Director,
+    pub(crate) env: Environment,
+    pub(crate) ensemble: Ensemble,
+    pub(crate) workload: Workload,
+    nemesis: Nemesis,
+    injector: Injector,
+    operator: Operator,
+    migration: Option<Box<Migration>>,
+    /// All operations that clients have submitted.
+    ops: Log<Op>,
     /// When everything had healed, for the bounds.
     healed_at: Micros,
     /// How often the time of faults was made longer.
@@ -182,23 +61,16 @@ pub(crate) struct World {
     idle: Option<(Micros, Activity)>,
 }
 
-/// Lends a host or a client what it touches of the world.
-macro_rules! context {
+/// Borrows a [`Handle`], and leaves the actors free to be borrowed too.
+macro_rules! lend {
     ($world:expr) => {
-        &mut $crate::host::Context {
-            queue: &mut $world.queue,
-            net: &mut $world.net,
-            trace_hash: &mut $world.trace_hash,
-            notes: &mut $world.notes,
-            oracles: &mut $world.oracles,
-            settings: &$world.settings,
-            noise: &$world.noise,
-            deployed: &$world.deployed,
+        &mut Handle {
+            env: &mut $world.env,
+            ensemble: &mut $world.ensemble,
         }
     };
 }
-
-pub(crate) use context;
+use lend;
 
 impl World {
     pub(crate) fn new(options: &Options) -> Self {
@@ -206,7 +78,7 @@ impl World {
         let noise = Noise::new(options.seed, &NoiseRules::default());
         let mut world = World::build(noise, options.profile, settings, options.trace);
         if options.profile == Profile::Recipes {
-            world.cast(options.seed);
+            world.workload.cast(options.seed);
         }
         world
     }
@@ -230,33 +102,20 @@ impl World {
         let seed = noise.seed();
         let mut machines: Vec<Machine> = (0..settings.servers).map(Machine::Server).collect();
         machines.extend((0..settings.clients).map(Machine::Client));
-        machines.extend([Machine::Hostile, Machine::Rude]);
-        let nodes = machines.len();
+        machines.extend([Machine::Hostile, Machine::Misbehaving]);
+
         let migration = Migration::new(seed, &settings, &mut machines);
-        let mut world = World {
+        let mut env = Environment::new(settings, noise, machines, trace);
+        World {
             profile,
             director: Director::Seed,
-            queue: Queue::new(noise.clone()),
-            net: Net::new(noise.clone(), machines, settings.net.clone()),
-            hosts: (0..settings.servers)
-                .map(|index| Host::new(&noise, index, &settings))
-                .collect(),
-            clients: Vec::new(),
-            ops: Log::default(),
-            strikes: Log::default(),
-            hostile: Hostile::new(nodes - 2, &settings),
-            rude: Rude::new(nodes - 1, &settings),
-            probes: Probes::new(seed, nodes - 1),
-            noise,
-            migration,
-            taps: Vec::new(),
-            trace_hash: TraceHash::default(),
-            notes: Notes::new(trace, settings.servers, settings.clients),
-            oracles: Oracles::new(&settings),
+            ensemble: Ensemble::new(&env),
+            workload: Workload::new(&mut env),
+            env,
             nemesis: Nemesis::new(seed),
-            deployed: Deployed::new(seed),
-            phase: Phase::Faults,
-            recipe_workload: RecipeWorkload::default(),
+            injector: Injector::default(),
+            migration,
+            ops: Log::default(),
             operator: Operator::new(seed),
             healed_at: 0,
             prolonged: 0,
@@ -266,19 +125,7 @@ impl World {
             to_catch_up: 0,
             well: None,
             idle: None,
-            settings,
-        };
-        for node in world.settings.servers..nodes {
-            world.net.up(node, 1);
         }
-        for server in 0..world.settings.marked {
-            world.oracles.marked(server);
-        }
-        for index in 0..world.settings.clients {
-            let client = SimClient::new(seed, &world.noise, index, &world.settings);
-            world.clients.push(client);
-        }
-        world
     }
 
     /// Runs from the first event to the verdict.
@@ -289,7 +136,7 @@ impl World {
 
     /// Runs on to the verdict.
     pub(crate) fn finish(&mut self) -> Result<(), Violation> {
-        while self.phase != Phase::Over {
+        while self.env.phase != Phase::Over {
             self.step()?;
         }
         self.verdict()
@@ -302,53 +149,46 @@ impl World {
     }
 
     pub(crate) fn verdict(&self) -> Result<(), Violation> {
-        let end = (self.queue.now(), self.settings.tick);
-        let moves = &self.rude.moves;
-        let is_healthy = self.recovery.is_some() || !self.settings.beyond;
-        let held = (0..self.hosts.len()).map(|server| self.net.client_connections(server));
-        self.oracles.verdict(
-            (&self.taps, &held.collect::<Vec<usize>>()),
-            &self.clients,
+        let end = (self.env.queue.now(), self.env.settings.tick);
+        let moves = &self.workload.rude.moves;
+        let is_healthy = self.recovery.is_some() || !self.env.settings.beyond;
+        let held =
+            (0..self.ensemble.hosts.len()).map(|server| self.env.net.client_connections(server));
+        self.ensemble.oracles.verdict(
+            (&self.env.taps, &held.collect::<Vec<usize>>()),
+            &self.workload.clients,
             moves,
-            &self.hosts,
+            &self.ensemble.hosts,
             (end, is_healthy),
         )
     }
 
     /// Starts everything.
     pub(crate) fn begin(&mut self) -> Result<(), Violation> {
-        for index in 0..self.hosts.len() {
-            let key = (u64::try_from(index).expect("few servers"), 0);
-            let is_late = index + self.settings.late >= self.hosts.len();
-            let last = if is_late {
-                self.settings.safety / 3
-            } else {
-                self.settings.tick
-            };
-            let delay = self.noise.range(Domain::Start, key, 0, last);
-            self.queue
-                .at(delay, Event::Host(index, 0, HostEvent::Start));
+        self.ensemble.begin(&mut self.env);
+        if let Some(migration) = &mut self.migration {
+            migration.begin(lend!(self));
         }
-        self.begin_migration()?;
-        for index in 0..self.clients.len() {
-            self.clients[index].start(&mut self.taps, context!(self))?;
+        for index in 0..self.workload.clients.len() {
+            self.workload.clients[index].start(&mut self.env.taps, context!(self))?;
         }
         self.direct();
-        if self.settings.is_watched {
-            self.queue.at(self.settings.tick, Event::Watch);
+        if self.env.settings.is_watched {
+            self.env.queue.at(self.env.settings.tick, Event::Console);
         }
-        self.queue.at(self.settings.safety, Event::Look);
+        self.env.queue.at(self.env.settings.safety, Event::Look);
         self.flush()
     }
 
     /// Lets the next event happen.
     pub(crate) fn step(&mut self) -> Result<(), Violation> {
         let event = self
+            .env
             .queue
             .pop()
             .expect("somebody always waits for something");
-        let now = self.queue.now();
-        self.notes.record(|recorder| recorder.step(now));
+        let now = self.env.queue.now();
+        self.env.notes.record(|recorder| recorder.step(now));
         let ordinary = matches!(
             event,
             Event::Net(..) | Event::Host(..) | Event::Client(..) | Event::Think(_)
@@ -359,40 +199,63 @@ impl World {
     }
 
     fn happen(&mut self, event: &Event, now: Micros) -> Result<(), Violation> {
-        self.net.set_now(now);
+        self.env.net.set_now(now);
         match *event {
-            Event::Net(event, _) => self.net.handle(event),
-            Event::Host(index, process, event) => self.host_event(index, process, event)?,
+            Event::Net(event, _) => self.env.net.handle(event),
+            Event::Host(index, process, event) => {
+                self.ensemble
+                    .handle_event(index, process, event, &mut self.env)?
+            }
             Event::Client(index, event) => {
-                self.clients[index].event(event, &mut self.taps, context!(self))?;
+                self.workload.clients[index].event(event, &mut self.env.taps, context!(self))?;
             }
             Event::Rude(conn) => {
-                let when = (self.trace_hash.events(), now);
-                self.rude.due(conn, when, &mut self.taps, &mut self.net);
+                let when = (self.env.trace_hash.events(), now);
+                self.workload
+                    .rude
+                    .due(conn, when, &mut self.env.taps, &mut self.env.net);
             }
-            Event::Probe(conn) => self.probes.due(conn, &mut self.taps, context!(self)),
-            Event::SendProbes => self.send_probes()?,
+            Event::Probe(conn) => {
+                self.workload
+                    .probes
+                    .due(conn, &mut self.env.taps, context!(self))
+            }
             Event::Think(index) => self.think(index)?,
-            Event::ScriptedOp => self.scripted_op()?,
-            Event::ScriptedStrike => self.scripted_strike()?,
-            Event::Strike => self.strike_after_burst()?,
-            Event::Deploy => self.change_deployment()?,
-            Event::Suggest => self.suggest()?,
-            Event::Heal(number) => self.heal_one(number),
+            Event::Heal(number) => self.injector.heal(number, lend!(self)),
             Event::Look => self.look()?,
-            Event::Migration(event) => self.migration_event(event)?,
+            Event::Migration(event) => {
+                let migration = self.migration.as_mut().expect("it scheduled the event");
+                migration.handle_event(event, lend!(self))?;
+            }
             Event::Operator => {}
-            Event::Watch => self.watch()?,
+            // The remaining events only happen while faults last.
+            _ if !self.env.injects_faults() => {}
+            Event::ScriptedOp => self.scripted_op()?,
+            Event::ScriptedFault => self.scripted_fault()?,
+            Event::DrawFault => self.draw_fault()?,
+            Event::SendProbes => self.workload.probes.schedule(&mut self.env),
+            Event::ChangeAddresses => self.nemesis.change_addresses(lend!(self)),
+            Event::Suggest => self.nemesis.suggest_leader(lend!(self)),
+            Event::Console => {
+                let sessions: Vec<_> = self
+                    .workload
+                    .clients
+                    .iter()
+                    .map(|client| client.session())
+                    .collect();
+                console::step(&sessions, lend!(self))?;
+            }
         }
-        self.oracles.look_at_disks(&self.hosts)?;
+        self.run_effects()?;
+        self.ensemble.oracles.look_at_disks(&self.ensemble.hosts)?;
         self.flush()?;
         if self.profile == Profile::Recipes {
-            self.judge_recipes()?;
+            self.workload.judge_recipes(now, &self.ensemble)?;
         }
         if self.profile == Profile::Operator {
             self.operate()?;
         }
-        if self.trace_hash.events() > EVENTS_MAX {
+        if self.env.trace_hash.events() > EVENTS_MAX {
             let seen = format!("{EVENTS_MAX} events in {} s", now / 1_000_000);
             return Err(Rule::Termination.violated(seen));
         }
@@ -402,13 +265,13 @@ impl World {
     /// Hands on what the network has to say.
     pub(crate) fn flush(&mut self) -> Result<(), Violation> {
         loop {
-            for (time, name, event) in self.net.due.drain(..) {
-                self.queue.at(time, Event::Net(event, name));
+            for (time, name, event) in self.env.net.due.drain(..) {
+                self.env.queue.at(time, Event::Net(event, name));
             }
-            for (delay, conn) in self.rude.later.drain(..) {
-                self.queue.after(delay, Event::Rude(conn));
+            for (delay, conn) in self.workload.rude.later.drain(..) {
+                self.env.queue.after(delay, Event::Rude(conn));
             }
-            let Some(told) = self.net.socket_events.pop_front() else {
+            let Some(told) = self.env.net.socket_events.pop_front() else {
                 return Ok(());
             };
             self.told(told)?;
@@ -416,7 +279,7 @@ impl World {
     }
 
     fn told(&mut self, told: SocketEvent) -> Result<(), Violation> {
-        let now = self.queue.now();
+        let now = self.env.queue.now();
         let node = u64::try_from(told.node).expect("few machines");
         let conn = told.conn.to_be_bytes();
         let (kind, bytes): (u8, &[u8]) = match &told.io {
@@ -426,120 +289,90 @@ impl World {
             SocketIo::Sent(_) => (13, &conn),
             SocketIo::Closed => (14, &conn),
         };
-        self.trace_hash.push(now, kind, node, bytes);
+        self.env.trace_hash.push(now, kind, node, bytes);
         if let SocketIo::Bytes(bytes) = &told.io {
-            self.notes
+            self.env
+                .notes
                 .record(|r| r.arrived(told.conn, told.side.other(), bytes.len()));
         }
-        if self.migration.as_ref().is_some_and(|it| it.has(told.node)) {
-            return self.migration_told(told);
-        }
-        let Some(told) = self.operator.intercept(told) else {
-            return Ok(());
-        };
-        let servers = self.hosts.len();
-        let nonsense = servers + self.clients.len();
-        if let Some(host) = self.hosts.get_mut(told.node) {
-            host.told(told, context!(self));
-            return Ok(());
-        }
-        match self.clients.get_mut(told.node - servers) {
-            Some(client) => client.told(told, &mut self.taps, context!(self)),
-            None if told.node == nonsense => self.hostile.told(&told, &mut self.net),
-            None if self.probes.owns(told.conn) => {
-                self.probes.told(told, &mut self.taps, context!(self))
-            }
-            None => {
-                let when = (self.trace_hash.events(), now);
-                self.rude.told(told, when, &mut self.taps, &mut self.net)
-            }
-        }
-    }
-
-    // Servers.
-
-    fn host_event(
-        &mut self,
-        index: usize,
-        process: u64,
-        event: HostEvent,
-    ) -> Result<(), Violation> {
-        if event == HostEvent::Start {
-            return self.start(index);
-        }
-        let now = self.queue.now();
-        let host = &mut self.hosts[index];
-        if host.process != process || host.replica().is_none() {
-            return Ok(());
-        }
-        let step = match event {
-            HostEvent::Run => host.run(context!(self))?,
-            HostEvent::Timer if host.is_timer_current(now) => host.timer(context!(self))?,
-            HostEvent::Timer | HostEvent::Start => Step::Alive,
-            HostEvent::Disk(lane) => host.disk_done(lane, context!(self))?,
-            HostEvent::Resume => {
-                host.resume(context!(self));
-                Step::Alive
-            }
-        };
-        self.after_step(index, step)
-    }
-
-    pub(crate) fn after_step(&mut self, index: usize, step: Step) -> Result<(), Violation> {
-        let host = &self.hosts[index];
-        // A server that dies in the middle of a step had no chance to close anything.
-        let is_open = |conn| step == Step::Alive && host.keeps(conn);
-        self.oracles.check_unauthenticated(index, is_open)?;
-        self.hosts[index].check_step(context!(self))?;
-        self.judge_addresses(index)?;
-        match step {
-            Step::Alive => Ok(()),
-            Step::Dies(fate) => {
-                self.kill(index, fate);
-                self.nemesis.count("deaths at an effect");
-                if let Some(delay) = fate.restart_after {
-                    self.start_after(index, delay);
-                }
-                Ok(())
-            }
-        }
-    }
-
-    /// Ends a server's process, and what the world knows of it.
-    pub(crate) fn kill(&mut self, index: usize, fate: Crash) {
-        self.hosts[index].die(fate, context!(self));
-    }
-
-    /// A server will start after a while.
-    pub(crate) fn start_after(&mut self, index: usize, delay: Micros) {
-        let process = self.hosts[index].process;
-        self.queue
-            .after(delay, Event::Host(index, process, HostEvent::Start));
-    }
-
-    fn start(&mut self, index: usize) -> Result<(), Violation> {
-        if self.hosts[index].replica().is_some() {
-            return Ok(());
-        }
-        self.net.power_on(index);
-        self.unveil(index)?;
-        let now = self.queue.now();
-        self.oracles.before_start(index, now, &self.hosts[index])?;
-        let step = self.hosts[index].start(context!(self))?;
-        if let Some(replica) = self.hosts[index].replica() {
-            for finding in replica.findings() {
-                self.notes.add(now, server_name(index), finding.to_string());
-            }
-            self.oracles
-                .started(index, &self.hosts[index], replica.findings())?;
-        }
-        if let Step::Dies(Crash {
-            death: CrashKind::Refusal,
-            ..
-        }) = step
+        if let Some(migration) = self
+            .migration
+            .as_mut()
+            .filter(|migration| migration.has(told.node))
         {
-            self.refused(index)?;
+            migration.receive(told, lend!(self))?;
+            self.run_effects()?;
+        } else if let Some(host) = self.ensemble.hosts.get_mut(told.node) {
+            host.told(told, context!(self));
+        } else if told.side == Side::Dialler && self.env.net.operator_conns.contains(&told.conn) {
+            self.operator.receive(told);
+        } else {
+            self.workload.receive(told, lend!(self))?;
         }
-        self.after_step(index, step)
+        Ok(())
+    }
+
+    fn run_effects(&mut self) -> Result<(), Violation> {
+        if self.env.effects.is_empty() {
+            return Ok(());
+        }
+        for effect in std::mem::take(&mut self.env.effects) {
+            match effect {
+                Effect::Inject(fault) => {
+                    self.inject(fault, None)?;
+                }
+                Effect::Submit { client, ask } => self.submit(client, ask)?,
+                Effect::Disconnect { client } => self.disconnect(client),
+                Effect::StopMalformedTraffic => self.workload.hostile.stop(&mut self.env.net),
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn disconnect(&mut self, client: usize) {
+        if let Some(conn) = self.workload.clients[client].conn() {
+            self.env.net.reset(conn);
+        }
+    }
+
+    /// Returns false if the fault has no target now, or exceeds the fault budget.
+    pub(crate) fn inject(
+        &mut self,
+        fault: Fault,
+        kind: Option<FaultKind>,
+    ) -> Result<bool, Violation> {
+        let is_injected = self
+            .injector
+            .inject(fault, kind, &mut self.workload, lend!(self))?;
+        if is_injected {
+            self.flush()?;
+        }
+        Ok(is_injected)
+    }
+
+    /// Lets the operator react to the last event.
+    fn operate(&mut self) -> Result<(), Violation> {
+        self.operator.act(lend!(self))?;
+        self.run_effects()?;
+        loop {
+            self.operator.drive(lend!(self))?;
+            self.flush()?;
+            if !self.operator.has_input() {
+                self.operator.set_timer(lend!(self));
+                return Ok(());
+            }
+        }
+    }
+
+    /// Ends all faults, and starts the stopped servers.
+    fn heal(&mut self) {
+        self.ensemble.correct_addresses(&mut self.env);
+        self.injector.heal_all(lend!(self));
+        self.workload.heal(&mut self.env);
+        self.env.net.stop_faults();
+        self.ensemble.heal(&mut self.env);
+        if let Some(migration) = &mut self.migration {
+            migration.heal(lend!(self));
+        }
     }
 }

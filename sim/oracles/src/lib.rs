@@ -30,6 +30,7 @@ pub mod peers;
 pub mod quorum_model;
 pub mod reads;
 pub mod reaping;
+pub mod reconfig;
 pub mod resumes;
 pub mod rule;
 pub mod sessions;

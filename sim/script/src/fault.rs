@@ -1,312 +1,242 @@
-//! Everything that is done to a world, as data: it can be printed, left out, and done again.
+//! The two tables of faults: every [`Fault`] with its syntax, and every [`FaultKind`] that the nemesis draws.
 
-pub mod change;
-pub mod harm;
-pub mod mishap;
-mod parts;
-mod words;
+mod arguments;
+mod syntax;
+mod table;
 
-use self::harm::Harm;
-use self::mishap::Mishap;
+pub use self::arguments::{Crash, CrashKind, Limits, MemberRole, Partition, StormKind};
+use self::syntax::{
+    AndCrash, Client, Lane, Number, Part, Server, ServerOrNothing, Syntax, Text, Time,
+};
+use self::table::{fault_kinds, faults};
 use crate::names::{ConnName, Machine};
-use crate::settings::FaultKind;
-use serde::{Deserialize, Serialize};
-use sim_core::internal::{IoFault, Micros, Port, Side, Survival};
 
-/// The end of a process: the kind of death, the fate of its disk, and the time of the restart.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Crash {
-    /// What dies.
-    pub death: CrashKind,
-    /// Decides which unsynced writes survive.
-    pub key: u64,
-    /// When it starts again; `None` for not before everything is healed.
-    pub restart_after: Option<Micros>,
+use serde::{Deserialize, Serialize};
+use sim_core::internal::{Dials, IoFault, LieKind, Micros, Port, Side};
+
+/// Selects the module of `sim/engine/src/nemesis/` that draws, applies and heals a fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Family {
+    Processes,
+    Network,
+    Disks,
+    Members,
+    Clients,
 }
 
-impl Crash {
-    /// The machine loses its power and everything unsynced, and stays down.
-    pub fn lost() -> Self {
-        Crash {
-            death: CrashKind::Power(Survival::Lost),
-            key: 0,
-            restart_after: None,
-        }
+/// A fault at its time in a script.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Injection {
+    pub at: Micros,
+    pub fault: Fault,
+    /// The kind to count, if the nemesis drew this fault as the first of that kind's faults.
+    pub kind: Option<FaultKind>,
+}
+
+// `Variant = "verb" { "keyword" field: Syntax, ... }`. The doc comments appear in `sim/faults.md`.
+faults! {
+    Processes {
+        /// Stops a server now.
+        Crash = "crash" { server: Server, crash: Crash }
+        /// Crashes a server after N more outputs, even in the middle of a step.
+        CrashAtOutput = "crash" { server: Server, "after outputs" outputs: Number<u64>, crash: Crash }
+        /// The same, counted from the next start that has no such crash planned.
+        CrashAfterStart = "crash" { server: Server, "after start and outputs" outputs: Number<u64>, crash: Crash }
+        /// Crashes a server at its Nth operation on files with this prefix; `"cut"` means a log truncation.
+        CrashAtFile = "crash" { server: Server, "at file" prefix: Text, "operation" times: Number<u64>, crash: Crash }
+        /// Crashes a stopped server again, after N disk operations of its recovery.
+        CrashInRecovery = "crash" { server: Server, "at recovery operation" operations: Number<u32>, crash: Crash }
+        /// Freezes a server's process.
+        Pause = "pause" { server: Server, "for" duration: Time }
+        /// Makes a server compute N times slower.
+        SlowCpu = "slow cpu" { server: Server, "times" times: Number<u64>, "for" duration: Time }
+        /// Moves a wall clock forwards or backwards.
+        JumpClock = "jump clock" { server: Server, "by ms" by_ms: Number<i64> }
+        /// Stops a wall clock.
+        FreezeClock = "freeze clock" { server: Server, "for" duration: Time }
+        /// Changes a server's limits from its next start on.
+        SetLimits = "set limits" { server: Server, limits: Limits }
+        /// Makes a server apply its next transaction wrongly, in a znode that no client reads.
+        Misapply = "misapply" { server: Server }
+    }
+    Network {
+        /// Holds back all traffic on some paths.
+        Partition = "" { partition: Partition, "for" duration: Time }
+        /// Delays the packets from one machine to another.
+        Clog = "clog" { from: Machine, to: Machine, port: Port, "by" delay: Time, "for" duration: Time }
+        /// Delays all packets to and from a machine.
+        Delay = "delay" { machine: Machine, "by" delay: Time, "for" duration: Time }
+        /// Limits each path to and from a machine to N bytes per second.
+        Throttle = "throttle" { machine: Machine, "to" rate: Number<u64>, "for" duration: Time }
+        /// Resets a connection.
+        Reset = "reset" { conn: ConnName }
+        /// Resets a connection once N more bytes from one side have arrived.
+        ResetAfter = "reset" { conn: ConnName, "after" side: Side, "bytes" bytes: Number<usize> }
+        /// Resets all quorum connections of a server, after a delay.
+        ResetLinks = "reset links" { server: Server, "after" after: Time }
+        /// Closes a connection in an orderly way at both ends.
+        Close = "close" { conn: ConnName }
+        /// Silently drops everything on a connection.
+        Blackhole = "blackhole" { conn: ConnName }
+        /// Silently drops what one side sends after N more bytes.
+        BlackholeAfter = "blackhole" { conn: ConnName, "after" side: Side, "bytes" bytes: Number<usize> }
+        /// Stops one side of a connection from reading.
+        StallReader = "stall reader" { conn: ConnName, side: Side, "for" duration: Time }
+        /// Refuses or ignores connection attempts to a port.
+        FailDials = "dials to" { server: Server, port: Port, dials: Dials, "for" duration: Time }
+        /// Makes a server's name resolve wrongly on one machine.
+        Misresolve = "resolve" { to: Server, "at" from: Machine, "to" instead: ServerOrNothing, "for" duration: Time }
+    }
+    Disks {
+        /// Makes a disk N times slower.
+        SlowDisk = "slow disk" { server: Server, "times" times: Number<u64>, "for" duration: Time }
+        /// Completes no disk operation.
+        StallDisk = "stall disk" { server: Server, "for" duration: Time }
+        /// Stalls either the log's disk queue or the background queues.
+        StallQueue = "stall disk" { server: Server, background: Lane, "for" duration: Time, crash: AndCrash }
+        /// Fails a disk operation, and says how the server stops then.
+        DiskError = "fail disk" { server: Server, "with" error: IoFault, "then crash" crash: Crash }
+        /// Fails disk operations for a while.
+        IoErrors = "fail disk" { server: Server, "with" error: IoFault, "for" duration: Time, crash: AndCrash }
+        /// Lets other programs fill a volume until N bytes are free.
+        FillDisk = "fill disk" { server: Server, "leaving" free: Number<u64>, "for" duration: Time, crash: AndCrash }
+        /// Crashes a server and empties its disk.
+        Wipe = "wipe" { server: Server, crash: Crash }
+        /// Flips a durable bit, in a place where that cannot be mistaken for a torn write.
+        FlipBit = "flip" { server: Server, file: Text, "at" offset: Number<usize>, "bit" bit: Number<u8>, crash: AndCrash }
+        /// Makes a sector look as if its write had gone elsewhere.
+        MisdirectWrite = "misdirect write" { server: Server, file: Text, "at" offset: Number<usize>, crash: AndCrash }
+        /// Returns another sector for one read.
+        MisdirectRead = "misdirect read" { server: Server, file: Text, "at" offset: Number<usize>, "key" key: Number<u64>, crash: AndCrash }
+        /// Makes a sector unreadable.
+        BreakSector = "break sector" { server: Server, file: Text, "at" offset: Number<usize>, crash: AndCrash }
+        /// Truncates the newest snapshot.
+        TruncateSnapshot = "truncate snapshot" { server: Server, "to permille" permille: Number<u32>, crash: AndCrash }
+        /// Deletes a log segment.
+        LoseSegment = "lose segment" { server: Server, crash: AndCrash }
+        /// Crashes a server and corrupts both copies of its promise.
+        LosePromise = "lose promise" { server: Server, crash: Crash }
+        /// Corrupts copy 0 or 1 in a metadata file.
+        CorruptCopy = "corrupt" { server: Server, file: Text, "copy" copy: Number<usize>, crash: AndCrash }
+        /// Corrupts both copies in a metadata file.
+        CorruptCopies = "corrupt" { server: Server, file: Text, crash: AndCrash }
+        /// Adds files that do not belong to the server.
+        AddStrayFiles = "add stray files" { server: Server, "key" key: Number<u64>, crash: AndCrash }
+        /// Makes a disk report data as durable that a later start does not find; `old-backup` takes a backup.
+        LyingDisk = "lying disk" { server: Server, kind: LieKind, "key" key: Number<u64>, crash: AndCrash }
+        /// Replaces a disk with that backup.
+        RestoreBackup = "restore backup" { server: Server, crash: AndCrash }
+        /// Gives two servers each other's disk.
+        SwapDisks = "swap disks" { server: Server, with: Server, "for" duration: Time, crash: AndCrash }
+    }
+    Members {
+        /// Makes the first server, if it is looking for a leader, elect the second.
+        Suggest = "suggest" { server: Server, leader: Server }
+        /// Asks the leader for a reconfiguration, with one role for each server.
+        Reconfig = "reconfig" { roles: Vec<MemberRole> }
+        /// Reconfigures to the leader's own list, which puts its spelling of the addresses into the log.
+        RestateMembers = "restate members"
+        /// Reconfigures `s1` to this quorum port, and to an election port 1,000 higher.
+        ChangePorts = "change ports to" { quorum: Number<u16> }
+        /// Restarts all servers at new addresses, with corrected config files.
+        MoveAll = "move all"
+        /// Restarts a server at a new address, with only its own config file corrected.
+        Move = "move" { server: Server }
+        /// Restarts the other servers with the moved server's new address.
+        CorrectAddresses = "correct addresses"
+        /// Restarts a server, whose name no longer resolves.
+        LoseName = "lose name" { server: Server }
+    }
+    Clients {
+        /// Freezes a client.
+        PauseClient = "pause" { client: Client, "for" duration: Time }
+        /// Sends a server N silent sessions, watchers of one znode, or pipelined requests.
+        Storm = "storm" { server: Server, kind: StormKind, count: Number<u32> }
+        /// Connects a client that uses a session twice, or after closing it.
+        MisbehavingClient = "misbehaving client" { "key" key: Number<u64> }
+        /// Connects clients and peers with right and wrong credentials.
+        Probes = "probes" { "key" key: Number<u64> }
+        /// Sends malformed bytes to any port.
+        MalformedTraffic = "malformed traffic" { "key" key: Number<u64> }
     }
 }
 
-/// Paths of the network that are lost together.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Partition {
-    /// Separates these machines from the remaining machines, both ways.
-    Between(Vec<Machine>),
-    /// Blocks the bytes from one machine to another.
-    OneWay {
-        /// Who is not heard.
-        from: Machine,
-        /// Who does not hear it.
-        to: Machine,
-    },
-    /// Separates a server from its peers, but not from clients.
-    Around(usize),
-    /// Blocks one port between a server and its peers.
-    AtPort {
-        /// The server.
-        server: usize,
-        /// The port.
-        port: Port,
-    },
-    /// A server from every client.
-    Clients(usize),
-    /// Separates these pairs of servers.
-    Apart(Vec<(usize, usize)>),
-}
-
-/// What a server is in a list of members.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Seat {
-    /// No member.
-    Out,
-    /// An observer.
-    Observes,
-    /// A voter, with the weight of its vote.
-    Votes(u32),
-}
-
-/// An action against a world. Servers and clients count from 0, times are microseconds.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Action {
-    /// A process ends now.
-    Die {
-        /// Whose.
-        server: usize,
-        /// How.
-        fate: Crash,
-    },
-    /// A process ends between two effects of one step.
-    DieAfter {
-        /// Whose.
-        server: usize,
-        /// Effects that still happen.
-        effects: u64,
-        /// How.
-        fate: Crash,
-    },
-    /// As `DieAfter`, counted from the next start that has no such plan yet.
-    DieAgain {
-        /// Whose.
-        server: usize,
-        /// Effects that still happen after the start.
-        effects: u64,
-        /// How.
-        fate: Crash,
-    },
-    /// A process ends when it has just written to a file of some kind.
-    DieAtFile {
-        /// Whose.
-        server: usize,
-        /// How the file's name begins; `cut` for segments that go because the log is cut.
-        prefix: String,
-        /// The number of the operation before which the server dies.
-        times: u64,
-        /// How.
-        fate: Crash,
-    },
-    /// A stopped server dies again during its recovery.
-    DieInRecovery {
-        /// Which.
-        server: usize,
-        /// Disk operations of the recovery that still happen.
-        operations: u32,
-        /// How.
-        fate: Crash,
-    },
-    /// A process stands still.
-    Pause {
-        /// Whose.
-        server: usize,
-        /// How long.
-        length: Micros,
-    },
-    /// Paths are lost.
-    Block {
-        /// Which.
-        rift: Partition,
-        /// How long.
-        length: Micros,
-    },
-    /// A path is slow.
-    Clog {
-        /// Who sends.
-        from: Machine,
-        /// Who receives.
-        to: Machine,
-        /// Where.
-        port: Port,
-        /// What each packet takes longer.
-        by: Micros,
-        /// How long this goes on.
-        length: Micros,
-    },
-    /// A connection breaks.
-    Reset {
-        /// The connection, or the newest connection between the same ends if it is not open.
-        conn: ConnName,
-    },
-    /// A connection breaks after some byte.
-    Cut {
-        /// The connection, or the newest connection between the same ends if it is not open.
-        conn: ConnName,
-        /// Whose bytes are counted.
-        side: Side,
-        /// How many still arrive.
-        bytes: usize,
-    },
-    /// All connections of a server's quorum port break.
-    ResetLinks {
-        /// Whose.
-        server: usize,
-        /// When.
-        after: Micros,
-    },
-    /// A disk is slow.
-    SlowDisk {
-        /// Whose.
-        server: usize,
-        /// How many times slower.
-        times: u64,
-        /// How long.
-        length: Micros,
-    },
-    /// A disk answers nothing.
-    StallDisk {
-        /// Whose.
-        server: usize,
-        /// How long.
-        length: Micros,
-    },
-    /// An operation of a disk fails, and the process stops.
-    DiskError {
-        /// Whose.
-        server: usize,
-        /// What is wrong with the disk.
-        trouble: IoFault,
-        /// The server's fate; the death is by its disk.
-        fate: Crash,
-    },
-    /// Something else is done to a disk.
-    Disk {
-        /// Whose.
-        server: usize,
-        /// What.
-        harm: Harm,
-        /// The server's fate, if the action also ends the server.
-        fate: Option<Crash>,
-    },
-    /// A disk is replaced by an empty one.
-    Wipe {
-        /// Whose.
-        server: usize,
-        /// How the server ends first, if it runs.
-        fate: Crash,
-    },
-    /// A bit of a durable byte flips, in a place where rot can be told from a torn write.
-    Rot {
-        /// Whose.
-        server: usize,
-        /// Name of the file.
-        file: String,
-        /// The byte.
-        offset: usize,
-        /// The bit, 0 to 7.
-        bit: u8,
-        /// The server's fate, if the action also ends the server.
-        fate: Option<Crash>,
-    },
-    /// Both copies of a promise rot while their server is down.
-    PromiseLoss {
-        /// Whose.
-        server: usize,
-        /// How the server ends first, if it runs.
-        fate: Crash,
-    },
-    /// A wall clock jumps.
-    WallJump {
-        /// Whose.
-        server: usize,
-        /// By how many milliseconds.
-        by_ms: i64,
-    },
-    /// A server that looks for a leader is told whom to follow.
-    Suggest {
-        /// Who is told.
-        server: usize,
-        /// Whom to follow.
-        leader: usize,
-    },
-    /// An operator asks the leader for other members.
+// `Variant = "counter in reports", relative weight, fewest servers;`. `sim/faults.md` describes each counter.
+fault_kinds! {
+    Processes {
+        ProcessCrash = "process crash", 10, 1;
+        PowerLoss = "power loss", 10, 1;
+        PowerLossOfAll = "power loss of all", 3, 1;
+        CrashAtEffect = "crash at effect", 10, 1;
+        CrashAtFile = "crash at a file", 10, 1;
+        CrashInRecovery = "crash in recovery", 3, 1;
+        CrashStorm = "crash after crash", 6, 1;
+        Pause = "pause", 6, 1;
+        LeaderPause = "leader paused", 6, 1;
+        WallJump = "wall clock jump", 3, 1;
+        VmMigration = "machine migrated", 4, 1;
+        PauseOfAll = "pause of all", 4, 1;
+        SlowCpu = "slow CPU", 4, 1;
+        LeapSecond = "leap second", 4, 1;
+        FrozenWall = "frozen wall clock", 4, 1;
+        ChangedLimits = "restart with other limits", 4, 1;
+        Misapply = "misapplied write", 4, 2;
+    }
+    Network {
+        Partition = "partition", 8, 2;
+        OneWay = "one-way partition", 6, 2;
+        IsolateLeader = "leader isolated", 10, 2;
+        IsolatePort = "port isolated", 6, 2;
+        IsolateClients = "clients isolated", 3, 1;
+        Clog = "clog", 3, 1;
+        Reset = "reset", 8, 1;
+        Cut = "cut", 8, 1;
+        SlowPeer = "slow peer", 4, 1;
+        BandwidthCap = "bandwidth cap", 4, 1;
+        Swizzle = "swizzle", 4, 2;
+        Bridge = "bridge", 4, 3;
+        Ring = "ring of majorities", 4, 4;
+        CutOneWay = "cut one way", 4, 1;
+        Fin = "fin", 4, 1;
+        HalfOpen = "half-open", 4, 1;
+        ConnectRefused = "connect refused", 4, 1;
+        ConnectHangs = "connect hangs", 4, 1;
+        BackPressure = "back-pressure", 4, 1;
+        NameLost = "name not resolved", 4, 2;
+        NameChanged = "name leads elsewhere", 4, 2;
+    }
+    Disks {
+        SlowDisk = "slow disk", 3, 1;
+        StalledDisk = "stalled disk", 3, 1;
+        StallAndReset = "stalled disk and reset", 6, 2;
+        DiskError = "disk error", 3, 1;
+        Wipe = "wiped disk", 3, 3;
+        BitFlip = "bit rot", 3, 3;
+        PromiseLoss = "lost promise", 3, 3;
+        IoErrors = "disk trouble", 5, 1;
+        StalledLane = "stalled lane", 5, 1;
+        BadSector = "bad sector", 5, 3;
+        TruncatedSnapshot = "truncated snapshot", 5, 3;
+        LostSegment = "missing segment", 5, 3;
+        CorruptCopy = "rot in one copy", 5, 1;
+        LostCopies = "rot in both copies", 5, 3;
+        StrayFiles = "stray files", 5, 1;
+        LyingDisk = "lying disk", 5, 3;
+        OldBackup = "backup", 5, 3;
+        SwappedDisks = "swapped disks", 5, 2;
+        FilledVolume = "filled volume", 5, 1;
+    }
     Members {
-        /// What each server is to be.
-        seats: Vec<Seat>,
-    },
-    /// The addresses of servers change.
-    Deploy(crate::fault::change::Change),
-    /// A client stands still.
-    PauseClient {
-        /// Which.
-        client: usize,
-        /// How long.
-        length: Micros,
-    },
-    /// Something else.
-    Mishap(Mishap),
-    /// A server applies its next transaction wrongly, in a znode that no client reads.
-    Misapply {
-        /// Which server.
-        server: usize,
-    },
-    /// Somebody without manners dials.
-    Rude {
-        /// Decides the server, and the further steps.
-        key: u64,
-    },
-    /// Probes connect to the client ports, and an intruder to the other ports if they require authentication.
-    Probe {
-        /// Decides the servers, the credentials and the requests.
-        key: u64,
-    },
-    /// Somebody dials and sends nonsense.
-    Hostile {
-        /// Decides the server, and the bytes.
-        key: u64,
-    },
-}
-
-/// An action against a world, and its time.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Strike {
-    /// When.
-    pub at: Micros,
-    /// What.
-    pub action: Action,
-    /// The kind of fault that begins with it, for the counters.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub fault: Option<FaultKind>,
-}
-
-/// How a process ends.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum CrashKind {
-    /// The process alone: the page cache stays.
-    Process,
-    /// The whole machine.
-    Power(Survival),
-    /// An operation of its disk failed, and the process stops.
-    Disk,
-    /// The server refuses to start from its disk.
-    Refusal,
+        Reconfig = "members change", 4, 2;
+    }
+    Clients {
+        ClientPause = "client pause", 6, 1;
+        ClientReset = "client reset", 6, 1;
+        MalformedTraffic = "nonsense", 3, 1;
+        MisbehavingClients = "rude clients", 15, 1;
+        ReconnectHerd = "reconnect herd", 4, 1;
+        SessionStorm = "sessions silent together", 4, 1;
+        WatchAvalanche = "watch avalanche", 4, 1;
+        Pipeline = "pipeline", 4, 1;
+    }
 }

@@ -4,6 +4,7 @@
 
 pub mod draws;
 pub mod fault;
+pub mod hashed;
 pub mod members;
 pub mod names;
 pub mod options;
@@ -11,3 +12,4 @@ pub mod policy;
 pub mod scenario;
 pub mod script;
 pub mod settings;
+mod words;

@@ -1,6 +1,6 @@
 //! The member lists of a run.
 
-use crate::fault::Seat;
+use crate::fault::MemberRole;
 use crate::settings::Settings;
 use std::net::{IpAddr, Ipv4Addr};
 use zk_types::PeerRole;
@@ -24,17 +24,17 @@ fn line(server: usize, role: PeerRole) -> String {
 /// The members of the configuration files.
 pub fn listed(settings: &Settings) -> Membership {
     let seat = |server: usize| match settings.weights.get(server) {
-        _ if server >= settings.voters() => Seat::Observes,
-        Some(weight) => Seat::Votes(*weight),
-        None => Seat::Votes(1),
+        _ if server >= settings.voters() => MemberRole::Observer,
+        Some(weight) => MemberRole::Voter(*weight),
+        None => MemberRole::Voter(1),
     };
-    let seats: Vec<Seat> = (0..settings.servers).map(seat).collect();
-    Membership::parse(&grouped_lines(&seats, settings.groups)).expect("the lines are well formed")
+    let roles: Vec<MemberRole> = (0..settings.servers).map(seat).collect();
+    Membership::parse(&grouped_lines(&roles, settings.groups)).expect("the lines are well formed")
 }
 
 /// The members that sit so.
-pub fn members_of(seats: &[Seat]) -> Membership {
-    Membership::parse(&lines_of(seats)).expect("the lines are well formed")
+pub fn members_of(roles: &[MemberRole]) -> Membership {
+    Membership::parse(&lines_of(roles)).expect("the lines are well formed")
 }
 
 /// What the first configuration files list; nothing for a server that stands alone.
@@ -61,19 +61,19 @@ pub fn with_others(members: &Membership, servers: usize) -> Membership {
 }
 
 /// The lines of a list of members; servers with other weights than 1 are one group.
-pub fn lines_of(seats: &[Seat]) -> String {
-    grouped_lines(seats, 1)
+pub fn lines_of(roles: &[MemberRole]) -> String {
+    grouped_lines(roles, 1)
 }
 
 /// The same, with the voters dealt out to `groups` groups.
-fn grouped_lines(seats: &[Seat], groups: usize) -> String {
+fn grouped_lines(roles: &[MemberRole], groups: usize) -> String {
     let mut text = String::new();
     let mut voters = Vec::new();
-    for (server, seat) in seats.iter().enumerate() {
+    for (server, seat) in roles.iter().enumerate() {
         let role = match seat {
-            Seat::Out => continue,
-            Seat::Observes => PeerRole::Observer,
-            Seat::Votes(weight) => {
+            MemberRole::Absent => continue,
+            MemberRole::Observer => PeerRole::Observer,
+            MemberRole::Voter(weight) => {
                 voters.push((id(server), *weight));
                 PeerRole::Participant
             }

@@ -14,7 +14,7 @@ pub enum Machine {
     /// The one who sends nonsense.
     Hostile,
     /// The one without manners.
-    Rude,
+    Misbehaving,
     /// A server of the Apache ensemble in a migration, from 0.
     Apache(usize),
     /// Where the operator runs commands.
@@ -28,7 +28,7 @@ impl Machine {
             Machine::Server(server) => Some(server),
             Machine::Client(_)
             | Machine::Hostile
-            | Machine::Rude
+            | Machine::Misbehaving
             | Machine::Apache(_)
             | Machine::Operator => None,
         }
@@ -41,7 +41,7 @@ impl Machine {
             Machine::Server(index) => number(index),
             Machine::Client(index) => 0x100 + number(index),
             Machine::Hostile => 0xe00,
-            Machine::Rude => 0xe01,
+            Machine::Misbehaving => 0xe01,
             Machine::Operator => 0xe02,
             Machine::Apache(index) => 0x200 + number(index),
         }
@@ -54,7 +54,7 @@ impl fmt::Display for Machine {
             Machine::Server(index) => write!(f, "s{}", index + 1),
             Machine::Client(index) => write!(f, "c{}", index + 1),
             Machine::Hostile => f.write_str("hostile"),
-            Machine::Rude => f.write_str("rude"),
+            Machine::Misbehaving => f.write_str("rude"),
             Machine::Operator => f.write_str("operator"),
             Machine::Apache(index) => write!(f, "apache{}", index + 1),
         }

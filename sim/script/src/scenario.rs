@@ -14,24 +14,18 @@
 //! happen at their time; lines with `when` fire in order, as soon as their fact is true. A fact survives changes of the
 //! code that shift times, so anchors are what permanent scenarios use.
 
-mod actions;
+mod compat;
 mod fact;
 mod print;
 mod rare;
 mod read;
 mod requests;
-mod words;
 
 pub use self::fact::Fact;
 pub use self::read::ReadError;
-use crate::fault::Action;
+use crate::fault::Fault;
 use crate::script::{Ask, Script};
 use serde::{Deserialize, Serialize};
-
-/// An action against a world, as a line of a scenario.
-pub fn action_words(action: &Action) -> String {
-    actions::print(action)
-}
 
 /// A run in words.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,7 +60,7 @@ pub enum What {
         ask: Ask,
     },
     /// Something is done to the world.
-    Do(Action),
+    Do(Fault),
 }
 
 /// How a scenario ends.

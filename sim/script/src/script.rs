@@ -1,7 +1,7 @@
 //! A run as data: what kind of world it is, what clients ask for, what is done to the world, and
 //! which of the remaining chances are left to the seed.
 
-use crate::fault::Strike;
+use crate::fault::Injection;
 use crate::options::Profile;
 use crate::settings::Settings;
 use client_core::ClientRequest;
@@ -22,7 +22,7 @@ pub struct Script {
     /// What clients ask for, in the order of time.
     pub ops: Vec<Op>,
     /// The strikes against the world, in the order of time.
-    pub strikes: Vec<Strike>,
+    pub faults: Vec<Injection>,
     /// The rules for the remaining chances.
     pub noise: NoiseRules,
 }

@@ -19,14 +19,13 @@ use self::apart::{
     observers, peer_proofs, roaming, root_age, volume, weights,
 };
 use self::deployment::Deployment;
-pub use self::disk_faults::DiskFault;
-pub use self::fault::FaultKind;
+
 use self::migration::Setup;
 use self::recipes::Recipes;
 use self::security::PeerAuth;
 pub use self::security::Throttles;
 use crate::draws::Stream;
-use crate::fault::mishap::MishapKind;
+pub use crate::fault::FaultKind;
 use crate::options::Profile;
 use crate::policy::Policy;
 use serde::{Deserialize, Serialize};
@@ -390,7 +389,7 @@ impl Settings {
             settings.weights = weights(seed, settings.voters());
             (settings.late, settings.marked) = late_and_marked(seed, servers);
         }
-        let changes = FaultKind::Mishap(MishapKind::Members);
+        let changes = FaultKind::Reconfig;
         if settings.beyond {
             settings.faults.retain(|(fault, _)| *fault != changes);
         }
@@ -420,7 +419,7 @@ impl Settings {
             // They prove nothing, and nothing would come of their bad manners.
             settings
                 .faults
-                .retain(|(fault, _)| *fault != FaultKind::Rudeness);
+                .retain(|(fault, _)| *fault != FaultKind::MisbehavingClients);
         }
         settings
     }
@@ -444,8 +443,9 @@ impl Settings {
         self.work.close = 0;
         self.work.root_age = 0;
         // Rude clients take over the sessions of other clients.
-        let is_wanted =
-            |fault: FaultKind| fault != FaultKind::Rudeness && fault != FaultKind::ClientPause;
+        let is_wanted = |fault: FaultKind| {
+            fault != FaultKind::MisbehavingClients && fault != FaultKind::ClientPause
+        };
         self.faults.retain(|(fault, _)| is_wanted(*fault));
         // The mistakes of recipes show when a session ends without its client. So sessions are short, and clients stand
         // still for longer.

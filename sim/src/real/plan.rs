@@ -5,9 +5,9 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sim_core::internal::{Micros, Port, Survival};
-use sim_script::fault::{Action, Crash, CrashKind, Partition};
+use sim_script::fault::{Crash, CrashKind, Fault, Partition};
 use sim_script::names::{Machine, server_name};
-use sim_script::scenario::{Expect, Fact, Scenario, What, action_words};
+use sim_script::scenario::{Expect, Fact, Scenario, What};
 use sim_script::script::{Ask, Script};
 use sim_script::settings::Settings;
 use std::fmt::Write as _;
@@ -146,9 +146,9 @@ impl Plan {
             let (client, ask) = (op.client, op.ask.clone());
             timed.push((op.at * slower, Deed::Ask { client, ask }));
         }
-        for strike in &scenario.script.strikes {
-            let deed = wanting.deed(&strike.action);
-            timed.extend(deed.map(|deed| (strike.at * slower, deed)));
+        for injection in &scenario.script.faults {
+            let deed = wanting.deed(&injection.fault);
+            timed.extend(deed.map(|deed| (injection.at * slower, deed)));
         }
         timed.sort_by_key(|(at, _)| *at);
         let mut anchored = Vec::new();
@@ -158,7 +158,7 @@ impl Plan {
                     client: *client,
                     ask: ask.clone(),
                 }),
-                What::Do(action) => wanting.deed(action),
+                What::Do(fault) => wanting.deed(fault),
             };
             anchored.extend(deed.map(|deed| (line.fact, deed)));
         }
@@ -192,13 +192,13 @@ impl Plan {
                 timed.push((op.at * slower, Deed::Ask { client, ask }));
             }
         }
-        for strike in script
-            .strikes
+        for injection in script
+            .faults
             .iter()
-            .filter(|strike| strike.at < knobs.safety)
+            .filter(|injection| injection.at < knobs.safety)
         {
-            let deed = wanting.deed(&strike.action);
-            timed.extend(deed.map(|deed| (strike.at * slower, deed)));
+            let deed = wanting.deed(&injection.fault);
+            timed.extend(deed.map(|deed| (injection.at * slower, deed)));
         }
         timed.sort_by_key(|(at, _)| *at);
         wanting.milder.sort();
@@ -309,39 +309,39 @@ impl Wanting {
         clippy::wildcard_enum_match_arm,
         reason = "what only a simulated world can do is told by its words"
     )]
-    fn deed(&mut self, action: &Action) -> Option<Deed> {
+    fn deed(&mut self, fault: &Fault) -> Option<Deed> {
         let slower = self.slower;
-        match action {
-            Action::Die { server, fate } => self.kill((*server, false), fate, action),
-            Action::Wipe { server, fate } => self.kill((*server, true), fate, action),
-            Action::Pause { server, length } => Some(Deed::Pause {
+        match fault {
+            Fault::Crash { server, crash } => self.kill((*server, false), crash, fault),
+            Fault::Wipe { server, crash } => self.kill((*server, true), crash, fault),
+            Fault::Pause { server, duration } => Some(Deed::Pause {
                 server: *server,
-                length: length * slower,
+                length: duration * slower,
             }),
-            Action::PauseClient { client, length } => Some(Deed::PauseClient {
+            Fault::PauseClient { client, duration } => Some(Deed::PauseClient {
                 client: *client,
-                length: length * slower,
+                length: duration * slower,
             }),
-            Action::Block { rift, length } => Some(Deed::Block {
-                ways: self.ways(rift),
-                length: length * slower,
+            Fault::Partition {
+                partition,
+                duration,
+            } => Some(Deed::Block {
+                ways: self.ways(partition),
+                length: duration * slower,
             }),
-            Action::Suggest { .. } => {
-                self.refuse(
-                    action_words(action),
-                    "real servers elect their leader themselves",
-                );
+            Fault::Suggest { .. } => {
+                self.refuse(fault, "real servers elect their leader themselves");
                 None
             }
             _ => {
-                self.refuse(action_words(action), "only a simulated run can do this");
+                self.refuse(fault, "only a simulated run can do this");
                 None
             }
         }
     }
 
-    fn kill(&mut self, (server, wipes): (usize, bool), fate: &Crash, of: &Action) -> Option<Deed> {
-        match fate.death {
+    fn kill(&mut self, (server, wipes): (usize, bool), crash: &Crash, of: &Fault) -> Option<Deed> {
+        match crash.kind {
             CrashKind::Process => {}
             CrashKind::Power(Survival::Lost | Survival::Mixed | Survival::Torn) => {
                 if !wipes {
@@ -352,18 +352,18 @@ impl Wanting {
                 }
             }
             CrashKind::Disk | CrashKind::Refusal => {
-                self.refuse(action_words(of), "disks of real servers work");
+                self.refuse(of, "disks of real servers work");
                 return None;
             }
         }
         Some(Deed::Kill {
             server,
             wipes,
-            back: fate.restart_after.map(|after| after * self.slower),
+            back: crash.restart_after.map(|after| after * self.slower),
         })
     }
 
-    fn ways(&self, rift: &Partition) -> Vec<Direction> {
+    fn ways(&self, partition: &Partition) -> Vec<Direction> {
         let servers = || (0..self.servers).map(Machine::Server);
         let clients = || (0..self.clients).map(Machine::Client);
         let both = |one: Machine, other: Machine, port: Option<Port>| {
@@ -372,7 +372,7 @@ impl Wanting {
         };
         let others =
             |server: usize| servers().filter(move |other| *other != Machine::Server(server));
-        match rift {
+        match partition {
             Partition::Between(side) => {
                 let outside: Vec<Machine> = servers()
                     .chain(clients())
@@ -391,7 +391,7 @@ impl Wanting {
                 to: *to,
                 port: None,
             }],
-            Partition::Around(server) => others(*server)
+            Partition::Isolate(server) => others(*server)
                 .flat_map(|other| both(Machine::Server(*server), other, None))
                 .collect(),
             Partition::AtPort { server, port } => others(*server)
@@ -400,7 +400,7 @@ impl Wanting {
             Partition::Clients(server) => clients()
                 .flat_map(|client| both(Machine::Server(*server), client, None))
                 .collect(),
-            Partition::Apart(pairs) => pairs
+            Partition::Pairs(pairs) => pairs
                 .iter()
                 .flat_map(|(one, other)| both(Machine::Server(*one), Machine::Server(*other), None))
                 .collect(),

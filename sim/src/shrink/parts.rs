@@ -4,17 +4,17 @@ use super::Shrinker;
 use crate::shrink::ddmin::ddmin;
 use client_core::ClientRequest;
 use sim_oracles::collections::SortedSet;
-use sim_script::fault::Action;
+use sim_script::fault::Fault;
 use sim_script::script::{Ask, Script};
 
 /// Gaps that are not worth a try, in microseconds.
 const GAP_MIN: u64 = 20_000;
 
 impl Shrinker<'_> {
-    pub(super) fn shrink_strikes(&mut self) {
-        let strikes = self.best.strikes.clone();
-        ddmin(strikes, &mut |kept| {
-            self.offer_with(|script| script.strikes = kept.to_vec())
+    pub(super) fn shrink_faults(&mut self) {
+        let faults = self.best.faults.clone();
+        ddmin(faults, &mut |kept| {
+            self.offer_with(|script| script.faults = kept.to_vec())
         });
     }
 
@@ -49,9 +49,13 @@ impl Shrinker<'_> {
                 if weights.iter().take(voters).all(|weight| *weight == 0) {
                     weights.clear();
                 }
-                script
-                    .strikes
-                    .retain(|strike| strike.action.servers().all(|server| server < servers));
+                script.faults.retain(|injection| {
+                    injection
+                        .fault
+                        .servers()
+                        .into_iter()
+                        .all(|server| server < servers)
+                });
             });
             if is_smaller {
                 break;
@@ -67,9 +71,9 @@ impl Shrinker<'_> {
                 self.offer_with(|script| script.ops[index] = simpler);
             }
         }
-        for index in 0..self.best.strikes.len() {
-            for action in shorter(&self.best.strikes[index].action) {
-                if self.offer_with(|script| script.strikes[index].action = action) {
+        for index in 0..self.best.faults.len() {
+            for fault in shorter(&self.best.faults[index].fault) {
+                if self.offer_with(|script| script.faults[index].fault = fault) {
                     break;
                 }
             }
@@ -97,7 +101,7 @@ impl Shrinker<'_> {
 fn times(script: &Script) -> Vec<u64> {
     let ops = script.ops.iter().map(|op| op.at);
     let mut times: Vec<u64> = ops
-        .chain(script.strikes.iter().map(|strike| strike.at))
+        .chain(script.faults.iter().map(|injection| injection.at))
         .collect();
     times.sort();
     times.dedup();
@@ -107,7 +111,7 @@ fn times(script: &Script) -> Vec<u64> {
 /// Lets all operations and strikes from `from` on happen earlier, by `by`.
 fn move_up(script: &mut Script, from: u64, by: u64) {
     let at = script.ops.iter_mut().map(|op| &mut op.at);
-    let at = at.chain(script.strikes.iter_mut().map(|strike| &mut strike.at));
+    let at = at.chain(script.faults.iter_mut().map(|injection| &mut injection.at));
     for time in at.filter(|time| **time >= from) {
         *time -= by;
     }
@@ -136,10 +140,10 @@ fn simplify(ask: &mut Ask) -> bool {
 }
 
 /// The same kind of thing that lasts less long, the shortest first.
-fn shorter(action: &Action) -> Vec<Action> {
+fn shorter(fault: &Fault) -> Vec<Fault> {
     let divided = [8, 2].into_iter().filter_map(|by| {
-        let mut shorter = action.clone();
-        let length = shorter.length_mut()?;
+        let mut shorter = fault.clone();
+        let length = shorter.durations_mut().last()?;
         *length /= by;
         (*length > GAP_MIN).then_some(shorter)
     });

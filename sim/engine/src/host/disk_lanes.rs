@@ -1,8 +1,8 @@
 //! The lanes of a disk: queues of operations that run in order.
 
 use super::{Context, Host, HostEvent, Step, Waiting};
+use crate::event::Event;
 use crate::host::words::{op_name, op_words};
-use crate::world::Event;
 use sim_core::internal::{DiskError, Domain, Micros, is_sync};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;

@@ -4,7 +4,7 @@
 
 use super::{Context, Host, Step};
 use crate::net::Location;
-use crate::world::deployment::OBSERVER_PORT;
+
 use replica::io::Input;
 use replica::{DialAddress, FileTicket, FileUpdate, ListenAddress, PeerRole, PortRole, Settings};
 use sim_core::internal::{ConnNumber, Port, Target};
@@ -14,6 +14,9 @@ use sim_script::names::server_name;
 use sim_script::settings::deployment::{Deployment, Layout};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use zk_types::{Membership, ServerId};
+
+/// `observerMasterPort` in [`Layout::Firewall`].
+const OBSERVER_PORT: u16 = 2889;
 
 /// What the operator and the server have written.
 #[derive(Clone)]

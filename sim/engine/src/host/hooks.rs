@@ -4,8 +4,6 @@ use super::{Context, Host, Step};
 use crate::panics;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
-use sim_script::fault::Seat;
-use sim_script::members::lines_of;
 use sim_script::names::server_name;
 use zk_types::ServerId;
 
@@ -31,16 +29,7 @@ impl Host {
         self.finish_step(step, cx)
     }
 
-    /// Asks a leader for other members, as an operator does.
-    pub(crate) fn change_members(
-        &mut self,
-        seats: &[Seat],
-        cx: &mut Context<'_>,
-    ) -> Result<Step, Violation> {
-        self.propose_members(&lines_of(seats), cx)
-    }
-
-    /// The same, for the lines of a member list.
+    /// Asks a leader to reconfigure to this member list.
     pub(crate) fn propose_members(
         &mut self,
         lines: &str,

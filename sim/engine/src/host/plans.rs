@@ -8,22 +8,22 @@ use std::ops::Range;
 
 impl Host {
     /// Dies before the effect that is this many after the next.
-    pub(crate) fn die_after(&mut self, effects: u64, fate: Crash) {
+    pub(crate) fn crash_at_output(&mut self, effects: u64, fate: Crash) {
         self.dies_after = Some((effects, fate));
     }
 
     /// Dies after `times` operations on files whose names begin with `kind`.
-    pub(crate) fn die_at_file(&mut self, kind: &str, times: u64, fate: Crash) {
+    pub(crate) fn crash_at_file(&mut self, kind: &str, times: u64, fate: Crash) {
         self.dies_at_file = Some((kind.to_owned(), times, fate));
     }
 
     /// Dies `effects` effects after the next start without such a plan.
-    pub(crate) fn die_again(&mut self, effects: u64, fate: Crash) {
+    pub(crate) fn crash_after_start(&mut self, effects: u64, fate: Crash) {
         self.dies_again.push_back((effects, fate));
     }
 
     /// Dies `operations` operations into the next recovery.
-    pub(crate) fn die_in_recovery(&mut self, operations: u32, fate: Crash) {
+    pub(crate) fn crash_in_recovery(&mut self, operations: u32, fate: Crash) {
         self.disk.crash_after(Some(operations));
         self.dies_in_recovery = Some(fate);
     }
@@ -35,10 +35,10 @@ impl Host {
     }
 
     /// The fate of a server whose disk failed an operation or is unusable.
-    pub(super) fn fate_of_disk(&mut self, death: CrashKind, settings: &Settings) -> Crash {
-        let planned = self.disk_fate.take().filter(|_| death == CrashKind::Disk);
+    pub(super) fn fate_of_disk(&mut self, kind: CrashKind, settings: &Settings) -> Crash {
+        let planned = self.disk_fate.take().filter(|_| kind == CrashKind::Disk);
         planned.unwrap_or(Crash {
-            death,
+            kind,
             key: 0,
             restart_after: Some(settings.tick * 4),
         })
@@ -55,7 +55,7 @@ impl Host {
     }
 
     /// Cancels all plans against the server.
-    pub(crate) fn spare(&mut self) {
+    pub(crate) fn cancel_faults(&mut self) {
         self.dies_after = None;
         self.dies_at_file = None;
         self.dies_again.clear();

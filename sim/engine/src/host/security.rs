@@ -38,7 +38,10 @@ const SUBJECTS: [Option<&str>; 7] = [
 
 /// The address and the certificate of the client of a connection.
 pub(crate) fn origin(net: &Net, conn: ConnNumber) -> Origin {
-    let Some(name) = net.name(conn).filter(|name| name.from == Machine::Rude) else {
+    let Some(name) = net
+        .name(conn)
+        .filter(|name| name.from == Machine::Misbehaving)
+    else {
         let ip = address(net.ends(conn).map_or(0, |(from, _, _)| from));
         return Origin { ip, subject: None };
     };

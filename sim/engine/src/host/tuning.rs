@@ -2,7 +2,7 @@
 
 use super::Host;
 use sim_core::internal::Micros;
-use sim_script::fault::mishap::Limits;
+use sim_script::fault::Limits;
 use zk_types::WallTime;
 
 impl Host {
@@ -34,7 +34,7 @@ impl Host {
     }
 
     /// What the next process is told.
-    pub(crate) fn retune(&mut self, limits: &Limits) {
+    pub(crate) fn set_limits(&mut self, limits: &Limits) {
         let config = &mut self.config;
         config.init_limit = limits.init_limit;
         config.sync_limit = limits.sync_limit;

@@ -17,6 +17,7 @@ use self::clients::Connection;
 use self::learners::Learner;
 use self::pipeline::{Lease, Work};
 use self::state::{Logged, State};
+use crate::event::ApacheEvent;
 use crate::host::Context;
 use sim_core::internal::{ConnNumber, Node, Port, Rng, Side, SocketEvent, SocketIo};
 use sim_oracles::collections::SortedMap;
@@ -26,20 +27,6 @@ use sim_script::settings::migration::{Release, Setup, VOTERS, host};
 use std::collections::VecDeque;
 use std::fmt::Display;
 use zk_types::{Epoch, SessionId};
-
-/// What the old ensemble waits for. An event with an epoch is void in any other.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum ApacheEvent {
-    Tick,
-    /// A quorum has acknowledged the outstanding proposals.
-    Commit(Epoch),
-    Elect,
-    /// A quorum has the new leader's log.
-    Establish(Epoch),
-    /// The leader fails.
-    Depose(Epoch),
-    Restart(usize),
-}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {

@@ -7,9 +7,11 @@ mod call;
 mod command;
 
 use self::command::Command;
+use crate::environment::Effect;
+use crate::event::OperatorEvent;
+use crate::handle::Handle;
+use crate::host::context;
 use crate::migration::apache::Apache;
-use crate::world::World;
-use crate::world::context;
 use ops_core::finish::{Error, Obstacle};
 use sim_core::internal::{Micros, Node, Resolution, Rng, SocketEvent, Survival};
 use sim_oracles::collections::SortedMap;
@@ -18,25 +20,6 @@ use sim_script::draws::Stream;
 use sim_script::fault::{Crash, CrashKind};
 use sim_script::settings::Settings;
 use sim_script::settings::migration::Setup;
-
-/// What the operator waits for.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum OperatorEvent {
-    /// Point a client at the new servers.
-    Redirect(usize),
-    /// Point every client at the old servers, and stop the new ones.
-    Abort,
-    /// Start the command.
-    Run,
-    /// A command's deadline may have come.
-    Wake(u64),
-    /// Kill a command.
-    Interrupt(u64),
-    /// The old ensemble has committed a write to the cutover znode: the worst moment for a power failure.
-    CutoverCommitted,
-    /// The power of a new server fails.
-    PowerLoss(usize),
-}
 
 #[derive(Clone)]
 pub(super) struct Operator {
@@ -86,75 +69,75 @@ impl Operator {
         }
     }
 
-    pub(super) fn begin(&mut self, apache: &Apache, world: &mut World) {
-        world.net.up(self.node, 1);
+    pub(super) fn begin(&mut self, apache: &Apache, cx: &mut Handle<'_>) {
+        cx.env.net.up(self.node, 1);
         for client in 0..self.is_at_old.len() {
             if self.rng.percent(60) {
-                self.point_at_old(client, apache, world);
+                self.point_at_old(client, apache, cx);
             }
         }
         if self.will_abort {
             let at = self
                 .rng
-                .range(world.settings.tick * 4, world.settings.safety / 4);
-            world.queue.after(at, OperatorEvent::Abort.into());
+                .range(cx.env.settings.tick * 4, cx.env.settings.safety / 4);
+            cx.env.queue.after(at, OperatorEvent::Abort.into());
         } else {
-            self.plan(world.settings.tick * 4, world);
+            self.plan(cx.env.settings.tick * 4, cx);
         }
     }
 
     /// Plans the redirections and the first command, in any order.
-    fn plan(&mut self, not_before: Micros, world: &mut World) {
+    fn plan(&mut self, not_before: Micros, cx: &mut Handle<'_>) {
         let redirects = (0..self.is_at_old.len()).map(OperatorEvent::Redirect);
         for event in redirects.chain([OperatorEvent::Run]) {
-            let delay = not_before + self.rng.below(world.settings.safety / 3);
-            world.queue.after(delay, event.into());
+            let delay = not_before + self.rng.below(cx.env.settings.safety / 3);
+            cx.env.queue.after(delay, event.into());
         }
     }
 
-    pub(super) fn heal(&mut self, world: &mut World) {
+    pub(super) fn heal(&mut self, cx: &mut Handle<'_>) {
         (self.makes_mistakes, self.will_abort) = (false, false);
-        self.point_all_at_new(world);
-        world.queue.after(0, OperatorEvent::Run.into());
+        self.point_all_at_new(cx);
+        cx.env.queue.after(0, OperatorEvent::Run.into());
     }
 
     pub(super) fn event(
         &mut self,
         event: OperatorEvent,
         apache: &mut Apache,
-        world: &mut World,
+        cx: &mut Handle<'_>,
     ) -> Result<(), Violation> {
-        let has_faults = self.makes_mistakes && !world.settings.faults.is_empty();
+        let has_faults = self.makes_mistakes && !cx.env.settings.faults.is_empty();
         match event {
-            OperatorEvent::Redirect(client) => self.point_at_new(client, world),
-            OperatorEvent::Abort if self.will_abort => self.abort(apache, world),
-            OperatorEvent::Run => return self.run(apache, world),
-            OperatorEvent::Wake(number) => return self.advance(number, apache, world),
+            OperatorEvent::Redirect(client) => self.point_at_new(client, cx),
+            OperatorEvent::Abort if self.will_abort => self.abort(apache, cx),
+            OperatorEvent::Run => return self.run(apache, cx),
+            OperatorEvent::Wake(number) => return self.advance(number, apache, cx),
             OperatorEvent::Interrupt(number) => {
                 if let Some(command) = self.commands.remove(&number) {
-                    note("interrupts migrate finish", world);
-                    command.kill(world);
-                    self.run_later(world);
+                    note("interrupts migrate finish", cx);
+                    command.kill(cx);
+                    self.run_later(cx);
                 }
             }
             OperatorEvent::CutoverCommitted if has_faults => {
                 let share = self.rng.pick(&[0, 0, 50, 100]);
-                let within = self.rng.log_uniform(100, world.settings.tick / 2);
-                for server in 0..world.hosts.len() {
+                let within = self.rng.log_uniform(100, cx.env.settings.tick / 2);
+                for server in 0..cx.ensemble.hosts.len() {
                     if self.rng.percent(share) {
                         let event = OperatorEvent::PowerLoss(server);
-                        world.queue.after(self.rng.below(within), event.into());
+                        cx.env.queue.after(self.rng.below(within), event.into());
                     }
                 }
             }
             OperatorEvent::PowerLoss(server) if has_faults => {
                 let downtime = self
                     .rng
-                    .log_uniform(world.settings.tick / 4, world.settings.tick * 24);
-                self.restart(server, CrashKind::Power(Survival::Mixed), downtime, world);
-                world
+                    .log_uniform(cx.env.settings.tick / 4, cx.env.settings.tick * 24);
+                self.restart(server, CrashKind::Power(Survival::Mixed), downtime, cx);
+                cx.env
                     .queue
-                    .after(downtime + world.settings.tick, OperatorEvent::Run.into());
+                    .after(downtime + cx.env.settings.tick, OperatorEvent::Run.into());
             }
             OperatorEvent::Abort
             | OperatorEvent::CutoverCommitted
@@ -167,46 +150,48 @@ impl Operator {
         &mut self,
         told: SocketEvent,
         apache: &mut Apache,
-        world: &mut World,
+        cx: &mut Handle<'_>,
     ) -> Result<(), Violation> {
         let mut commands = self.commands.iter_mut();
         let Some((number, command)) = commands.find(|(_, command)| command.owns(told.conn)) else {
             return Ok(());
         };
         let number = *number;
-        command.told(told, world);
-        self.advance(number, apache, world)
+        command.told(told, cx);
+        self.advance(number, apache, cx)
     }
 
-    fn abort(&mut self, apache: &Apache, world: &mut World) {
-        note("aborts the migration", world);
+    fn abort(&mut self, apache: &Apache, cx: &mut Handle<'_>) {
+        note("aborts the migration", cx);
         self.will_abort = false;
         for client in 0..self.is_at_old.len() {
-            self.point_at_old(client, apache, world);
+            self.point_at_old(client, apache, cx);
         }
         let downtime = self
             .rng
-            .range(world.settings.tick, world.settings.tick * 10);
-        for server in 0..world.hosts.len() {
-            self.restart(server, CrashKind::Process, downtime, world);
+            .range(cx.env.settings.tick, cx.env.settings.tick * 10);
+        for server in 0..cx.ensemble.hosts.len() {
+            self.restart(server, CrashKind::Process, downtime, cx);
         }
-        self.plan(downtime, world);
+        self.plan(downtime, cx);
     }
 
-    fn run(&mut self, apache: &mut Apache, world: &mut World) -> Result<(), Violation> {
+    fn run(&mut self, apache: &mut Apache, cx: &mut Handle<'_>) -> Result<(), Violation> {
         let at_once = if self.makes_mistakes { 2 } else { 1 };
         if self.commands.len() >= at_once || self.has_finished() && !self.makes_mistakes {
             return Ok(());
         }
         self.started += 1;
-        let mut options = arguments::correct(self.setup, world.hosts.len(), &mut self.rng);
+        let mut options = arguments::correct(self.setup, cx.ensemble.hosts.len(), &mut self.rng);
         if self.makes_mistakes {
             let runs = |name: &String| {
-                world.hosts[arguments::resolve(name, apache)]
+                cx.ensemble.hosts[arguments::resolve(name, apache)]
                     .replica()
                     .is_some()
             };
-            if world.oracles.cutovers() > 0 && !options.new.iter().all(runs) && self.rng.percent(70)
+            if cx.ensemble.oracles.cutovers() > 0
+                && !options.new.iter().all(runs)
+                && self.rng.percent(70)
             {
                 // The command waits for a server that is down, so leaving that server out looks like a way forward.
                 options.new.retain(runs);
@@ -218,37 +203,37 @@ impl Operator {
                 (20, OperatorEvent::Run),
             ] {
                 if self.rng.percent(chance) {
-                    world.queue.after(self.rng.below(600_000), event.into());
+                    cx.env.queue.after(self.rng.below(600_000), event.into());
                 }
             }
         }
         let (new, old) = (options.new.join(","), options.old.join(","));
-        note(&format!("runs migrate finish -s {new} --old {old}"), world);
-        let command = Command::new(self.started, options, self.setup, world.queue.now());
+        note(&format!("runs migrate finish -s {new} --old {old}"), cx);
+        let command = Command::new(self.started, options, self.setup, cx.env.queue.now());
         self.commands.insert(self.started, command);
-        self.advance(self.started, apache, world)
+        self.advance(self.started, apache, cx)
     }
 
-    fn run_later(&mut self, world: &mut World) {
+    fn run_later(&mut self, cx: &mut Handle<'_>) {
         let delay = self
             .rng
-            .range(world.settings.tick / 2, world.settings.tick * 3);
-        world.queue.after(delay, OperatorEvent::Run.into());
+            .range(cx.env.settings.tick / 2, cx.env.settings.tick * 3);
+        cx.env.queue.after(delay, OperatorEvent::Run.into());
     }
 
     fn advance(
         &mut self,
         number: u64,
         apache: &mut Apache,
-        world: &mut World,
+        cx: &mut Handle<'_>,
     ) -> Result<(), Violation> {
         let Some(command) = self.commands.get_mut(&number) else {
             return Ok(());
         };
-        let result = command.advance((self.node, apache), &mut self.rng, world)?;
+        let result = command.advance((self.node, apache), &mut self.rng, cx)?;
         if command.has_requested_cutover {
             // A client between two connections is invisible to the command, and would lose its writes.
-            self.point_all_at_new(world);
+            self.point_all_at_new(cx);
         }
         let Some(result) = result else {
             return Ok(());
@@ -256,13 +241,13 @@ impl Operator {
         self.commands.remove(&number);
         match &result {
             Ok(()) => {
-                note("has finished the migration", world);
-                world.oracles.migration_finished()?;
+                note("has finished the migration", cx);
+                cx.ensemble.oracles.migration_finished()?;
                 if self.rng.percent(30) {
-                    apache.stop(context!(world));
+                    apache.stop(context!(cx));
                 }
             }
-            Err(error) => note(&format!("is told: {error}"), world),
+            Err(error) => note(&format!("is told: {error}"), cx),
         }
         if let Err(
             Error::Refused(Obstacle::Diverged(server))
@@ -273,11 +258,11 @@ impl Operator {
                 arguments::resolve(server, apache),
                 CrashKind::Process,
                 1,
-                world,
+                cx,
             );
         }
         if result.is_err() || self.rng.percent(30) {
-            self.run_later(world);
+            self.run_later(cx);
         }
         if !self.has_finished() {
             self.result = Some(result);
@@ -285,57 +270,57 @@ impl Operator {
         Ok(())
     }
 
-    fn restart(&mut self, server: usize, death: CrashKind, downtime: Micros, world: &mut World) {
-        if world.hosts[server].replica().is_some() {
+    fn restart(&mut self, server: usize, kind: CrashKind, downtime: Micros, cx: &mut Handle<'_>) {
+        if cx.ensemble.hosts[server].replica().is_some() {
             let (key, restart_after) = (self.rng.next_u64(), Some(downtime));
-            world.kill(
+            cx.ensemble.crash(
                 server,
                 Crash {
-                    death,
+                    kind,
                     key,
                     restart_after,
                 },
+                cx.env,
             );
-            world.start_after(server, downtime);
         }
     }
 
     /// Clients are moved by DNS: they keep their connect string and their session.
-    fn point_at_old(&mut self, client: usize, apache: &Apache, world: &mut World) {
+    fn point_at_old(&mut self, client: usize, apache: &Apache, cx: &mut Handle<'_>) {
         self.is_at_old[client] = true;
-        let servers = world.hosts.len();
+        let servers = cx.ensemble.hosts.len();
         for server in 0..servers {
             let old = apache.node(self.rng.index(self.setup.servers()));
-            world
+            cx.env
                 .net
                 .resolve_to(servers + client, server, Resolution::To(old));
         }
     }
 
-    fn point_at_new(&mut self, client: usize, world: &mut World) {
+    fn point_at_new(&mut self, client: usize, cx: &mut Handle<'_>) {
         if !std::mem::take(&mut self.is_at_old[client]) {
             return;
         }
-        note(&format!("points c{} at the new servers", client + 1), world);
-        let servers = world.hosts.len();
+        note(&format!("points c{} at the new servers", client + 1), cx);
+        let servers = cx.ensemble.hosts.len();
         for server in 0..servers {
-            world
+            cx.env
                 .net
                 .resolve_to(servers + client, server, Resolution::Correct);
         }
-        if let Some(conn) = world.clients[client].conn() {
-            world.net.reset(conn);
-        }
+        cx.env.effects.push_back(Effect::Disconnect { client });
     }
 
-    fn point_all_at_new(&mut self, world: &mut World) {
+    fn point_all_at_new(&mut self, cx: &mut Handle<'_>) {
         for client in 0..self.is_at_old.len() {
-            self.point_at_new(client, world);
+            self.point_at_new(client, cx);
         }
     }
 }
 
-fn note(words: &str, world: &mut World) {
+fn note(words: &str, cx: &mut Handle<'_>) {
     let words = format!("the operator {words}");
-    world.notes.add(world.queue.now(), "all".to_owned(), words);
+    cx.env
+        .notes
+        .add(cx.env.queue.now(), "all".to_owned(), words);
 }

@@ -1,302 +1,135 @@
-//! Turns a kind of fault into an action that is possible now. Nothing of the world changes by drawing.
+//! Draws the arguments that many faults share: targets, durations and crashes.
 
-use super::Nemesis;
-use crate::host::CUT;
-use crate::world::World;
-use sim_core::internal::{Port, Side};
-use sim_oracles::violation::Violation;
-use sim_script::fault::mishap::{Mishap, StormKind};
-use sim_script::fault::{Action, Partition};
-use sim_script::names::Machine;
-use sim_script::settings::{FaultKind, Settings};
+use crate::ensemble::Ensemble;
+use crate::handle::Handle;
+use crate::net::Net;
+use sim_core::internal::{Micros, Rng, Survival};
+use sim_script::fault::{Crash, CrashKind};
+use sim_script::names::{ConnName, Machine};
+use sim_script::settings::Settings;
 
-impl World {
-    /// Draws what a fault does; nothing when it is not possible.
-    pub(super) fn draw(&mut self, fault: FaultKind) -> Result<Vec<Action>, Violation> {
-        let action = match fault {
-            FaultKind::Mishap(kind) => return Ok(self.draw_mishap(kind)),
-            FaultKind::PowerLossOfAll => return Ok(self.draw_power_loss_of_all()),
-            FaultKind::CrashInRecovery => return Ok(self.draw_crash_in_recovery()),
-            FaultKind::CrashStorm => return Ok(self.draw_crash_storm()),
-            FaultKind::StallAndReset => return Ok(self.draw_stall_and_reset()),
-            FaultKind::Rudeness => {
-                let key = || Action::Rude {
-                    key: self.nemesis.rng.next_u64(),
-                };
-                return Ok(std::iter::repeat_with(key).take(4).collect());
-            }
-            FaultKind::Disk(fault) => return self.draw_harm(fault),
-            FaultKind::Rot => self.draw_rot()?,
-            FaultKind::ProcessCrash => self.of_running(Nemesis::draw_process_crash),
-            FaultKind::PowerLoss => self.of_running(Nemesis::draw_power_loss),
-            FaultKind::CrashAtEffect => self.of_running(Nemesis::draw_crash_at_effect),
-            FaultKind::CrashAtFile => self.of_running(Nemesis::draw_crash_at_file),
-            FaultKind::Pause => self.of_running(Nemesis::draw_pause),
-            FaultKind::SlowDisk => self.of_running(Nemesis::draw_slow_disk),
-            FaultKind::StalledDisk => self.of_running(Nemesis::draw_stalled_disk),
-            FaultKind::DiskError => self.of_running(Nemesis::draw_disk_error),
-            FaultKind::Wipe => self.of_any(Nemesis::draw_wipe),
-            FaultKind::PromiseLoss => self.of_any(Nemesis::draw_promise_loss),
-            FaultKind::WallJump => self.of_any(Nemesis::draw_wall_jump),
-            FaultKind::LeaderPause => self.draw_leader_pause(),
-            FaultKind::Partition => Some(self.draw_partition()),
-            FaultKind::OneWay => Some(self.draw_one_way()),
-            FaultKind::IsolateLeader => return Ok(self.draw_isolated_leader()),
-            FaultKind::IsolatePort => Some(self.draw_isolated_port()),
-            FaultKind::IsolateClients => {
-                let server = self.nemesis.rng.index(self.settings.servers);
-                Some(self.draw_block(Partition::Clients(server)))
-            }
-            FaultKind::Clog => Some(self.draw_clog()),
-            FaultKind::Reset | FaultKind::Cut | FaultKind::ClientReset => {
-                self.draw_broken_stream(fault)
-            }
-            FaultKind::ClientPause => Some(self.draw_client_pause()),
-            FaultKind::Nonsense => {
-                let key = || Action::Hostile {
-                    key: self.nemesis.rng.next_u64(),
-                };
-                return Ok(std::iter::repeat_with(key).take(3).collect());
-            }
-        };
-        Ok(action.into_iter().collect())
-    }
+pub(super) struct Draw<'d> {
+    pub(super) rng: &'d mut Rng,
+    pub(super) settings: &'d Settings,
+    /// Mutable because the oracles cache what they read from disks. Drawing does not change the run.
+    pub(super) ensemble: &'d mut Ensemble,
+    net: &'d Net,
+}
 
-    // Servers.
-
-    fn running(&self) -> Vec<usize> {
-        let runs = |index: &usize| self.hosts[*index].replica().is_some();
-        (0..self.hosts.len()).filter(runs).collect()
-    }
-
-    fn any_running(&mut self) -> Option<usize> {
-        let running = self.running();
-        (!running.is_empty()).then(|| self.nemesis.rng.pick(&running))
-    }
-
-    fn of_running(
-        &mut self,
-        draw: impl Fn(&mut Nemesis, &Settings, usize) -> Action,
-    ) -> Option<Action> {
-        let server = self.any_running()?;
-        Some(draw(&mut self.nemesis, &self.settings, server))
-    }
-
-    fn of_any(
-        &mut self,
-        draw: impl Fn(&mut Nemesis, &Settings, usize) -> Action,
-    ) -> Option<Action> {
-        let server = self.nemesis.rng.index(self.hosts.len());
-        Some(draw(&mut self.nemesis, &self.settings, server))
-    }
-
-    fn draw_leader_pause(&mut self) -> Option<Action> {
-        let server = self.leader()?;
-        let ticks = self.nemesis.rng.range(1, 4) * u64::from(self.settings.sync_limit);
-        let length = (ticks * self.settings.tick).min(self.settings.safety / 8);
-        Some(Action::Pause { server, length })
-    }
-
-    fn draw_power_loss_of_all(&mut self) -> Vec<Action> {
-        let running = self.running().into_iter();
-        let die = |server| Action::Die {
-            server,
-            fate: self.nemesis.power_loss(&self.settings),
-        };
-        running.map(die).collect()
-    }
-
-    fn draw_crash_in_recovery(&mut self) -> Vec<Action> {
-        let Some(first) = self.any_running() else {
-            return Vec::new();
-        };
-        let mut actions = vec![Action::Die {
-            server: first,
-            fate: self.nemesis.power_loss(&self.settings),
-        }];
-        for server in 0..self.hosts.len() {
-            if server == first || self.hosts[server].replica().is_none() {
-                let operations = self.nemesis.rng.below(40);
-                actions.push(Action::DieInRecovery {
-                    server,
-                    operations: u32::try_from(operations).expect("small"),
-                    fate: self.nemesis.power_loss(&self.settings),
-                });
-            }
+impl<'d> Draw<'d> {
+    pub(super) fn new(rng: &'d mut Rng, cx: &'d mut Handle<'_>) -> Self {
+        Draw {
+            rng,
+            settings: &cx.env.settings,
+            ensemble: cx.ensemble,
+            net: &cx.env.net,
         }
-        actions
     }
 
-    fn draw_crash_storm(&mut self) -> Vec<Action> {
-        let Some(server) = self.any_running() else {
-            return Vec::new();
-        };
-        let mut fates = Vec::new();
-        for soon in [true, true, false] {
-            let mut fate = self.nemesis.power_loss(&self.settings);
-            if soon {
-                let longest = self.settings.tick * 2;
-                fate.restart_after = Some(self.nemesis.rng.log_uniform(1_000, longest));
-            }
-            fates.push(fate);
-        }
-        let again = |fate| Action::DieAgain {
-            server,
-            effects: self.nemesis.rng.log_uniform(1, 100),
-            fate,
-        };
-        let mut actions = vec![Action::Die {
-            server,
-            fate: fates[0],
-        }];
-        actions.extend(fates[1..].iter().copied().map(again));
-        actions
+    pub(super) fn server(&mut self) -> usize {
+        self.rng.index(self.settings.servers)
     }
 
-    // Paths.
-
-    fn draw_block(&mut self, rift: Partition) -> Action {
-        let length = self.nemesis.duration(&self.settings);
-        Action::Block { rift, length }
-    }
-
-    /// A leader that is asked for much when nobody follows has a long tail to be cut later; it may
-    /// die then.
-    fn draw_isolated_leader(&mut self) -> Vec<Action> {
-        let Some(server) = self.leader() else {
-            return Vec::new();
-        };
-        let mut actions = vec![self.draw_block(Partition::Around(server))];
-        let rng = &mut self.nemesis.rng;
-        if rng.percent(30) {
-            actions.push(Action::Mishap(Mishap::Storm {
-                kind: StormKind::Pipeline,
-                server,
-                count: u32::try_from(rng.log_uniform(10, 400)).expect("small"),
-            }));
-        }
-        if self.nemesis.rng.percent(30) {
-            actions.push(Action::DieAtFile {
-                server,
-                prefix: CUT.to_owned(),
-                times: 1,
-                fate: self.nemesis.death_by_plan(&self.settings),
-            });
-        }
-        actions
-    }
-
-    fn draw_partition(&mut self) -> Action {
-        let servers = (0..self.settings.servers).map(Machine::Server);
-        let machines = servers.chain((0..self.settings.clients).map(Machine::Client));
-        let rng = &mut self.nemesis.rng;
-        let side = machines.filter(|_| rng.percent(50)).collect();
-        self.draw_block(Partition::Between(side))
-    }
-
-    fn draw_one_way(&mut self) -> Action {
+    pub(super) fn other_server(&mut self, server: usize) -> usize {
         let servers = self.settings.servers;
-        let from = self.nemesis.rng.index(servers);
-        let to = (from + 1 + self.nemesis.rng.index(servers - 1)) % servers;
-        self.draw_block(Partition::OneWay {
-            from: Machine::Server(from),
-            to: Machine::Server(to),
-        })
+        (server + 1 + self.rng.index(servers - 1)) % servers
     }
 
-    fn draw_isolated_port(&mut self) -> Action {
-        let port = self.nemesis.rng.pick(&[Port::Election, Port::Quorum]);
-        let server = self.nemesis.rng.index(self.settings.servers);
-        self.draw_block(Partition::AtPort { server, port })
+    pub(super) fn running_server(&mut self) -> Option<usize> {
+        self.any(&self.ensemble.running())
     }
 
-    fn draw_clog(&mut self) -> Action {
-        let servers = self.settings.servers;
-        let nodes = servers + self.settings.clients;
-        let rng = &mut self.nemesis.rng;
-        let from = rng.index(servers);
-        let to = (from + 1 + rng.index(nodes - 1)) % nodes;
-        let (to, port) = if to < servers {
-            let port = rng.pick(&[Port::Election, Port::Quorum]);
-            (Machine::Server(to), port)
+    /// A server or a client.
+    pub(super) fn machine(&mut self) -> Machine {
+        self.rng.pick(self.machines())
+    }
+
+    /// The servers, and then the clients.
+    pub(super) fn machines(&self) -> &'d [Machine] {
+        &self.net.machines()[..self.settings.servers + self.settings.clients]
+    }
+
+    pub(super) fn open_conns(&self, is_wanted: fn(&ConnName) -> bool) -> Vec<ConnName> {
+        let open = self.net.open().into_iter();
+        open.filter_map(|conn| self.net.name(conn))
+            .filter(is_wanted)
+            .collect()
+    }
+
+    pub(super) fn conn(&mut self, is_wanted: fn(&ConnName) -> bool) -> Option<ConnName> {
+        self.any(&self.open_conns(is_wanted))
+    }
+
+    pub(super) fn any<T: Clone>(&mut self, choices: &[T]) -> Option<T> {
+        (!choices.is_empty()).then(|| choices[self.rng.index(choices.len())].clone())
+    }
+
+    pub(super) fn uniform<T: TryFrom<u64, Error: std::fmt::Debug>>(
+        &mut self,
+        low: u64,
+        high: u64,
+    ) -> T {
+        T::try_from(self.rng.range(low, high)).expect("the bounds fit")
+    }
+
+    pub(super) fn log_uniform<T: TryFrom<u64, Error: std::fmt::Debug>>(
+        &mut self,
+        low: u64,
+        high: u64,
+    ) -> T {
+        T::try_from(self.rng.log_uniform(low, high)).expect("the bounds fit")
+    }
+
+    pub(super) fn duration(&mut self) -> Micros {
+        let settings = self.settings;
+        if let Some(timeout) = settings.failover_timeout
+            && self.rng.percent(40)
+        {
+            return self.rng.range(timeout, timeout * 4).min(24_000_000);
+        }
+        let longest = (settings.tick * 24)
+            .min(settings.safety / 8)
+            .min(24_000_000);
+        self.rng
+            .log_uniform((settings.tick / 4).clamp(1, longest), longest)
+    }
+
+    pub(super) fn crash(&mut self, kind: CrashKind) -> Crash {
+        Crash {
+            kind,
+            key: self.rng.next_u64(),
+            restart_after: Some(self.duration()),
+        }
+    }
+
+    pub(super) fn power_loss(&mut self) -> Crash {
+        let survival = self.survival();
+        self.crash(CrashKind::Power(survival))
+    }
+
+    /// A process crash or a power loss.
+    pub(super) fn any_crash(&mut self) -> Crash {
+        let power_loss = CrashKind::Power(self.survival());
+        let kind = if self.rng.percent(30) {
+            CrashKind::Process
         } else {
-            (Machine::Client(to - servers), Port::Client)
+            power_loss
         };
-        let tick = self.settings.tick;
-        Action::Clog {
-            from: Machine::Server(from),
-            to,
-            port,
-            by: rng.log_uniform((tick / 20).max(1), tick * 2),
-            length: self.nemesis.duration(&self.settings),
-        }
+        self.crash(kind)
     }
 
-    fn draw_broken_stream(&mut self, fault: FaultKind) -> Option<Action> {
-        let of_clients = fault == FaultKind::ClientReset;
-        let mut open = self.net.open();
-        open.retain(|conn| {
-            let name = self.net.name(*conn);
-            name.is_some_and(|name| (name.port == Port::Client) == of_clients)
-        });
-        if open.is_empty() {
-            return None;
-        }
-        let rng = &mut self.nemesis.rng;
-        let conn = self.net.name(rng.pick(&open))?;
-        if fault != FaultKind::Cut {
-            return Some(Action::Reset { conn });
-        }
-        Some(Action::Cut {
-            conn,
-            side: rng.pick(&[Side::Dialler, Side::Accepter]),
-            bytes: usize::try_from(rng.log_uniform(1, 20_000)).expect("small"),
-        })
-    }
-
-    // Disks.
-
-    fn draw_stall_and_reset(&mut self) -> Vec<Action> {
-        let Some(server) = self.any_running() else {
-            return Vec::new();
+    fn survival(&mut self) -> Survival {
+        let worst = if self.settings.disk.torn {
+            Survival::Torn
+        } else {
+            Survival::Mixed
         };
-        let length = self.nemesis.duration(&self.settings);
-        let after = self.nemesis.rng.range(length / 8, length);
-        vec![
-            Action::StallDisk { server, length },
-            Action::ResetLinks { server, after },
-        ]
-    }
-
-    fn draw_rot(&mut self) -> Result<Option<Action>, Violation> {
-        let server = self.nemesis.rng.index(self.hosts.len());
-        let host = &self.hosts[server];
-        let place = self
-            .oracles
-            .corruptible_place(server, host, &mut self.nemesis.rng)?;
-        let Some((file, offset)) = place else {
-            return Ok(None);
-        };
-        let bit = u8::try_from(self.nemesis.rng.below(8)).expect("small");
-        // Rot is found when a server starts; by then the server has often removed the damaged file.
-        let dies = self.nemesis.rng.percent(50);
-        let fate = dies.then(|| self.nemesis.power_loss(&self.settings));
-        Ok(Some(Action::Rot {
-            server,
-            file: file.name,
-            offset,
-            bit,
-            fate,
-        }))
-    }
-
-    // Clients.
-
-    fn draw_client_pause(&mut self) -> Action {
-        let client = self.nemesis.rng.index(self.clients.len());
-        let longest = (self.settings.session_timeout.1 * 2).min(self.settings.safety / 4);
-        let shortest = (self.settings.tick / 2).clamp(1, longest);
-        let length = self.nemesis.rng.log_uniform(shortest, longest);
-        Action::PauseClient { client, length }
+        self.rng.pick(&[
+            Survival::Lost,
+            Survival::Lost,
+            Survival::Mixed,
+            worst,
+            worst,
+        ])
     }
 }

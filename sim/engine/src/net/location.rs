@@ -42,3 +42,14 @@ impl Location {
         })
     }
 }
+
+/// Where an ensemble's addresses differ from its config files.
+#[derive(Clone, Default)]
+pub(crate) struct AddressChanges {
+    /// The server whose name does not resolve.
+    pub(crate) lost_name: Option<usize>,
+    /// The server that has moved, while the others' files still have its old address.
+    pub(crate) moved: Option<usize>,
+    /// Whether that server still has the disk from its old address.
+    pub(crate) is_copy: bool,
+}

@@ -1,10 +1,11 @@
 //! `vivarium backup` and `vivarium restore`. A restore runs inside a server's process, and dies with it.
 
 use super::backup_oracle;
+use super::{Operator, note};
+use crate::environment::Effect;
+use crate::handle::Handle;
 use crate::host::Host;
 use crate::operator::backup_oracle::Restoring;
-use crate::world::World;
-use crate::world::context;
 use client_core::ClientRequest;
 use ops_core::restore::{Input, Limits, Output, Restore};
 use replica::StoredState;
@@ -12,7 +13,7 @@ use replica::io::RestoreError;
 use sim_core::internal::Micros;
 use sim_oracles::violation::Violation;
 use sim_script::names::server_name;
-use sim_script::script::{Ask, Op};
+use sim_script::script::Ask;
 use std::rc::Rc;
 use std::time::Duration;
 use zk_types::{Instant, Zxid};
@@ -59,52 +60,52 @@ impl Backups {
     }
 }
 
-impl World {
-    pub(super) fn start_backup(&mut self) -> Result<(), Violation> {
-        let Some(server) = self.draw_active_server() else {
+impl Operator {
+    pub(super) fn start_backup(&mut self, cx: &mut Handle<'_>) -> Result<(), Violation> {
+        let Some(server) = self.draw_active_server(cx) else {
             return Ok(());
         };
-        let applied = self.hosts[server]
+        let applied = cx.ensemble.hosts[server]
             .replica()
             .map(|replica| replica.applied());
-        self.operator.backups.pending = applied.map(|applied| (server, applied));
-        let step = self.hosts[server].take_snapshot(context!(self))?;
-        self.after_step(server, step)
+        self.backups.pending = applied.map(|applied| (server, applied));
+        cx.ensemble
+            .step(server, cx.env, |host, cx| host.take_snapshot(cx))
     }
 
     /// The accident that backups are for: a client deletes a top-level znode and everything below it.
-    pub(super) fn delete_subtree(&mut self) -> Result<(), Violation> {
-        let Some(replica) = self
+    pub(super) fn delete_subtree(&mut self, cx: &mut Handle<'_>) -> Result<(), Violation> {
+        let Some(replica) = cx
+            .ensemble
             .leader()
-            .and_then(|server| self.hosts[server].replica())
+            .and_then(|server| cx.ensemble.hosts[server].replica())
         else {
             return Ok(());
         };
-        let top = format!("/k{}", self.operator.rng.index(self.settings.work.paths));
+        let top = format!("/k{}", self.rng.index(cx.env.settings.work.paths));
         for path in backup_oracle::paths_below(replica.tree(), &top)
             .into_iter()
             .rev()
         {
-            self.obey(Op {
-                at: self.queue.now(),
+            cx.env.effects.push_back(Effect::Submit {
                 client: 0,
                 ask: Ask::Request(ClientRequest::Delete {
                     path,
                     version: None,
                 }),
-            })?;
+            });
         }
         Ok(())
     }
 
     /// Repeats the unfinished restore, or restores any backup, wholly or in part.
-    pub(super) fn start_restore(&mut self) -> Result<(), Violation> {
-        let Some(server) = self.draw_active_server() else {
+    pub(super) fn start_restore(&mut self, cx: &mut Handle<'_>) -> Result<(), Violation> {
+        let Some(server) = self.draw_active_server(cx) else {
             return Ok(());
         };
-        let backups = &mut self.operator.backups;
+        let backups = &mut self.backups;
         if backups.taken.is_empty() {
-            return self.start_backup();
+            return self.start_backup(cx);
         }
         // The admin port of a server runs one restore at a time.
         if backups.restores.iter().any(|run| run.what.server == server) {
@@ -112,62 +113,71 @@ impl World {
         }
         let mut what = match backups.to_repeat.take() {
             Some(unfinished) => unfinished,
-            None => self.draw_restore(server),
+            None => self.draw_restore(server, cx),
         };
-        (what.server, what.since) = (server, self.oracles.ledger.entries().len());
+        (what.server, what.since) = (server, cx.ensemble.oracles.ledger.entries().len());
         let Ok(mut restoration) = Restoration::new(Tree::clone(&what.backup), &what.top) else {
             return backup_oracle::check_not_restorable(&what.backup, &what.top);
         };
         if what.target != what.top {
             restoration = restoration.to(&what.target).expect("the path is valid");
         }
-        let (rng, tick) = (&mut self.operator.rng, self.settings.tick);
+        let (rng, tick) = (&mut self.rng, cx.env.settings.tick);
         let mut limits = Limits::default();
         limits.batch_bytes = usize::try_from(rng.log_uniform(256, 16_384)).expect("small");
         limits.znodes_per_read = usize::try_from(rng.log_uniform(2, 64)).expect("small");
         limits.timeout = Duration::from_micros(4 * tick + 1_000_000);
         limits.retry_interval = Duration::from_micros(tick);
         limits.attempts = u32::try_from(rng.range(1, 6)).expect("small");
-        let now = Instant::from_micros(self.queue.now());
+        let now = Instant::from_micros(cx.env.queue.now());
         if rng.percent(25) {
-            let live = self.hosts[server].replica().expect("it is active").tree();
+            let live = cx.ensemble.hosts[server]
+                .replica()
+                .expect("it is active")
+                .tree();
             what.check_dry_run(Restore::dry_run(now, restoration.clone(), limits), live)?;
-            self.nemesis.count("operator: dry run");
+            cx.env.count("operator: dry run");
         }
         let (top, target, name) = (&what.top, &what.target, server_name(server));
-        self.note_operator(format!("restores {top} to {target} at {name}"));
-        self.operator.backups.restores.push(Run {
+        note(format!("restores {top} to {target} at {name}"), cx.env);
+        self.backups.restores.push(Run {
             what,
-            process: self.hosts[server].process,
+            process: cx.ensemble.hosts[server].process,
             machine: Restore::new(now, restoration, limits),
             reads_at: None,
         });
         Ok(())
     }
 
-    pub(super) fn interrupt_restore(&mut self) -> Result<(), Violation> {
-        if let Some(run) = self.operator.backups.restores.pop() {
-            self.abandon_restore(run.what, "it was interrupted");
+    pub(super) fn interrupt_restore(&mut self, cx: &mut Handle<'_>) -> Result<(), Violation> {
+        if let Some(run) = self.backups.restores.pop() {
+            self.abandon_restore(run.what, "it was interrupted", cx);
         }
         Ok(())
     }
 
-    fn abandon_restore(&mut self, what: Restoring, reason: &str) {
-        self.nemesis.count("operator: restore incomplete");
-        self.note_operator(format!("sees the restore of {} end: {reason}", what.top));
-        self.operator.backups.to_repeat = Some(what);
+    fn abandon_restore(&mut self, what: Restoring, reason: &str, cx: &mut Handle<'_>) {
+        cx.env.count("operator: restore incomplete");
+        note(
+            format!("sees the restore of {} end: {reason}", what.top),
+            cx.env,
+        );
+        self.backups.to_repeat = Some(what);
     }
 
-    fn draw_active_server(&mut self) -> Option<usize> {
-        let server = self.operator.rng.index(self.hosts.len());
-        self.hosts[server].is_active().then_some(server)
+    fn draw_active_server(&mut self, cx: &mut Handle<'_>) -> Option<usize> {
+        let server = self.rng.index(cx.ensemble.hosts.len());
+        cx.ensemble.hosts[server].is_active().then_some(server)
     }
 
     /// A backup and the path to restore. Paths whose parent is gone are the hard case.
-    fn draw_restore(&mut self, server: usize) -> Restoring {
-        let (rng, taken) = (&mut self.operator.rng, &self.operator.backups.taken);
+    fn draw_restore(&mut self, server: usize, cx: &mut Handle<'_>) -> Restoring {
+        let (rng, taken) = (&mut self.rng, &self.backups.taken);
         let backup = Rc::clone(&taken[rng.index(taken.len())]);
-        let live = self.hosts[server].replica().expect("it is active").tree();
+        let live = cx.ensemble.hosts[server]
+            .replica()
+            .expect("it is active")
+            .tree();
         let mut paths = backup_oracle::paths_below(&backup, "/");
         // The model knows only quotas that have both of their znodes.
         paths.retain(|path| !path.contains("/zookeeper_"));
@@ -195,89 +205,90 @@ impl World {
         }
     }
 
-    pub(super) fn drive_backups(&mut self) -> Result<(), Violation> {
-        self.collect_backup()?;
-        let backups = &self.operator.backups;
-        if !self.injects_faults() && backups.restores.is_empty() && backups.to_repeat.is_some() {
-            self.start_restore()?;
+    pub(super) fn drive_backups(&mut self, cx: &mut Handle<'_>) -> Result<(), Violation> {
+        self.collect_backup(cx)?;
+        let backups = &self.backups;
+        if !cx.env.injects_faults() && backups.restores.is_empty() && backups.to_repeat.is_some() {
+            self.start_restore(cx)?;
         }
-        for run in std::mem::take(&mut self.operator.backups.restores) {
-            self.drive_restore(run)?;
+        for run in std::mem::take(&mut self.backups.restores) {
+            self.drive_restore(run, cx)?;
         }
         Ok(())
     }
 
     /// Reads the requested snapshot from the server's disk, once it is there.
-    fn collect_backup(&mut self) -> Result<(), Violation> {
-        let Some((server, wanted)) = self.operator.backups.pending else {
+    fn collect_backup(&mut self, cx: &mut Handle<'_>) -> Result<(), Violation> {
+        let Some((server, wanted)) = self.backups.pending else {
             return Ok(());
         };
-        let host = &self.hosts[server];
+        let host = &cx.ensemble.hosts[server];
         let newest = host.replica().and_then(|replica| replica.newest_snapshot());
         let Some(id) = newest.filter(|id| id.zxid >= wanted) else {
             return Ok(());
         };
-        self.operator.backups.pending = None;
+        self.backups.pending = None;
         let bytes = host.disk.durable_file(&wal::snapshot_file(id));
         // The command refuses a snapshot that a disk fault has damaged.
         let read = bytes.map(|bytes| StoredState::read_snapshot(bytes, TreeConfig::new([1, 2])));
         if let Some(Ok(state)) = read {
-            self.operator.backups.add(state.tree);
-            self.nemesis.count("operator: backup taken");
-            self.note_operator(format!("has a backup of {}", id.zxid));
+            self.backups.add(state.tree);
+            cx.env.count("operator: backup taken");
+            note(format!("has a backup of {}", id.zxid), cx.env);
         }
         Ok(())
     }
 
-    fn drive_restore(&mut self, mut run: Run) -> Result<(), Violation> {
-        let (server, now) = (run.what.server, self.queue.now());
+    fn drive_restore(&mut self, mut run: Run, cx: &mut Handle<'_>) -> Result<(), Violation> {
+        let (server, now) = (run.what.server, cx.env.queue.now());
         let instant = Instant::from_micros(now);
         loop {
-            let host = &mut self.hosts[server];
+            let host = &mut cx.ensemble.hosts[server];
             if host.process != run.process || host.replica().is_none() {
-                self.abandon_restore(run.what, "the server died");
+                self.abandon_restore(run.what, "the server died", cx);
                 return Ok(());
             }
             // The restore stands still with its process.
             if !host.is_active() && run.reads_at.is_none() {
-                self.operator.backups.restores.push(run);
+                self.backups.restores.push(run);
                 return Ok(());
             }
             match run.machine.poll_output() {
                 Some(Output::ReadTree { .. }) => {
                     let tree = host.replica().expect("it runs").tree();
-                    if run.what.check_marked(tree, &self.oracles.ledger)? {
-                        self.nemesis.count("operator: restore marked");
+                    if run.what.check_marked(tree, &cx.ensemble.oracles.ledger)? {
+                        cx.env.count("operator: restore marked");
                     }
-                    run.reads_at = Some(now + self.operator.rng.log_uniform(50, 20_000));
+                    run.reads_at = Some(now + self.rng.log_uniform(50, 20_000));
                 }
                 Some(Output::Submit(steps)) => {
-                    let step = host.submit_restore(steps, context!(self))?;
-                    self.after_step(server, step)?;
+                    cx.ensemble
+                        .step(server, cx.env, |host, cx| host.submit_restore(steps, cx))?;
                 }
                 Some(Output::Finished(Ok(_))) => {
-                    self.nemesis.count("operator: restore completed");
+                    cx.env.count("operator: restore completed");
                     if run.what.target != run.what.top {
-                        self.nemesis.count("operator: copy restored");
+                        cx.env.count("operator: copy restored");
                     }
-                    self.note_operator(format!("has restored {}", run.what.top));
-                    let tree = self.hosts[server].replica().expect("it runs").tree();
-                    return run.what.check_completed(tree, &self.oracles.ledger);
+                    note(format!("has restored {}", run.what.top), cx.env);
+                    let tree = cx.ensemble.hosts[server].replica().expect("it runs").tree();
+                    return run.what.check_completed(tree, &cx.ensemble.oracles.ledger);
                 }
                 Some(Output::Finished(Err(failure))) => {
-                    self.nemesis.count("operator: restore failed");
-                    run.what.check_failed(&failure, &self.oracles.ledger)?;
+                    cx.env.count("operator: restore failed");
+                    run.what
+                        .check_failed(&failure, &cx.ensemble.oracles.ledger)?;
                     let is_rejected = failure.reason.contains("ephemeral");
-                    self.abandon_restore(run.what, &failure.to_string());
+                    self.abandon_restore(run.what, &failure.to_string(), cx);
                     // That znode stays as long as its session, so repeating does not help.
-                    self.operator.backups.to_repeat.take_if(|_| is_rejected);
+                    self.backups.to_repeat.take_if(|_| is_rejected);
                     return Ok(());
                 }
                 Some(_) => unreachable!("the simulator is built with its version of ops-core"),
                 None => match next_input(&mut run, host, now) {
                     Some(input) => run.machine.handle(instant, input),
                     None => {
-                        self.operator.backups.restores.push(run);
+                        self.backups.restores.push(run);
                         return Ok(());
                     }
                 },

@@ -3,12 +3,13 @@
 mod intent;
 
 use self::intent::Intent;
-use crate::operator::reconfig_oracle::{RequestId, one_line};
+use super::{Operator, note};
+use crate::handle::Handle;
 use crate::operator::terminal::{Login, Terminal, client_address};
-use crate::world::World;
 use client_core::ClientRequest;
 use ops_core::members::{CONFIG_PATH, Input, Members, Output};
 use sim_core::internal::{Micros, SocketEvent};
+use sim_oracles::reconfig::{RequestId, one_line};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use std::time::Duration;
@@ -53,45 +54,51 @@ impl Commands {
     }
 }
 
-impl World {
+impl Operator {
     /// Repeats the unfinished command, or starts a new one.
-    pub(super) fn start_members_command(&mut self) -> Result<(), Violation> {
-        if self.operator.commands.running.len() < RUNNING_MAX {
-            let repeats = self.operator.rng.percent(70);
-            let repeated = self.operator.commands.to_repeat.take_if(|_| repeats);
-            let members = self.members_in_force();
-            let (rng, servers) = (&mut self.operator.rng, self.hosts.len());
+    pub(super) fn start_members_command(&mut self, cx: &mut Handle<'_>) -> Result<(), Violation> {
+        if self.commands.running.len() < RUNNING_MAX {
+            let repeats = self.rng.percent(70);
+            let repeated = self.commands.to_repeat.take_if(|_| repeats);
+            let members = cx.ensemble.members();
+            let (rng, servers) = (&mut self.rng, cx.ensemble.hosts.len());
             let intent = repeated.unwrap_or_else(|| Intent::draw(rng, &members, servers));
-            self.launch(intent)?;
+            self.launch(intent, cx)?;
         }
         Ok(())
     }
 
-    pub(super) fn start_two_members_commands(&mut self) -> Result<(), Violation> {
-        self.start_members_command()?;
-        self.start_members_command()
+    pub(super) fn start_two_members_commands(
+        &mut self,
+        cx: &mut Handle<'_>,
+    ) -> Result<(), Violation> {
+        self.start_members_command(cx)?;
+        self.start_members_command(cx)
     }
 
-    pub(super) fn interrupt_members_command(&mut self) -> Result<(), Violation> {
-        if let Some(run) = self.operator.commands.running.pop() {
-            self.interrupt(run);
+    pub(super) fn interrupt_members_command(
+        &mut self,
+        cx: &mut Handle<'_>,
+    ) -> Result<(), Violation> {
+        if let Some(run) = self.commands.running.pop() {
+            self.interrupt(run, cx);
         }
         Ok(())
     }
 
-    fn interrupt(&mut self, mut run: Run) {
-        self.note_operator(format!("interrupts `members {}`", run.intent));
-        self.nemesis.count("operator: members interrupted");
-        run.terminal.kill(self);
-        self.operator.commands.to_repeat = Some(run.intent);
+    fn interrupt(&mut self, mut run: Run, cx: &mut Handle<'_>) {
+        note(format!("interrupts `members {}`", run.intent), cx.env);
+        cx.env.count("operator: members interrupted");
+        run.terminal.kill(cx.env);
+        self.commands.to_repeat = Some(run.intent);
     }
 
-    fn launch(&mut self, intent: Intent) -> Result<(), Violation> {
-        let (is_healed, tick) = (!self.injects_faults(), self.settings.tick);
-        let rng = &mut self.operator.rng;
-        let mut servers: Vec<String> = (0..self.hosts.len()).map(client_address).collect();
+    fn launch(&mut self, intent: Intent, cx: &mut Handle<'_>) -> Result<(), Violation> {
+        let (is_healed, tick) = (!cx.env.injects_faults(), cx.env.settings.tick);
+        let rng = &mut self.rng;
+        let mut servers: Vec<String> = (0..cx.ensemble.hosts.len()).map(client_address).collect();
         if !is_healed && rng.percent(40) {
-            servers = vec![servers.swap_remove(rng.index(self.hosts.len()))];
+            servers = vec![servers.swap_remove(rng.index(cx.ensemble.hosts.len()))];
         }
         let login = if rng.percent(4) {
             Login::Ordinary
@@ -99,10 +106,10 @@ impl World {
             Login::Super
         };
         let timeout = Duration::from_micros(rng.log_uniform(tick, 32 * tick));
-        let (now, servers) = (Instant::from_micros(self.queue.now()), servers.join(","));
-        self.note_operator(format!("runs `members -s {servers} {intent}`"));
+        let (now, servers) = (Instant::from_micros(cx.env.queue.now()), servers.join(","));
+        note(format!("runs `members -s {servers} {intent}`"), cx.env);
         match Members::new(now, &intent.command(), &servers, timeout) {
-            Ok(machine) => self.operator.commands.running.push(Run {
+            Ok(machine) => self.commands.running.push(Run {
                 intent,
                 machine,
                 terminal: Terminal::new(login),
@@ -117,75 +124,89 @@ impl World {
         Ok(())
     }
 
-    pub(super) fn drive_commands(&mut self, inbox: &[SocketEvent]) -> Result<(), Violation> {
+    pub(super) fn drive_commands(
+        &mut self,
+        inbox: &[SocketEvent],
+        cx: &mut Handle<'_>,
+    ) -> Result<(), Violation> {
         // Once faults have ended, the operator repeats the unfinished command until it has a result.
-        if !self.injects_faults()
-            && self.operator.commands.running.is_empty()
-            && let Some(intent) = self.operator.commands.to_repeat.take()
+        if !cx.env.injects_faults()
+            && self.commands.running.is_empty()
+            && let Some(intent) = self.commands.to_repeat.take()
         {
-            self.launch(intent)?;
+            self.launch(intent, cx)?;
         }
-        for run in std::mem::take(&mut self.operator.commands.running) {
-            self.drive_command(run, inbox)?;
+        for run in std::mem::take(&mut self.commands.running) {
+            self.drive_command(run, inbox, cx)?;
         }
         Ok(())
     }
 
-    fn drive_command(&mut self, mut run: Run, mut inbox: &[SocketEvent]) -> Result<(), Violation> {
-        let now = Instant::from_micros(self.queue.now());
+    fn drive_command(
+        &mut self,
+        mut run: Run,
+        mut inbox: &[SocketEvent],
+        cx: &mut Handle<'_>,
+    ) -> Result<(), Violation> {
+        let now = Instant::from_micros(cx.env.queue.now());
         run.machine.handle(now, Input::Timeout);
         loop {
-            if let Some(answer) = run.terminal.poll(std::mem::take(&mut inbox), self) {
-                self.observe_answer(&mut run, &answer)?;
+            if let Some(answer) = run.terminal.poll(std::mem::take(&mut inbox), cx.env) {
+                self.observe_answer(&mut run, &answer, cx)?;
                 run.machine.handle(now, answer);
             }
             let Some(output) = run.machine.poll_output() else {
-                self.operator.commands.running.push(run);
+                self.commands.running.push(run);
                 return Ok(());
             };
             match output {
-                Output::Connect(servers) => run.terminal.connect(&servers, self),
+                Output::Connect(servers) => run.terminal.connect(&servers, &mut self.rng, cx.env),
                 Output::ReadConfig => {
                     let path = CONFIG_PATH.to_owned();
                     let sync = ClientRequest::Sync { path: path.clone() };
                     let read = ClientRequest::GetData { path, watch: None };
-                    run.terminal.request(vec![sync, read], self);
+                    run.terminal.request(vec![sync, read], cx.env);
                 }
                 Output::Reconfig {
                     joining,
                     leaving,
                     version,
                 } => {
-                    self.send_reconfig(&mut run, (joining, leaving), version)?;
+                    self.send_reconfig(&mut run, (joining, leaving), version, cx)?;
                     // The worst moment for an interruption: the request is on its way.
-                    if self.injects_faults() && self.operator.rng.percent(8) {
-                        self.interrupt(run);
+                    if cx.env.injects_faults() && self.rng.percent(8) {
+                        self.interrupt(run, cx);
                         return Ok(());
                     }
                 }
                 Output::AskStatus(address) => {
-                    run.terminal.ask_status(&address, self);
+                    run.terminal.ask_status(&address, cx.env);
                     run.probed = Some(address);
                 }
-                Output::AskEnsemble(address) => run.terminal.ask_ensemble(&address, self),
-                Output::Log(text) => self.note_operator(format!("is told: {text}")),
+                Output::AskEnsemble(address) => run.terminal.ask_ensemble(&address, cx.env),
+                Output::Log(text) => note(format!("is told: {text}"), cx.env),
                 Output::Listed(_) => {}
-                Output::Finished(result) => return self.finish_command(run, result),
+                Output::Finished(result) => return self.finish_command(run, result, cx),
                 _ => unreachable!("the simulator is built with its version of ops-core"),
             }
         }
     }
 
-    fn observe_answer(&mut self, run: &mut Run, answer: &Input) -> Result<(), Violation> {
+    fn observe_answer(
+        &mut self,
+        run: &mut Run,
+        answer: &Input,
+        cx: &mut Handle<'_>,
+    ) -> Result<(), Violation> {
         let (request, probed) = (run.request.take(), run.probed.take());
         if let (Some(id), Input::Rejected(_)) = (request, answer) {
-            self.operator.oracle.rejected(id);
+            cx.ensemble.reconfigs.rejected(id);
         }
         let Input::Answered(text) = answer else {
             return Ok(());
         };
         if let Some(id) = request {
-            self.operator.oracle.accepted(id, text)?;
+            cx.ensemble.reconfigs.accepted(id, text)?;
         }
         if probed.is_some() {
             let follows = |mode| text.contains(&format!("Mode: {mode}"));
@@ -203,13 +224,14 @@ impl World {
         run: &mut Run,
         (joining, leaving): (Option<String>, Option<String>),
         version: Option<i64>,
+        cx: &mut Handle<'_>,
     ) -> Result<(), Violation> {
         let (first, last) = run.seen.as_ref().expect("a command reads before it writes");
         let next = after_change(last, joining.as_deref(), leaving.as_deref());
         let caught_up = run.caught_up.take();
         for (id, _) in next.voters().filter(|(id, _)| !is_voter(last, *id)) {
             let server = usize::try_from(id.0 - 1).expect("few servers");
-            self.nemesis.count("operator: vote given");
+            cx.env.count("operator: vote given");
             run.intent.check_vote(id, first)?;
             if caught_up != Some(client_address(server)) {
                 let seen = format!("`members {}` gives server {id} a vote", run.intent);
@@ -218,14 +240,14 @@ impl World {
         }
         // A list without voters is rejected, and needs no fault budget.
         if next.voters().next().is_some() && run.terminal.login() == Login::Super {
-            if !self.oracles.may_decide(&next, &self.hosts)? {
-                let now = Instant::from_micros(self.queue.now());
+            if !cx.ensemble.oracles.may_decide(&next, &cx.ensemble.hosts)? {
+                let now = Instant::from_micros(cx.env.queue.now());
                 let reason = format!("the fault budget holds back {}", one_line(&next));
                 run.machine.handle(now, Input::Failed(reason));
-                run.is_held_back = !self.injects_faults();
+                run.is_held_back = !cx.env.injects_faults();
                 return Ok(());
             }
-            run.request = Some(self.operator.oracle.sent(last.version(), next));
+            run.request = Some(cx.ensemble.reconfigs.sent(last.version(), next));
         }
         let request = ClientRequest::Reconfig {
             joining,
@@ -233,7 +255,7 @@ impl World {
             members: None,
             version,
         };
-        run.terminal.request(vec![request], self);
+        run.terminal.request(vec![request], cx.env);
         Ok(())
     }
 
@@ -241,20 +263,24 @@ impl World {
         &mut self,
         mut run: Run,
         result: Result<String, String>,
+        cx: &mut Handle<'_>,
     ) -> Result<(), Violation> {
-        run.terminal.close(self);
+        run.terminal.close(cx.env);
         match result {
             Ok(output) => {
-                self.nemesis.count("operator: members succeeded");
-                self.note_operator(format!("sees `members {}` succeed", run.intent));
+                cx.env.count("operator: members succeeded");
+                note(format!("sees `members {}` succeed", run.intent), cx.env);
                 let (first, last) = run.seen.expect("a command reads before it succeeds");
                 run.intent.check_result(&first, &last, &output)
             }
             Err(message) => {
-                self.nemesis.count("operator: members failed");
-                self.note_operator(format!("sees `members {}` fail: {message}", run.intent));
+                cx.env.count("operator: members failed");
+                note(
+                    format!("sees `members {}` fail: {message}", run.intent),
+                    cx.env,
+                );
                 if message.starts_with("timed out") && !run.is_held_back {
-                    self.operator.commands.to_repeat = Some(run.intent);
+                    self.commands.to_repeat = Some(run.intent);
                 }
                 Ok(())
             }

@@ -1,7 +1,9 @@
 //! `vivarium refound`: after the loss of a majority, one server's data starts a new ensemble.
 
 use super::id_of;
-use crate::world::World;
+use super::{Operator, note};
+use crate::environment::Effect;
+use crate::handle::Handle;
 use sim_core::internal::{Rng, SimDisk, Survival};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
@@ -10,19 +12,22 @@ use sim_script::members::with_others;
 use sim_script::names::server_name;
 use wal::{RefoundError, Wal};
 
-impl World {
+impl Operator {
     /// Runs the command on a copy of any server's disk, sometimes with the wrong `myid`.
-    pub(super) fn refound_a_copy(&mut self) -> Result<(), Violation> {
-        let server = self.operator.rng.index(self.hosts.len());
-        let host = &self.hosts[server];
+    pub(super) fn refound_a_copy(&mut self, cx: &mut Handle<'_>) -> Result<(), Violation> {
+        let server = self.rng.index(cx.ensemble.hosts.len());
+        let host = &cx.ensemble.hosts[server];
         if host.disk.lies().is_some() || host.refusal.is_some() {
             return Ok(());
         }
-        let mut copy = after_power_loss(&host.disk, &mut self.operator.rng);
+        let mut copy = after_power_loss(&host.disk, &mut self.rng);
         // The data of a standalone server may take any id.
-        let is_foreign = self.operator.rng.percent(20) && !host.is_standalone();
+        let is_foreign = self.rng.percent(20) && !host.is_standalone();
         let me = id_of(server + usize::from(is_foreign));
-        let is_incomplete = self.oracles.knows_of_a_loss(server, &self.hosts)?;
+        let is_incomplete = cx
+            .ensemble
+            .oracles
+            .knows_of_a_loss(server, &cx.ensemble.hosts)?;
         match Wal::refound(&mut copy, me) {
             Ok(()) if is_foreign || is_incomplete => {
                 let seen = format!("server {me} accepts the disk of {}", server_name(server));
@@ -31,35 +36,38 @@ impl World {
             Ok(()) => {}
             Err(error) => {
                 let error = error.with_paths(&|file| file.name.clone());
-                self.nemesis.count("operator: refound refused");
-                self.note_operator(format!("sees refound refuse a copy: {error}"));
+                cx.env.count("operator: refound refused");
+                note(format!("sees refound refuse a copy: {error}"), cx.env);
             }
         }
         Ok(())
     }
 
     /// All disks but one are lost. The survivor has every committed write, so the other rules stay valid.
-    pub(super) fn lose_majority_and_refound(&mut self) -> Result<(), Violation> {
-        let survivor = self.operator.rng.index(self.hosts.len());
-        if !self.may_be_sole_survivor(survivor)? {
+    pub(super) fn lose_majority_and_refound(
+        &mut self,
+        cx: &mut Handle<'_>,
+    ) -> Result<(), Violation> {
+        let survivor = self.rng.index(cx.ensemble.hosts.len());
+        if !self.may_be_sole_survivor(survivor, cx)? {
             return Ok(());
         }
-        self.stop_for_a_while(survivor);
-        let Some(disk) = self.refounded(survivor)? else {
+        self.stop_for_a_while(survivor, cx);
+        let Some(disk) = self.refounded(survivor, cx)? else {
             return Ok(());
         };
-        self.nemesis.count("operator: refound");
+        cx.env.count("operator: refound");
         // A forged notification of a member would stop the bootstrap, as a real one would.
-        self.hostile.stop(&mut self.net);
+        cx.env.effects.push_back(Effect::StopMalformedTraffic);
         let name = server_name(survivor);
-        self.note_operator(format!(
-            "loses all disks but that of {name}, and runs refound"
-        ));
-        for server in (0..self.hosts.len()).filter(|server| *server != survivor) {
-            self.stop_for_a_while(server);
-            self.hosts[server].is_marked = false;
-            self.replace_disk(server);
-            let mut empty = self.hosts[server].disk.clone();
+        note(
+            format!("loses all disks but that of {name}, and runs refound"),
+            cx.env,
+        );
+        for server in (0..cx.ensemble.hosts.len()).filter(|server| *server != survivor) {
+            self.stop_for_a_while(server, cx);
+            cx.ensemble.wipe(server);
+            let mut empty = cx.ensemble.hosts[server].disk.clone();
             empty.stop_faults();
             let is_refused = matches!(
                 Wal::refound(&mut empty, id_of(server)),
@@ -73,39 +81,50 @@ impl World {
                 return Err(Rule::Refound.violated(seen).server(server));
             }
         }
-        self.hosts[survivor].disk = disk;
+        cx.ensemble.hosts[survivor].disk = disk;
         // The config files of the new ensemble list every server.
-        if let Some(members) = self.oracles.refounded(survivor) {
-            let file = with_others(members, self.hosts.len());
-            self.hosts[survivor].replace_config_file(file.clone());
-            self.operator.oracle.refounded(file);
+        if let Some(members) = cx.ensemble.oracles.refounded(survivor) {
+            let file = with_others(members, cx.ensemble.hosts.len());
+            cx.ensemble.hosts[survivor].replace_config_file(file.clone());
+            cx.ensemble.reconfigs.refounded(file);
         }
-        self.oracles.look_at_disks(&self.hosts)
+        cx.ensemble.oracles.look_at_disks(&cx.ensemble.hosts)
     }
 
-    fn may_be_sole_survivor(&mut self, server: usize) -> Result<bool, Violation> {
-        let is_away = self.hosts.iter().any(|host| host.refusal.is_some());
+    fn may_be_sole_survivor(
+        &mut self,
+        server: usize,
+        cx: &mut Handle<'_>,
+    ) -> Result<bool, Violation> {
+        let is_away = cx.ensemble.hosts.iter().any(|host| host.refusal.is_some());
         Ok(!is_away
-            && self.hosts.len() > 1
-            && !self.operator.awaits_reconfig()
-            && self.hosts[server].may_be_refounded()
-            && self.oracles.may_survive_alone(server, &self.hosts)?)
+            && cx.ensemble.hosts.len() > 1
+            && !cx.ensemble.reconfigs.has_open_requests()
+            && cx.ensemble.hosts[server].may_be_refounded()
+            && cx
+                .ensemble
+                .oracles
+                .may_survive_alone(server, &cx.ensemble.hosts)?)
     }
 
-    fn stop_for_a_while(&mut self, server: usize) {
-        let rng = &mut self.operator.rng;
+    fn stop_for_a_while(&mut self, server: usize, cx: &mut Handle<'_>) {
+        let rng = &mut self.rng;
         let fate = Crash {
-            death: CrashKind::Power(Survival::Lost),
+            kind: CrashKind::Power(Survival::Lost),
             key: rng.next_u64(),
-            restart_after: Some(rng.range(1, 4 * self.settings.tick)),
+            restart_after: Some(rng.range(1, 4 * cx.env.settings.tick)),
         };
-        self.crash(server, fate);
+        cx.ensemble.crash(server, fate, cx.env);
     }
 
     /// The survivor's disk after the command, which may be interrupted and repeated. `None` if the disk fails.
-    fn refounded(&mut self, server: usize) -> Result<Option<SimDisk>, Violation> {
-        let (rng, me) = (&mut self.operator.rng, id_of(server));
-        let mut disk = self.hosts[server].disk.clone();
+    fn refounded(
+        &mut self,
+        server: usize,
+        cx: &mut Handle<'_>,
+    ) -> Result<Option<SimDisk>, Violation> {
+        let (rng, me) = (&mut self.rng, id_of(server));
+        let mut disk = cx.ensemble.hosts[server].disk.clone();
         disk.crash_after(Some(u32::try_from(rng.below(40)).expect("small")));
         let mut result = Wal::refound(&mut disk, me);
         disk.crash_after(None);

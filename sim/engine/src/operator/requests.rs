@@ -1,14 +1,15 @@
 //! `reconfig` requests that the operator types by hand: valid ones, also two at once, and ones that must be rejected.
 
-use crate::operator::reconfig_oracle::{FIRST_VERSION, RequestId, one_line};
+use super::{Operator, note};
+use crate::handle::Handle;
 use crate::operator::terminal::{Login, Terminal, client_address};
-use crate::world::World;
 use client_core::ClientRequest;
 use ops_core::members::Input as Answer;
 use sim_core::internal::{Micros, SocketEvent};
+use sim_oracles::reconfig::{FIRST_VERSION, RequestId, one_line};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
-use sim_script::fault::Seat;
+use sim_script::fault::MemberRole;
 use sim_script::members::{address, members_of};
 use zk_types::ErrorCode::{
     BadArguments, BadVersion, MarshallingError, NewConfigNoQuorum, NoAuth, ReconfigDisabled,
@@ -51,21 +52,21 @@ impl RawRequest {
     }
 }
 
-impl World {
+impl Operator {
     /// Asks for a whole new list, or for two different ones at the same time.
-    pub(super) fn send_valid_reconfigs(&mut self) -> Result<(), Violation> {
-        let base = self.members_in_force().version().max(FIRST_VERSION);
-        for _ in 0..self.operator.rng.range(1, 2) {
-            let next = self.draw_member_list();
+    pub(super) fn send_valid_reconfigs(&mut self, cx: &mut Handle<'_>) -> Result<(), Violation> {
+        let base = cx.ensemble.members().version().max(FIRST_VERSION);
+        for _ in 0..self.rng.range(1, 2) {
+            let next = self.draw_member_list(cx);
             let request = whole_list(&next.to_string(), Some(base));
-            self.open_request(Login::Super, request, Expectation::Valid(base, next));
+            self.open_request(Login::Super, request, Expectation::Valid(base, next), cx);
         }
         Ok(())
     }
 
-    pub(super) fn send_invalid_reconfig(&mut self) -> Result<(), Violation> {
-        let valid = one_line(&self.draw_member_list());
-        let is_changed = self.members_in_force().version() > FIRST_VERSION;
+    pub(super) fn send_invalid_reconfig(&mut self, cx: &mut Handle<'_>) -> Result<(), Violation> {
+        let valid = one_line(&self.draw_member_list(cx));
+        let is_changed = cx.ensemble.members().version() > FIRST_VERSION;
         let stale = if is_changed { FIRST_VERSION } else { 1 };
         let first = format!("server.1={}:2888:3888;2181", address(0));
         let list = |rest: &str| whole_list(&format!("{first},{rest}"), None);
@@ -83,7 +84,7 @@ impl World {
         // An ensemble with groups rejects an incremental request before it parses it.
         let unparsed: &[ErrorCode] = &[MarshallingError, BadArguments];
         let mut login = Login::Super;
-        let (fault, request, codes): (_, _, &[ErrorCode]) = match self.operator.rng.below(22) {
+        let (fault, request, codes): (_, _, &[ErrorCode]) = match self.rng.below(22) {
             0..3 => {
                 login = Login::Ordinary;
                 let request = whole_list(&valid, None);
@@ -118,24 +119,40 @@ impl World {
             20 => ("too many large ids", list(&absent(300..330)), bad),
             _ => ("too many servers", list(&absent(20..280)), bad),
         };
-        self.open_request(login, request, Expectation::Rejection(fault, codes));
+        self.open_request(login, request, Expectation::Rejection(fault, codes), cx);
         Ok(())
     }
 
-    fn draw_member_list(&mut self) -> Membership {
-        let rng = &mut self.operator.rng;
+    fn draw_member_list(&mut self, cx: &mut Handle<'_>) -> Membership {
+        let rng = &mut self.rng;
         let weight = if rng.percent(15) { 2 } else { 1 };
-        let choices = [Seat::Out, Seat::Observes, Seat::Votes(1), Seat::Votes(1)];
-        let mut seats: Vec<Seat> = self.hosts.iter().map(|_| rng.pick(&choices)).collect();
-        seats[rng.index(self.hosts.len())] = Seat::Votes(weight);
-        members_of(&seats)
+        let choices = [
+            MemberRole::Absent,
+            MemberRole::Observer,
+            MemberRole::Voter(1),
+            MemberRole::Voter(1),
+        ];
+        let mut roles: Vec<MemberRole> = cx
+            .ensemble
+            .hosts
+            .iter()
+            .map(|_| rng.pick(&choices))
+            .collect();
+        roles[rng.index(cx.ensemble.hosts.len())] = MemberRole::Voter(weight);
+        members_of(&roles)
     }
 
-    fn open_request(&mut self, login: Login, request: ClientRequest, expectation: Expectation) {
+    fn open_request(
+        &mut self,
+        login: Login,
+        request: ClientRequest,
+        expectation: Expectation,
+        cx: &mut Handle<'_>,
+    ) {
         let mut terminal = Terminal::new(login);
-        let servers: Vec<String> = (0..self.hosts.len()).map(client_address).collect();
-        terminal.connect(&servers.join(","), self);
-        self.operator.requests.push(RawRequest {
+        let servers: Vec<String> = (0..cx.ensemble.hosts.len()).map(client_address).collect();
+        terminal.connect(&servers.join(","), &mut self.rng, cx.env);
+        self.requests.push(RawRequest {
             terminal,
             request,
             expectation,
@@ -143,36 +160,46 @@ impl World {
         });
     }
 
-    pub(super) fn drive_requests(&mut self, inbox: &[SocketEvent]) -> Result<(), Violation> {
-        for mut raw in std::mem::take(&mut self.operator.requests) {
-            let goes_on = match raw.terminal.poll(inbox, self) {
+    pub(super) fn drive_requests(
+        &mut self,
+        inbox: &[SocketEvent],
+        cx: &mut Handle<'_>,
+    ) -> Result<(), Violation> {
+        for mut raw in std::mem::take(&mut self.requests) {
+            let goes_on = match raw.terminal.poll(inbox, cx.env) {
                 None => true,
-                Some(Answer::Answered(_)) if !raw.is_sent => self.send_request(&mut raw)?,
+                Some(Answer::Answered(_)) if !raw.is_sent => self.send_request(&mut raw, cx)?,
                 Some(answer) => {
-                    self.check_answer(&raw.expectation, &answer)?;
+                    self.check_answer(&raw.expectation, &answer, cx)?;
                     false
                 }
             };
             if goes_on {
-                self.operator.requests.push(raw);
+                self.requests.push(raw);
             } else {
-                raw.terminal.close(self);
+                raw.terminal.close(cx.env);
             }
         }
         Ok(())
     }
 
     /// False if the fault budget does not allow the request.
-    fn send_request(&mut self, raw: &mut RawRequest) -> Result<bool, Violation> {
+    fn send_request(
+        &mut self,
+        raw: &mut RawRequest,
+        cx: &mut Handle<'_>,
+    ) -> Result<bool, Violation> {
         if let Expectation::Valid(base, next) = &raw.expectation {
-            if !self.injects_faults() || !self.oracles.may_decide(next, &self.hosts)? {
+            if !cx.env.injects_faults()
+                || !cx.ensemble.oracles.may_decide(next, &cx.ensemble.hosts)?
+            {
                 return Ok(false);
             }
-            self.note_operator(format!("asks for {}", one_line(next)));
-            raw.expectation = Expectation::Sent(self.operator.oracle.sent(*base, next.clone()));
+            note(format!("asks for {}", one_line(next)), cx.env);
+            raw.expectation = Expectation::Sent(cx.ensemble.reconfigs.sent(*base, next.clone()));
         }
         raw.is_sent = true;
-        raw.terminal.request(vec![raw.request.clone()], self);
+        raw.terminal.request(vec![raw.request.clone()], cx.env);
         Ok(true)
     }
 
@@ -180,20 +207,21 @@ impl World {
         &mut self,
         expectation: &Expectation,
         answer: &Answer,
+        cx: &mut Handle<'_>,
     ) -> Result<(), Violation> {
         let rule = Rule::InvalidReconfig;
         match (expectation, answer) {
             (Expectation::Sent(id), Answer::Answered(reply)) => {
-                self.nemesis.count("operator: reconfig accepted");
-                self.operator.oracle.accepted(*id, reply)?;
+                cx.env.count("operator: reconfig accepted");
+                cx.ensemble.reconfigs.accepted(*id, reply)?;
             }
-            (Expectation::Sent(id), Answer::Rejected(_)) => self.operator.oracle.rejected(*id),
+            (Expectation::Sent(id), Answer::Rejected(_)) => cx.ensemble.reconfigs.rejected(*id),
             (Expectation::Rejection(fault, _), Answer::Answered(_)) => {
                 let seen = format!("a request with {fault} has succeeded");
                 return Err(rule.violated(seen));
             }
             (Expectation::Rejection(fault, codes), Answer::Rejected(code)) => {
-                let codes = match (self.settings.reconfigures, self.hosts.len()) {
+                let codes = match (cx.env.settings.reconfigures, cx.ensemble.hosts.len()) {
                     (false, _) => &[ReconfigDisabled],
                     (true, 1) => &[Unimplemented],
                     (true, _) => *codes,
@@ -202,7 +230,7 @@ impl World {
                     let seen = format!("a request with {fault} was rejected with {code}");
                     return Err(rule.violated(seen));
                 }
-                self.nemesis.count("operator: invalid reconfig rejected");
+                cx.env.count("operator: invalid reconfig rejected");
             }
             _ => {}
         }

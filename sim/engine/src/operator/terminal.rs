@@ -1,7 +1,7 @@
 //! The I/O of one of the operator's processes: a client session and four-letter words. The operator works on the first
 //! client's machine, so that machine's network faults hit the operator too.
 
-use crate::world::World;
+use crate::environment::Environment;
 use client_core::{
     Auth, Client, ClientConfig, ClientError, ClientRequest, ConnectionState, Input, Output,
     Response, Ticket,
@@ -73,17 +73,14 @@ impl Terminal {
     }
 
     /// Replaces the session by one at any of the comma-separated addresses.
-    pub(super) fn connect(&mut self, addresses: &str, world: &mut World) {
-        self.close(world);
-        let servers: Vec<usize> = addresses
-            .split(',')
-            .map(|one| resolve(one, world))
-            .collect();
+    pub(super) fn connect(&mut self, addresses: &str, rng: &mut Rng, env: &mut Environment) {
+        self.close(env);
+        let servers: Vec<usize> = addresses.split(',').map(|one| resolve(one, env)).collect();
         let login = match self.login {
             Login::Super => SUPER_LOGIN,
             Login::Ordinary => "intern:password",
         };
-        let settings = &world.settings;
+        let settings = &env.settings;
         let config = ClientConfig {
             session_timeout: Duration::from_micros(settings.session_timeout.1),
             backoff_min: Duration::from_micros(settings.tick / 10),
@@ -95,49 +92,49 @@ impl Terminal {
             ..ClientConfig::new(servers.len())
         };
         self.session = Some(Session {
-            client: Client::new(config, client_rng(&mut world.operator.rng)),
+            client: Client::new(config, client_rng(rng)),
             servers,
             conn: None,
             is_up: false,
         });
-        self.begin(Call::Connect, world);
-        self.handle(Input::Timeout, world);
+        self.begin(Call::Connect, env);
+        self.handle(Input::Timeout, env);
     }
 
     /// Sends requests in the session. The answer is the data in the last reply.
-    pub(super) fn request(&mut self, requests: Vec<ClientRequest>, world: &mut World) {
+    pub(super) fn request(&mut self, requests: Vec<ClientRequest>, env: &mut Environment) {
         let count = u64::try_from(requests.len()).expect("few requests");
-        self.begin(Call::Requests(Ticket(self.tickets + count)), world);
+        self.begin(Call::Requests(Ticket(self.tickets + count)), env);
         for request in requests {
             self.tickets += 1;
             let ticket = Ticket(self.tickets);
-            self.handle(Input::Request { ticket, request }, world);
+            self.handle(Input::Request { ticket, request }, env);
         }
     }
 
     /// Sends `srvr` on a connection of its own.
-    pub(super) fn ask_status(&mut self, address: &str, world: &mut World) {
-        let conn = dial(resolve(address, world), world);
-        self.begin(Call::Status(conn, b"srvr", Vec::new()), world);
+    pub(super) fn ask_status(&mut self, address: &str, env: &mut Environment) {
+        let conn = dial(resolve(address, env), env);
+        self.begin(Call::Status(conn, b"srvr", Vec::new()), env);
     }
 
     /// Asks for a server's view of the ensemble, on a connection of its own.
-    pub(super) fn ask_ensemble(&mut self, address: &str, world: &mut World) {
-        let conn = dial(resolve(address, world), world);
-        self.begin(Call::Status(conn, ENSEMBLE_QUERY, Vec::new()), world);
+    pub(super) fn ask_ensemble(&mut self, address: &str, env: &mut Environment) {
+        let conn = dial(resolve(address, env), env);
+        self.begin(Call::Status(conn, ENSEMBLE_QUERY, Vec::new()), env);
     }
 
     /// Takes network events and due timers. Returns the answer once the call has ended.
-    pub(super) fn poll(&mut self, inbox: &[SocketEvent], world: &mut World) -> Option<Answer> {
+    pub(super) fn poll(&mut self, inbox: &[SocketEvent], env: &mut Environment) -> Option<Answer> {
         for told in inbox {
-            self.told(told, world);
+            self.told(told, env);
         }
-        let now = world.queue.now();
+        let now = env.queue.now();
         if self.client_deadline().is_some_and(|due| due <= now) {
-            self.handle(Input::Timeout, world);
+            self.handle(Input::Timeout, env);
         }
         if self.call.as_ref().is_some_and(|(_, until)| *until <= now) {
-            self.end_call(Answer::Failed("timed out".to_owned()), world);
+            self.end_call(Answer::Failed("timed out".to_owned()), env);
         }
         self.answer.take()
     }
@@ -148,17 +145,17 @@ impl Terminal {
     }
 
     /// Closes the session, as a process does that ends normally.
-    pub(super) fn close(&mut self, world: &mut World) {
-        self.handle(Input::Close, world);
-        self.kill(world);
+    pub(super) fn close(&mut self, env: &mut Environment) {
+        self.handle(Input::Close, env);
+        self.kill(env);
     }
 
     /// Drops all connections, as a process does that is killed.
-    pub(super) fn kill(&mut self, world: &mut World) {
-        self.end_call(Answer::Timeout, world);
+    pub(super) fn kill(&mut self, env: &mut Environment) {
+        self.end_call(Answer::Timeout, env);
         self.answer = None;
         if let Some(conn) = self.session.take().and_then(|session| session.conn) {
-            hang_up(conn, world);
+            hang_up(conn, env);
         }
     }
 
@@ -166,30 +163,30 @@ impl Terminal {
         Some(self.session.as_ref()?.client.next_deadline()?.as_micros())
     }
 
-    fn begin(&mut self, call: Call, world: &World) {
+    fn begin(&mut self, call: Call, env: &Environment) {
         let timeout = match call {
-            Call::Status(..) => 2 * world.settings.tick,
-            Call::Connect | Call::Requests(_) => 8 * world.settings.tick,
+            Call::Status(..) => 2 * env.settings.tick,
+            Call::Connect | Call::Requests(_) => 8 * env.settings.tick,
         };
-        self.call = Some((call, world.queue.now() + timeout + 1_000_000));
+        self.call = Some((call, env.queue.now() + timeout + 1_000_000));
     }
 
-    fn end_call(&mut self, answer: Answer, world: &mut World) {
+    fn end_call(&mut self, answer: Answer, env: &mut Environment) {
         let Some((call, _)) = self.call.take() else {
             return;
         };
         if let Call::Status(conn, ..) = call {
-            hang_up(conn, world);
+            hang_up(conn, env);
         }
         self.answer = Some(answer);
     }
 
-    fn told(&mut self, told: &SocketEvent, world: &mut World) {
+    fn told(&mut self, told: &SocketEvent, env: &mut Environment) {
         if let Some((Call::Status(conn, request, text), _)) = &mut self.call
             && *conn == told.conn
         {
             match &told.io {
-                SocketIo::Connected => world.net.send(*conn, Side::Dialler, request.to_vec()),
+                SocketIo::Connected => env.net.send(*conn, Side::Dialler, request.to_vec()),
                 SocketIo::Bytes(bytes) => text.extend_from_slice(bytes),
                 SocketIo::Closed => {
                     let answer = if *request == ENSEMBLE_QUERY {
@@ -199,7 +196,7 @@ impl Terminal {
                         (!text.is_empty()).then_some(Answer::Answered(text))
                     };
                     let answer = answer.unwrap_or_else(|| Answer::Failed("no answer".to_owned()));
-                    self.end_call(answer, world);
+                    self.end_call(answer, env);
                 }
                 SocketIo::Sent(_) | SocketIo::Accepted(_) => {}
             }
@@ -227,34 +224,34 @@ impl Terminal {
             }
             SocketIo::Sent(_) | SocketIo::Accepted(_) => return,
         };
-        self.handle(input, world);
+        self.handle(input, env);
     }
 
-    fn handle(&mut self, input: Input<'_>, world: &mut World) {
+    fn handle(&mut self, input: Input<'_>, env: &mut Environment) {
         let Some(mut session) = self.session.take() else {
             return;
         };
-        let now = Instant::from_micros(world.queue.now());
+        let now = Instant::from_micros(env.queue.now());
         session.client.handle(now, input);
         while let Some(output) = session.client.poll_output() {
             match output {
                 Output::Connect { server } => {
-                    session.conn = Some(dial(session.servers[server], world));
+                    session.conn = Some(dial(session.servers[server], env));
                     session.is_up = false;
                 }
                 Output::Send(bytes) => {
                     let conn = session.conn.expect("a client sends on an open connection");
-                    world.net.send(conn, Side::Dialler, bytes);
+                    env.net.send(conn, Side::Dialler, bytes);
                 }
                 Output::Disconnect => {
                     if let Some(conn) = session.conn.take() {
-                        hang_up(conn, world);
+                        hang_up(conn, env);
                     }
                 }
-                Output::Reply { ticket, result, .. } => self.replied(ticket, result, world),
+                Output::Reply { ticket, result, .. } => self.replied(ticket, result, env),
                 Output::State(ConnectionState::Connected) => {
                     if let Some((Call::Connect, _)) = self.call {
-                        self.end_call(Answer::Answered(String::new()), world);
+                        self.end_call(Answer::Answered(String::new()), env);
                     }
                 }
                 Output::State(_)
@@ -270,7 +267,7 @@ impl Terminal {
         &mut self,
         ticket: Ticket,
         result: Result<Response, ClientError>,
-        world: &mut World,
+        env: &mut Environment,
     ) {
         let Some((Call::Requests(last), _)) = self.call else {
             return;
@@ -283,23 +280,23 @@ impl Terminal {
             Err(ClientError::Server(code)) => Answer::Rejected(code),
             Err(error) => Answer::Failed(error.to_string()),
         };
-        self.end_call(answer, world);
+        self.end_call(answer, env);
     }
 }
 
-fn resolve(address: &str, world: &World) -> usize {
-    let server = (0..world.hosts.len()).find(|server| client_address(*server) == address);
+fn resolve(address: &str, env: &Environment) -> usize {
+    let server = (0..env.settings.servers).find(|server| client_address(*server) == address);
     server.expect("members have the addresses of simulated servers")
 }
 
-fn dial(server: usize, world: &mut World) -> ConnNumber {
-    let conn = world.net.dial(world.hosts.len(), server, Port::Client);
-    world.operator.conns.insert(conn);
+fn dial(server: usize, env: &mut Environment) -> ConnNumber {
+    let conn = env.net.dial(env.settings.servers, server, Port::Client);
+    env.net.operator_conns.insert(conn);
     conn
 }
 
-fn hang_up(conn: ConnNumber, world: &mut World) {
-    world.net.close(conn, Side::Dialler);
+fn hang_up(conn: ConnNumber, env: &mut Environment) {
+    env.net.close(conn, Side::Dialler);
 }
 
 fn client_rng(rng: &mut Rng) -> ChaCha8Rng {

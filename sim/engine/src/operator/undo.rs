@@ -1,7 +1,8 @@
 //! `vivarium backup --from`: a backup of a past moment, from a copy of any server's disk.
 
+use super::{Operator, note};
+use crate::handle::Handle;
 use crate::operator::refound::after_power_loss;
-use crate::world::World;
 use replica::{Moment, Past, PastState, StoredState};
 use sim_oracles::ledger::Ledger;
 use sim_oracles::rule::Rule;
@@ -12,11 +13,14 @@ use std::convert::Infallible;
 use zk_types::{Record, RecordBody, WallTime, Zxid};
 use znode_tree::TreeConfig;
 
-impl World {
-    pub(super) fn back_up_a_past_moment(&mut self) -> Result<(), Violation> {
-        let rng = &mut self.operator.rng;
-        let server = rng.index(self.hosts.len());
-        let (disk, entries) = (&self.hosts[server].disk, self.oracles.ledger.entries());
+impl Operator {
+    pub(super) fn back_up_a_past_moment(&mut self, cx: &mut Handle<'_>) -> Result<(), Violation> {
+        let rng = &mut self.rng;
+        let server = rng.index(cx.ensemble.hosts.len());
+        let (disk, entries) = (
+            &cx.ensemble.hosts[server].disk,
+            cx.ensemble.oracles.ledger.entries(),
+        );
         if disk.lies().is_some() || entries.is_empty() {
             return Ok(());
         }
@@ -52,14 +56,14 @@ impl World {
                 return Err(violation("is refused, although the log has that moment"));
             }
             Err(_) => {
-                self.nemesis.count("operator: moment out of reach");
+                cx.env.count("operator: moment out of reach");
                 return Ok(());
             }
         };
         let zxid = past.state.tree.last_zxid();
         check_moment(moment, zxid, &records).map_err(violation)?;
-        let is_committed =
-            check_state(&past, &self.oracles.ledger, self.hosts.len()).map_err(violation)?;
+        let is_committed = check_state(&past, &cx.ensemble.oracles.ledger, cx.ensemble.hosts.len())
+            .map_err(violation)?;
         let mut file = Vec::new();
         let Ok(_) = past.state.write_snapshot(&mut |part| {
             file.extend(part);
@@ -68,9 +72,12 @@ impl World {
         let backup =
             StoredState::read_snapshot(&file, config).map_err(|_| violation("is unreadable"))?;
         if is_committed {
-            self.nemesis.count("operator: past moment backed up");
-            self.note_operator(format!("has a backup of {zxid} from a data directory"));
-            self.operator.backups.add(backup.tree);
+            cx.env.count("operator: past moment backed up");
+            note(
+                format!("has a backup of {zxid} from a data directory"),
+                cx.env,
+            );
+            self.backups.add(backup.tree);
         }
         Ok(())
     }

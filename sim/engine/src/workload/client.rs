@@ -6,9 +6,10 @@ mod roaming;
 
 use self::proof::{PROOF_ROUNDS, Proof};
 use super::Known;
+use crate::event::ClientEvent;
+use crate::event::Event;
 use crate::host::Context;
 use crate::workload::recipe_client::Player;
-use crate::world::Event;
 use crate::{panics, workload};
 use client_core::{
     Auth, Client, ClientConfig, ClientError, ClientRequest, Input, ReadOnlyServers, Response,
@@ -37,19 +38,6 @@ use zk_types::{Instant, SessionId};
 const HURRY: u64 = 6;
 /// How many times more requests it then has under way at most.
 const HURRY_DEPTH: usize = 4;
-
-/// What a client waits for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ClientEvent {
-    /// Its deadline may have come.
-    Timer,
-    /// The client's next step to prove that servers serve it.
-    Prove,
-    /// The client opens a new session, since the last session is over.
-    NewSession,
-    /// It goes on after a pause.
-    Resume,
-}
 
 /// What clients are after.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,7 +11,7 @@ use sim_oracles::sessions::Move;
 use sim_oracles::violation::Violation;
 use sim_oracles::wire::Tap;
 use sim_script::draws::Stream;
-use sim_script::fault::mishap::StormKind;
+use sim_script::fault::StormKind;
 use sim_script::policy::Policy;
 use sim_script::settings::Settings;
 

@@ -9,16 +9,17 @@ mod requests;
 use self::credentials::Step;
 use self::message::Message;
 use self::requests::Requests;
+use crate::environment::Environment;
+use crate::event::Event;
 use crate::host::Context;
 use crate::net::Net;
-use crate::world::{Event, World};
 use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent, SocketIo};
 use sim_oracles::collections::SortedMap;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_oracles::wire::{FrameKind, Tap};
 use sim_script::draws::Stream;
-use sim_script::fault::{Action, Strike};
+use sim_script::fault::Fault;
 use sim_script::settings::{Minority, Settings};
 use std::collections::VecDeque;
 
@@ -61,30 +62,23 @@ struct Session {
     xid: i32,
 }
 
-impl World {
-    /// Sends some probes, and decides when the next ones come.
-    pub(crate) fn send_probes(&mut self) -> Result<(), Violation> {
-        let Some(every) = self.settings.probes.filter(|_| self.injects_faults()) else {
-            return Ok(());
-        };
-        let rng = &mut self.probes.rng;
-        let (pause, key) = (rng.range(1, every * 2), rng.next_u64());
-        self.queue.after(pause, Event::SendProbes);
-        self.inject(Strike {
-            at: self.queue.now(),
-            action: Action::Probe { key },
-            fault: None,
-        })?;
-        Ok(())
-    }
-}
-
 impl Probes {
     pub(crate) fn new(seed: u64, node: Node) -> Self {
         Probes {
             node,
             rng: Rng::new(seed, Stream::Nemesis, 3),
             open: SortedMap::new(),
+        }
+    }
+
+    /// Asks for the next probes, and schedules the ones after them.
+    pub(crate) fn schedule(&mut self, env: &mut Environment) {
+        if let Some(interval) = env.settings.probes {
+            env.queue
+                .after(self.rng.range(1, interval * 2), Event::SendProbes);
+            env.inject(Fault::Probes {
+                key: self.rng.next_u64(),
+            });
         }
     }
 

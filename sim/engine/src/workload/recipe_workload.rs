@@ -2,9 +2,12 @@
 
 mod outcome;
 
+use crate::ensemble::Ensemble;
+use crate::environment::Phase;
+use crate::workload::Workload;
 use crate::workload::recipe_client::{Belief, Condition, Deed, GROUP, Mood, Play, Player};
-use crate::world::{Phase, World};
 use recipes::Claim;
+use sim_core::internal::Micros;
 use sim_core::internal::Rng;
 use sim_oracles::collections::{SortedMap, SortedSet};
 use sim_oracles::rule::Rule;
@@ -13,7 +16,7 @@ use sim_oracles::violation::Violation;
 use sim_oracles::{collections, txn};
 use sim_script::draws::Stream;
 use sim_script::names::client_name;
-use sim_script::script::{Ask, Op};
+use sim_script::script::Ask;
 use zk_types::{Instant, RecordBody, Zxid};
 
 /// What all clients together did.
@@ -39,7 +42,7 @@ pub(crate) struct RecipeWorkload {
     records_seen: usize,
 }
 
-impl World {
+impl Workload {
     /// Gives each client its part in the recipe of a seed.
     pub(crate) fn cast(&mut self, seed: u64) {
         let rng = |entity| Rng::new(seed, Stream::Workload, PLAYERS + entity);
@@ -51,43 +54,43 @@ impl World {
     }
 
     /// Lets a client go on with its recipe. Returns false where clients follow none.
-    pub(crate) fn play_on(&mut self, index: usize) -> Result<bool, Violation> {
+    pub(crate) fn play_on(&mut self, index: usize, phase: Phase) -> bool {
         let mut players = self.clients.iter().flat_map(|client| &client.player);
         let is_awaited = players.any(|player| !player.has_finished());
-        let mood = match self.phase {
+        let mood = match phase {
             Phase::Faults => Mood::Busy,
             // A session that was lost before everything healed may end only now.
             Phase::Healed { .. } | Phase::Quiet { .. } => Mood::Finishing { is_awaited },
-            Phase::Over => return Ok(self.clients[index].player.is_some()),
+            Phase::Over => return self.clients[index].player.is_some(),
         };
         let clients = self.clients.len();
         let client = &mut self.clients[index];
         let (can_ask, session) = (client.can_ask(), client.session());
         let Some(player) = &mut client.player else {
-            return Ok(false);
+            return false;
         };
         if can_ask {
             player.act(mood, session, clients);
         }
-        loop {
-            let client = &mut self.clients[index];
-            let (can_ask, ticket) = (client.can_ask(), client.next_ticket());
-            let player = client.player.as_mut().filter(|_| can_ask);
-            let Some(request) = player.and_then(|player| player.next_order(ticket)) else {
-                return Ok(true);
-            };
-            self.obey(Op {
-                at: self.queue.now(),
-                client: index,
-                ask: Ask::Request(request),
-            })?;
-        }
+        true
+    }
+
+    /// The next request that a client's recipe wants to send.
+    pub(crate) fn next_recipe_request(&mut self, index: usize) -> Option<Ask> {
+        let client = &mut self.clients[index];
+        let (can_ask, ticket) = (client.can_ask(), client.next_ticket());
+        let player = client.player.as_mut().filter(|_| can_ask)?;
+        player.next_order(ticket).map(Ask::Request)
     }
 
     /// Compares the clients' deeds and beliefs. A client that stands still believes nothing.
-    pub(crate) fn judge_recipes(&mut self) -> Result<(), Violation> {
-        let now = Instant::from_micros(self.queue.now());
-        self.judge_certainty(now)?;
+    pub(crate) fn judge_recipes(
+        &mut self,
+        now: Micros,
+        ensemble: &Ensemble,
+    ) -> Result<(), Violation> {
+        let now = Instant::from_micros(now);
+        self.judge_certainty(now, ensemble)?;
         if !self.has_a_player_changed(now) {
             return Ok(());
         }
@@ -139,8 +142,8 @@ impl World {
     }
 
     /// Compares each newly committed expiry with what its client believes, also if the client stands still.
-    fn judge_certainty(&mut self, now: Instant) -> Result<(), Violation> {
-        let entries = self.oracles.ledger.entries();
+    fn judge_certainty(&mut self, now: Instant, ensemble: &Ensemble) -> Result<(), Violation> {
+        let entries = ensemble.oracles.ledger.entries();
         let seen = std::mem::replace(&mut self.recipe_workload.records_seen, entries.len());
         for committed in entries.iter().skip(seen) {
             let RecordBody::Txn(payload) = &committed.record.body else {
@@ -223,7 +226,7 @@ impl World {
     }
 
     /// What clients still wait for after everything has healed.
-    pub(crate) fn recipes_missing(&self) -> Option<String> {
+    pub(crate) fn recipes_missing(&self, ensemble: &Ensemble) -> Option<String> {
         for client in &self.clients {
             let player = client.player.as_ref()?;
             if let Some(what) = player.missing() {
@@ -250,7 +253,7 @@ impl World {
             .difference(&self.recipe_workload.gone)
             .next();
         let lost = lost.map(|item| format!("nobody got the item {item}"));
-        lost.or_else(|| self.difference_from_the_tree())
+        lost.or_else(|| self.difference_from_the_tree(ensemble))
     }
 }
 

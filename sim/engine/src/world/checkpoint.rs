@@ -32,10 +32,10 @@ impl Snapshot {
 
     /// Goes on to that many events.
     pub fn go_to(&mut self, events: u64) {
-        let is_over = |world: &World| world.phase == Phase::Over;
+        let is_over = |world: &World| world.env.phase == Phase::Over;
         while self.violation.is_none()
             && !is_over(&self.world)
-            && self.world.trace_hash.events() < events
+            && self.world.env.trace_hash.events() < events
         {
             self.violation = self.world.step().err();
         }

@@ -1,11 +1,12 @@
 //! The source of clients' requests and of strikes against a world: the seed, or a script.
 
-use super::{Event, Phase, World};
-use crate::world::context;
+use super::{Event, Handle, World, lend};
+use crate::host::context;
 use sim_core::internal::{Micros, Rng};
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
-use sim_script::script::{Op, Script};
+use sim_script::fault::FaultKind;
+use sim_script::script::{Ask, Op, Script};
 use std::sync::Arc;
 
 /// The source of clients' requests and of strikes.
@@ -17,7 +18,7 @@ pub(crate) enum Director {
     Script {
         script: Arc<Script>,
         ops: usize,
-        strikes: usize,
+        faults: usize,
     },
 }
 
@@ -30,7 +31,7 @@ impl Director {
         Director::Script {
             script,
             ops: 0,
-            strikes: 0,
+            faults: 0,
         }
     }
 }
@@ -40,27 +41,18 @@ impl World {
     pub(crate) fn direct(&mut self) {
         match &self.director {
             Director::Seed => {
-                for index in 0..self.clients.len() {
-                    let pause = self.clients[index].draw_pause(0, self.settings.think);
-                    self.queue.after(pause, Event::Think(index));
+                for index in 0..self.workload.clients.len() {
+                    let pause = self.workload.clients[index].draw_pause(0, self.env.settings.think);
+                    self.env.queue.after(pause, Event::Think(index));
                 }
-                let first = self.nemesis.first(&self.settings);
-                self.queue.at(first, Event::Strike);
-                if self.settings.deployment.layout
-                    != sim_script::settings::deployment::Layout::Plain
-                {
-                    self.queue.at(self.settings.safety / 10, Event::Deploy);
-                }
-                if let Some(every) = self.settings.adversary {
-                    self.queue.at(every, Event::Suggest);
-                }
-                if let Some(every) = self.settings.probes {
-                    self.queue.at(every, Event::SendProbes);
+                self.nemesis.begin(&mut self.env);
+                if let Some(every) = self.env.settings.probes {
+                    self.env.queue.at(every, Event::SendProbes);
                 }
             }
             Director::Script { .. } => {
                 self.await_op();
-                self.await_strike();
+                self.await_fault();
             }
         }
     }
@@ -68,77 +60,99 @@ impl World {
     /// Lets faults go on for a while where too little was asked for or broken so far. In a script
     /// it is written down how long they go on.
     pub(crate) fn prolong(&mut self) -> bool {
-        let is_drawn = matches!(self.director, Director::Seed) && !self.settings.by_hand;
-        let answered: u64 = self.clients.iter().map(|client| client.answered).sum();
-        let is_enough =
-            answered >= self.settings.ops_least && !self.nemesis.owes_faults(&self.settings);
+        let is_drawn = matches!(self.director, Director::Seed) && !self.env.settings.by_hand;
+        let answered: u64 = self
+            .workload
+            .clients
+            .iter()
+            .map(|client| client.answered)
+            .sum();
+        let is_enough = answered >= self.env.settings.ops_least
+            && (self.env.settings.faults.is_empty()
+                || self.nemesis.injected >= self.env.settings.faults_least);
         if !is_drawn || is_enough || self.prolonged == PROLONGED_MAX {
             return false;
         }
         self.prolonged += 1;
-        self.settings.safety += PROLONGED_BY;
-        self.queue.at(self.settings.safety, Event::Look);
+        self.env.settings.safety += PROLONGED_BY;
+        self.env.queue.at(self.env.settings.safety, Event::Look);
         true
-    }
-
-    /// Whether things may be broken, and clients work.
-    pub(crate) fn injects_faults(&self) -> bool {
-        self.phase == Phase::Faults
     }
 
     /// A client thinks of something to ask for.
     pub(crate) fn think(&mut self, index: usize) -> Result<(), Violation> {
-        let now = self.queue.now();
-        if self.play_on(index)? {
-            let pause = self.clients[index].draw_pause(now, self.settings.think);
-            self.queue.after(pause, Event::Think(index));
+        let now = self.env.queue.now();
+        if self.workload.play_on(index, self.env.phase) {
+            while let Some(ask) = self.workload.next_recipe_request(index) {
+                self.submit(index, ask)?;
+            }
+            let pause = self.workload.clients[index].draw_pause(now, self.env.settings.think);
+            self.env.queue.after(pause, Event::Think(index));
             return Ok(());
         }
-        if !self.injects_faults() {
+        if !self.env.injects_faults() {
             return Ok(());
         }
-        let client = &mut self.clients[index];
-        let pause = client.draw_pause(now, self.settings.think);
-        self.queue.after(pause, Event::Think(index));
-        for ask in client.draw(now, &self.settings) {
-            self.obey(Op {
-                at: self.queue.now(),
-                client: index,
-                ask,
-            })?;
+        let client = &mut self.workload.clients[index];
+        let pause = client.draw_pause(now, self.env.settings.think);
+        self.env.queue.after(pause, Event::Think(index));
+        for ask in client.draw(now, &self.env.settings) {
+            self.submit(index, ask)?;
         }
         Ok(())
     }
 
     /// The next fault is due. Where clients send bursts, it waits until their requests are somewhere on their way.
-    pub(crate) fn strike_after_burst(&mut self) -> Result<(), Violation> {
-        let has_burst = std::mem::take(&mut self.has_burst);
-        if self.settings.burst == 0 || has_burst || !self.injects_faults() {
-            return self.strike();
+    pub(crate) fn draw_fault(&mut self) -> Result<(), Violation> {
+        if self.env.settings.faults.is_empty() {
+            return Ok(());
         }
-        let at = self.queue.now();
-        for client in 0..self.clients.len() {
-            for ask in self.clients[client].draw_burst(&self.settings) {
-                self.obey(Op { at, client, ask })?;
+        let has_burst = std::mem::take(&mut self.has_burst);
+        if self.env.settings.burst == 0 || has_burst {
+            let kind = self.nemesis.draw_kind(&self.env);
+            let was_injected = self.inject_kind(kind)?;
+            self.nemesis.schedule_next(was_injected, &mut self.env);
+            return Ok(());
+        }
+        let at = self.env.queue.now();
+        for client in 0..self.workload.clients.len() {
+            for ask in self.workload.clients[client].draw_burst(&self.env.settings) {
+                self.submit(client, ask)?;
             }
         }
-        let commit = 4 * self.settings.net.latency_max + self.settings.disk.sync.1;
-        let pause = Rng::new(self.noise.seed(), Stream::Burst, at).below(commit);
+        let commit = 4 * self.env.settings.net.latency_max + self.env.settings.disk.sync.1;
+        let pause = Rng::new(self.env.noise.seed(), Stream::Burst, at).below(commit);
         self.has_burst = true;
-        self.queue.after(1 + pause, Event::Strike);
+        self.env.queue.after(1 + pause, Event::DrawFault);
         Ok(())
     }
 
-    /// Lets a client ask for something, unless it cannot.
-    pub(crate) fn obey(&mut self, op: Op) -> Result<(), Violation> {
+    /// Draws the faults of one kind. Returns whether any of them was injected.
+    pub(crate) fn inject_kind(&mut self, kind: FaultKind) -> Result<bool, Violation> {
+        let mut uncounted = Some(kind);
+        for fault in self.nemesis.draw(kind, lend!(self))? {
+            if self.inject(fault, uncounted)? {
+                uncounted = None;
+            }
+        }
+        Ok(uncounted.is_none())
+    }
+
+    /// Gives a client an operation, unless it cannot take one now.
+    pub(crate) fn submit(&mut self, client: usize, ask: Ask) -> Result<(), Violation> {
+        let op = Op {
+            at: self.env.queue.now(),
+            client,
+            ask,
+        };
         if self.migration.as_ref().is_some_and(|it| !it.allows(&op)) {
             return Ok(());
         }
-        let client = self.clients.get_mut(op.client);
+        let client = self.workload.clients.get_mut(op.client);
         let Some(client) = client.filter(|client| client.can_ask()) else {
             return Ok(());
         };
-        client.obey(&op.ask, &mut self.taps, context!(self))?;
+        client.obey(&op.ask, &mut self.env.taps, context!(self))?;
         self.ops.push(op);
         self.flush()
     }
@@ -147,59 +161,50 @@ impl World {
         if let Director::Script { script, ops, .. } = &self.director
             && let Some(op) = script.ops.get(*ops)
         {
-            self.queue.at(op.at, Event::ScriptedOp);
+            self.env.queue.at(op.at, Event::ScriptedOp);
         }
     }
 
-    fn await_strike(&mut self) {
-        if let Director::Script {
-            script, strikes, ..
-        } = &self.director
-            && let Some(strike) = script.strikes.get(*strikes)
+    fn await_fault(&mut self) {
+        if let Director::Script { script, faults, .. } = &self.director
+            && let Some(injection) = script.faults.get(*faults)
         {
-            self.queue.at(strike.at, Event::ScriptedStrike);
+            self.env.queue.at(injection.at, Event::ScriptedFault);
         }
     }
 
     /// What the script asks for next.
     pub(crate) fn scripted_op(&mut self) -> Result<(), Violation> {
-        let breakable = self.injects_faults();
         let Director::Script { script, ops, .. } = &mut self.director else {
             return Ok(());
         };
         let op = script.ops[*ops].clone();
         *ops += 1;
         self.await_op();
-        if breakable { self.obey(op) } else { Ok(()) }
+        self.submit(op.client, op.ask)
     }
 
     /// What the script does next.
-    pub(crate) fn scripted_strike(&mut self) -> Result<(), Violation> {
-        let breakable = self.injects_faults();
-        let Director::Script {
-            script, strikes, ..
-        } = &mut self.director
-        else {
+    pub(crate) fn scripted_fault(&mut self) -> Result<(), Violation> {
+        let Director::Script { script, faults, .. } = &mut self.director else {
             return Ok(());
         };
-        let strike = script.strikes[*strikes].clone();
-        *strikes += 1;
-        self.await_strike();
-        if breakable {
-            self.inject(strike)?;
-        }
+        let injection = script.faults[*faults].clone();
+        *faults += 1;
+        self.await_fault();
+        self.inject(injection.fault, injection.kind)?;
         Ok(())
     }
 
     /// The run so far, as a script to play again.
     pub(crate) fn script(&self) -> Script {
         Script {
-            seed: self.noise.seed(),
+            seed: self.env.noise.seed(),
             profile: self.profile,
-            knobs: self.settings.clone(),
+            knobs: self.env.settings.clone(),
             ops: self.ops.iter().cloned().collect(),
-            strikes: self.strikes.iter().cloned().collect(),
-            noise: self.noise.rules(),
+            faults: self.injector.log.iter().cloned().collect(),
+            noise: self.env.noise.rules(),
         }
     }
 }

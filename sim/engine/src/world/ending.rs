@@ -2,10 +2,11 @@
 
 use super::{Event, Phase, World};
 use crate::host::Host;
+use crate::host::context;
 use crate::workload::client::Aim;
-use crate::world::context;
 use replica::{Metric, MetricValue, Replica};
 use sim_core::internal::Micros;
+use sim_oracles::checks::views::views_agree;
 use sim_oracles::liveness::{
     Activity, Seen, idle_servers_are_quiet, idle_servers_have_forgotten, one_leader_stays,
 };
@@ -17,42 +18,44 @@ use zab_core::Role;
 impl World {
     /// Whether the world has come far enough for what follows.
     pub(super) fn look(&mut self) -> Result<(), Violation> {
-        if self.injects_faults() && self.prolong() {
+        if self.env.injects_faults() && self.prolong() {
             return Ok(());
         }
-        let now = self.queue.now();
-        self.restore_name_if_needed();
-        match self.phase {
+        let now = self.env.queue.now();
+        self.ensemble.restore_name_if_needed();
+        match self.env.phase {
             Phase::Faults => {
-                self.correct_files();
                 self.heal();
-                self.heal_migration()?;
+
                 self.healed_at = now;
-                self.to_catch_up = self.oracles.ledger.entries().len();
+                self.to_catch_up = self.ensemble.oracles.ledger.entries().len();
                 let until = now + self.bound();
-                self.phase = Phase::Healed { until };
-                for index in 0..self.clients.len() {
-                    self.clients[index].aim = Aim::Proof;
-                    self.clients[index].prove_soon(context!(self));
-                    if let Some(player) = &mut self.clients[index].player {
+                self.env.phase = Phase::Healed { until };
+                for index in 0..self.workload.clients.len() {
+                    self.workload.clients[index].aim = Aim::Proof;
+                    self.workload.clients[index].prove_soon(context!(self));
+                    if let Some(player) = &mut self.workload.clients[index].player {
                         player.heal();
                     }
                 }
-                self.notes.add(now, "all".to_owned(), "healed".to_owned());
+                self.env
+                    .notes
+                    .add(now, "all".to_owned(), "healed".to_owned());
             }
             Phase::Healed { until } => match self.note_recovery() {
                 None => {
                     self.recovery = Some(now - self.healed_at);
                     self.well = Some(self.activity());
-                    let quiet = self.settings.tick + 20 * self.settings.net.latency_max + 500_000;
-                    self.phase = Phase::Quiet { until: now + quiet };
-                    for client in &mut self.clients {
+                    let quiet =
+                        self.env.settings.tick + 20 * self.env.settings.net.latency_max + 500_000;
+                    self.env.phase = Phase::Quiet { until: now + quiet };
+                    for client in &mut self.workload.clients {
                         client.aim = Aim::Rest;
                     }
                 }
-                Some(_) if now > until && self.settings.beyond => {
-                    self.stop_has_a_reason()?;
-                    self.phase = Phase::Over;
+                Some(_) if now > until && self.env.settings.beyond => {
+                    self.ensemble.check_outage(&mut self.env)?;
+                    self.env.phase = Phase::Over;
                 }
                 Some(missing) if now > until => {
                     let ms = (now - self.healed_at) / 1_000;
@@ -61,7 +64,7 @@ impl World {
                 Some(_) => {}
             },
             Phase::Quiet { until } => {
-                let span = 2 * self.settings.tick;
+                let span = 2 * self.env.settings.tick;
                 let missing = self.what_is_missing().or_else(|| self.what_goes_on(span));
                 let is_late = now > until + self.bound();
                 if let Some((since, idle)) = self.idle
@@ -70,9 +73,9 @@ impl World {
                 {
                     match self.all_is_quiet(idle)? {
                         Ok(()) => {
-                            self.log_has_the_addresses()?;
+                            self.ensemble.check_logged_addresses(&self.env.net)?;
                             self.check_data_limit()?;
-                            self.phase = Phase::Over;
+                            self.env.phase = Phase::Over;
                         }
                         Err(violation) if is_late => return Err(violation),
                         // A snapshot, say, is still on its way to a slow disk.
@@ -86,11 +89,13 @@ impl World {
             }
             Phase::Over => {}
         }
-        let often = match self.phase {
+        let often = match self.env.phase {
             Phase::Healed { .. } => 8,
             Phase::Faults | Phase::Quiet { .. } | Phase::Over => 2,
         };
-        self.queue.after(self.settings.tick / often, Event::Look);
+        self.env
+            .queue
+            .after(self.env.settings.tick / often, Event::Look);
         Ok(())
     }
 
@@ -98,7 +103,8 @@ impl World {
     fn note_recovery(&mut self) -> Option<String> {
         let missing = self.what_is_missing();
         let roles = || {
-            self.hosts
+            self.ensemble
+                .hosts
                 .iter()
                 .filter_map(Host::replica)
                 .map(Replica::role)
@@ -107,19 +113,19 @@ impl World {
         let serves = |role: &Role| leads(role) || matches!(role, Role::Following { .. });
         let seen = Seen {
             leader: roles().filter(leads).count() == 1,
-            serving: roles().filter(serves).count() == self.hosts.len(),
-            caught_up: self.oracles.ledger.all_reached(self.to_catch_up),
-            first_write: self.clients.iter().any(|client| client.proofs > 0),
+            serving: roles().filter(serves).count() == self.ensemble.hosts.len(),
+            caught_up: self.ensemble.oracles.ledger.all_reached(self.to_catch_up),
+            first_write: self.workload.clients.iter().any(|client| client.proofs > 0),
             complete: missing.is_none(),
         };
-        let passed = self.queue.now() - self.healed_at;
-        self.stages.note(seen, passed, self.settings.tick);
+        let passed = self.env.queue.now() - self.healed_at;
+        self.stages.note(seen, passed, self.env.settings.tick);
         missing
     }
 
     /// The last record that any server has in its log, on disk or not.
     fn last_logged(&self) -> u64 {
-        let running = self.hosts.iter().filter_map(Host::replica);
+        let running = self.ensemble.hosts.iter().filter_map(Host::replica);
         running
             .map(|replica| replica.observe().zab.last.0)
             .max()
@@ -128,11 +134,16 @@ impl World {
 
     fn activity(&self) -> Activity {
         Activity {
-            epochs: self.oracles.epochs(),
-            txns: self.oracles.ledger.entries().len(),
+            epochs: self.ensemble.oracles.epochs(),
+            txns: self.ensemble.oracles.ledger.entries().len(),
             logged: self.last_logged(),
-            writes: self.hosts.iter().map(|host| host.disk.last_write()).sum(),
-            messages: self.oracles.messages(),
+            writes: self
+                .ensemble
+                .hosts
+                .iter()
+                .map(|host| host.disk.last_write())
+                .sum(),
+            messages: self.ensemble.oracles.messages(),
         }
     }
 
@@ -140,26 +151,27 @@ impl World {
     fn all_is_quiet(&self, idle: Activity) -> Result<Result<(), Violation>, Violation> {
         let now = self.activity();
         // An epoch that is full by plan ends at any time, and so does that of a leader with a wrong tree.
-        let stays = self.settings.counter_max > 1_000_000 && !self.oracles.has_misapplied();
+        let stays =
+            self.env.settings.counter_max > 1_000_000 && !self.ensemble.oracles.has_misapplied();
         if let Some(well) = self.well.filter(|_| stays) {
             one_leader_stays(well, now)?;
         }
-        let learners = u64::try_from(self.hosts.len() - 1).expect("few servers");
-        let (tick, timeout) = (self.settings.tick, self.settings.failover_timeout);
+        let learners = u64::try_from(self.ensemble.hosts.len() - 1).expect("few servers");
+        let (tick, timeout) = (self.env.settings.tick, self.env.settings.failover_timeout);
         let heartbeats = timeout.map_or(0, |timeout| (tick * 10).div_ceil(timeout));
-        let running = self.hosts.iter().enumerate();
+        let running = self.ensemble.hosts.iter().enumerate();
         let left_over =
             running.filter_map(|(index, host)| host.replica().map(|one| (index, one.left_over())));
         // A server that holds connections confirms its leader up to three times per tick: a sync, perhaps relayed, and a
         // round of pings.
-        let holders =
-            (0..self.hosts.len()).filter(|server| self.settings.holding.is_on_at(*server));
+        let holders = (0..self.ensemble.hosts.len())
+            .filter(|server| self.env.settings.holding.is_on_at(*server));
         let confirmations: u64 = holders.map(|_| 7 * (4 + 2 * learners)).sum();
         let messages = now
             .messages
             .saturating_sub(confirmations + self.status_messages_max(3 * tick));
         // Servers keep comparing trees that no majority can decide between.
-        let messages = if self.oracles.has_misapplied() {
+        let messages = if self.ensemble.oracles.has_misapplied() {
             0
         } else {
             messages
@@ -175,14 +187,16 @@ impl World {
 
     /// By now the leader has heard the memory limit of every voter that states it.
     fn check_data_limit(&self) -> Result<(), Violation> {
-        let settings = &self.settings;
+        let settings = &self.env.settings;
         let is_judged = |leader: &usize| {
             settings.shares_status(*leader) && settings.data_limit(*leader).is_some()
         };
-        let Some(leader) = self.leader().filter(is_judged) else {
+        let Some(leader) = self.ensemble.leader().filter(is_judged) else {
             return Ok(());
         };
-        let replica = self.hosts[leader].replica().expect("a leader runs");
+        let replica = self.ensemble.hosts[leader]
+            .replica()
+            .expect("a leader runs");
         let voters = replica.known_members().0.voters();
         let voters = voters.filter_map(|(id, _)| usize::try_from(id.0 - 1).ok());
         let stating = voters
@@ -208,15 +222,15 @@ impl World {
 
     /// How long service may take to come back.
     fn bound(&self) -> Micros {
-        let limits = u64::from(self.settings.init_limit + self.settings.sync_limit);
-        let ensemble = self.settings.tick * (4 * limits + 40) + 30_000_000;
-        ensemble + 4 * self.settings.session_timeout.1
+        let limits = u64::from(self.env.settings.init_limit + self.env.settings.sync_limit);
+        let ensemble = self.env.settings.tick * (4 * limits + 40) + 30_000_000;
+        ensemble + 4 * self.env.settings.session_timeout.1
     }
 
     /// The last change, if it is so new that a client may not have been told yet.
     fn what_goes_on(&self, span: Micros) -> Option<String> {
-        let last = self.oracles.ledger.entries().last()?;
-        let is_new = self.queue.now() <= last.time + span;
+        let last = self.ensemble.oracles.ledger.entries().last()?;
+        let is_new = self.env.queue.now() <= last.time + span;
         is_new.then(|| format!("{:?} was just committed", last.record.zxid))
     }
 
@@ -228,11 +242,16 @@ impl World {
             host.replica()
                 .is_some_and(|replica| matches!(replica.role(), Role::Leading { .. }))
         };
-        let leaders = self.hosts.iter().filter(|host| leads(host)).count();
+        let leaders = self
+            .ensemble
+            .hosts
+            .iter()
+            .filter(|host| leads(host))
+            .count();
         if leaders != 1 {
             return Some(format!("{leaders} servers lead"));
         }
-        for (index, host) in self.hosts.iter().enumerate() {
+        for (index, host) in self.ensemble.hosts.iter().enumerate() {
             let serves = host.replica().is_some_and(|replica| {
                 matches!(
                     replica.role(),
@@ -243,28 +262,54 @@ impl World {
                 return Some(format!("{} does not serve", server_name(index)));
             }
         }
-        if let Some(client) = self.clients.iter().find(|client| !client.is_satisfied()) {
+        if let Some(client) = self
+            .workload
+            .clients
+            .iter()
+            .find(|client| !client.is_satisfied())
+        {
             let rounds = client.proofs;
             return Some(format!(
                 "c{} was served {rounds} rounds only",
                 client.index + 1
             ));
         }
-        if self.clients.iter().any(|client| !client.is_idle()) {
+        if self.workload.clients.iter().any(|client| !client.is_idle()) {
             return Some("a request was not answered".to_owned());
         }
         if let Some(unfinished) = self.operator.unfinished() {
             return Some(unfinished);
         }
-        let disagreement = self.oracles.disagreement(&self.hosts);
+        let disagreement = self.ensemble.oracles.disagreement(&self.ensemble.hosts);
         let unrepaired = || {
-            self.settings
+            self.env
+                .settings
                 .scrub_interval
-                .and_then(|_| self.oracles.unrepaired(&self.hosts))
+                .and_then(|_| self.ensemble.oracles.unrepaired(&self.ensemble.hosts))
         };
         disagreement
-            .or_else(|| self.oracles.unhealed(&self.hosts))
+            .or_else(|| self.ensemble.oracles.unhealed(&self.ensemble.hosts))
             .or_else(unrepaired)
-            .or_else(|| self.recipes_missing())
+            .or_else(|| self.workload.recipes_missing(&self.ensemble))
+    }
+
+    /// All servers are serving, and nothing has been written for a while.
+    fn check_views(&self) -> Result<(), Violation> {
+        let all_share =
+            (0..self.ensemble.hosts.len()).all(|server| self.env.settings.shares_status(server));
+        // Figures take seconds to arrive, and most runs should not wait for them.
+        views_agree(
+            &self.ensemble.hosts,
+            all_share,
+            self.env.settings.is_watched,
+        )
+    }
+
+    /// The most status messages within a time: a report and a table per learner and second, and the table again where an
+    /// observer master passes it on.
+    fn status_messages_max(&self, time: Micros) -> u64 {
+        let sharing = (0..self.ensemble.hosts.len())
+            .filter(|server| self.env.settings.shares_status(*server));
+        3 * (time / 950_000 + 1) * sharing.count() as u64
     }
 }

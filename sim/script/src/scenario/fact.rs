@@ -1,7 +1,7 @@
 //! What a line may wait for: facts of the protocol and of its clients, true or not at any moment.
 
 use crate::names::{client_name, server_name};
-use crate::scenario::words::{Clear, Words, numbered, unclear};
+use crate::words::{Parsed, Words, invalid, numbered};
 use core::fmt;
 
 use zk_types::{Epoch, Zxid};
@@ -43,23 +43,23 @@ pub enum Fact {
 }
 
 impl Fact {
-    pub(super) fn read(words: &mut Words) -> Clear<Self> {
+    pub(super) fn read(words: &mut Words) -> Parsed<Self> {
         let who = words.word("who")?;
         let what = words.word("what")?;
         if who.starts_with('c') {
-            let client = numbered(&who, 'c')?;
+            let client = numbered(&who, "c")?;
             return match what.as_str() {
                 "connected" => Ok(Fact::Connected(client)),
                 "answered" => Ok(Fact::Answered {
                     client,
                     count: words.number("count")?,
                 }),
-                _ => unclear(format_args!(
+                _ => invalid(format_args!(
                     "a client is connected or answered, not {what:?}"
                 )),
             };
         }
-        let server = numbered(&who, 's')?;
+        let server = numbered(&who, "s")?;
         match what.as_str() {
             "durable" => Ok(Fact::Durable {
                 server,
@@ -73,7 +73,7 @@ impl Fact {
             "follows" => Ok(Fact::Follows(server)),
             "looks" => Ok(Fact::Looks(server)),
             "down" => Ok(Fact::IsDown(server)),
-            _ => unclear(format_args!(
+            _ => invalid(format_args!(
                 "a server is durable, applied, leads, follows, looks or is down, not {what:?}"
             )),
         }
@@ -98,12 +98,12 @@ impl fmt::Display for Fact {
 }
 
 /// `1.2` as epoch 1, counter 2.
-fn zxid(word: &str) -> Clear<Zxid> {
+fn zxid(word: &str) -> Parsed<Zxid> {
     let parts = word.split_once('.').and_then(|(epoch, counter)| {
         Some((epoch.parse::<u32>().ok()?, counter.parse::<u32>().ok()?))
     });
     match parts {
         Some((epoch, counter)) => Ok(Zxid::new(Epoch(epoch), counter)),
-        None => unclear(format_args!("{word:?} is no zxid such as 1.2")),
+        None => invalid(format_args!("{word:?} is no zxid such as 1.2")),
     }
 }

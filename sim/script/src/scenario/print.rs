@@ -1,9 +1,9 @@
 //! Scenarios as text.
 
-use super::{Expect, Scenario, What, actions, requests};
+use super::{Expect, Scenario, What, requests};
 use crate::names::client_name;
-use crate::scenario::words::Time;
 use crate::settings::Settings;
+use crate::words::Time;
 use serde_json::Value;
 use sim_core::internal::{Domain, Rule};
 
@@ -16,13 +16,13 @@ impl Scenario {
         let mut lines: Vec<String> = self.title.iter().map(|line| format!("# {line}")).collect();
         self.print_world(&mut lines);
         let script = &self.script;
-        let (mut ops, mut strikes) = (
+        let (mut ops, mut faults) = (
             script.ops.iter().peekable(),
-            script.strikes.iter().peekable(),
+            script.faults.iter().peekable(),
         );
         loop {
-            let op_first = match (ops.peek(), strikes.peek()) {
-                (Some(op), Some(strike)) => op.at <= strike.at,
+            let op_first = match (ops.peek(), faults.peek()) {
+                (Some(op), Some(injection)) => op.at <= injection.at,
                 (Some(_), None) => true,
                 (None, Some(_)) => false,
                 (None, None) => break,
@@ -36,12 +36,8 @@ impl Scenario {
                     client_name(op.client)
                 ));
             } else {
-                let strike = strikes.next().expect("it was seen");
-                lines.push(format!(
-                    "at {}: {}",
-                    Time(strike.at),
-                    actions::print(&strike.action)
-                ));
+                let injection = faults.next().expect("it was seen");
+                lines.push(format!("at {}: {}", Time(injection.at), injection.fault));
             }
         }
         for anchored in &self.anchored {
@@ -49,7 +45,7 @@ impl Scenario {
                 What::Ask { client, ask } => {
                     format!("{} {}", client_name(*client), requests::print(ask)?)
                 }
-                What::Do(action) => actions::print(action),
+                What::Do(fault) => fault.to_string(),
             };
             lines.push(format!("when {}: {words}", anchored.fact));
         }

@@ -1,7 +1,7 @@
 //! Requests that few scenarios make, in words.
 
 use crate::scenario::requests::{print_version, version, word};
-use crate::scenario::words::{Clear, Quoted, Words, unclear};
+use crate::words::{Parsed, Quoted, Words, invalid};
 use client_core::{ClientRequest, MultiReadOp, PageEnd};
 use zk_proto::WatcherType;
 use zk_types::{Acl, Perms};
@@ -23,7 +23,7 @@ const PERMS: [(char, Perms); 5] = [
 ];
 
 /// Reads a request; `None` for an unknown verb.
-pub(super) fn read(verb: &str, words: &mut Words) -> Clear<Option<ClientRequest>> {
+pub(super) fn read(verb: &str, words: &mut Words) -> Parsed<Option<ClientRequest>> {
     Ok(Some(match verb {
         "watches" => ClientRequest::CheckWatches {
             path: words.word("a path")?,
@@ -47,7 +47,7 @@ pub(super) fn read(verb: &str, words: &mut Words) -> Clear<Option<ClientRequest>
             let mut parts = Vec::new();
             while !words.is_at_end() {
                 parts.push(part(words)?);
-                if !words.takes(";") {
+                if !words.accept(";") {
                     break;
                 }
             }
@@ -89,11 +89,11 @@ pub(super) fn print(request: &ClientRequest) -> Option<String> {
     })
 }
 
-fn kind(words: &mut Words) -> Clear<WatcherType> {
+fn kind(words: &mut Words) -> Parsed<WatcherType> {
     let name = words.word("a kind of watch")?;
     match KINDS.into_iter().find(|(word, _)| *word == name) {
         Some((_, kind)) => Ok(kind),
-        None => unclear(format_args!("no watch is of kind {name:?}")),
+        None => invalid(format_args!("no watch is of kind {name:?}")),
     }
 }
 
@@ -103,12 +103,12 @@ fn print_kind(kind: WatcherType) -> Option<&'static str> {
 }
 
 /// The permissions of everybody, from their letters.
-fn perms(words: &mut Words) -> Clear<Perms> {
+fn perms(words: &mut Words) -> Parsed<Perms> {
     let mut perms = Perms(0);
     for letter in words.word("rights")?.chars() {
         match PERMS.into_iter().find(|(known, _)| *known == letter) {
             Some((_, right)) => perms = perms | right,
-            None => return unclear(format_args!("{letter:?} is no right")),
+            None => return invalid(format_args!("{letter:?} is no right")),
         }
     }
     Ok(perms)
@@ -127,8 +127,8 @@ fn print_perms(acl: &[Acl]) -> Option<String> {
     (*entry == Acl::world(entry.perms)).then(|| letters(entry.perms))
 }
 
-fn after(words: &mut Words) -> Clear<Option<PageEnd>> {
-    if !words.takes("after") {
+fn after(words: &mut Words) -> Parsed<Option<PageEnd>> {
+    if !words.accept("after") {
         return Ok(None);
     }
     let name = words.word("a name")?;
@@ -137,13 +137,13 @@ fn after(words: &mut Words) -> Clear<Option<PageEnd>> {
     Ok(Some(PageEnd { zxid, name }))
 }
 
-fn part(words: &mut Words) -> Clear<MultiReadOp> {
+fn part(words: &mut Words) -> Parsed<MultiReadOp> {
     let verb = words.word("a part of reads")?;
     let path = words.word("a path")?;
     match verb.as_str() {
         "get" => Ok(MultiReadOp::GetData { path }),
         "ls" => Ok(MultiReadOp::GetChildren { path }),
-        _ => unclear(format_args!("reads have no {verb:?}")),
+        _ => invalid(format_args!("reads have no {verb:?}")),
     }
 }
 

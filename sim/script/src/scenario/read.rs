@@ -1,12 +1,13 @@
 //! Scenarios from text.
 
-use super::{Anchored, Expect, Fact, Scenario, Verdict, What, actions, requests};
-use crate::fault::Strike;
+use super::compat;
+use super::{Anchored, Expect, Fact, Scenario, Verdict, What, requests};
+use crate::fault::Injection;
 use crate::names::{client_name, server_name};
 use crate::options::Profile;
-use crate::scenario::words::{Clear, Unclear, Words, duration, numbered, unclear};
 use crate::script::{Op, Script};
 use crate::settings::Settings;
+use crate::words::{Parsed, SyntaxError, Words, duration, invalid, numbered};
 use serde_json::Value;
 use sim_core::internal::{Domain, NoiseRules, Rule};
 
@@ -36,7 +37,7 @@ impl Scenario {
                 profile: Profile::Swarm,
                 knobs: Settings::default(),
                 ops: Vec::new(),
-                strikes: Vec::new(),
+                faults: Vec::new(),
                 noise: NoiseRules::silent(),
             },
             anchored: Vec::new(),
@@ -46,11 +47,11 @@ impl Scenario {
         for (number, line) in (1..).zip(text.lines()) {
             scenario
                 .read_line(line.trim())
-                .map_err(|Unclear(what)| ReadError { line: number, what })?;
+                .map_err(|SyntaxError(what)| ReadError { line: number, what })?;
         }
         scenario.knows_everybody()?;
         scenario.script.ops.sort_by_key(|op| op.at);
-        scenario.script.strikes.sort_by_key(|strike| strike.at);
+        scenario.script.faults.sort_by_key(|injection| injection.at);
         Ok(scenario)
     }
 
@@ -58,15 +59,15 @@ impl Scenario {
     fn knows_everybody(&self) -> Result<(), ReadError> {
         let knobs = &self.script.knobs;
         let asking = self.script.ops.iter().map(|op| op.client);
-        let done = self.script.strikes.iter().map(|strike| &strike.action);
+        let done = self.script.faults.iter().map(|injection| &injection.fault);
         let (mut clients, mut actions) = (asking.collect::<Vec<_>>(), done.collect::<Vec<_>>());
         for anchored in &self.anchored {
             match &anchored.what {
                 What::Ask { client, .. } => clients.push(*client),
-                What::Do(action) => actions.push(action),
+                What::Do(fault) => actions.push(fault),
             }
         }
-        let servers = actions.iter().flat_map(|action| action.servers());
+        let servers = actions.iter().flat_map(|fault| fault.servers());
         let stranger = if let Some(client) = clients.iter().find(|client| **client >= knobs.clients)
         {
             client_name(*client)
@@ -81,7 +82,7 @@ impl Scenario {
         })
     }
 
-    fn read_line(&mut self, line: &str) -> Clear<()> {
+    fn read_line(&mut self, line: &str) -> Parsed<()> {
         if let Some(title) = line.strip_prefix('#') {
             self.title.push(title.trim().to_owned());
             return Ok(());
@@ -95,7 +96,7 @@ impl Scenario {
             "seed" => self.read_seed(rest),
             "at" | "when" => {
                 let Some((moment, what)) = rest.split_once(": ") else {
-                    return unclear("a colon and what happens then are missing");
+                    return invalid("a colon and what happens then are missing");
                 };
                 if verb == "at" {
                     self.read_at(moment, what)
@@ -111,11 +112,11 @@ impl Scenario {
                 words.end()
             }
             "expect" => self.read_expect(rest),
-            _ => unclear(format_args!("no line begins with {verb:?}")),
+            _ => invalid(format_args!("no line begins with {verb:?}")),
         }
     }
 
-    fn read_ensemble(&mut self, rest: &str) -> Clear<()> {
+    fn read_ensemble(&mut self, rest: &str) -> Parsed<()> {
         let words = &mut Words::of(rest)?;
         let servers: usize = words.number("number of servers")?;
         words.expect("servers")?;
@@ -123,34 +124,38 @@ impl Scenario {
         words.expect("clients")?;
         words.end()?;
         if servers == 0 || servers + clients > MACHINES_MAX {
-            return unclear(format_args!("1 to {MACHINES_MAX} servers and clients"));
+            return invalid(format_args!("1 to {MACHINES_MAX} servers and clients"));
         }
         self.script.knobs.servers = servers;
         self.script.knobs.clients = clients;
         Ok(())
     }
 
-    fn read_knob(&mut self, rest: &str) -> Clear<()> {
+    fn read_knob(&mut self, rest: &str) -> Parsed<()> {
         let Some((name, value)) = rest.split_once(" = ") else {
-            return unclear("a knob has a name, ` = ` and a value");
+            return invalid("a knob has a name, ` = ` and a value");
         };
-        let value: Value = from_json(value)?;
+        let Some(name) = compat::knob_name(name) else {
+            return Ok(());
+        };
+        let mut value: Value = from_json(value)?;
+        compat::upgrade_knob(name, &mut value);
         let knobs = serde_json::to_value(&self.script.knobs).expect("knobs are plain data");
         let Value::Object(mut knobs) = knobs else {
             unreachable!("knobs have names");
         };
         if knobs.insert(name.to_owned(), value).is_none() {
             let names: Vec<&String> = knobs.keys().filter(|known| *known != name).collect();
-            return unclear(format_args!(
+            return invalid(format_args!(
                 "there is no knob {name:?}; there are {names:?}"
             ));
         }
         self.script.knobs = serde_json::from_value(Value::Object(knobs))
-            .or_else(|error| unclear(format_args!("{name}: {error}")))?;
+            .or_else(|error| invalid(format_args!("{name}: {error}")))?;
         Ok(())
     }
 
-    fn read_noise(&mut self, rest: &str) -> Clear<()> {
+    fn read_noise(&mut self, rest: &str) -> Parsed<()> {
         let (name, rule) = rest.split_once(' ').unwrap_or((rest, "\"on\""));
         let domain: Domain = from_json(&format!("{name:?}"))?;
         let rule: Rule = from_json(rule)?;
@@ -161,7 +166,7 @@ impl Scenario {
         Ok(())
     }
 
-    fn read_seed(&mut self, rest: &str) -> Clear<()> {
+    fn read_seed(&mut self, rest: &str) -> Parsed<()> {
         let words = &mut Words::of(rest)?;
         self.script.seed = words.number("seed")?;
         if !words.is_at_end() {
@@ -170,20 +175,20 @@ impl Scenario {
         words.end()
     }
 
-    fn read_at(&mut self, moment: &str, what: &str) -> Clear<()> {
+    fn read_at(&mut self, moment: &str, what: &str) -> Parsed<()> {
         let at = duration(moment.trim())?;
         match read_what(what)? {
             What::Ask { client, ask } => self.script.ops.push(Op { at, client, ask }),
-            What::Do(action) => self.script.strikes.push(Strike {
+            What::Do(fault) => self.script.faults.push(Injection {
                 at,
-                action,
-                fault: None,
+                fault,
+                kind: None,
             }),
         }
         Ok(())
     }
 
-    fn read_when(&mut self, moment: &str, what: &str) -> Clear<()> {
+    fn read_when(&mut self, moment: &str, what: &str) -> Parsed<()> {
         let words = &mut Words::of(moment)?;
         let fact = Fact::read(words)?;
         words.end()?;
@@ -192,7 +197,7 @@ impl Scenario {
         Ok(())
     }
 
-    fn read_expect(&mut self, rest: &str) -> Clear<()> {
+    fn read_expect(&mut self, rest: &str) -> Parsed<()> {
         let (verdict, rule) = rest.split_once(' ').unwrap_or((rest, ""));
         let verdict: Verdict = from_json(&format!("{verdict:?}"))?;
         self.expect = match verdict {
@@ -211,21 +216,24 @@ impl Scenario {
     }
 }
 
-fn read_what(line: &str) -> Clear<What> {
-    let words = &mut Words::of(if line.starts_with("do ") { "do" } else { line })?;
+fn read_what(line: &str) -> Parsed<What> {
+    if let Some(json) = line.strip_prefix("do ") {
+        return compat::fault(json).map(What::Do);
+    }
+    let words = &mut Words::of(line)?;
     let first = line.split(' ').next().unwrap_or_default();
-    if let Ok(client) = numbered(first, 'c') {
+    if let Ok(client) = numbered(first, "c") {
         words.next();
         let ask = requests::read(words)?;
         words.end()?;
         return Ok(What::Ask { client, ask });
     }
-    actions::read(words, line).map(What::Do)
+    line.parse().map(What::Do)
 }
 
-fn from_json<T: serde::de::DeserializeOwned>(text: &str) -> Clear<T> {
+fn from_json<T: serde::de::DeserializeOwned>(text: &str) -> Parsed<T> {
     // Through `Value`, so that each type's deserialiser is compiled only once.
     serde_json::from_str(text)
         .and_then(serde_json::from_value)
-        .or_else(|error| unclear(format_args!("{text}: {error}")))
+        .or_else(|error| invalid(format_args!("{text}: {error}")))
 }

@@ -1,8 +1,8 @@
 //! What clients ask for, in words.
 
 use super::rare;
-use crate::scenario::words::{Clear, Quoted, Unclear, Word, Words, unclear};
 use crate::script::Ask;
+use crate::words::{Parsed, Quoted, SyntaxError, Word, Words, invalid};
 use client_core::{AddWatchMode, ClientRequest, Create, CreateMode, CreateReply, MultiOp, Watcher};
 use zk_types::{Acl, Perms};
 
@@ -10,7 +10,7 @@ use zk_types::{Acl, Perms};
 const REPEATED_BYTES_MIN: usize = 40;
 
 /// Reads what a client asks for.
-pub(super) fn read(words: &mut Words) -> Clear<Ask> {
+pub(super) fn read(words: &mut Words) -> Parsed<Ask> {
     let verb = words.word("what is asked for")?;
     let request = match verb.as_str() {
         "close" => return Ok(Ask::Close),
@@ -41,7 +41,7 @@ pub(super) fn read(words: &mut Words) -> Clear<Ask> {
         },
         "watch" => ClientRequest::AddWatch {
             path: words.word("a path")?,
-            mode: if words.takes("recursive") {
+            mode: if words.accept("recursive") {
                 AddWatchMode::PersistentRecursive
             } else {
                 AddWatchMode::Persistent
@@ -62,7 +62,7 @@ pub(super) fn read(words: &mut Words) -> Clear<Ask> {
             let mut parts = Vec::new();
             while !words.is_at_end() {
                 parts.push(part(words)?);
-                if !words.takes(";") {
+                if !words.accept(";") {
                     break;
                 }
             }
@@ -70,7 +70,7 @@ pub(super) fn read(words: &mut Words) -> Clear<Ask> {
         }
         other => match rare::read(other, words)? {
             Some(request) => request,
-            None => return unclear(format_args!("no client asks for {verb:?}")),
+            None => return invalid(format_args!("no client asks for {verb:?}")),
         },
     };
     Ok(Ask::Request(request))
@@ -136,25 +136,27 @@ pub(super) fn print(ask: &Ask) -> Result<String, String> {
     clippy::wildcard_enum_match_arm,
     reason = "a word that does not fit ends the list"
 )]
-fn create(words: &mut Words) -> Clear<Create> {
+fn create(words: &mut Words) -> Parsed<Create> {
     let path = words.word("a path")?;
     let data = data(words)?;
     let mut mode = CreateMode::Persistent;
     let mut reply = CreateReply::Path;
     loop {
         mode = match mode {
-            _ if words.takes("stat") => {
+            _ if words.accept("stat") => {
                 reply = CreateReply::PathAndStat;
                 mode
             }
-            CreateMode::Persistent if words.takes("ephemeral") => CreateMode::Ephemeral,
-            CreateMode::Persistent if words.takes("container") => CreateMode::Container,
-            CreateMode::Persistent if words.takes("ttl") => {
+            CreateMode::Persistent if words.accept("ephemeral") => CreateMode::Ephemeral,
+            CreateMode::Persistent if words.accept("container") => CreateMode::Container,
+            CreateMode::Persistent if words.accept("ttl") => {
                 CreateMode::Ttl(words.number("milliseconds")?)
             }
-            CreateMode::Persistent if words.takes("sequential") => CreateMode::PersistentSequential,
-            CreateMode::Ephemeral if words.takes("sequential") => CreateMode::EphemeralSequential,
-            CreateMode::Ttl(ms) if words.takes("sequential") => CreateMode::TtlSequential(ms),
+            CreateMode::Persistent if words.accept("sequential") => {
+                CreateMode::PersistentSequential
+            }
+            CreateMode::Ephemeral if words.accept("sequential") => CreateMode::EphemeralSequential,
+            CreateMode::Ttl(ms) if words.accept("sequential") => CreateMode::TtlSequential(ms),
             _ => break,
         };
     }
@@ -188,7 +190,7 @@ fn print_create(create: &Create) -> Result<String, String> {
     Ok(format!("create {} {data}{mode}{reply}", word(&create.path)))
 }
 
-fn part(words: &mut Words) -> Clear<MultiOp> {
+fn part(words: &mut Words) -> Parsed<MultiOp> {
     let verb = words.word("a part of a multi")?;
     Ok(match verb.as_str() {
         "create" => MultiOp::Create(create(words)?),
@@ -205,7 +207,7 @@ fn part(words: &mut Words) -> Clear<MultiOp> {
             path: words.word("a path")?,
             version: version(words)?,
         },
-        _ => return unclear(format_args!("a multi has no {verb:?}")),
+        _ => return invalid(format_args!("a multi has no {verb:?}")),
     })
 }
 
@@ -229,8 +231,8 @@ fn print_part(part: &MultiOp) -> Result<String, String> {
     })
 }
 
-pub(super) fn version(words: &mut Words) -> Clear<Option<i32>> {
-    if words.takes("version") {
+pub(super) fn version(words: &mut Words) -> Parsed<Option<i32>> {
+    if words.accept("version") {
         words.number("version").map(Some)
     } else {
         Ok(None)
@@ -242,7 +244,7 @@ pub(super) fn print_version(version: Option<i32>) -> String {
 }
 
 fn watch(words: &mut Words) -> Option<Watcher> {
-    words.takes("watching").then_some(Watcher::Own)
+    words.accept("watching").then_some(Watcher::Own)
 }
 
 fn print_watch(watch: Option<Watcher>) -> Result<&'static str, String> {
@@ -254,21 +256,21 @@ fn print_watch(watch: Option<Watcher>) -> Result<&'static str, String> {
 }
 
 /// `null`, `"bytes"` or `"bytes" times 9`.
-fn data(words: &mut Words) -> Clear<Option<Vec<u8>>> {
+fn data(words: &mut Words) -> Parsed<Option<Vec<u8>>> {
     match words.next() {
         Some(Word::Plain(word)) if word == "null" => Ok(None),
         Some(Word::Quoted(bytes)) => {
-            let times = if words.takes("times") {
+            let times = if words.accept("times") {
                 words.number("count")?
             } else {
                 1
             };
             if bytes.len().saturating_mul(times) > 1 << 20 {
-                return Err(Unclear("no node holds so much".to_owned()));
+                return Err(SyntaxError("no node holds so much".to_owned()));
             }
             Ok(Some(bytes.repeat(times)))
         }
-        _ => unclear("data are null or stand in quotation marks"),
+        _ => invalid("data are null or stand in quotation marks"),
     }
 }
 

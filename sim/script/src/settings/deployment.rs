@@ -2,7 +2,6 @@
 
 use super::{FaultKind, MemberLists, Settings};
 use crate::draws::Stream;
-use crate::fault::mishap::MishapKind;
 use crate::settings::security::PeerAuth;
 use serde::{Deserialize, Serialize};
 use sim_core::internal::Rng;
@@ -49,8 +48,7 @@ impl Settings {
         use Layout::{Copy, Firewall, Move, MovingPorts, Names, TwoNetworks, Wildcards};
         let rng = &mut Rng::new(seed, Stream::Swarm, KNOBS);
         self.deployment.is_writable = rng.percent(60);
-        let is_other =
-            |(fault, _): &(FaultKind, u32)| *fault != FaultKind::Mishap(MishapKind::Members);
+        let is_other = |(fault, _): &(FaultKind, u32)| *fault != FaultKind::Reconfig;
         let is_majority = self.voters() >= 3 && self.weights.is_empty() && self.groups == 1;
         if !is_majority || !self.faults.iter().any(is_other) || !rng.percent(25) {
             return;

@@ -1,7 +1,6 @@
 //! Digest comparison and scrubbing, and the runs in which a server may diverge.
 
-use super::{DiskFault, FaultKind, Rollout, Settings};
-use crate::fault::mishap::MishapKind;
+use super::{FaultKind, Rollout, Settings};
 use crate::settings::apart::Apart;
 use sim_core::internal::Micros;
 
@@ -23,7 +22,7 @@ impl Settings {
         let corrupts = |(fault, _): &(FaultKind, u32)| {
             matches!(
                 fault,
-                FaultKind::Rot | FaultKind::Disk(DiskFault::BadSector | DiskFault::CutSnapshot)
+                FaultKind::BitFlip | FaultKind::BadSector | FaultKind::TruncatedSnapshot
             )
         };
         let rng = &mut Apart::Scrubbing.rng(seed);
@@ -35,7 +34,7 @@ impl Settings {
         let interval = (self.safety / rng.range(2, 8)).min(SCRUB_INTERVAL_MAX);
         self.scrub_interval = rng.percent(share).then_some(interval);
         // Few runs can have it, so most of those do.
-        let misapply = FaultKind::Mishap(MishapKind::Misapply);
+        let misapply = FaultKind::Misapply;
         self.faults.retain(|(fault, _)| *fault != misapply);
         let weight = self.faults.iter().map(|(_, weight)| weight).sum::<u32>() / 6;
         if may_diverge && self.tolerates_divergence() && weight > 0 && rng.percent(70) {

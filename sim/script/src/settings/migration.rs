@@ -2,7 +2,6 @@
 
 use super::{FaultKind, Settings};
 use crate::draws::Stream;
-use crate::fault::mishap::MishapKind;
 use crate::names::Machine;
 use crate::options::Profile;
 use serde::{Deserialize, Serialize};
@@ -146,9 +145,9 @@ pub fn settings(seed: u64) -> Settings {
 /// The model of Apache has no reconfiguration, and no defence against clients that break the protocol.
 fn is_supported(fault: FaultKind) -> bool {
     let unsupported = [
-        FaultKind::Nonsense,
-        FaultKind::Rudeness,
-        FaultKind::Mishap(MishapKind::Members),
+        FaultKind::MalformedTraffic,
+        FaultKind::MisbehavingClients,
+        FaultKind::Reconfig,
     ];
     !unsupported.contains(&fault)
 }

@@ -2,7 +2,6 @@
 //! their smallest or largest values.
 
 use super::{FaultKind, Settings};
-use crate::fault::mishap::MishapKind;
 use crate::options::Profile;
 use crate::settings::apart::Apart;
 use sim_core::internal::Micros;
@@ -44,9 +43,34 @@ impl Settings {
         if self.faults.is_empty() {
             return;
         }
-        for kind in MishapKind::ALL {
-            if rng.percent(share) && kind.makes_sense(self.servers, self.demands_proof) {
-                let fault = FaultKind::Mishap(kind);
+        for fault in [
+            FaultKind::SlowPeer,
+            FaultKind::BandwidthCap,
+            FaultKind::Swizzle,
+            FaultKind::Bridge,
+            FaultKind::Ring,
+            FaultKind::CutOneWay,
+            FaultKind::Fin,
+            FaultKind::HalfOpen,
+            FaultKind::ConnectRefused,
+            FaultKind::ConnectHangs,
+            FaultKind::BackPressure,
+            FaultKind::NameLost,
+            FaultKind::NameChanged,
+            FaultKind::VmMigration,
+            FaultKind::PauseOfAll,
+            FaultKind::SlowCpu,
+            FaultKind::LeapSecond,
+            FaultKind::FrozenWall,
+            FaultKind::ChangedLimits,
+            FaultKind::ReconnectHerd,
+            FaultKind::SessionStorm,
+            FaultKind::WatchAvalanche,
+            FaultKind::Pipeline,
+            FaultKind::Reconfig,
+            FaultKind::Misapply,
+        ] {
+            if rng.percent(share) && fault.fits(self) {
                 self.faults.push((fault, fault.weight()));
             }
         }

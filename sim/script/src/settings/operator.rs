@@ -2,7 +2,6 @@
 
 use super::{FaultKind, Settings};
 use crate::draws::Stream;
-use crate::fault::mishap::MishapKind;
 use sim_core::internal::Rng;
 
 /// The number of servers: mostly enough to replace one.
@@ -19,7 +18,7 @@ pub fn servers(seed: u64) -> usize {
 impl Settings {
     /// Leaves reconfigurations to the operator. In a few runs they are disabled.
     pub fn hand_to_operator(&mut self, seed: u64) {
-        let by_nemesis = FaultKind::Mishap(MishapKind::Members);
+        let by_nemesis = FaultKind::Reconfig;
         self.faults.retain(|(fault, _)| *fault != by_nemesis);
         let rng = &mut Rng::new(seed, Stream::Operator, 2);
         self.reconfigures = rng.percent(95);

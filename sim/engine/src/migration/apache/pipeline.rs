@@ -1,9 +1,9 @@
 //! The old leader's sessions, and the requests that wait for a quorum.
 
 use super::{Apache, ApacheEvent};
+use crate::event::OperatorEvent;
 use crate::host::Context;
 use crate::migration::apache::state::Logged;
-use crate::migration::operator::OperatorEvent;
 use ops_core::finish::CUTOVER_ZNODE;
 use sim_core::internal::{ConnNumber, Micros, START_WALL_MS};
 use sim_oracles::violation::Violation;

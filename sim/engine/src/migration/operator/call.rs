@@ -1,6 +1,6 @@
 //! One connection of `vivarium migrate finish`: a four-letter word, or a session with a single request.
 
-use crate::world::World;
+use crate::handle::Handle;
 use ops_core::finish::{CUTOVER_ZNODE, Identity, Input, Output, Write, WriteError};
 use sim_core::internal::{Micros, Side, SocketEvent, SocketIo};
 use sim_oracles::wire::Tap;
@@ -38,18 +38,18 @@ impl Call {
         }
     }
 
-    pub(super) fn told(&mut self, told: SocketEvent, world: &mut World) {
+    pub(super) fn told(&mut self, told: SocketEvent, cx: &mut Handle<'_>) {
         let mut out = Vec::new();
         match (told.io, &self.request) {
-            (SocketIo::Closed, _) => self.ends_at = world.queue.now(),
+            (SocketIo::Closed, _) => self.ends_at = cx.env.queue.now(),
             (SocketIo::Connected, Output::Ask { word, .. }) => out.extend(word.bytes()),
             (SocketIo::Bytes(bytes), Output::Ask { .. }) => self.received.extend(bytes),
             (SocketIo::Connected, _) => {
-                let server = world.net.ends(told.conn).map_or(0, |(_, to, _)| to);
-                self.tap = Some(world.taps.len());
-                world
+                let server = cx.env.net.ends(told.conn).map_or(0, |(_, to, _)| to);
+                self.tap = Some(cx.env.taps.len());
+                cx.env
                     .taps
-                    .push(Tap::without_manners(world.clients.len(), server));
+                    .push(Tap::without_manners(cx.env.settings.clients, server));
                 ConnectRequest {
                     last_zxid_seen: Zxid::ZERO,
                     timeout_ms: 1_000,
@@ -59,19 +59,19 @@ impl Call {
                 }
                 .encode(&mut out);
             }
-            (SocketIo::Bytes(bytes), _) => self.on_bytes(&bytes, &mut out, world),
+            (SocketIo::Bytes(bytes), _) => self.on_bytes(&bytes, &mut out, cx),
             (SocketIo::Accepted(_) | SocketIo::Sent(_), _) => {}
         }
         if let Some(tap) = self.tap {
-            let when = (world.trace_hash.events(), world.queue.now());
-            world.taps[tap]
+            let when = (cx.env.trace_hash.events(), cx.env.queue.now());
+            cx.env.taps[tap]
                 .up(when, &out)
                 .expect("the operator sends frames");
         }
-        world.net.send(told.conn, Side::Dialler, out);
+        cx.env.net.send(told.conn, Side::Dialler, out);
     }
 
-    fn on_bytes(&mut self, mut bytes: &[u8], out: &mut Vec<u8>, world: &mut World) {
+    fn on_bytes(&mut self, mut bytes: &[u8], out: &mut Vec<u8>, cx: &mut Handle<'_>) {
         while let Some(Incoming::Frame(frame)) =
             self.frames.next(&mut bytes).expect("servers send frames")
         {
@@ -88,8 +88,8 @@ impl Call {
             let response = ConnectResponse::decode(frame).expect("servers answer handshakes");
             let mut framed = Vec::new();
             response.encode(&mut framed);
-            let tap = &mut world.taps[self.tap.expect("the connection is up")];
-            let when = (world.trace_hash.events(), world.queue.now());
+            let tap = &mut cx.env.taps[self.tap.expect("the connection is up")];
+            let when = (cx.env.trace_hash.events(), cx.env.queue.now());
             tap.down(when, &framed).expect("it was just encoded");
             if !response.is_refusal() {
                 self.session = Some(response.session);

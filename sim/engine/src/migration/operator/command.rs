@@ -1,10 +1,10 @@
 //! One process of `vivarium migrate finish`: the real machine, with its I/O on the simulated network.
 
 use super::{OperatorEvent, note};
+use crate::handle::Handle;
 use crate::migration::apache::Apache;
 use crate::migration::operator::arguments::resolve;
 use crate::migration::operator::call::Call;
-use crate::world::World;
 use ops_core::finish::{Error, Finish, Input, Options, Output, Write};
 use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent};
 use sim_oracles::collections::SortedMap;
@@ -42,17 +42,17 @@ impl Command {
         self.calls.contains_key(&conn)
     }
 
-    pub(super) fn told(&mut self, told: SocketEvent, world: &mut World) {
+    pub(super) fn told(&mut self, told: SocketEvent, cx: &mut Handle<'_>) {
         let call = self
             .calls
             .get_mut(&told.conn)
             .expect("the command owns the connection");
-        call.told(told, world);
+        call.told(told, cx);
     }
 
-    pub(super) fn kill(self, world: &mut World) {
+    pub(super) fn kill(self, cx: &mut Handle<'_>) {
         for conn in self.calls.into_keys() {
-            world.net.close(conn, Side::Dialler);
+            cx.env.net.close(conn, Side::Dialler);
         }
     }
 
@@ -61,14 +61,14 @@ impl Command {
         &mut self,
         (node, apache): (Node, &Apache),
         rng: &mut Rng,
-        world: &mut World,
+        cx: &mut Handle<'_>,
     ) -> Result<Option<Result<(), Error>>, Violation> {
-        let now = world.queue.now();
+        let now = cx.env.queue.now();
         let calls = std::mem::take(&mut self.calls).into_iter();
         let (ended, open): (SortedMap<_, _>, _) = calls.partition(|(_, call)| call.ends_at <= now);
         self.calls = open;
         for (conn, call) in ended {
-            world.net.close(conn, Side::Dialler);
+            cx.env.net.close(conn, Side::Dialler);
             let input = call.into_input(self.phrases_only);
             self.machine.handle(Instant::from_micros(now), input);
         }
@@ -78,7 +78,7 @@ impl Command {
             let server = match &output {
                 Output::Finished(result) => return Ok(Some(result.clone())),
                 Output::Progress(words) => {
-                    note(&format!("reads: {words}"), world);
+                    note(&format!("reads: {words}"), cx);
                     continue;
                 }
                 Output::Ask { server, .. } | Output::Identify { server } => server,
@@ -93,7 +93,7 @@ impl Command {
                 }
                 _ => unreachable!("the machine has no other output"),
             };
-            let conn = world.net.dial(node, resolve(server, apache), Port::Client);
+            let conn = cx.env.net.dial(node, resolve(server, apache), Port::Client);
             self.calls.insert(conn, Call::new(output, now));
         }
         let calls = self.calls.values().map(|call| call.ends_at);
@@ -102,7 +102,9 @@ impl Command {
             .min();
         if let Some(due) = due.filter(|due| self.wakes_at != Some(*due)) {
             self.wakes_at = Some(due);
-            world.queue.at(due, OperatorEvent::Wake(self.number).into());
+            cx.env
+                .queue
+                .at(due, OperatorEvent::Wake(self.number).into());
         }
         Ok(None)
     }

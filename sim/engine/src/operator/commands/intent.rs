@@ -2,9 +2,9 @@
 
 use super::role_of;
 use crate::operator::id_of;
-use crate::operator::reconfig_oracle::one_line;
 use ops_core::members::Command;
 use sim_core::internal::Rng;
+use sim_oracles::reconfig::one_line;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::members::address;

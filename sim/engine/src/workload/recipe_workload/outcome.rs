@@ -1,28 +1,29 @@
 //! What clients know when everything has healed, compared with the tree of a server.
 
+use crate::ensemble::Ensemble;
 use crate::host::Host;
+use crate::workload::Workload;
 use crate::workload::recipe_client::{COUNTER, Play, Player, TREE};
-use crate::world::World;
 use recipes::Form;
 use sim_script::names::client_name;
 use zk_types::Zxid;
 
-impl World {
+impl Workload {
     /// Where a cache or a counter differs from the tree. The servers agree on the tree.
-    pub(super) fn difference_from_the_tree(&self) -> Option<String> {
+    pub(super) fn difference_from_the_tree(&self, ensemble: &Ensemble) -> Option<String> {
         let play = self.clients.first()?.player.as_ref()?.play();
         if let Play::Mirror(depth) = play {
-            self.stale_cache(depth)
+            self.stale_cache(depth, ensemble)
         } else if let Play::Counter(form) = play {
-            self.wrong_counter(form)
+            self.wrong_counter(form, ensemble)
         } else {
             None
         }
     }
 
-    fn stale_cache(&self, depth: usize) -> Option<String> {
+    fn stale_cache(&self, depth: usize, ensemble: &Ensemble) -> Option<String> {
         let paths = TREE.iter().filter(|(_, at)| *at <= depth);
-        let expected = paths.filter_map(|(path, _)| Some((*path, self.stored(path)?)));
+        let expected = paths.filter_map(|(path, _)| Some((*path, self.stored(path, ensemble)?)));
         let expected: Vec<_> = expected.collect();
         self.clients.iter().find_map(|client| {
             let known = client.player.as_ref()?.complete_cache().map(|cache| {
@@ -37,9 +38,9 @@ impl World {
     }
 
     /// Reads the counter as kazoo and Curator do, without the recipe's own reader.
-    fn wrong_counter(&self, form: Form) -> Option<String> {
+    fn wrong_counter(&self, form: Form, ensemble: &Ensemble) -> Option<String> {
         let highest = *self.recipe_workload.counted.last()?;
-        let (_, data) = self.stored(COUNTER).unwrap_or_default();
+        let (_, data) = self.stored(COUNTER, ensemble).unwrap_or_default();
         let number = if form == Form::Int {
             data[..]
                 .try_into()
@@ -60,8 +61,8 @@ impl World {
     }
 
     /// The last change of a node, and its data.
-    fn stored(&self, path: &str) -> Option<(Zxid, Vec<u8>)> {
-        let tree = self.hosts.iter().find_map(Host::replica)?.tree();
+    fn stored(&self, path: &str, ensemble: &Ensemble) -> Option<(Zxid, Vec<u8>)> {
+        let tree = ensemble.hosts.iter().find_map(Host::replica)?.tree();
         let (data, stat) = tree.get_data(path, &[]).ok()?;
         Some((
             stat.mzxid,

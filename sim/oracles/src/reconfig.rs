@@ -1,19 +1,18 @@
 //! The members change only as valid requests ask.
 
-use crate::host::Host;
-use crate::world::World;
-use sim_oracles::collections::SortedSet;
-use sim_oracles::rule::Rule;
-use sim_oracles::violation::Violation;
+use crate::collections::SortedSet;
+use crate::rule::Rule;
+use crate::violation::Violation;
 use sim_script::members::listed;
 use sim_script::names::{server_name, zxid_name};
+use sim_script::settings::Settings;
 use zk_types::Membership;
 
 /// The version that clients see for the members of the config files.
-pub(super) const FIRST_VERSION: u64 = 1 << 32;
+pub const FIRST_VERSION: u64 = 1 << 32;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct ReconfigOracle {
+pub struct ReconfigOracle {
     requests: Vec<ValidRequest>,
     /// The versions that were checked.
     checked: SortedSet<u64>,
@@ -35,11 +34,11 @@ struct ValidRequest {
 
 /// The number of a valid request.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct RequestId(usize);
+pub struct RequestId(usize);
 
 impl ReconfigOracle {
     /// A valid request is sent, to change the members of version `base` to `next`.
-    pub(super) fn sent(&mut self, base: u64, next: Membership) -> RequestId {
+    pub fn sent(&mut self, base: u64, next: Membership) -> RequestId {
         let is_open = self.replaced.last().is_none_or(|last| *last < base);
         self.requests.push(ValidRequest {
             base,
@@ -50,7 +49,7 @@ impl ReconfigOracle {
     }
 
     /// A new ensemble begins with these members.
-    pub(super) fn refounded(&mut self, members: Membership) {
+    pub fn refounded(&mut self, members: Membership) {
         self.requests.push(ValidRequest {
             base: 0,
             next: members,
@@ -58,16 +57,12 @@ impl ReconfigOracle {
         });
     }
 
-    pub(super) fn rejected(&mut self, RequestId(index): RequestId) {
+    pub fn rejected(&mut self, RequestId(index): RequestId) {
         self.requests[index].is_open = false;
     }
 
     /// A request has succeeded, with these members in its reply.
-    pub(super) fn accepted(
-        &mut self,
-        RequestId(index): RequestId,
-        reply: &str,
-    ) -> Result<(), Violation> {
+    pub fn accepted(&mut self, RequestId(index): RequestId, reply: &str) -> Result<(), Violation> {
         let ValidRequest { base, next, .. } = &self.requests[index];
         if !self.replaced.insert(*base) {
             let seen = format!(
@@ -87,44 +82,41 @@ impl ReconfigOracle {
         Err(Rule::RequestedMembers.violated(seen))
     }
 
-    pub(super) fn history(&self) -> &[Membership] {
+    pub fn history(&self) -> &[Membership] {
         &self.history
     }
 
-    pub(super) fn has_open_requests(&self) -> bool {
+    pub fn has_open_requests(&self) -> bool {
         self.requests.iter().any(|request| request.is_open)
     }
-}
 
-impl World {
-    /// Checks each list of members as soon as any server has it, proposed or in force.
-    pub(super) fn check_memberships(&mut self) -> Result<(), Violation> {
-        let oracle = &mut self.operator.oracle;
-        for (server, replica) in self.hosts.iter().map(Host::replica).enumerate() {
-            let Some((current, pending)) = replica.map(|replica| replica.known_members()) else {
+    /// Checks each member list as soon as a server has it, proposed or committed.
+    pub fn check(
+        &mut self,
+        server: usize,
+        current: &Membership,
+        pending: Option<&Membership>,
+        settings: &Settings,
+    ) -> Result<(), Violation> {
+        if current.version() > self.history.last().map_or(0, Membership::version) {
+            self.history.push(current.clone());
+        }
+        for request in &mut self.requests {
+            request.is_open &= current.version() <= request.base;
+        }
+        for members in [Some(current), pending].into_iter().flatten() {
+            let version = members.version();
+            if version == 0 || !self.checked.insert(version) {
                 continue;
-            };
-            if current.version() > oracle.history.last().map_or(0, Membership::version) {
-                oracle.history.push(current.clone());
             }
-            for request in &mut oracle.requests {
-                request.is_open &= current.version() <= request.base;
-            }
-            for members in [Some(current), pending].into_iter().flatten() {
-                let version = members.version();
-                if version == 0 || !oracle.checked.insert(version) {
-                    continue;
-                }
-                let mut requested = oracle.requests.iter().map(|request| &request.next);
-                if !requested.any(|next| is_same(next, members))
-                    && !is_same(&listed(&self.settings), members)
-                {
-                    let seen = format!("{} has {}", server_name(server), one_line(members));
-                    return Err(Rule::RequestedMembers
-                        .violated(seen)
-                        .server(server)
-                        .at(version));
-                }
+            let mut requested = self.requests.iter().map(|request| &request.next);
+            if !requested.any(|next| is_same(next, members)) && !is_same(&listed(settings), members)
+            {
+                let seen = format!("{} has {}", server_name(server), one_line(members));
+                return Err(Rule::RequestedMembers
+                    .violated(seen)
+                    .server(server)
+                    .at(version));
             }
         }
         Ok(())
@@ -136,6 +128,6 @@ fn is_same(one: &Membership, other: &Membership) -> bool {
     one.iter().eq(other.iter())
 }
 
-pub(super) fn one_line(members: &impl ToString) -> String {
+pub fn one_line(members: &impl ToString) -> String {
     members.to_string().replace('\n', ",")
 }

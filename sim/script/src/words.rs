@@ -5,31 +5,32 @@ use core::str::FromStr;
 use sim_core::internal::Micros;
 
 /// Why a line says nothing.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Unclear(pub(super) String);
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct SyntaxError(pub(crate) String);
 
-pub(super) type Clear<T> = Result<T, Unclear>;
+pub(crate) type Parsed<T> = Result<T, SyntaxError>;
 
-pub(super) fn unclear<T>(what: impl fmt::Display) -> Clear<T> {
-    Err(Unclear(what.to_string()))
+pub(crate) fn invalid<T>(what: impl fmt::Display) -> Parsed<T> {
+    Err(SyntaxError(what.to_string()))
 }
 
 /// A word, or what stands between quotation marks.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Word {
+pub(crate) enum Word {
     Plain(String),
     Quoted(Vec<u8>),
 }
 
 /// The words of a line that are not yet taken.
 #[derive(Clone, Debug)]
-pub(super) struct Words {
+pub struct Words {
     words: Vec<Word>,
     taken: usize,
 }
 
 impl Words {
-    pub(super) fn of(line: &str) -> Clear<Self> {
+    pub(crate) fn of(line: &str) -> Parsed<Self> {
         let mut words = Vec::new();
         let mut rest = line.trim_start();
         while !rest.is_empty() {
@@ -50,79 +51,87 @@ impl Words {
         Ok(Words { words, taken: 0 })
     }
 
-    pub(super) fn next(&mut self) -> Option<Word> {
+    pub(crate) fn next(&mut self) -> Option<Word> {
         let word = self.words.get(self.taken).cloned();
         self.taken += usize::from(word.is_some());
         word
     }
 
     /// The next word; `what` names the word in an error.
-    pub(super) fn word(&mut self, what: &str) -> Clear<String> {
+    pub(crate) fn word(&mut self, what: &str) -> Parsed<String> {
         match self.next() {
             Some(Word::Plain(word)) => Ok(word),
             Some(Word::Quoted(bytes)) => Ok(String::from_utf8_lossy(&bytes).into_owned()),
-            None => unclear(format_args!("{what} is missing")),
+            None => invalid(format_args!("{what} is missing")),
         }
     }
 
-    /// Takes the next word if it is `wanted`, and returns whether it was.
-    pub(super) fn takes(&mut self, wanted: &str) -> bool {
-        let is_next =
-            matches!(self.words.get(self.taken), Some(Word::Plain(word)) if word == wanted);
+    pub(crate) fn is_next(&self, wanted: &str) -> bool {
+        matches!(self.words.get(self.taken), Some(Word::Plain(word)) if word == wanted)
+    }
+
+    /// Consumes the next word if it is `wanted`.
+    pub(crate) fn accept(&mut self, wanted: &str) -> bool {
+        let is_next = self.is_next(wanted);
         self.taken += usize::from(is_next);
         is_next
     }
 
-    pub(super) fn expect(&mut self, wanted: &str) -> Clear<()> {
-        if self.takes(wanted) {
-            Ok(())
-        } else {
-            unclear(format_args!("{wanted:?} is missing"))
+    pub(crate) fn position(&self) -> usize {
+        self.taken
+    }
+
+    /// Consumes all words of `phrase`.
+    pub(crate) fn expect(&mut self, phrase: &str) -> Parsed<()> {
+        match phrase.split_whitespace().find(|word| !self.accept(word)) {
+            Some(word) => invalid(format_args!("expected `{word}`")),
+            None => Ok(()),
         }
     }
 
-    pub(super) fn number<T: FromStr>(&mut self, what: &str) -> Clear<T> {
+    pub(crate) fn number<T: FromStr>(&mut self, what: &str) -> Parsed<T> {
         let word = self.word(what)?;
         word.parse()
-            .or_else(|_| unclear(format_args!("{word:?} is no {what}")))
+            .or_else(|_| invalid(format_args!("{word:?} is no {what}")))
     }
 
-    pub(super) fn duration(&mut self, what: &str) -> Clear<Micros> {
+    pub(crate) fn duration(&mut self, what: &str) -> Parsed<Micros> {
         duration(&self.word(what)?)
     }
 
     /// `s2` as 1.
-    pub(super) fn server(&mut self) -> Clear<usize> {
-        numbered(&self.word("a server")?, 's')
+    pub(crate) fn server(&mut self) -> Parsed<usize> {
+        numbered(&self.word("a server")?, "s")
     }
 
-    pub(super) fn is_at_end(&self) -> bool {
+    pub(crate) fn is_at_end(&self) -> bool {
         self.taken == self.words.len()
     }
 
     /// Nothing is left.
-    pub(super) fn end(&self) -> Clear<()> {
+    pub(crate) fn end(&self) -> Parsed<()> {
         match self.words.get(self.taken) {
             None => Ok(()),
-            Some(word) => unclear(format_args!("what is {word:?}?")),
+            Some(Word::Plain(word)) => invalid(format_args!("unexpected `{word}`")),
+            Some(Word::Quoted(bytes)) => invalid(format_args!("unexpected {}", Quoted(bytes))),
         }
     }
 }
 
 /// `s2` as 1, for the letter `s`.
-pub(super) fn numbered(word: &str, letter: char) -> Clear<usize> {
+pub(crate) fn numbered(word: &str, letter: &str) -> Parsed<usize> {
     let number = word
         .strip_prefix(letter)
         .and_then(|digits| digits.parse::<usize>().ok());
     match number.and_then(|number| number.checked_sub(1)) {
         Some(index) => Ok(index),
-        None => unclear(format_args!("{word:?} is not {letter}1, {letter}2, …")),
+        None => invalid(format_args!("{word:?} is not {letter}1, {letter}2, …")),
     }
 }
 
 /// `1.5ms`, `20us`, `3s`.
-pub(super) fn duration(word: &str) -> Clear<Micros> {
-    let wrong = || Unclear(format!("{word:?} is no time such as 20us, 1.5ms or 3s"));
+pub(crate) fn duration(word: &str) -> Parsed<Micros> {
+    let wrong = || SyntaxError(format!("{word:?} is no time such as 20us, 1.5ms or 3s"));
     let (number, unit) = if let Some(number) = word.strip_suffix("us") {
         (number, 1)
     } else if let Some(number) = word.strip_suffix("ms") {
@@ -145,7 +154,7 @@ pub(super) fn duration(word: &str) -> Clear<Micros> {
 }
 
 /// A time as [`duration`] reads it.
-pub(super) struct Time(pub(super) Micros);
+pub(crate) struct Time(pub(crate) Micros);
 
 impl fmt::Display for Time {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -165,7 +174,7 @@ impl fmt::Display for Time {
 }
 
 /// Bytes between quotation marks, as [`unquote`] reads them.
-pub(super) struct Quoted<'b>(pub(super) &'b [u8]);
+pub(crate) struct Quoted<'b>(pub(crate) &'b [u8]);
 
 impl fmt::Display for Quoted<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -182,7 +191,7 @@ impl fmt::Display for Quoted<'_> {
 }
 
 /// The bytes before the closing quotation mark, and the text behind the mark.
-fn unquote(text: &str) -> Clear<(Vec<u8>, &str)> {
+fn unquote(text: &str) -> Parsed<(Vec<u8>, &str)> {
     let mut bytes = Vec::new();
     let mut letters = text.char_indices();
     while let Some((at, letter)) = letters.next() {
@@ -192,7 +201,7 @@ fn unquote(text: &str) -> Clear<(Vec<u8>, &str)> {
                 Some((_, 'x')) => {
                     let digits = text.get(at + 2..at + 4).unwrap_or_default();
                     let Ok(byte) = u8::from_str_radix(digits, 16) else {
-                        return unclear(format_args!("\\x{digits} is no byte"));
+                        return invalid(format_args!("\\x{digits} is no byte"));
                     };
                     bytes.push(byte);
                     letters.nth(1);
@@ -205,9 +214,18 @@ fn unquote(text: &str) -> Clear<(Vec<u8>, &str)> {
             _ => bytes.extend_from_slice(letter.encode_utf8(&mut [0; 4]).as_bytes()),
         }
     }
-    unclear("a quotation mark is missing")
+    invalid("a quotation mark is missing")
 }
 
+/// The serde name of a variant without fields.
+pub(crate) fn keyword(value: &impl serde::Serialize) -> String {
+    let name = serde_json::to_value(value).expect("it is plain data");
+    name.as_str().expect("the variant has no fields").to_owned()
+}
+
+pub(crate) fn from_keyword<T: serde::de::DeserializeOwned>(word: &str) -> Parsed<T> {
+    serde_json::from_value(word.into()).or_else(invalid)
+}
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -229,9 +247,9 @@ mod tests {
         let bytes: Vec<u8> = (0..=255).collect();
         let line = format!("a {} b", Quoted(&bytes));
         let mut words = Words::of(&line).expect("words");
-        assert!(words.takes("a"));
+        assert!(words.accept("a"));
         assert_eq!(words.next(), Some(Word::Quoted(bytes)));
-        assert!(words.takes("b") && words.is_at_end());
+        assert!(words.accept("b") && words.is_at_end());
         assert!(Words::of("\"open").is_err());
     }
 }

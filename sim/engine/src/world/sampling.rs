@@ -11,10 +11,10 @@ use zab_core::{LearnerSummary, Role};
 impl World {
     /// Shows the results of a step to the recorder; `all` if the step may have changed any lane.
     pub(crate) fn show(&mut self, all: bool) {
-        let Some(mut recorder) = self.notes.recorder.take() else {
+        let Some(mut recorder) = self.env.notes.recorder.take() else {
             return;
         };
-        let net = &self.net;
+        let net = &self.env.net;
         recorder.sweep(|conn| net.ends(conn).is_none());
         if all {
             recorder.cuts(|from, to, port| net.is_blocked(from, to, port));
@@ -27,17 +27,17 @@ impl World {
         for lane in lanes {
             self.show_lane(lane, &mut recorder);
         }
-        self.notes.recorder = Some(recorder);
+        self.env.notes.recorder = Some(recorder);
     }
 
     fn show_lane(&self, lane: LaneId, recorder: &mut Recorder) {
         let index = usize::from(lane);
-        let servers = self.hosts.len();
-        if let Some(host) = self.hosts.get(index) {
+        let servers = self.ensemble.hosts.len();
+        if let Some(host) = self.ensemble.hosts.get(index) {
             recorder.disk_seen(index, &host.disk);
             let on_disk = recorder.on_disk(index);
             recorder.state(lane, State::Server(Box::new(glance(host, on_disk))));
-        } else if let Some(client) = self.clients.get(index - servers) {
+        } else if let Some(client) = self.workload.clients.get(index - servers) {
             recorder.state(lane, State::Client(SimClient::glance(client)));
         }
     }
@@ -45,8 +45,10 @@ impl World {
     /// Ends the recording, and returns it if the run was recorded.
     pub(crate) fn take_trace(&mut self, violation: Option<&Violation>) -> Option<Box<Trace>> {
         self.show(true);
-        let mut recorder = self.notes.recorder.take()?;
-        Some(Box::new(recorder.finish(violation, &self.oracles.ledger)))
+        let mut recorder = self.env.notes.recorder.take()?;
+        Some(Box::new(
+            recorder.finish(violation, &self.ensemble.oracles.ledger),
+        ))
     }
 }
 

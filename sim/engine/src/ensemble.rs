@@ -1,0 +1,252 @@
+//! The servers of one ensemble, with their addresses and the oracles that check them.
+
+mod addresses;
+mod budget;
+
+use crate::environment::Environment;
+use crate::event::{Event, HostEvent};
+use crate::host::{Context, Host, Refusal, Step, context};
+use crate::net::AddressChanges;
+use replica::Replica;
+use sim_core::internal::{Domain, Micros};
+use sim_oracles::checks::Oracles;
+use sim_oracles::reconfig::ReconfigOracle;
+use sim_oracles::violation::Violation;
+use sim_script::fault::{Crash, CrashKind};
+use sim_script::names::server_name;
+use zab_core::Role;
+use zk_types::Membership;
+
+#[derive(Clone)]
+pub(crate) struct Ensemble {
+    pub(crate) hosts: Vec<Host>,
+    pub(crate) oracles: Oracles,
+    pub(crate) reconfigs: ReconfigOracle,
+    pub(crate) deployment: AddressChanges,
+    /// Whether a disk has lost data that it had reported as durable.
+    has_lying_disk: bool,
+    has_undetectable_damage: bool,
+}
+
+impl Ensemble {
+    pub(crate) fn new(env: &Environment) -> Self {
+        let settings = &env.settings;
+        let mut oracles = Oracles::new(settings);
+        (0..settings.marked).for_each(|server| oracles.marked(server));
+        Ensemble {
+            hosts: (0..settings.servers)
+                .map(|server| Host::new(&env.noise, server, settings))
+                .collect(),
+            oracles,
+            reconfigs: ReconfigOracle::default(),
+            deployment: AddressChanges::default(),
+            has_lying_disk: false,
+            has_undetectable_damage: false,
+        }
+    }
+
+    /// Schedules the first start of every server.
+    pub(crate) fn begin(&self, env: &mut Environment) {
+        for server in 0..self.hosts.len() {
+            let is_late = server + env.settings.late >= self.hosts.len();
+            let latest = if is_late {
+                env.settings.safety / 3
+            } else {
+                env.settings.tick
+            };
+            let delay = env
+                .noise
+                .range(Domain::Start, (server as u64, 0), 0, latest);
+            self.start_after(server, delay, env);
+        }
+    }
+
+    pub(crate) fn is_running(&self, server: usize) -> bool {
+        self.hosts[server].replica().is_some()
+    }
+
+    pub(crate) fn running(&self) -> Vec<usize> {
+        (0..self.hosts.len())
+            .filter(|server| self.is_running(*server))
+            .collect()
+    }
+
+    pub(crate) fn role(&self, server: usize) -> Option<Role> {
+        self.hosts.get(server)?.replica().map(Replica::role)
+    }
+
+    pub(crate) fn is_looking(&self, server: usize) -> bool {
+        self.role(server) == Some(Role::Looking)
+    }
+
+    pub(crate) fn leader(&self) -> Option<usize> {
+        (0..self.hosts.len())
+            .find(|server| matches!(self.role(*server), Some(Role::Leading { .. })))
+    }
+
+    /// The newest committed member list that a running server knows.
+    pub(crate) fn members(&self) -> Membership {
+        let known = self
+            .hosts
+            .iter()
+            .filter_map(Host::replica)
+            .map(|replica| replica.known_members().0);
+        known
+            .max_by_key(|members| members.version())
+            .cloned()
+            .unwrap_or_default()
+    }
+
+    pub(crate) fn handle_event(
+        &mut self,
+        server: usize,
+        process: u64,
+        event: HostEvent,
+        env: &mut Environment,
+    ) -> Result<(), Violation> {
+        if event == HostEvent::Start {
+            return self.start(server, env);
+        }
+        if self.hosts[server].process != process || !self.is_running(server) {
+            return Ok(());
+        }
+        self.step(server, env, |host, cx| match event {
+            HostEvent::Run => host.run(cx),
+            HostEvent::Timer if host.is_timer_current(cx.queue.now()) => host.timer(cx),
+            HostEvent::Timer | HostEvent::Start => Ok(Step::Alive),
+            HostEvent::Disk(lane) => host.disk_done(lane, cx),
+            HostEvent::Resume => {
+                host.resume(cx);
+                Ok(Step::Alive)
+            }
+        })
+    }
+
+    /// Lets a server take one step, and checks the result.
+    pub(crate) fn step(
+        &mut self,
+        server: usize,
+        env: &mut Environment,
+        step: impl FnOnce(&mut Host, &mut Context<'_>) -> Result<Step, Violation>,
+    ) -> Result<(), Violation> {
+        let step = step(&mut self.hosts[server], context!(env, self))?;
+        self.after_step(server, step, env)
+    }
+
+    fn after_step(
+        &mut self,
+        server: usize,
+        step: Step,
+        env: &mut Environment,
+    ) -> Result<(), Violation> {
+        let host = &self.hosts[server];
+        // A server that crashes in the middle of a step had no chance to close anything.
+        let is_open = |conn| step == Step::Alive && host.keeps(conn);
+        self.oracles.check_unauthenticated(server, is_open)?;
+        self.hosts[server].check_step(context!(env, self))?;
+        self.check_addresses(server, env)?;
+        if let Step::Dies(crash) = step {
+            env.count("deaths at an effect");
+            self.stop(server, crash, env);
+        }
+        Ok(())
+    }
+
+    /// Does nothing to a server that is down.
+    pub(crate) fn crash(&mut self, server: usize, crash: Crash, env: &mut Environment) {
+        if self.is_running(server) {
+            self.stop(server, crash, env);
+        }
+    }
+
+    fn stop(&mut self, server: usize, crash: Crash, env: &mut Environment) {
+        self.hosts[server].die(crash, context!(env, self));
+        if let Some(delay) = crash.restart_after {
+            self.start_after(server, delay, env);
+        }
+    }
+
+    pub(crate) fn start_after(&self, server: usize, delay: Micros, env: &mut Environment) {
+        env.queue.after(
+            delay,
+            Event::Host(server, self.hosts[server].process, HostEvent::Start),
+        );
+    }
+
+    fn start(&mut self, server: usize, env: &mut Environment) -> Result<(), Violation> {
+        if self.is_running(server) {
+            return Ok(());
+        }
+        env.net.power_on(server);
+        self.reveal_lost_writes(server, env)?;
+        let host = &mut self.hosts[server];
+        self.oracles.before_start(server, env.queue.now(), &*host)?;
+        let step = host.start(context!(env, self))?;
+        if let Some(replica) = host.replica() {
+            for finding in replica.findings() {
+                env.note(&server_name(server), finding.to_string());
+            }
+            self.oracles.started(server, &*host, replica.findings())?;
+        }
+        if matches!(step, Step::Dies(crash) if crash.kind == CrashKind::Refusal) {
+            env.count("refused to start");
+            self.replace_unusable_disk(server, env)?;
+        }
+        self.after_step(server, step, env)
+    }
+
+    /// Cancels planned crashes, and resumes or starts every server.
+    pub(crate) fn heal(&mut self, env: &mut Environment) {
+        for server in 0..self.hosts.len() {
+            self.hosts[server].cancel_faults();
+            self.hosts[server].resume(context!(env, self));
+            if !self.is_running(server) {
+                self.start_after(server, 0, env);
+            }
+        }
+    }
+
+    /// Gives a stopped server an empty disk without an `initialize` file.
+    pub(crate) fn wipe(&mut self, server: usize) {
+        self.hosts[server].is_marked = false;
+        self.replace_disk(server);
+    }
+
+    fn replace_disk(&mut self, server: usize) {
+        let servers = self.hosts.len();
+        self.hosts[server].replace_disk(self.oracles.lost(server), servers);
+    }
+
+    /// Reacts as an operator would to a server that refuses to start.
+    fn replace_unusable_disk(
+        &mut self,
+        server: usize,
+        env: &mut Environment,
+    ) -> Result<(), Violation> {
+        let host = &self.hosts[server];
+        let is_unusable = match host.refusal {
+            Some(Refusal::Lost) => true,
+            Some(Refusal::Foreign) => false,
+            None => {
+                host.disk.is_unreadable() || env.settings.beyond && host.disk.failed().is_none()
+            }
+        };
+        if is_unusable && self.is_remembered_without(server, env)? {
+            self.hosts[server].refusal = None;
+            self.replace_disk(server);
+            env.count("disk replaced");
+        }
+        Ok(())
+    }
+
+    /// Exchanges the disks of two stopped servers.
+    pub(crate) fn swap_disks(&mut self, one: usize, other: usize, refusal: Option<Refusal>) {
+        self.oracles.exchanged(one, other);
+        let [one, other] = self
+            .hosts
+            .get_disjoint_mut([one, other])
+            .expect("two different servers");
+        one.disk.exchange(&mut other.disk);
+        (one.refusal, other.refusal) = (refusal, refusal);
+    }
+}

@@ -1,0 +1,152 @@
+//! Moves servers to other addresses, and checks the addresses that they use.
+//!
+//! A copy of an ensemble is modelled from the copy's side. All servers restart at other addresses, and a dial to an old
+//! address counts as a disturbance of the original.
+
+use super::Ensemble;
+use crate::environment::Environment;
+use crate::net::{Location, Net};
+use sim_core::internal::Port;
+use sim_oracles::rule::Rule;
+use sim_oracles::violation::Violation;
+use sim_script::fault::Crash;
+use sim_script::names::server_name;
+use sim_script::settings::deployment::Layout;
+use zab_core::Role;
+use zk_types::MemberAddress;
+
+impl Ensemble {
+    pub(crate) fn move_all(&mut self, env: &mut Environment) {
+        let moved: Vec<Location> = (0..self.hosts.len())
+            .map(|server| self.relocate(server, env))
+            .collect();
+        for host in &mut self.hosts {
+            host.correct_lines(&moved);
+        }
+    }
+
+    pub(crate) fn move_server(&mut self, server: usize, env: &mut Environment) {
+        let location = self.relocate(server, env);
+        self.hosts[server].correct_lines(&[location]);
+        self.deployment.moved = Some(server);
+        self.deployment.is_copy = true;
+    }
+
+    /// Puts the moved server's address, if there is one, into the other servers' config files.
+    pub(crate) fn correct_addresses(&mut self, env: &mut Environment) {
+        let Some(moved) = self.deployment.moved.take() else {
+            return;
+        };
+        for server in (0..self.hosts.len()).filter(|server| *server != moved) {
+            self.restart(server, env);
+            self.hosts[server].correct_lines(&[env.net.location(moved)]);
+        }
+    }
+
+    pub(crate) fn lose_name(&mut self, server: usize, env: &mut Environment) {
+        self.restart(server, env);
+        self.deployment.lost_name = Some(server);
+    }
+
+    pub(crate) fn restore_name_if_needed(&mut self) {
+        let leader = self.leader();
+        self.deployment
+            .lost_name
+            .take_if(|lost| leader.is_none_or(|leader| leader == *lost));
+    }
+
+    fn restart(&mut self, server: usize, env: &mut Environment) {
+        let downtime = env.settings.tick / 4 * (server as u64 + 1);
+        self.crash(server, Crash::process().back_after(downtime), env);
+    }
+
+    fn relocate(&mut self, server: usize, env: &mut Environment) -> Location {
+        self.restart(server, env);
+        env.net.relocate(server);
+        env.net.location(server)
+    }
+
+    /// Checks a server after each of its steps.
+    pub(super) fn check_addresses(
+        &mut self,
+        server: usize,
+        env: &Environment,
+    ) -> Result<(), Violation> {
+        if env.settings.deployment.layout == Layout::Plain {
+            return Ok(());
+        }
+        let host = &self.hosts[server];
+        let serves = matches!(
+            self.role(server),
+            Some(Role::Leading { .. } | Role::Following { .. })
+        );
+        let violation = |rule: Rule, seen: &str| {
+            Err(rule
+                .violated(format!("{} {seen}", server_name(server)))
+                .server(server))
+        };
+        if self.deployment.moved == Some(server) && self.deployment.is_copy {
+            if !host.has_address_history() {
+                self.deployment.is_copy = false;
+                Rule::CopyRejected
+                    .excused("because the moved server's disk records no earlier address");
+            } else if serves {
+                return violation(
+                    Rule::CopyRejected,
+                    "serves, and the others still have its old address",
+                );
+            } else {
+                Rule::CopyRejected.checked();
+            }
+        }
+        let Some(replica) = host.replica().filter(|_| serves) else {
+            return Ok(());
+        };
+        let is_open = |address: &MemberAddress| {
+            env.net.listens(server, address.quorum_port, Port::Quorum)
+                && env
+                    .net
+                    .listens(server, address.election_port, Port::Election)
+        };
+        if let Some(own) = replica.known_members().0.get(replica.config().me) {
+            Rule::ListeningPorts.checked();
+            if !own.addresses.iter().all(is_open) {
+                return violation(
+                    Rule::ListeningPorts,
+                    "does not listen on the ports in its line",
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// At the end of a run, the leader's member list must have the servers' current addresses.
+    pub(crate) fn check_logged_addresses(&self, net: &Net) -> Result<(), Violation> {
+        let Some(leader) = self
+            .leader()
+            .and_then(|leader| self.hosts[leader].replica())
+        else {
+            return Ok(());
+        };
+        let addresses = leader
+            .known_members()
+            .0
+            .iter()
+            .flat_map(|(_, member)| &member.addresses);
+        for listed in addresses.filter_map(|address| Location::of(&address.host)) {
+            let site = net.location(listed.server).site;
+            if site > 0 {
+                Rule::LoggedAddresses.checked();
+            }
+            if listed.site != site {
+                let seen = format!(
+                    "the leader still lists {} at {}",
+                    server_name(listed.server),
+                    listed.ip()
+                );
+                return Err(Rule::LoggedAddresses.violated(seen));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,122 @@
+//! The fault budget: the data loss that an ensemble must survive. No protocol is correct beyond it. The profile `beyond`
+//! exceeds it; there an ensemble may stop serving, but must not answer wrongly after damage that it could detect.
+
+use super::Ensemble;
+use crate::environment::Environment;
+use sim_core::internal::LieKind;
+use sim_oracles::rule::Rule;
+use sim_oracles::violation::Violation;
+use sim_script::names::server_name;
+use sim_script::scenario::Verdict;
+
+impl Ensemble {
+    /// Whether every quorum that may decide still has its data if this server loses its own.
+    pub(crate) fn may_lose_data(
+        &mut self,
+        server: usize,
+        env: &mut Environment,
+    ) -> Result<bool, Violation> {
+        if self.hosts[server].refusal.is_some() || self.reconfigs.has_open_requests() {
+            return Ok(false);
+        }
+        // Until a migration ends, the new ensemble has no leader that could repair a server.
+        if env.settings.migration.is_some() && self.oracles.epochs() == 0 {
+            return Ok(false);
+        }
+        let is_allowed = env.settings.beyond || self.oracles.may_lose(server, &self.hosts)?;
+        if !is_allowed {
+            env.count("spared by the budget");
+        }
+        Ok(is_allowed)
+    }
+
+    /// Whether another voter's disk shows that the ensemble exists. Empty disks alone look like a new installation.
+    pub(crate) fn is_remembered_without(
+        &mut self,
+        server: usize,
+        env: &Environment,
+    ) -> Result<bool, Violation> {
+        Ok(!env.settings.beyond || self.oracles.is_remembered_without(server, &self.hosts)?)
+    }
+
+    /// A server is about to lose data. Beyond the budget, that may be the last copy of what a lying disk has dropped.
+    pub(crate) fn count_data_loss(
+        &mut self,
+        server: usize,
+        env: &mut Environment,
+    ) -> Result<(), Violation> {
+        if env.settings.beyond && !self.oracles.may_lose(server, &self.hosts)? {
+            env.count("beyond the budget");
+            self.has_undetectable_damage |= self.has_lying_disk;
+        }
+        Ok(())
+    }
+
+    /// Before a start, drops what a lying disk had reported as durable. No server can detect that, so the budget allows
+    /// it only if no quorum relies on the data.
+    pub(super) fn reveal_lost_writes(
+        &mut self,
+        server: usize,
+        env: &mut Environment,
+    ) -> Result<(), Violation> {
+        let Some((actual, kind)) = self.hosts[server].disk.reveal_lie() else {
+            return Ok(());
+        };
+        if self.oracles.leans_on(server, &actual, &self.hosts)? {
+            if !env.settings.beyond {
+                env.count("spared by the budget");
+                return Ok(());
+            }
+            env.count("a lie that somebody relied on");
+            self.has_undetectable_damage = true;
+        }
+        self.has_lying_disk = true;
+        self.hosts[server].disk = actual;
+        self.oracles.harmed(server, false);
+        if matches!(kind, LieKind::PhantomWrite | LieKind::LyingSync) {
+            // Holes below a snapshot stay in the log until their segment is removed.
+            let files = self.hosts[server].disk.durable_files();
+            for (file, _) in files.filter(|(file, _)| file.name.starts_with("log.")) {
+                self.oracles.corrupted(server, file);
+            }
+        }
+        env.note("fault", format!("{}: {}", kind.name(), server_name(server)));
+        Ok(())
+    }
+
+    /// Service has not returned. That is correct only if no quorum has its data.
+    pub(crate) fn check_outage(&mut self, env: &mut Environment) -> Result<(), Violation> {
+        Rule::JustifiedOutage.checked();
+        if self.leader().is_none() && self.oracles.does_a_quorum_remember(&self.hosts)? {
+            let seen = "the disks of a quorum are undamaged, and no server leads".to_owned();
+            return Err(Rule::JustifiedOutage.violated(seen));
+        }
+        env.count("a stop with a reason");
+        Ok(())
+    }
+
+    /// After undetectable damage, only panics and exceeded bounds count as violations.
+    pub(crate) fn excuse_undetectable_damage(
+        &self,
+        violation: Violation,
+        env: &mut Environment,
+    ) -> Result<(), Violation> {
+        let is_panic = matches!(violation.rule, Rule::NoServerPanic | Rule::NoClientPanic);
+        let depends_on_data = matches!(
+            violation.verdict,
+            Verdict::Safety | Verdict::History | Verdict::Liveness
+        );
+        if !self.has_undetectable_damage || is_panic || !depends_on_data {
+            return Err(violation);
+        }
+        violation
+            .rule
+            .excused("because a disk undetectably lost data that a quorum relied on");
+        env.note(
+            "all",
+            format!("the run ends after undetectable damage: {}", violation.rule),
+        );
+        env.count("ended by what no server can tell");
+        Ok(())
+    }
+}

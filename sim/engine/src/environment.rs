@@ -1,0 +1,94 @@
+//! The time, the network and the records that all actors and ensembles of a run share.
+
+use crate::event::Event;
+use crate::net::Net;
+use sim_core::internal::{Micros, Noise, Queue};
+use sim_oracles::collections::SortedMap;
+use sim_oracles::wire::Tap;
+use sim_script::fault::Fault;
+use sim_script::names::Machine;
+use sim_script::options::Tracing;
+use sim_script::script::Ask;
+use sim_script::settings::Settings;
+use sim_trace::hash::TraceHash;
+use sim_trace::notes::Notes;
+use std::collections::VecDeque;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Phase {
+    /// Faults are injected.
+    Faults,
+    /// All faults are healed, and service must return by the deadline.
+    Healed {
+        until: Micros,
+    },
+    /// Clients send no more requests, and everything in flight arrives.
+    Quiet {
+        until: Micros,
+    },
+    Over,
+}
+
+/// A request from one actor to another. The event loop carries it out when the sender's step is over.
+#[derive(Clone, Debug)]
+pub(crate) enum Effect {
+    Inject(Fault),
+    Submit { client: usize, ask: Ask },
+    Disconnect { client: usize },
+    StopMalformedTraffic,
+}
+
+#[derive(Clone)]
+pub(crate) struct Environment {
+    pub(crate) settings: Settings,
+    pub(crate) noise: Noise,
+    pub(crate) phase: Phase,
+    pub(crate) queue: Queue<Event>,
+    pub(crate) net: Net,
+    pub(crate) effects: VecDeque<Effect>,
+    /// The traffic of all client connections.
+    pub(crate) taps: Vec<Tap>,
+    pub(crate) trace_hash: TraceHash,
+    pub(crate) notes: Notes,
+    pub(crate) counters: SortedMap<&'static str, u64>,
+}
+
+impl Environment {
+    pub(crate) fn new(
+        settings: Settings,
+        noise: Noise,
+        machines: Vec<Machine>,
+        trace: Tracing,
+    ) -> Self {
+        Environment {
+            phase: Phase::Faults,
+            queue: Queue::new(noise.clone()),
+            net: Net::new(noise.clone(), machines, settings.net.clone()),
+            effects: VecDeque::new(),
+            taps: Vec::new(),
+            trace_hash: TraceHash::default(),
+            notes: Notes::new(trace, settings.servers, settings.clients),
+            counters: SortedMap::new(),
+            settings,
+            noise,
+        }
+    }
+
+    pub(crate) fn injects_faults(&self) -> bool {
+        self.phase == Phase::Faults
+    }
+
+    pub(crate) fn inject(&mut self, fault: Fault) {
+        self.effects.push_back(Effect::Inject(fault));
+    }
+
+    /// Increments a counter of the run's report.
+    pub(crate) fn count(&mut self, counter: &'static str) {
+        *self.counters.entry(counter).or_default() += 1;
+    }
+
+    /// Adds a line to the run's story.
+    pub(crate) fn note(&mut self, who: &str, text: String) {
+        self.notes.add(self.queue.now(), who.to_owned(), text);
+    }
+}

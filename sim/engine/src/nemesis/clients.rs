@@ -1,0 +1,95 @@
+//! Faults of clients, and unwelcome traffic.
+
+use super::draw::Draw;
+use super::injector::HealAfter;
+use crate::event::{ClientEvent, Event};
+use crate::handle::Handle;
+use crate::workload::Workload;
+use sim_core::internal::Port;
+use sim_script::fault::{Fault, FaultKind, StormKind};
+use sim_script::settings::Settings;
+
+pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
+    let settings = draw.settings;
+    let keys = std::iter::repeat_with(|| draw.rng.next_u64());
+    Some(match kind {
+        FaultKind::MisbehavingClients => keys
+            .take(4)
+            .map(|key| Fault::MisbehavingClient { key })
+            .collect(),
+        FaultKind::MalformedTraffic => keys
+            .take(3)
+            .map(|key| Fault::MalformedTraffic { key })
+            .collect(),
+        FaultKind::ClientPause => {
+            let client = draw.rng.index(settings.clients);
+            let longest = (settings.session_timeout.1 * 2).min(settings.safety / 4);
+            let duration = draw.log_uniform((settings.tick / 2).clamp(1, longest), longest);
+            vec![Fault::PauseClient { client, duration }]
+        }
+        FaultKind::ClientReset => vec![Fault::Reset {
+            conn: draw.conn(|conn| conn.port == Port::Client)?,
+        }],
+        FaultKind::ReconnectHerd => {
+            let conns = draw.open_conns(|conn| conn.port == Port::Client);
+            conns
+                .into_iter()
+                .map(|conn| Fault::Reset { conn })
+                .collect()
+        }
+        FaultKind::SessionStorm => vec![storm(StormKind::Silence, draw)],
+        FaultKind::WatchAvalanche => vec![storm(StormKind::Watches, draw)],
+        FaultKind::Pipeline => vec![storm(StormKind::Pipeline, draw)],
+        _ => unreachable!("no arm draws `{}`", kind.name()),
+    })
+}
+
+/// Large storms are rare, because they take long to simulate.
+fn storm(kind: StormKind, draw: &mut Draw<'_>) -> Fault {
+    let most = match draw.rng.below(1_000) {
+        0 => 10_000,
+        1..20 => 1_000,
+        _ => 40,
+    };
+    Fault::Storm {
+        kind,
+        count: draw.log_uniform(most / 10, most),
+        server: draw.server(),
+    }
+}
+
+pub(super) fn is_possible(fault: &Fault, settings: &Settings) -> bool {
+    match *fault {
+        Fault::PauseClient { client, .. } => client < settings.clients,
+        _ => true,
+    }
+}
+
+pub(super) fn apply(fault: &Fault, workload: &mut Workload, cx: &mut Handle<'_>) -> HealAfter {
+    let net = &mut cx.env.net;
+    match *fault {
+        Fault::PauseClient { client, duration } => {
+            workload.clients[client].pause();
+            cx.env
+                .queue
+                .after(duration, Event::Client(client, ClientEvent::Resume));
+        }
+        Fault::Storm {
+            kind,
+            server,
+            count,
+        } => workload.rude.storm(kind, server, count, net),
+        Fault::MisbehavingClient { key } => workload.rude.strike(key, net),
+        Fault::Probes { key } => {
+            workload.probes.launch(key, &cx.env.settings, net);
+            workload.hostile.intrude(key, net);
+        }
+        Fault::MalformedTraffic { key } => {
+            workload
+                .hostile
+                .strike(key, cx.ensemble.oracles.is_founded_for_good(), net)
+        }
+        _ => unreachable!("no arm applies `{fault}`"),
+    }
+    None
+}

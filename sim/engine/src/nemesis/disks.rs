@@ -1,0 +1,429 @@
+//! Disks that are slow, fail, corrupt data or lose it.
+
+use super::draw::Draw;
+use super::injector::HealAfter;
+use crate::handle::Handle;
+use crate::host::{LANES, Refusal};
+use sim_core::internal::{IoFault, LieKind, is_snapshot, metadata_file};
+use sim_oracles::violation::Violation;
+use sim_script::fault::{Crash, CrashKind, Fault, FaultKind};
+
+const FATAL_ERRORS: [IoFault; 3] = [IoFault::WriteError, IoFault::ShortWrite, IoFault::SyncError];
+const ERRORS: [IoFault; 11] = [
+    IoFault::WriteError,
+    IoFault::ShortWrite,
+    IoFault::SyncError,
+    IoFault::SyncError,
+    IoFault::NoDescriptor,
+    IoFault::Full,
+    IoFault::SnapshotsFull,
+    IoFault::FullAtSync,
+    IoFault::ReadOnly,
+    IoFault::LogGone,
+    IoFault::SnapshotsGone,
+];
+const LIES: [LieKind; 4] = [
+    LieKind::PhantomWrite,
+    LieKind::PhantomWrite,
+    LieKind::LyingSync,
+    LieKind::StaleImage,
+];
+
+pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Result<Option<Vec<Fault>>, Violation> {
+    let server = match kind {
+        FaultKind::SlowDisk
+        | FaultKind::StalledDisk
+        | FaultKind::StallAndReset
+        | FaultKind::DiskError => draw.running_server(),
+        _ => Some(draw.server()),
+    };
+    let Some(server) = server else {
+        return Ok(None);
+    };
+    let host = &draw.ensemble.hosts[server];
+    let fault = match kind {
+        FaultKind::SlowDisk => Fault::SlowDisk {
+            server,
+            times: draw.log_uniform(4, 100),
+            duration: draw.duration(),
+        },
+        FaultKind::StalledDisk => Fault::StallDisk {
+            server,
+            duration: draw.duration(),
+        },
+        FaultKind::StallAndReset => {
+            let duration = draw.duration();
+            let after = draw.uniform(duration / 8, duration);
+            return Ok(Some(vec![
+                Fault::StallDisk { server, duration },
+                Fault::ResetLinks { server, after },
+            ]));
+        }
+        FaultKind::StalledLane => Fault::StallQueue {
+            server,
+            background: draw.rng.percent(50),
+            duration: draw.duration(),
+            crash: never(draw),
+        },
+        FaultKind::DiskError => Fault::DiskError {
+            server,
+            error: draw.rng.pick(&FATAL_ERRORS),
+            crash: draw.crash(CrashKind::Disk),
+        },
+        FaultKind::IoErrors => Fault::IoErrors {
+            server,
+            error: draw.rng.pick(&ERRORS),
+            duration: draw.duration(),
+            crash: never(draw),
+        },
+        FaultKind::FilledVolume => Fault::FillDisk {
+            server,
+            free: draw.log_uniform(64, draw.settings.segment_bytes * 4),
+            duration: draw.duration() * 3,
+            crash: never(draw),
+        },
+        FaultKind::Wipe => Fault::Wipe {
+            server,
+            crash: draw.power_loss(),
+        },
+        FaultKind::PromiseLoss => Fault::LosePromise {
+            server,
+            crash: draw.power_loss(),
+        },
+        FaultKind::BitFlip => {
+            let Some((file, offset)) = draw
+                .ensemble
+                .oracles
+                .corruptible_place(server, host, draw.rng)?
+            else {
+                return Ok(None);
+            };
+            Fault::FlipBit {
+                server,
+                file: file.name,
+                offset,
+                bit: draw.uniform(0, 7),
+                crash: draw.rng.percent(50).then(|| draw.power_loss()),
+            }
+        }
+        FaultKind::BadSector => {
+            let sectors = draw.ensemble.oracles.proven_sectors(server, host)?;
+            let Some((file, offset)) = draw.any(&sectors) else {
+                return Ok(None);
+            };
+            bad_sector(server, file.name, offset, draw)
+        }
+        FaultKind::TruncatedSnapshot => Fault::TruncateSnapshot {
+            server,
+            permille: if draw.rng.percent(30) {
+                0
+            } else {
+                draw.uniform(0, 999)
+            },
+            crash: maybe_crash(draw),
+        },
+        FaultKind::LostSegment => Fault::LoseSegment {
+            server,
+            crash: always(draw),
+        },
+        FaultKind::CorruptCopy => Fault::CorruptCopy {
+            server,
+            file: draw
+                .rng
+                .pick(&["promise", "manifest", "identity"])
+                .to_owned(),
+            copy: draw.rng.index(2),
+            crash: always(draw),
+        },
+        FaultKind::LostCopies => Fault::CorruptCopies {
+            server,
+            file: draw
+                .rng
+                .pick(&["manifest", "manifest", "identity"])
+                .to_owned(),
+            crash: always(draw),
+        },
+        FaultKind::StrayFiles => Fault::AddStrayFiles {
+            server,
+            key: draw.rng.next_u64(),
+            crash: always(draw),
+        },
+        FaultKind::LyingDisk => lying_disk(server, draw.rng.pick(&LIES), draw),
+        FaultKind::OldBackup if host.disk.lies() == Some(LieKind::OldBackup) => {
+            draw.rng.next_u64();
+            Fault::RestoreBackup {
+                server,
+                crash: always(draw),
+            }
+        }
+        FaultKind::OldBackup => lying_disk(server, LieKind::OldBackup, draw),
+        FaultKind::SwappedDisks => Fault::SwapDisks {
+            server,
+            duration: draw.duration(),
+            with: draw.server(),
+            crash: always(draw),
+        },
+        _ => unreachable!("no arm draws `{}`", kind.name()),
+    };
+    Ok(Some(vec![fault]))
+}
+
+fn never(draw: &mut Draw<'_>) -> Option<Crash> {
+    draw.rng.percent(60);
+    None
+}
+
+fn always(draw: &mut Draw<'_>) -> Option<Crash> {
+    draw.rng.percent(60);
+    Some(draw.power_loss())
+}
+
+/// Recovery is what finds most damage. A server that keeps running often purges the damaged file first.
+fn maybe_crash(draw: &mut Draw<'_>) -> Option<Crash> {
+    draw.rng.percent(60).then(|| draw.power_loss())
+}
+
+fn bad_sector(server: usize, file: String, offset: usize, draw: &mut Draw<'_>) -> Fault {
+    match draw.rng.index(3) {
+        0 => Fault::MisdirectWrite {
+            server,
+            file,
+            offset,
+            crash: maybe_crash(draw),
+        },
+        1 => Fault::BreakSector {
+            server,
+            file,
+            offset,
+            crash: maybe_crash(draw),
+        },
+        _ => Fault::MisdirectRead {
+            server,
+            file,
+            offset,
+            key: draw.rng.next_u64(),
+            crash: maybe_crash(draw),
+        },
+    }
+}
+
+fn lying_disk(server: usize, kind: LieKind, draw: &mut Draw<'_>) -> Fault {
+    Fault::LyingDisk {
+        server,
+        kind,
+        key: draw.rng.next_u64(),
+        crash: maybe_crash(draw),
+    }
+}
+
+/// Whether a fault destroys data, and so counts against the fault budget.
+fn loses_data(fault: &Fault) -> bool {
+    matches!(
+        fault,
+        Fault::Wipe { .. }
+            | Fault::FlipBit { .. }
+            | Fault::LosePromise { .. }
+            | Fault::MisdirectWrite { .. }
+            | Fault::MisdirectRead { .. }
+            | Fault::BreakSector { .. }
+            | Fault::TruncateSnapshot { .. }
+            | Fault::LoseSegment { .. }
+            | Fault::CorruptCopies { .. }
+    )
+}
+
+pub(super) fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Violation> {
+    let (server, ensemble) = (fault.servers()[0], &mut *cx.ensemble);
+    if ensemble.hosts[server].refusal == Some(Refusal::Foreign)
+        || loses_data(fault) && !ensemble.may_lose_data(server, cx.env)?
+    {
+        return Ok(false);
+    }
+    let is_running = ensemble.is_running(server);
+    let is_stopped = fault.crash().is_some()
+        || fault
+            .servers()
+            .iter()
+            .all(|server| !ensemble.is_running(*server));
+    let (host, oracles) = (&ensemble.hosts[server], &mut ensemble.oracles);
+    let disk = &host.disk;
+    Ok(match fault {
+        Fault::SlowDisk { .. }
+        | Fault::StallDisk { .. }
+        | Fault::StallQueue { .. }
+        | Fault::DiskError { .. } => is_running,
+        Fault::Wipe { .. } => ensemble.is_remembered_without(server, cx.env)?,
+        Fault::LosePromise { .. } => disk.has_promise() && !oracles.has_forgotten(server),
+        Fault::FlipBit {
+            file, offset, bit, ..
+        } => *bit < 8 && oracles.is_corruptible(server, host, file, *offset)?,
+        Fault::MisdirectWrite { file, offset, .. }
+        | Fault::MisdirectRead { file, offset, .. }
+        | Fault::BreakSector { file, offset, .. } => {
+            let sectors = oracles.proven_sectors(server, host)?;
+            sectors
+                .iter()
+                .any(|(log, at)| log.name == *file && at == offset)
+        }
+        Fault::TruncateSnapshot { .. } => disk.newest_snapshot().is_some(),
+        Fault::LoseSegment { .. } => is_stopped && oracles.proven_segment(server).is_some(),
+        Fault::CorruptCopy { file, copy, .. } => {
+            is_stopped
+                && *copy < 2
+                && disk.has_two_copies(file)
+                && oracles.is_sound(server, host)?
+        }
+        Fault::CorruptCopies { file, .. } => is_stopped && disk.has_two_copies(file),
+        // Without an identity file, stray files cannot be told from the remains of lost data.
+        Fault::AddStrayFiles { .. } => is_stopped && disk.has_two_copies("identity"),
+        Fault::LyingDisk { .. } => disk.lies().is_none() && disk.has_promise(),
+        Fault::RestoreBackup { .. } => is_stopped && disk.lies() == Some(LieKind::OldBackup),
+        Fault::SwapDisks { with, .. } => {
+            let other = &ensemble.hosts[*with];
+            is_stopped
+                && *with != server
+                && other.refusal.is_none()
+                && disk.lies().is_none()
+                && other.disk.lies().is_none()
+                && oracles.is_sound(server, host)?
+                && oracles.is_sound(*with, other)?
+        }
+        _ => true,
+    })
+}
+
+pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Violation> {
+    let server = fault.servers()[0];
+    if loses_data(fault) {
+        cx.ensemble.count_data_loss(server, cx.env)?;
+    }
+    // The oracles note what the intact log proves, before the crash changes it.
+    let (host, oracles) = (&mut cx.ensemble.hosts[server], &mut cx.ensemble.oracles);
+    match fault {
+        Fault::DiskError { error, crash, .. } => {
+            host.fail_disk(*error, *crash);
+            return Ok(None);
+        }
+        Fault::FlipBit {
+            file, offset, bit, ..
+        } => {
+            let file = host
+                .disk
+                .durable_named(file)
+                .expect("the fault is possible");
+            oracles.corrupted(server, &file);
+            host.disk.flip_bit(&file, *offset, *bit);
+            cx.env.count(if is_snapshot(&file.name) {
+                "rot in a snapshot"
+            } else {
+                "rot in a log"
+            });
+        }
+        Fault::MisdirectWrite { file, .. }
+        | Fault::MisdirectRead { file, .. }
+        | Fault::BreakSector { file, .. } => {
+            oracles.corrupted(
+                server,
+                &host
+                    .disk
+                    .durable_named(file)
+                    .expect("the fault is possible"),
+            );
+        }
+        Fault::LoseSegment { .. } => oracles.harmed(server, true),
+        _ => {}
+    }
+    if let Some(crash) = fault.crash() {
+        for server in fault.servers() {
+            cx.ensemble.crash(server, crash, cx.env);
+        }
+    }
+    Ok(apply_after_crash(fault, server, cx))
+}
+
+/// Does nothing if the crash has removed the file that the fault is aimed at.
+fn apply_after_crash(fault: &Fault, server: usize, cx: &mut Handle<'_>) -> HealAfter {
+    let (host, oracles) = (&mut cx.ensemble.hosts[server], &mut cx.ensemble.oracles);
+    let (disk, now) = (&mut host.disk, cx.env.queue.now());
+    match *fault {
+        Fault::SlowDisk {
+            times, duration, ..
+        } => {
+            host.slow_disk(times);
+            return Some(duration);
+        }
+        Fault::StallDisk { duration, .. } => host.stall_disk(0..LANES, now + duration),
+        Fault::StallQueue {
+            background,
+            duration,
+            ..
+        } => host.stall_disk(if background { 1..LANES } else { 0..1 }, now + duration),
+        Fault::IoErrors {
+            error, duration, ..
+        } => {
+            disk.set_io_fault(Some(error));
+            return Some(duration);
+        }
+        Fault::FillDisk { free, duration, .. } => {
+            disk.fill(free);
+            return Some(duration);
+        }
+        Fault::Wipe { .. } => cx.ensemble.wipe(server),
+        Fault::FlipBit { .. } => {}
+        Fault::MisdirectWrite {
+            ref file, offset, ..
+        } => disk.misdirect(&disk.durable_named(file)?, offset),
+        Fault::MisdirectRead {
+            ref file,
+            offset,
+            key,
+            ..
+        } => disk.misread(&disk.durable_named(file)?, offset, key),
+        Fault::BreakSector {
+            ref file, offset, ..
+        } => disk.make_unreadable(&disk.durable_named(file)?, offset),
+        Fault::TruncateSnapshot { permille, .. } => {
+            let file = disk.newest_snapshot()?;
+            oracles.corrupted(server, &file);
+            disk.truncate(&file, permille);
+        }
+        Fault::LoseSegment { .. } => disk.lose(&oracles.proven_segment(server)?),
+        Fault::LosePromise { .. } => {
+            disk.lose_copies("promise");
+            oracles.forgot(server);
+        }
+        Fault::CorruptCopy { ref file, copy, .. } => {
+            // The crash may have torn the other copy.
+            if disk.has_two_copies(file) {
+                disk.flip_bit(&metadata_file(file), copy * 4096 + 20, 1);
+            }
+        }
+        Fault::CorruptCopies { ref file, .. } => {
+            disk.lose_copies(file);
+            oracles.harmed(server, false);
+            if file == "identity" {
+                host.refusal = Some(Refusal::Lost);
+            }
+        }
+        Fault::AddStrayFiles { key, .. } => disk.add_stray_files(key),
+        Fault::LyingDisk { kind, key, .. } => disk.lie(kind, key),
+        Fault::RestoreBackup { .. } => disk.restore(),
+        Fault::SwapDisks { with, duration, .. } => {
+            cx.ensemble.swap_disks(server, with, Some(Refusal::Foreign));
+            return Some(duration);
+        }
+        _ => unreachable!("no arm applies `{fault}`"),
+    }
+    None
+}
+
+pub(super) fn heal(fault: &Fault, cx: &mut Handle<'_>) {
+    let hosts = &mut cx.ensemble.hosts;
+    match *fault {
+        Fault::SlowDisk { server, .. } => hosts[server].slow_disk(1),
+        Fault::IoErrors { server, .. } => hosts[server].disk.set_io_fault(None),
+        Fault::FillDisk { server, .. } => hosts[server].disk.unfill(),
+        Fault::SwapDisks { server, with, .. } => cx.ensemble.swap_disks(server, with, None),
+        _ => unreachable!("no arm heals `{fault}`"),
+    }
+}

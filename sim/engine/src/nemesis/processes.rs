@@ -1,0 +1,234 @@
+//! Faults of processes, CPUs and clocks.
+
+use super::draw::Draw;
+use super::injector::HealAfter;
+use crate::event::{Event, HostEvent};
+use crate::handle::Handle;
+use crate::host::CUT;
+use sim_oracles::violation::Violation;
+use sim_script::fault::{CrashKind, Fault, FaultKind, Limits};
+
+/// Prefixes of the files at which a server may crash.
+const FILES: [&str; 7] = [
+    "manifest", "manifest", "promise", "log.", "spare.", "snapshot", CUT,
+];
+
+pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
+    let settings = draw.settings;
+    Some(match kind {
+        FaultKind::ProcessCrash => vec![Fault::Crash {
+            server: draw.running_server()?,
+            crash: draw.crash(CrashKind::Process),
+        }],
+        FaultKind::PowerLoss => vec![power_loss(draw.running_server()?, draw)],
+        FaultKind::PowerLossOfAll => {
+            let running = draw.ensemble.running().into_iter();
+            running.map(|server| power_loss(server, draw)).collect()
+        }
+        FaultKind::CrashAtEffect => vec![Fault::CrashAtOutput {
+            server: draw.running_server()?,
+            outputs: draw.log_uniform(1, 200),
+            crash: draw.any_crash(),
+        }],
+        FaultKind::CrashAtFile => vec![Fault::CrashAtFile {
+            server: draw.running_server()?,
+            prefix: draw.rng.pick(&FILES).to_owned(),
+            times: draw.log_uniform(1, 8),
+            crash: draw.any_crash(),
+        }],
+        FaultKind::CrashInRecovery => crashes_in_recovery(draw.running_server()?, draw),
+        FaultKind::CrashStorm => three_crashes(draw.running_server()?, draw),
+        FaultKind::Pause => vec![Fault::Pause {
+            server: draw.running_server()?,
+            duration: draw.duration(),
+        }],
+        FaultKind::LeaderPause => vec![Fault::Pause {
+            server: draw.ensemble.leader()?,
+            duration: (draw.rng.range(1, 4) * u64::from(settings.sync_limit) * settings.tick)
+                .min(settings.safety / 8),
+        }],
+        FaultKind::PauseOfAll => {
+            let duration = draw.duration();
+            (0..settings.servers)
+                .map(|server| Fault::Pause { server, duration })
+                .collect()
+        }
+        FaultKind::VmMigration => {
+            let (server, duration) = (draw.server(), draw.duration());
+            vec![
+                Fault::Pause { server, duration },
+                clock_jump(server, 100_000, draw),
+            ]
+        }
+        FaultKind::SlowCpu => vec![Fault::SlowCpu {
+            server: draw.server(),
+            times: draw.log_uniform(4, 200),
+            duration: draw.duration(),
+        }],
+        FaultKind::WallJump => vec![clock_jump(draw.server(), 4_000_000, draw)],
+        FaultKind::LeapSecond => vec![Fault::JumpClock {
+            server: draw.server(),
+            by_ms: -1_000,
+        }],
+        FaultKind::FrozenWall => frozen_clock(draw.server(), draw),
+        FaultKind::ChangedLimits => {
+            // The other servers get their new limits when they crash for another reason.
+            let first = draw.server();
+            let set_limits = |server| Fault::SetLimits {
+                server,
+                limits: limits(draw),
+            };
+            let mut faults: Vec<Fault> = (0..settings.servers).map(set_limits).collect();
+            faults.push(power_loss(first, draw));
+            faults
+        }
+        FaultKind::Misapply => vec![Fault::Misapply {
+            server: draw.server(),
+        }],
+        _ => unreachable!("no arm draws `{}`", kind.name()),
+    })
+}
+
+fn power_loss(server: usize, draw: &mut Draw<'_>) -> Fault {
+    let crash = draw.power_loss();
+    Fault::Crash { server, crash }
+}
+
+fn crashes_in_recovery(first: usize, draw: &mut Draw<'_>) -> Vec<Fault> {
+    let mut faults = vec![power_loss(first, draw)];
+    for server in 0..draw.settings.servers {
+        if server == first || !draw.ensemble.is_running(server) {
+            faults.push(Fault::CrashInRecovery {
+                server,
+                operations: draw.uniform(0, 39),
+                crash: draw.power_loss(),
+            });
+        }
+    }
+    faults
+}
+
+fn three_crashes(server: usize, draw: &mut Draw<'_>) -> Vec<Fault> {
+    let mut brief = || {
+        draw.power_loss()
+            .back_after(draw.log_uniform(1_000, draw.settings.tick * 2))
+    };
+    let mut faults = vec![Fault::Crash {
+        server,
+        crash: brief(),
+    }];
+    for crash in [brief(), draw.power_loss()] {
+        faults.push(Fault::CrashAfterStart {
+            server,
+            outputs: draw.log_uniform(1, 100),
+            crash,
+        });
+    }
+    faults
+}
+
+fn clock_jump(server: usize, ms_max: u64, draw: &mut Draw<'_>) -> Fault {
+    let ms: i64 = draw.log_uniform(1, ms_max);
+    let by_ms = if draw.rng.percent(50) { ms } else { -ms };
+    Fault::JumpClock { server, by_ms }
+}
+
+/// The server may start twice while its clock shows the same time.
+fn frozen_clock(server: usize, draw: &mut Draw<'_>) -> Vec<Fault> {
+    let duration = draw.duration();
+    let mut faults = vec![Fault::FreezeClock { server, duration }];
+    if draw.rng.percent(50) {
+        let crash = draw.power_loss().back_after(duration / 8);
+        faults.push(Fault::Crash { server, crash });
+        faults.push(Fault::CrashAfterStart {
+            server,
+            outputs: draw.log_uniform(10, 1_000),
+            crash,
+        });
+    }
+    faults
+}
+
+/// Timeouts never grow, because the oracles derive their bounds from the run's settings.
+fn limits(draw: &mut Draw<'_>) -> Limits {
+    let init = u64::from(draw.settings.init_limit);
+    let sync = u64::from(draw.settings.sync_limit);
+    Limits {
+        init_limit: draw.uniform(init.min(5), init),
+        sync_limit: draw.uniform(sync.min(2), sync),
+        snapshot_txns: draw.log_uniform(3, 2_000),
+        segment_bytes: draw.log_uniform(4_096, 262_144),
+        window_bytes_max: draw.log_uniform(256, 1 << 20),
+        chunk_bytes: draw.log_uniform(64, 65_536),
+        outstanding_max: draw.log_uniform(2, 1_000),
+    }
+}
+
+pub(super) fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Violation> {
+    Ok(match *fault {
+        Fault::Crash { server, .. }
+        | Fault::CrashAtOutput { server, .. }
+        | Fault::CrashAtFile { server, .. }
+        | Fault::Pause { server, .. } => cx.ensemble.is_running(server),
+        Fault::CrashInRecovery { server, .. } => !cx.ensemble.is_running(server),
+        Fault::Misapply { server } => {
+            // Of two voters neither is outvoted, so neither gives up its data.
+            let settings = &cx.env.settings;
+            let keeps_its_data = settings.voters() < 3 && !settings.reconfigures;
+            cx.ensemble.is_running(server)
+                && settings.tolerates_divergence()
+                && cx.ensemble.oracles.may_diverge(server)
+                && (keeps_its_data || cx.ensemble.may_lose_data(server, cx.env)?)
+        }
+        _ => true,
+    })
+}
+
+pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> HealAfter {
+    let server = fault.servers()[0];
+    let host = &mut cx.ensemble.hosts[server];
+    match *fault {
+        Fault::Crash { crash, .. } => cx.ensemble.crash(server, crash, cx.env),
+        Fault::CrashAtOutput { outputs, crash, .. } => host.crash_at_output(outputs, crash),
+        Fault::CrashAfterStart { outputs, crash, .. } => host.crash_after_start(outputs, crash),
+        Fault::CrashAtFile {
+            ref prefix,
+            times,
+            crash,
+            ..
+        } => host.crash_at_file(prefix, times, crash),
+        Fault::CrashInRecovery {
+            operations, crash, ..
+        } => host.crash_in_recovery(operations, crash),
+        Fault::Pause { duration, .. } => {
+            host.pause();
+            cx.env.queue.after(
+                duration,
+                Event::Host(server, host.process, HostEvent::Resume),
+            );
+        }
+        Fault::SlowCpu {
+            times, duration, ..
+        } => {
+            host.slow_cpu(times);
+            return Some(duration);
+        }
+        Fault::JumpClock { by_ms, .. } => host.jump_wall(by_ms),
+        Fault::FreezeClock { duration, .. } => {
+            host.freeze_wall(cx.env.queue.now());
+            return Some(duration);
+        }
+        Fault::SetLimits { limits, .. } => host.set_limits(&limits),
+        Fault::Misapply { .. } => host.misapply_next_write(cx.ensemble.oracles.misapplies(server)),
+        _ => unreachable!("no arm applies `{fault}`"),
+    }
+    None
+}
+
+pub(super) fn heal(fault: &Fault, cx: &mut Handle<'_>) {
+    match *fault {
+        Fault::SlowCpu { server, .. } => cx.ensemble.hosts[server].slow_cpu(1),
+        Fault::FreezeClock { server, .. } => cx.ensemble.hosts[server].thaw_wall(),
+        _ => unreachable!("no arm heals `{fault}`"),
+    }
+}

@@ -1,0 +1,73 @@
+//! All clients of a run, as one actor.
+
+use super::client::SimClient;
+use super::hostile::Hostile;
+use super::misbehaving::Rude;
+use super::probe::Probes;
+use super::recipe_workload::RecipeWorkload;
+use crate::environment::Environment;
+use crate::event::{ClientEvent, Event};
+use crate::handle::Handle;
+use crate::host::context;
+use sim_core::internal::SocketEvent;
+use sim_oracles::violation::Violation;
+use sim_script::names::Machine;
+
+#[derive(Clone)]
+pub(crate) struct Workload {
+    pub(crate) clients: Vec<SimClient>,
+    pub(crate) hostile: Hostile,
+    pub(crate) rude: Rude,
+    pub(crate) probes: Probes,
+    pub(super) recipe_workload: RecipeWorkload,
+}
+
+impl Workload {
+    pub(crate) fn new(env: &mut Environment) -> Self {
+        let (seed, settings) = (env.noise.seed(), &env.settings);
+        let hostile = settings.servers + settings.clients;
+        let misbehaving = hostile + 1;
+        for node in settings.servers..=misbehaving {
+            env.net.up(node, 1);
+        }
+        Workload {
+            clients: (0..settings.clients)
+                .map(|index| SimClient::new(seed, &env.noise, index, settings))
+                .collect(),
+            hostile: Hostile::new(hostile, settings),
+            rude: Rude::new(misbehaving, settings),
+            probes: Probes::new(seed, misbehaving),
+            recipe_workload: RecipeWorkload::default(),
+        }
+    }
+
+    pub(crate) fn receive(
+        &mut self,
+        event: SocketEvent,
+        cx: &mut Handle<'_>,
+    ) -> Result<(), Violation> {
+        let machine = cx.env.net.machines()[event.node];
+        let taps = &mut cx.env.taps;
+        if let Machine::Client(client) = machine {
+            self.clients[client].told(event, taps, context!(cx))
+        } else if machine == Machine::Hostile {
+            self.hostile.told(&event, &mut cx.env.net)
+        } else if self.probes.owns(event.conn) {
+            self.probes.told(event, taps, context!(cx))
+        } else {
+            let when = (cx.env.trace_hash.events(), cx.env.queue.now());
+            self.rude.told(event, when, taps, &mut cx.env.net)
+        }
+    }
+
+    /// Disconnects all but the ordinary clients, and resumes those.
+    pub(crate) fn heal(&mut self, env: &mut Environment) {
+        self.hostile.stop(&mut env.net);
+        self.rude.stop(&mut env.net);
+        self.probes.stop(&mut env.net);
+        for client in 0..self.clients.len() {
+            env.queue
+                .after(0, Event::Client(client, ClientEvent::Resume));
+        }
+    }
+}
