@@ -42,7 +42,6 @@ use sim_script::fault::{Crash, CrashKind, MemberRole};
 use sim_script::members::{members, members_of, with_others};
 use sim_script::names::server_name;
 use sim_script::settings::Settings;
-use sim_script::settings::migration::Setup;
 use sim_trace::hash::TraceHash;
 use sim_trace::notes::Notes;
 use sim_trace::trace::{Kind, Recorder};
@@ -129,8 +128,6 @@ pub(crate) struct Host {
     /// The members that the server reported last. A read-only config file keeps an older list until the operator replaces
     /// it.
     reported: Membership,
-    /// Whether followers may feed observers.
-    has_masters: bool,
     /// Whether its operator marked its disk as new, and it has not served since.
     pub(crate) is_marked: bool,
     /// Ticks that the server's process tolerates a silent peer.
@@ -195,7 +192,6 @@ impl Host {
             members: files.spelled_for(index, &members(settings)),
             files,
             reported: Membership::default(),
-            has_masters: settings.masters,
             is_marked: index < settings.marked,
             sync_limit: settings.sync_limit,
             replica: None,
@@ -283,30 +279,7 @@ impl Host {
         let mut server = replica::Settings::from(self.config.clone());
         server.members = self.members.clone();
         server.is_new = self.is_marked;
-        server.migrate_from = cx
-            .settings
-            .migration
-            .map(Setup::migrate_from)
-            .unwrap_or_default();
-        server.holds_connections = cx.settings.holding.is_on_at(self.index);
-        server.shares_status = cx.settings.shares_status(self.index);
-        server.linearizable_reads = cx.settings.linearizable_reads;
-        server.observer_masters = self.has_masters;
-        // Worlds have few observers, which reach no higher limit.
-        server.observer_snapshots_max = core::num::NonZeroUsize::MIN;
-        server.watch_history_bytes = 64 * usize::try_from(cx.settings.snapshot_txns).unwrap_or(0);
-        let failover_timeout = cx.settings.failover_timeout;
-        server.failover_timeout = failover_timeout.map(core::time::Duration::from_micros);
-        server.applies_ahead_of_disk = cx.settings.applies_ahead;
-        server.compares_digests = cx.settings.digests.is_on_at(self.index);
-        server.scrub_interval = cx
-            .settings
-            .scrub_interval
-            .map(core::time::Duration::from_micros);
-        server.memory_limit = cx.settings.memory_limits.get(self.index).copied();
-        server.root_age = cx.settings.work.root_age;
-        server.peer_auth = peer_proofs::rules(cx.settings.peer_proofs);
-        security::configure(&mut server, cx.settings);
+        config::configure(&mut server, self.index, cx.settings);
         self.read_files(&mut server, cx);
         let disk = &mut self.disk;
         self.accepted = 0;

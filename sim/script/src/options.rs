@@ -48,11 +48,14 @@ pub enum Profile {
     /// As `Lite`, with an operator who reconfigures, backs up, restores and refounds the ensemble, and makes mistakes.
     /// These runs have no scripts either.
     Operator,
+    /// A few ticks of request bursts and faults, aimed at one mechanism.
+    Focus,
 }
 
 impl Profile {
     /// Every profile.
-    pub const ALL: [Profile; 8] = [
+    pub const ALL: [Profile; 9] = [
+        Profile::Focus,
         Profile::Swarm,
         Profile::Quiet,
         Profile::Lite,
@@ -67,6 +70,7 @@ impl Profile {
     pub fn name(self) -> &'static str {
         match self {
             Profile::Swarm => "swarm",
+            Profile::Focus => "focus",
             Profile::Quiet => "quiet",
             Profile::Lite => "lite",
             Profile::Hostile => "hostile",
@@ -87,7 +91,7 @@ impl fmt::Display for Profile {
 /// A name that is no profile.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "there is no profile {0:?}; there are swarm, quiet, lite, hostile, beyond, recipes, migration and operator"
+    "there is no profile {0:?}; there are focus, swarm, quiet, lite, hostile, beyond, recipes, migration and operator"
 )]
 pub struct UnknownProfile(pub String);
 

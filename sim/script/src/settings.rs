@@ -2,9 +2,11 @@
 
 mod apart;
 mod calm;
+mod defaults;
 pub mod deployment;
 mod disk_faults;
 mod fault;
+mod focus;
 mod integrity;
 mod memory;
 pub mod migration;
@@ -82,6 +84,10 @@ impl Rollout {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Settings {
+    /// The mechanism that a run of the profile `focus` stresses; otherwise empty.
+    pub focus: String,
+    /// Whether the servers have the shipped timeouts and limits, including those that have no field here.
+    pub has_defaults: bool,
     pub servers: usize,
     /// The number of observers; the last servers are the observers.
     pub observers: usize,
@@ -232,51 +238,72 @@ impl Settings {
         self.sharing >> server & 1 == 1
     }
 
-    /// Draws the world of a seed.
+    /// The settings of a seed.
     pub fn draw(seed: u64, profile: Profile) -> Self {
+        if profile == Profile::Focus {
+            return focus::draw(seed);
+        }
         if profile == Profile::Migration {
             return migration::settings(seed);
         }
+        let has_defaults = Apart::Defaults.rng(seed).percent(defaults::PERCENT);
+        Settings::draw_with(seed, profile, has_defaults, None)
+    }
+
+    fn has_fault(&self, kind: FaultKind) -> bool {
+        self.faults.iter().any(|(known, _)| *known == kind)
+    }
+
+    fn draw_with(
+        seed: u64,
+        profile: Profile,
+        has_defaults: bool,
+        mechanism: Option<&focus::Mechanism>,
+    ) -> Self {
         let rng = &mut Rng::new(seed, Stream::Swarm, 0);
-        let lite = matches!(
-            profile,
-            Profile::Lite | Profile::Operator | Profile::Recipes
-        );
-        let servers = match (lite, rng.below(100)) {
-            _ if profile == Profile::Operator => crate::settings::operator::servers(seed),
-            (true, 0..12) => 1,
-            (true, 12..24) => 2,
-            (true, _) | (false, 0..45) => 3,
-            (false, 45..55) => 4,
-            (false, 55..80) => 5,
-            (false, 80..88) => 6,
-            (false, _) => 7,
+        let (servers, clients, ticks, ops, faults): (&[usize], _, _, _, _) = match profile {
+            Profile::Focus => (
+                &[1, 2, 3, 3, 3, 3, 3, 4, 5, 5],
+                2..=3,
+                8..=24,
+                40..=160,
+                3..=10,
+            ),
+            Profile::Lite | Profile::Operator | Profile::Recipes | Profile::Migration => {
+                (&[1, 2, 3, 3, 3, 3, 3, 3], 2..=2, 20..=50, 100..=500, 4..=20)
+            }
+            Profile::Quiet => (&[3, 3, 4, 5, 7], 2..=6, 20..=50, 500..=1_000, 1..=1),
+            Profile::Swarm | Profile::Hostile | Profile::Beyond => (
+                &[3, 3, 3, 3, 4, 5, 5, 5, 6, 7],
+                2..=6,
+                60..=140,
+                1_250..=2_000,
+                24..=60,
+            ),
         };
-        let tick_ms = rng.log_uniform(50, if lite { 2_000 } else { 10_000 });
-        let tick = mishaps::longest_tick(seed).unwrap_or(tick_ms * 1_000);
+        let [clients, ticks, ops, faults] =
+            [clients, ticks, ops, faults].map(|range| rng.range(*range.start(), *range.end()));
+        let servers = if profile == Profile::Operator {
+            operator::servers(seed)
+        } else {
+            rng.pick(servers)
+        };
+        let tick = if has_defaults {
+            defaults::TICK
+        } else {
+            rng.log_uniform(50, 10_000) * 1_000
+        };
         let small = rng.percent(60);
         let timeout_min = tick * rng.range(2, 4);
         let timeout_max = timeout_min.max(tick * rng.range(8, 20));
-        let safety = tick * rng.range(30, 100);
-        let safety = if lite {
-            safety.clamp(25_000_000, 120_000_000) / 3
-        } else {
-            safety.clamp(240_000_000, 300_000_000)
-        };
-        let clients = if lite { 2 } else { rng.range(2, 6) };
-        // Of all clients together.
-        let ops = if lite {
-            rng.range(100, 500)
-        } else {
-            rng.range(1_250, 2_000)
-        };
+        let safety = tick * ticks;
         let think = safety * clients / ops;
-        let faults_wanted = rng.log_uniform(if lite { 6 } else { 30 }, if lite { 40 } else { 90 });
-        let fault_interval = (safety / faults_wanted).max(200_000);
-        // An ensemble needs a few ticks to become one; faults come in showers where they would
-        // otherwise never leave it so much.
-        let shower = (tick * 4).min(safety / 8).div_ceil(fault_interval).min(10);
+        // An ensemble needs a few ticks to recover, so frequent faults come in groups with longer gaps.
+        let shower = (3 * faults).div_ceil(ticks);
+        let fault_interval = safety / faults;
         let mut settings = Settings {
+            focus: String::new(),
+            has_defaults,
             servers,
             observers: observers(seed, servers),
             masters: false,
@@ -346,8 +373,8 @@ impl Settings {
             safety,
             faults: fault::draw(rng, profile, servers),
             fault_interval: fault_interval * shower,
-            faults_least: if lite { 0 } else { 24 },
-            ops_least: if lite { 0 } else { 1_000 },
+            faults_least: 0,
+            ops_least: 0,
             think: think.max(4_000),
             depth: usize::try_from(rng.range(1, 6)).expect("small"),
             burst: 0,
@@ -369,7 +396,7 @@ impl Settings {
                 0
             },
             together: u32::try_from(rng.range(0, 40).max(100 - 100 / shower)).expect("small"),
-            adversary: (profile != Profile::Quiet && rng.percent(50))
+            adversary: (profile != Profile::Quiet && rng.percent(25))
                 .then(|| rng.log_uniform((tick / 4).max(20_000), tick * 8)),
             by_hand: false,
             beyond: profile == Profile::Beyond,
@@ -381,6 +408,9 @@ impl Settings {
         disk_faults::add(seed, servers, &mut settings.faults);
         if settings.beyond {
             disk_faults::add_beyond(seed, &mut settings.faults);
+        }
+        if let Some(mechanism) = mechanism {
+            settings.faults = mechanism.draw_faults(rng, &settings);
         }
         if profile == Profile::Recipes {
             settings.follow_recipes(rng);
@@ -403,7 +433,13 @@ impl Settings {
             // A ticket has the host of a member, and here servers that have left must still follow.
             settings.peer_proofs = PeerAuth::Password;
         }
-        let is_general = [Profile::Swarm, Profile::Lite, Profile::Hostile].contains(&profile);
+        let is_general = [
+            Profile::Swarm,
+            Profile::Focus,
+            Profile::Lite,
+            Profile::Hostile,
+        ]
+        .contains(&profile);
         if is_general {
             settings.groups = groups(seed, settings.voters());
             settings.add_throttles(seed);
@@ -414,7 +450,12 @@ impl Settings {
         if is_general || [Profile::Quiet, Profile::Beyond].contains(&profile) {
             settings.add_security(seed, profile);
         }
-        settings.add_integrity(seed, is_general);
+        let may_diverge =
+            is_general && (mechanism.is_none() || settings.has_fault(FaultKind::Misapply));
+        settings.add_integrity(seed, may_diverge);
+        if has_defaults {
+            settings.use_defaults();
+        }
         if settings.demands_proof {
             // They prove nothing, and nothing would come of their bad manners.
             settings
@@ -470,7 +511,7 @@ impl Settings {
         let is_unbroken = self.faults.is_empty() && self.adversary.is_none() && !self.by_hand;
         let is_unthrottled = self.requests_max == 0
             && self.connects_max == 0
-            && self.throttles == Throttles::default();
+            && (self.has_defaults || self.throttles == Throttles::default());
         // A full epoch ends, and the next one may come later than a short session.
         is_unbroken && is_unthrottled && self.counter_max > 1_000_000
     }

@@ -1,10 +1,12 @@
 //! What a server of a seed is told before it starts.
 
+use super::{peer_proofs, security};
 use replica::{
     Config, ConnectLimits, FourLetterWords, Limits, LocalSessions, ReadOnlyMode, ReaperRules,
     ReconfigRules, SessionRules,
 };
 use sim_script::members::id;
+use sim_script::settings::migration::Setup;
 use sim_script::settings::{Locality, Minority, Settings};
 use std::time::Duration;
 
@@ -19,7 +21,7 @@ pub(super) fn config(index: usize, settings: &Settings) -> Config {
         frame_bytes_max: settings.frame_bytes_max,
         snapshot_txns: settings.snapshot_txns,
         snapshot_nodes_per_txn: settings.snapshot_nodes_per_txn,
-        fetch_nodes_min: 0,
+
         snapshot_log_bytes: settings.snapshot_log_bytes,
         snapshots_kept: settings.snapshots_kept,
         segment_bytes: settings.segment_bytes,
@@ -68,5 +70,32 @@ fn limits(settings: &Settings) -> Limits {
         connects: (settings.connects_max > 0).then_some(connects),
         requests_max: settings.requests_max,
         ..Limits::default()
+    }
+}
+
+/// Adds the settings that no fault changes.
+pub(super) fn configure(server: &mut replica::Settings, index: usize, settings: &Settings) {
+    server.migrate_from = settings
+        .migration
+        .map(Setup::migrate_from)
+        .unwrap_or_default();
+    server.holds_connections = settings.holding.is_on_at(index);
+    server.shares_status = settings.shares_status(index);
+    server.linearizable_reads = settings.linearizable_reads;
+    server.observer_masters = settings.masters;
+    let failover_timeout = settings.failover_timeout;
+    server.failover_timeout = failover_timeout.map(Duration::from_micros);
+    server.applies_ahead_of_disk = settings.applies_ahead;
+    server.compares_digests = settings.digests.is_on_at(index);
+    server.memory_limit = settings.memory_limits.get(index).copied();
+    server.root_age = settings.work.root_age;
+    server.peer_auth = peer_proofs::rules(settings.peer_proofs);
+    security::configure(server, settings);
+    if !settings.has_defaults {
+        // Runs have few observers, which reach no higher limit.
+        server.observer_snapshots_max = core::num::NonZeroUsize::MIN;
+        server.watch_history_bytes = 64 * usize::try_from(settings.snapshot_txns).unwrap_or(0);
+        server.scrub_interval = settings.scrub_interval.map(Duration::from_micros);
+        server.config.fetch_nodes_min = 0;
     }
 }

@@ -11,6 +11,8 @@ impl Default for Settings {
     fn default() -> Self {
         let tick = 200_000;
         Settings {
+            focus: String::new(),
+            has_defaults: false,
             servers: 3,
             observers: 0,
             masters: false,

@@ -96,11 +96,16 @@ pub fn settings(seed: u64) -> Settings {
         aborts: !is_calm && rng.percent(25),
         phrases_only: rng.percent(20),
     };
-    let tick = rng.range(100_000, 300_000);
+    let tick = if lite.has_defaults {
+        lite.tick
+    } else {
+        rng.range(100_000, 300_000)
+    };
     let safety = tick * rng.range(50, 90);
     let clients = rng.range(2, 4);
     let mut settings = Settings {
         migration: Some(setup),
+        has_defaults: lite.has_defaults,
         servers: lite.servers,
         observers: lite.observers,
         clients: usize::try_from(clients).expect("few"),
@@ -131,6 +136,9 @@ pub fn settings(seed: u64) -> Settings {
         together: lite.together.min(40),
         ..Settings::default()
     };
+    if settings.has_defaults {
+        settings.use_defaults();
+    }
     settings.work.root_age = 0;
     settings.net.latency_max = settings
         .net

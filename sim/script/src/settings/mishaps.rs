@@ -4,14 +4,6 @@
 use super::{FaultKind, Settings};
 use crate::options::Profile;
 use crate::settings::apart::Apart;
-use sim_core::internal::Micros;
-
-/// The longest tick, in a few worlds: a world has time for only a few such ticks, and sessions last for much of the
-/// world.
-pub(super) fn longest_tick(seed: u64) -> Option<Micros> {
-    let rng = &mut Apart::LongestTick.rng(seed);
-    rng.percent(3).then_some(10_000_000)
-}
 
 /// How many unacknowledged bytes a leader sends to a learner. In some worlds the limit is so low that a learner waits
 /// in the middle of its synchronisation, while clients go on.
@@ -76,15 +68,13 @@ impl Settings {
         }
     }
 
-    /// Heartbeats multiply the events of a run, so only some runs have them. Their sync limit is longer, or it would
-    /// notice most silences first.
+    /// The runs with the defaults all have fast failover, so many of the others do not.
     pub(super) fn add_heartbeats(&mut self, seed: u64) {
         let rng = &mut Apart::Failover.rng(seed);
         let tick_ms = self.tick / 1_000;
-        let timeout_ms = rng.range(tick_ms * 5 / 4, tick_ms * 2 - 1);
-        if rng.percent(30) {
+        let timeout_ms = rng.range(tick_ms / 3, tick_ms * 2 - 1).max(100);
+        if rng.percent(40) && timeout_ms < tick_ms * u64::from(self.sync_limit) {
             self.failover_timeout = Some(timeout_ms * 1_000);
-            self.sync_limit += 3;
         }
     }
 

@@ -64,7 +64,7 @@ impl Settings {
         if !rng.percent(55) && !self.demands_proof && self.peer_proofs == PeerAuth::Nothing {
             return;
         }
-        let times = if profile == Profile::Lite {
+        let times = if matches!(profile, Profile::Lite | Profile::Focus) {
             rng.range(3, 12)
         } else {
             rng.range(6, 24)

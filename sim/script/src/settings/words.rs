@@ -17,6 +17,9 @@ impl Settings {
             0 => "no faults".to_owned(),
             kinds => format!("{} of fault", count(kinds, "kind")),
         });
+        if !self.focus.is_empty() {
+            parts.push(format!("focus on {}", self.focus));
+        }
         parts.extend(self.migration.map(Setup::words));
         let features: Vec<&str> = self.features().collect();
         match features[..] {
@@ -30,6 +33,7 @@ impl Settings {
         let has_peer_auth = self.peer_proofs != PeerAuth::Nothing;
         let follows_members = self.member_lists == MemberLists::Followed;
         let features = [
+            (self.has_defaults, "the shipped defaults"),
             (self.failover_timeout.is_some(), "heartbeats"),
             (self.scrub_interval.is_some(), "scrubbing"),
             (self.masters, "observer masters"),

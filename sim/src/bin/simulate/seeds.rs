@@ -50,6 +50,7 @@ pub(crate) fn profile() -> impl TypedValueParser<Value = Profile> {
     let value = |profile: Profile| {
         PossibleValue::new(profile.name()).help(match profile {
             Profile::Swarm => "a random mix of faults",
+            Profile::Focus => "short, dense runs that each stress one mechanism",
             Profile::Quiet => "no faults",
             Profile::Lite => "like swarm, but short and with few clients",
             Profile::Hostile => "like swarm, with garbage sent to every port",

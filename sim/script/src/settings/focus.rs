@@ -1,0 +1,209 @@
+//! The profile `focus`: each seed stresses one mechanism for a few ticks, with bursts of requests and a few kinds of fault.
+
+use super::apart::Apart;
+use super::deployment::Layout;
+use super::recipes::Recipe;
+use super::security::PeerAuth;
+use super::{Locality, Minority, Rollout, Settings, Throttles};
+use crate::fault::FaultKind::{self, *};
+use crate::options::Profile;
+use sim_core::internal::Rng;
+
+/// A mechanism of the server, and the runs that stress it.
+pub(super) struct Mechanism {
+    name: &'static str,
+    /// The share of runs with the shipped defaults. It is low where only small limits let a short run reach the mechanism.
+    defaults_percent: u32,
+    /// Every run has the first kind, and a few of the others.
+    faults: &'static [FaultKind],
+    /// Settings are drawn until this holds, so a focused run is consistent in the same ways as any other.
+    applies: fn(&Settings) -> bool,
+    /// The request patterns that reach the mechanism; empty for any.
+    patterns: &'static [Recipe],
+}
+
+#[rustfmt::skip]
+const MECHANISMS: &[Mechanism] = &[
+    Mechanism {
+        name: "held connections",
+        defaults_percent: 70,
+        faults: &[ProcessCrash, Reset, Cut, CrashAtEffect, IsolateLeader, LeaderPause, Clog, SlowDisk],
+        applies: |it| it.voters() >= 3 && it.holding != Rollout::Nowhere,
+        patterns: &[],
+    },
+    Mechanism {
+        name: "failover",
+        defaults_percent: 70,
+        faults: &[IsolateLeader, LeaderPause, OneWay, Partition, Pause, PauseOfAll, HalfOpen, Bridge, IsolatePort, Wipe],
+        applies: |it| it.voters() >= 3 && it.failover_timeout.is_some(),
+        patterns: &[],
+    },
+    Mechanism {
+        name: "elections",
+        defaults_percent: 50,
+        faults: &[CrashAtEffect, CrashStorm, PowerLossOfAll, IsolateLeader, Swizzle, Partition, Ring, StallAndReset, Clog],
+        applies: |it| it.voters() >= 3,
+        patterns: &[],
+    },
+    Mechanism {
+        name: "reconfiguration",
+        defaults_percent: 50,
+        faults: &[Reconfig, CrashAtEffect, IsolateLeader, Partition, StalledDisk, SlowPeer, Wipe, PowerLossOfAll],
+        applies: |it| it.servers >= 3 && it.has_fault(Reconfig),
+        patterns: &[],
+    },
+    Mechanism {
+        name: "catch-up",
+        defaults_percent: 0,
+        faults: &[PowerLoss, IsolateLeader, CrashAtFile, CrashStorm, Cut, Wipe, SlowDisk, StalledLane, BandwidthCap],
+        applies: |it| it.servers >= 3 && it.window_bytes_max < 16_384,
+        patterns: &[],
+    },
+    Mechanism {
+        name: "crash recovery",
+        defaults_percent: 0,
+        faults: &[CrashAtFile, PowerLossOfAll, ProcessCrash, CrashInRecovery, CrashStorm, DiskError, IsolateLeader, StrayFiles],
+        applies: |it| it.servers <= 3 && it.segment_bytes < 8_192 && it.snapshot_txns < 200,
+        patterns: &[],
+    },
+    Mechanism {
+        name: "corruption",
+        defaults_percent: 0,
+        faults: &[BitFlip, BadSector, TruncatedSnapshot, LostSegment, CorruptCopy, LostCopies, LyingDisk, PowerLoss],
+        applies: |it| it.voters() >= 3 && it.snapshot_txns < 200,
+        patterns: &[],
+    },
+    Mechanism {
+        name: "lost disks",
+        defaults_percent: 60,
+        faults: &[Wipe, PromiseLoss, IsolateLeader, Partition, Pause, StalledDisk, CrashAtEffect, OldBackup, Reconfig],
+        applies: |it| it.voters() >= 3,
+        patterns: &[],
+    },
+    Mechanism {
+        name: "slow disks",
+        defaults_percent: 40,
+        faults: &[StalledDisk, SlowDisk, StalledLane, StallAndReset, PowerLoss, Pipeline],
+        applies: |it| it.servers >= 2,
+        patterns: &[],
+    },
+    Mechanism {
+        name: "full disks",
+        defaults_percent: 0,
+        faults: &[FilledVolume, IoErrors, PowerLoss, Wipe],
+        applies: |it| it.servers <= 3 && it.disk.volume.bytes.is_some(),
+        patterns: &[],
+    },
+    Mechanism {
+        name: "watches",
+        defaults_percent: 60,
+        faults: &[ClientReset, ReconnectHerd, IsolateClients, ProcessCrash, BackPressure, SlowPeer, WatchAvalanche],
+        applies: |it| it.servers <= 3 && it.work.watch >= 12 && it.work.paths <= 5,
+        patterns: &[Recipe::Watching, Recipe::Election, Recipe::Access],
+    },
+    Mechanism {
+        name: "sessions",
+        defaults_percent: 60,
+        faults: &[ClientPause, MisbehavingClients, ClientReset, IsolateClients, IsolateLeader, PauseOfAll, SlowPeer, SessionStorm],
+        applies: |it| it.work.ephemeral >= 6,
+        patterns: &[Recipe::Lock, Recipe::Election, Recipe::Mortal],
+    },
+    Mechanism {
+        name: "local and read-only sessions",
+        defaults_percent: 0,
+        faults: &[Partition, IsolateLeader, ClientPause, ClientReset, ProcessCrash, Reset, FrozenWall],
+        applies: |it| it.locality != Locality::Global || it.minority == Minority::Readable,
+        patterns: &[],
+    },
+    Mechanism {
+        name: "linearizable reads",
+        defaults_percent: 60,
+        faults: &[IsolateLeader, SlowPeer, Clog, Partition, LeaderPause, Reset, Reconfig],
+        applies: |it| it.servers >= 3 && it.linearizable_reads && it.work.read >= 10,
+        patterns: &[Recipe::Register, Recipe::Inspection],
+    },
+    Mechanism {
+        name: "digests",
+        defaults_percent: 50,
+        faults: &[Misapply, ProcessCrash, Partition, Wipe, CrashAtFile, Reset],
+        applies: |it| it.has_fault(Misapply),
+        patterns: &[],
+    },
+    Mechanism {
+        name: "observers",
+        defaults_percent: 60,
+        faults: &[Reset, Partition, Pause, ProcessCrash, IsolateLeader, SlowPeer, Wipe, StalledDisk],
+        applies: |it| it.observers > 0 && (it.masters || it.servers > 3),
+        patterns: &[],
+    },
+    Mechanism {
+        name: "access control",
+        defaults_percent: 60,
+        faults: &[ClientReset, ProcessCrash, MalformedTraffic, Reset],
+        applies: |it| it.probes.is_some() && (it.servers == 1 || it.peer_proofs != PeerAuth::Nothing),
+        patterns: &[Recipe::Access, Recipe::Quota],
+    },
+    Mechanism {
+        name: "limits",
+        defaults_percent: 0,
+        faults: &[Pipeline, SlowDisk, BackPressure, ReconnectHerd, SessionStorm, WatchAvalanche, ProcessCrash],
+        applies: |it| it.throttles != Throttles::default() || !it.memory_limits.is_empty(),
+        patterns: &[],
+    },
+    Mechanism {
+        name: "addresses",
+        defaults_percent: 60,
+        faults: &[ProcessCrash, Partition, Wipe, NameChanged, ConnectHangs, Reconfig],
+        applies: |it| it.deployment.layout != Layout::Plain,
+        patterns: &[],
+    },
+    Mechanism {
+        name: "the data model",
+        defaults_percent: 30,
+        faults: &[SlowDisk, ProcessCrash, ClientPause, WallJump],
+        applies: |it| it.servers == 1 && it.work.paths <= 6,
+        patterns: &Recipe::ALL,
+    },
+];
+
+/// Consecutive seeds go through all mechanisms.
+pub(super) fn draw(seed: u64) -> Settings {
+    let index = usize::try_from(seed % MECHANISMS.len() as u64).expect("an index fits");
+    let mechanism = &MECHANISMS[index];
+    let rng = &mut Apart::Focus.rng(seed);
+    let has_defaults = rng.percent(mechanism.defaults_percent);
+    let mut settings = (0..100_000)
+        .map(|_| {
+            Settings::draw_with(
+                rng.next_u64(),
+                Profile::Focus,
+                has_defaults,
+                Some(mechanism),
+            )
+        })
+        .find(mechanism.applies)
+        .expect("some settings reach every mechanism");
+    mechanism.name.clone_into(&mut settings.focus);
+    settings.burst = 2 + rng.index(8);
+    if !mechanism.patterns.is_empty() {
+        let recipes = &mut settings.work.recipes;
+        recipes.percent = rng.pick(&[30, 60]);
+        recipes.known = (0..3).map(|_| rng.pick(mechanism.patterns)).collect();
+    }
+    settings
+}
+
+impl Mechanism {
+    /// The kinds of fault of one run, with their weights.
+    pub(super) fn draw_faults(&self, rng: &mut Rng, settings: &Settings) -> Vec<(FaultKind, u32)> {
+        let mut faults = vec![(self.faults[0], 12)];
+        for _ in 0..3 {
+            let kind = rng.pick(self.faults);
+            if faults.iter().all(|(known, _)| *known != kind) {
+                faults.push((kind, 8));
+            }
+        }
+        faults.retain(|(kind, _)| kind.fits(settings));
+        faults
+    }
+}
