@@ -86,7 +86,7 @@ fn an_isolated_leader_gives_up_its_clients_before_their_sessions_expire() {
     assert!(client_of(&stage, old).is_some());
     assert!(stage.inject(isolate(old, SYNC_LIMIT * 3)));
     stage.pass_ms(TIMEOUT * 9 / 4 / MS + 10);
-    assert_eq!(stage.noted("QuorumLost"), 1);
+    assert_eq!(stage.noted("lost its quorum"), 1);
     stage.pass_ms(SYNC_LIMIT * 2 / MS);
     assert_eq!(client_of(&stage, old), None);
     assert_eq!(stage.sessions(), sessions);
@@ -114,7 +114,7 @@ fn neither_one_follower_nor_a_pause_of_all_servers_causes_an_election() {
         }
         stage.pass_ms(duration * 2 / MS);
     }
-    assert_eq!(stage.noted("LeaderSilent"), 1);
+    assert_eq!(stage.noted("suspects its silent leader"), 1);
     assert_eq!((epochs(&stage), stage.noted("is following")), (1, followed));
 }
 
@@ -160,5 +160,5 @@ fn an_ensemble_whose_disks_are_all_slow_keeps_its_leader() {
         }
         stage.work_ms(2_200);
     }
-    assert_eq!((epochs(&stage), stage.noted("DiskStalled")), (1, 0));
+    assert_eq!((epochs(&stage), stage.noted("its disk stalled")), (1, 0));
 }

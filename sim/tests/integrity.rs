@@ -40,9 +40,9 @@ fn a_misapplied_write_is_healed_on_a_follower_and_on_the_leader() {
             let server = choose(&mut stage);
             misapply(&mut stage, server);
             stage.pass_ms(3_000);
-            assert_eq!(stage.noted("FilesSetAside"), times);
+            assert_eq!(stage.noted("set its files aside"), times);
         }
-        assert_eq!(stage.noted("DigestMismatch"), 0);
+        assert_eq!(stage.noted("no majority digest"), 0);
         stage.finish();
     }
 }
@@ -85,10 +85,10 @@ fn a_scrubbed_server_restarts_without_its_corrupt_files() {
         crash: None,
     }));
     stage.pass_ms(3_000);
-    assert_eq!(stage.noted("FileCorrupt"), 1);
+    assert_eq!(stage.noted("found the corrupt file"), 1);
     stage.cut_power(server);
     stage.start(server);
     stage.settle();
-    assert_eq!(stage.noted("Damaged"), 0);
+    assert_eq!(stage.noted("lost records"), 0);
     stage.finish();
 }

@@ -1,6 +1,8 @@
 //! The output of the `simulate` binary.
 
 use serde_json::Value;
+use sim::trace::Kind;
+use sim::{Options, Profile, Tracing};
 use sim_oracles::rule::Rule;
 use std::fs;
 use std::process::Command;
@@ -45,4 +47,50 @@ fn fleet_reports_checks_by_rule_and_resumes_at_the_next_seed() {
     assert!(rules.iter().any(|rule| rule["checked"].as_u64() > Some(0)));
     let page = fs::read_to_string(format!("{DIRECTORY}/fleet/report.html"));
     assert!(page.expect("a report").contains(Rule::WriteResult.title()));
+}
+
+#[test]
+fn a_failed_scenario_prints_its_verdict_its_events_and_its_command_once() {
+    let scenario =
+        "ensemble 3 servers 1 clients\nwhen s1 applied 9.9: crash s1\nfaults end at 1s\n";
+    fs::write(format!("{DIRECTORY}/fails.zks"), scenario).expect("the directory is writable");
+    let text = simulate("--scenario fails.zks", 15);
+    for part in ["FAILED", "is leading epoch 1", "cargo xtask"] {
+        assert_eq!(text.matches(part).count(), 1, "{text}");
+    }
+    assert!(text.ends_with("cargo xtask simulate --scenario fails.zks\n"));
+    assert!(!looks_like_debug(&text), "{text}");
+}
+
+/// Whether the text has something like `Name { .. }` or `Name(..)`.
+fn looks_like_debug(text: &str) -> bool {
+    let is_tuple = |word: &str| word.starts_with(char::is_uppercase) && word.contains('(');
+    text.contains(" { ") || text.split_whitespace().any(is_tuple)
+}
+
+#[test]
+fn the_events_of_stories_have_no_debug_text() {
+    let mut found = Vec::new();
+    for profile in [Profile::Lite, Profile::Operator, Profile::Migration] {
+        for seed in 0..4 {
+            let report = sim::run(&Options {
+                seed,
+                profile,
+                trace: Tracing::Full,
+            });
+            let mut events = report.trace.expect("tracing is on").events;
+            // Traffic can contain any bytes.
+            events
+                .retain(|event| !matches!(event.kind, Kind::Sent | Kind::Received | Kind::Dropped));
+            found.extend(
+                events
+                    .into_iter()
+                    .map(|event| event.words)
+                    .filter(|text| looks_like_debug(text)),
+            );
+        }
+    }
+    found.sort();
+    found.dedup();
+    assert!(found.is_empty(), "{found:#?}");
 }

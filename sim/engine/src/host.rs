@@ -6,6 +6,7 @@ mod disk_lanes;
 mod files;
 mod hooks;
 mod inputs;
+mod notices;
 mod observation;
 mod outputs;
 mod peer_proofs;

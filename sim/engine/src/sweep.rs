@@ -436,11 +436,11 @@ fn missing(world: &World, rolls: bool) -> Option<&'static str> {
         return Some("log roll");
     }
     let wanted = [
-        "\"DIFF\"",
-        "\"TRUNC\"",
-        "\"SNAP\"",
+        "by DIFF",
+        "by TRUNC",
+        "by SNAP",
         "took a snapshot",
-        "Elected",
+        "elected",
     ];
     wanted.into_iter().find(|words| !has(words))
 }

@@ -24,11 +24,8 @@ pub fn tell(options: &Options, drawn: &str, violation: &Violation, notes: &Notes
             .iter()
             .map(|zxid| zxid_name(*zxid))
             .collect();
-        story.push(format!(
-            "about: {} {}",
-            violation.who.join(" "),
-            zxids.join(" ")
-        ));
+        let subjects = [violation.who.clone(), zxids].concat();
+story.push(format!("about: {}", subjects.join(" ")));
     }
     for note in relevant(violation, notes.kept()) {
         story.push(format!("{}  {} {}", clock(note.time), note.who, note.what));

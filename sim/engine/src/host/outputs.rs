@@ -1,7 +1,7 @@
 //! Carries out the outputs of a server, in order.
 
 use super::{Context, Host, Purpose, Step};
-use crate::host::words::role_words;
+use crate::host::notices::notice_text;
 use crate::panics;
 use replica::io::Output;
 use replica::{Notice, PeerPort, Reading};
@@ -50,11 +50,7 @@ impl Host {
             return;
         }
         let (now, name) = (cx.queue.now(), server_name(self.index));
-        let words = if let Notice::FileNotUpdated { why, .. } = &notice {
-            format!("cannot update a file: {why}")
-        } else {
-            format!("reports {notice:?}")
-        };
+        let words = notice_text(&notice);
         cx.notes.add(now, name, words);
         if let Notice::Members(members) = notice {
             self.reported = members;
@@ -155,9 +151,10 @@ impl Host {
             Output::OutOfSpace(directory) => self.out_of_space = Some(directory),
             Output::Notice(notice) => {
                 self.check_notice(&notice, cx)?;
-                match traced_words(&notice) {
-                    Some(words) => self.event(&notice, words, cx),
-                    None => self.notice(notice, cx),
+                if is_traced(&notice) {
+                    self.event(&notice, notice_text(&notice), cx);
+                } else {
+                    self.notice(notice, cx);
                 }
             }
             Output::ClientsWaiting(_) | _ => {}
@@ -250,25 +247,21 @@ fn is_crash_point(output: &Output) -> bool {
         | Output::PeerSend { .. }
         | Output::PeerClose { .. }
         | Output::Disk(_) => true,
-        Output::Notice(notice) => traced_words(notice).is_some(),
+        Output::Notice(notice) => is_traced(notice),
         _ => false,
     }
 }
 
-/// The text of a notice that is part of the trace hash.
-#[expect(
-    clippy::wildcard_enum_match_arm,
-    reason = "a new notice does not change the trace hash"
-)]
-fn traced_words(notice: &Notice) -> Option<String> {
-    Some(match notice {
-        Notice::Role(role) => format!("is {}", role_words(*role)),
-        Notice::Note(note) => format!("notes {note:?}"),
-        Notice::SlowSync { took } => format!("synced its disk for {took:?}"),
-        Notice::SnapshotTaken { zxid } => format!("took a snapshot at {zxid:?}"),
-        Notice::QuotaPassed(passed) => format!("sees a quota passed: {passed:?}"),
-        Notice::ClientAuthFailed { ip, what } => format!("{ip} did not prove: {what:?}"),
-        Notice::PeerRejected { why, .. } => format!("heard nonsense: {why}"),
-        _ => return None,
-    })
+/// Whether a notice is part of the trace hash. A new kind of notice is not, so it changes no run.
+fn is_traced(notice: &Notice) -> bool {
+    matches!(
+        notice,
+        Notice::Role(_)
+            | Notice::Note(_)
+            | Notice::SlowSync { .. }
+            | Notice::SnapshotTaken { .. }
+            | Notice::QuotaPassed(_)
+            | Notice::ClientAuthFailed { .. }
+            | Notice::PeerRejected { .. }
+    )
 }

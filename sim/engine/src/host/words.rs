@@ -1,9 +1,8 @@
-//! What happens to a server, in words.
+//! Crashes and disk operations as text.
 
 use sim_core::internal::Survival;
 use sim_script::fault::CrashKind;
-use wal::DiskOp;
-use zab_core::Role;
+use wal::{Directory, DiskOp};
 
 pub(super) fn words(death: CrashKind) -> &'static str {
     match death {
@@ -13,21 +12,6 @@ pub(super) fn words(death: CrashKind) -> &'static str {
         CrashKind::Power(Survival::Lost) => "power loss, everything unsynced is gone",
         CrashKind::Power(Survival::Mixed) => "power loss, some unsynced sectors survived",
         CrashKind::Power(Survival::Torn) => "power loss, some unsynced sectors survived in part",
-    }
-}
-
-pub(super) fn role_words(role: Role) -> String {
-    match role {
-        Role::Looking => "looking for a leader".to_owned(),
-        Role::LeadingPrepare { epoch: None } => "preparing to lead".to_owned(),
-        Role::LeadingPrepare { epoch: Some(epoch) } => {
-            format!("preparing to lead epoch {}", epoch.0)
-        }
-        Role::Leading { epoch } => format!("leading epoch {}", epoch.0),
-        Role::FollowingPrepare { leader } => format!("joining s{}", leader.0),
-        Role::Following { leader, epoch } => {
-            format!("following s{} in epoch {}", leader.0, epoch.0)
-        }
     }
 }
 
@@ -46,21 +30,24 @@ pub(super) fn op_name(op: &DiskOp) -> &'static str {
 }
 
 pub(super) fn op_words(op: &DiskOp) -> String {
+    let name = op_name(op);
     match op {
         DiskOp::Write {
             file,
             offset,
             bytes,
-        } => {
-            format!("write {file:?} at {offset}, {} bytes", bytes.len())
+        } => format!("{name} {file} at {offset}, {} bytes", bytes.len()),
+        DiskOp::Read { file, offset, .. } => format!("{name} {file} at {offset}"),
+        DiskOp::Allocate { file, bytes } | DiskOp::Truncate { file, bytes } => {
+            format!("{name} {file} to {bytes} bytes")
         }
-        DiskOp::Allocate { .. }
-        | DiskOp::Sync { .. }
-        | DiskOp::Truncate { .. }
-        | DiskOp::Rename { .. }
-        | DiskOp::Recycle { .. }
-        | DiskOp::Remove { .. }
-        | DiskOp::SyncDirectory { .. }
-        | DiskOp::Read { .. } => format!("{op:?}"),
+        DiskOp::Rename { from, to } | DiskOp::Recycle { from, to } => {
+            format!("{name} {from} to {to}")
+        }
+        DiskOp::Sync { file } | DiskOp::Remove { file } => format!("{name} {file}"),
+        DiskOp::SyncDirectory {
+            directory: Directory::Log,
+        } => "sync the log directory".to_owned(),
+        DiskOp::SyncDirectory { .. } => "sync the data directory".to_owned(),
     }
 }

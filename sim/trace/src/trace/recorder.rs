@@ -253,8 +253,9 @@ impl Recorder {
         if promise != before.1 {
             let words = match promise {
                 Some(promise) => format!(
-                    "promise of epoch {} durable, {:?}",
-                    promise.accepted, promise.standing
+                    "promise of epoch {} durable ({})",
+                    promise.accepted,
+                    format!("{:?}", promise.standing).to_lowercase()
                 ),
                 None => "no promise on disk".to_owned(),
             };
