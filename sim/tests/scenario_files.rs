@@ -1,4 +1,4 @@
-//! Every scenario ends as it says, and what happened in it is what was reviewed.
+//! Every scenario has its expected verdict and its reviewed transcript.
 
 use sim::{Expect, Options, Profile, Scenario, Tracing};
 use std::fs;
@@ -23,7 +23,7 @@ fn scenarios() -> Vec<PathBuf> {
 }
 
 #[test]
-fn every_scenario_ends_as_it_says_and_as_it_was_reviewed() {
+fn every_scenario_has_its_verdict_and_transcript() {
     let bless = std::env::var_os("BLESS").is_some();
     let files = scenarios();
     assert!(files.len() >= 5, "{files:?}");
@@ -44,7 +44,7 @@ fn every_scenario_ends_as_it_says_and_as_it_was_reviewed() {
         let reviewed = fs::read_to_string(&kept).unwrap_or_default();
         assert_eq!(
             transcript, reviewed,
-            "{file:?} went another way; review it, and keep it with BLESS=1"
+            "{file:?} has a new transcript; review it, and save it with BLESS=1"
         );
     }
 }
@@ -60,7 +60,7 @@ fn a_scenario_is_read_as_it_is_printed() {
 }
 
 #[test]
-fn a_recorded_run_has_words_that_are_the_same_run() {
+fn a_run_printed_as_a_scenario_replays_identically() {
     let mut worded = 0;
     for seed in 0..6 {
         let (report, script) = sim::record(&Options {
@@ -102,7 +102,7 @@ fn a_partition_with_nobody_on_one_side_is_read_as_it_is_printed() {
 }
 
 #[test]
-fn a_line_that_says_nothing_is_named() {
+fn an_error_names_the_invalid_line() {
     for (text, line) in [
         ("ensemble 3 servers 1 clients\nfly", 2),
         ("at 5: c1 sync /", 1),

@@ -1,4 +1,4 @@
-//! A run as data: recorded, played again, and cut down.
+//! Scripts are recorded, replayed and reduced.
 
 use sim::{NoiseRules, Options, Profile, Script, Tracing};
 
@@ -18,12 +18,12 @@ fn recorded(seed: u64, profile: Profile) -> Script {
 fn a_recorded_script_is_the_same_run() {
     let scripted = |profile: &Profile| !matches!(profile, Profile::Recipes | Profile::Operator);
     for profile in Profile::ALL.into_iter().filter(scripted) {
-        // Seed 3 is a short run in the large profiles.
-        let first = if profile == Profile::Lite { 0 } else { 3 };
-        for seed in first..=3 {
+        let is_cheap = matches!(profile, Profile::Lite | Profile::Focus);
+        let seeds = if is_cheap { 4 } else { 1 };
+        for seed in 0..seeds {
             let (mut report, script) = sim::record(&options(seed, profile));
             let again = sim::run_script(&script, Tracing::Off);
-            // What was spared was not done, and no script tells of it.
+            // A script does not contain the faults that were skipped.
             report.faults.remove("spared by the budget");
             assert_eq!(report, again);
         }
@@ -31,7 +31,7 @@ fn a_recorded_script_is_the_same_run() {
 }
 
 #[test]
-fn what_was_done_is_recorded_again() {
+fn replaying_a_script_records_the_same_script() {
     let script = recorded(3, Profile::Lite);
     let (_, tape, again) = sim::run_script_with_tape(&script);
     assert_eq!(script, again);

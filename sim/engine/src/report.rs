@@ -12,46 +12,42 @@ use std::collections::BTreeMap;
 /// The results of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Report {
-    /// The seed.
     pub seed: u64,
-    /// The profile.
     pub profile: Profile,
-    /// The outcome.
     pub verdict: Verdict,
-    /// The rule that was broken, as a sentence; `None` when the run passed.
+    /// The rule that was violated, as a sentence; `None` when the run passed.
     pub rule: Option<String>,
     /// The signature of failures with the same cause: the rule, the roles, and the order of the transactions.
     pub signature: Option<String>,
     /// Hash over every event; equal for equal seeds, whatever the build.
     pub trace_hash: u128,
-    /// How many events there were.
     pub events: u64,
-    /// How much time passed in the world, in milliseconds.
+    /// Simulated time, in milliseconds.
     pub sim_ms: u64,
     /// Operations that clients completed.
     pub client_ops: u64,
     /// Transactions that were committed.
     pub txns: u64,
-    /// How long after healing everything was well again, in milliseconds.
+    /// The time from the end of the faults to full recovery, in milliseconds.
     pub recovery_ms: Option<u64>,
     /// How long after healing each stage of service was reached, in thousandths of a tick.
     pub recovery: Recovery,
-    /// How often each kind of fault struck.
+    /// How often each kind of fault occurred.
     pub faults: BTreeMap<&'static str, u64>,
     /// How often each rule was checked or excused.
     #[serde(skip)]
     pub rules: Tally,
-    /// The seed's draws, in one line.
+    /// The run's settings, in one line.
     pub drawn: String,
     /// A failure in at most a dozen lines, the last of which is the command that repeats it.
     pub story: Vec<String>,
-    /// Every event, when [`crate::Tracing::Full`] was asked for.
+    /// Every event, if the run was traced.
     #[serde(skip)]
     pub trace: Option<Box<Trace>>,
 }
 
 impl Report {
-    /// Of a run that the simulator itself could not bring to its end.
+    /// The report of a run in which the simulator itself panicked.
     pub fn of_harness(options: &Options, what: &str) -> Self {
         Report {
             seed: options.seed,
@@ -74,7 +70,6 @@ impl Report {
         }
     }
 
-    /// Whether nothing was broken.
     pub fn passed(&self) -> bool {
         self.verdict == Verdict::Pass
     }

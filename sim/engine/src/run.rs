@@ -53,8 +53,8 @@ pub fn run_script(script: &Script, trace: Tracing) -> Report {
     finish(&options, &mut world)
 }
 
-/// As [`run_script`]; also returns the chances without their benign outcome, and the part of the script that was
-/// played.
+/// As [`run_script`]; also returns the random choices that differed from their defaults, and the executed part of the
+/// script.
 pub fn run_script_with_tape(script: &Script) -> (Report, Tape, Script) {
     let options = Options {
         seed: script.seed,
@@ -71,7 +71,7 @@ fn finish(options: &Options, world: &mut World) -> Report {
     finish_with(options, world, World::run)
 }
 
-/// Runs a world by `go`, and reports the results.
+/// Runs the simulation with `go`, and turns its result or panic into a report.
 pub(crate) fn finish_with(
     options: &Options,
     world: &mut World,
@@ -92,7 +92,7 @@ pub(crate) fn finish_with(
     }
 }
 
-/// Runs one seed twice; the verdict is [`Verdict::Nondeterminism`] when the chains differ.
+/// Runs one seed twice; the verdict is [`Verdict::Nondeterminism`] if the trace hashes differ.
 pub fn run_twice(options: &Options) -> Report {
     let [mut one, mut other] = [World::new(options), World::new(options)];
     let first = finish(options, &mut one);
@@ -123,7 +123,7 @@ fn difference(options: &Options, window: Range<u64>) -> Vec<String> {
     let [one, other] = [(); 2].map(|()| {
         let mut world = World::new(options);
         world.env.trace_hash.keep(window.clone());
-        // Whatever is broken on the way was told by the run that led here.
+        // The first run has already reported any violation.
         let mut step = world.begin();
         while step.is_ok()
             && world.env.phase != Phase::Over
@@ -148,12 +148,12 @@ fn difference(options: &Options, window: Range<u64>) -> Vec<String> {
     ]
 }
 
-/// The draws of a seed before its world begins, in one line.
+/// A seed's settings, in one line.
 pub fn drawn(options: &Options) -> String {
     Settings::draw(options.seed, options.profile).words()
 }
 
-/// Runs a seed, and records the processes of its servers in folders below `directory`.
+/// Runs a seed, and records the processes of its servers in directories below `directory`.
 pub fn record_servers(options: &Options, directory: &Path) -> Report {
     let mut world = World::new(options);
     for (index, host) in world.ensemble.hosts.iter_mut().enumerate() {

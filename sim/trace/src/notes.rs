@@ -1,6 +1,6 @@
 //! Notes about a run: the few events from which a story is made, and all events if the run is recorded.
 
-use crate::trace::{Kind, Recorder};
+use crate::trace::{Kind, Recorder, clock};
 use sim_core::internal::Micros;
 use sim_script::options::Tracing;
 
@@ -70,9 +70,4 @@ impl Notes {
     pub fn kept(&self) -> &[Note] {
         &self.kept
     }
-}
-
-/// Formats a time as seconds with six decimals.
-pub fn clock(time: Micros) -> String {
-    format!("{:>4}.{:06}", time / 1_000_000, time % 1_000_000)
 }

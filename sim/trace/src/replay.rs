@@ -5,8 +5,7 @@ mod breakpoint;
 mod why;
 
 use self::breakpoint::Breakpoint;
-use crate::notes::clock;
-use crate::trace::{EventId, LaneId, Trace};
+use crate::trace::{EventId, LaneId, Trace, clock};
 use crate::view::{Ladder, Paint, ladder};
 use serde_json::{Value, json};
 

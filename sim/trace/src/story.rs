@@ -1,6 +1,7 @@
 //! A failure in at most a dozen lines.
 
-use crate::notes::{Note, Notes, clock};
+use crate::notes::{Note, Notes};
+use crate::trace::clock;
 use sim_oracles::violation::Violation;
 use sim_script::names::zxid_name;
 use sim_script::options::{Options, Profile};
@@ -25,7 +26,7 @@ pub fn tell(options: &Options, drawn: &str, violation: &Violation, notes: &Notes
             .map(|zxid| zxid_name(*zxid))
             .collect();
         let subjects = [violation.who.clone(), zxids].concat();
-story.push(format!("about: {}", subjects.join(" ")));
+        story.push(format!("about: {}", subjects.join(" ")));
     }
     for note in relevant(violation, notes.kept()) {
         story.push(format!("{}  {} {}", clock(note.time), note.who, note.what));

@@ -11,6 +11,7 @@ mod text;
 pub use self::recorder::Recorder;
 pub use self::state::{ClientState, ServerState, State};
 use serde::{Deserialize, Serialize};
+use sim_core::internal::Micros;
 use sim_script::names::zxid_name;
 
 /// An event's position in its [`Trace`].
@@ -328,3 +329,8 @@ impl Trace {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("this file is not a trace, or was written by another version")]
 pub struct InvalidTrace;
+
+/// Formats a time as seconds with six decimals.
+pub(crate) fn clock(time: Micros) -> String {
+    format!("{:>4}.{:06}", time / 1_000_000, time % 1_000_000)
+}

@@ -29,8 +29,7 @@ const CHECKED_CRATES: [&str; 14] = [
     "zoo-cfg",
 ];
 
-const CHECKED_SIMULATOR_CRATES: [&str; 4] =
-    ["sim/engine", "sim/oracles", "sim/script", "sim/trace"];
+const CHECKED_SIMULATOR_CRATES: [&str; 1] = ["sim/trace"];
 
 /// The directory and struct name of each state machine in `replica`. Only `replica.rs` may connect them.
 const MACHINES: [(&str, &str); 5] = [

@@ -1,7 +1,6 @@
 //! A trace as text: one line per event.
 
-use super::{EventId, Trace};
-use crate::notes::clock;
+use super::{EventId, Trace, clock};
 use std::fmt::Write as _;
 
 impl Trace {

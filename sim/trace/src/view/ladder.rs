@@ -1,7 +1,6 @@
 //! A ladder for terminals: a column per server, and a line per transition.
 
-use crate::notes::clock;
-use crate::trace::{EventId, Kind, LaneId, LaneKind, ServerState, State, Trace, TraceEvent};
+use crate::trace::{EventId, Kind, LaneId, LaneKind, ServerState, State, Trace, TraceEvent, clock};
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 

@@ -1,8 +1,7 @@
 //! A drawing of a short stretch of a run: a lane per server and client from top to bottom, one
 //! row per event, arrows for messages, bands for crashes, pauses and partitions.
 
-use crate::notes::clock;
-use crate::trace::{Band, EventId, Kind, LaneId, LaneKind, Trace, TraceEvent};
+use crate::trace::{Band, EventId, Kind, LaneId, LaneKind, Trace, TraceEvent, clock};
 use crate::view::html::escaped;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
