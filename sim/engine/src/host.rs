@@ -131,8 +131,6 @@ pub(crate) struct Host {
     reported: Membership,
     /// Whether its operator marked its disk as new, and it has not served since.
     pub(crate) is_marked: bool,
-    /// Ticks that the server's process tolerates a silent peer.
-    sync_limit: u32,
     replica: Option<Replica>,
     /// Counts starts.
     pub(crate) process: u64,
@@ -194,7 +192,6 @@ impl Host {
             files,
             reported: Membership::default(),
             is_marked: index < settings.marked,
-            sync_limit: settings.sync_limit,
             replica: None,
             process: 0,
             disk: SimDisk::with(settings.disk.volume),
@@ -272,7 +269,6 @@ impl Host {
         self.process += 1;
         self.clock.boot = now;
         self.runs = 0;
-        self.sync_limit = self.config.sync_limit;
         let key = (self.name(), self.process);
         let benign = self.process << 8 | self.name();
         self.config.seed = cx.noise.key(Domain::Server, key, benign);
@@ -282,6 +278,8 @@ impl Host {
         server.is_new = self.is_marked;
         config::configure(&mut server, self.index, cx.settings);
         self.read_files(&mut server, cx);
+        cx.oracles
+            .on_configured(self.index, observation::limits(&server), self.clock);
         let disk = &mut self.disk;
         self.accepted = 0;
         self.clients = 0;

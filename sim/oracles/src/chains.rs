@@ -22,6 +22,9 @@ impl Chains {
         chain: u64,
     ) -> Result<(), Violation> {
         let (known, other) = *self.known.entry(zxid).or_insert((chain, server));
+        if other != server {
+            Rule::LogMatching.checked();
+        }
         if known == chain {
             return Ok(());
         }

@@ -6,37 +6,41 @@ mod digests;
 mod end;
 mod failover;
 mod holding;
+mod links;
 mod migration;
 mod operator;
 mod scrubbing;
+mod snapshots;
 pub mod views;
 
 use self::digests::Divergence;
 use self::migration::OldCommit;
 use self::scrubbing::Scrub;
+use self::snapshots::Retention;
 use crate::closes::Close;
 use crate::collections::{SortedMap, SortedSet};
 use crate::durability::{Commit, Durability};
 use crate::holding::Holds;
 use crate::ledger::Ledger;
+use crate::links::Links;
 use crate::memory::DataLimits;
 use crate::observation::{Notice, Observation, Server};
 use crate::peer_auth::Unauthenticated;
-use crate::peers::{Peers, Sending};
+use crate::peers::Peers;
 use crate::quorum_model::QuorumRule;
 use crate::resumes::Timing;
 use crate::rule::Rule;
 use crate::sessions::Term;
+use crate::syncs::Confirmations;
 use crate::violation::Violation;
 use crate::votes::Votes;
-use sim_core::internal::{ConnNumber, Micros, Side, SimDisk};
+use sim_core::internal::{ConnNumber, Micros, SimDisk};
 use sim_script::members::listed;
 use sim_script::names::{server_name, zxid_name};
 use sim_script::settings::security::PeerAuth;
 use sim_script::settings::{Locality, Rollout, Settings, Throttles};
 use wal::{File, Finding};
 use zab_core::Role;
-use zab_core::io::Note;
 use zk_types::{Membership, Record, Standing};
 
 /// A server that takes no step for longer than this was paused.
@@ -48,22 +52,23 @@ pub struct Oracles {
     pub ledger: Ledger,
     durability: Durability,
     peers: Peers,
+    /// By server, from its first start on.
+    links: Vec<Option<Links>>,
+    confirmations: Confirmations,
+    /// Epochs that had to end: their counter ran out, or one of their servers diverged.
+    expired_epochs: SortedSet<u32>,
+    retention: Retention,
     votes: Votes,
     divergence: Divergence,
     scrubs: Vec<Scrub>,
     /// The leaders of epochs, past and present.
     leaders: SortedMap<u32, Term>,
     roles: Vec<Option<Role>>,
-    /// Whether members may change.
-    reconfigures: bool,
     /// Who knows a session.
     locality: Locality,
     timing: Timing,
     throttles: Throttles,
-    /// The longest `syncLimit` of any server, as a time.
-    sync_timeout: Micros,
     failover_timeout: Option<Micros>,
-    backlog_bytes_max: usize,
     /// `None` if peers need not authenticate.
     unauthenticated: Option<Unauthenticated>,
     /// When each server started.
@@ -86,7 +91,6 @@ pub struct Oracles {
     steps: Vec<(Micros, Micros)>,
     /// Whether the servers migrate from an Apache ensemble, and what that ensemble has committed.
     migrates: bool,
-    is_calm: bool,
     old_history: Vec<OldCommit>,
 }
 
@@ -103,12 +107,15 @@ impl Oracles {
             ledger,
             durability,
             peers: Peers::default(),
+            links: vec![None; servers],
+            confirmations: Confirmations::default(),
+            expired_epochs: SortedSet::new(),
+            retention: Retention::new(settings),
             votes: Votes::new(servers),
             divergence: Divergence::new(settings),
             scrubs: vec![Scrub::default(); servers],
             leaders: SortedMap::new(),
             roles: vec![None; servers],
-            reconfigures: settings.reconfigures,
             locality: settings.locality,
             timing: Timing {
                 timeout_ms: (
@@ -118,9 +125,7 @@ impl Oracles {
                 tick: settings.tick,
             },
             throttles: settings.throttles,
-            sync_timeout: settings.tick * u64::from(settings.sync_limit),
             failover_timeout: settings.failover_timeout,
-            backlog_bytes_max: settings.backlog_bytes_max,
             unauthenticated: (settings.peer_proofs != PeerAuth::Nothing)
                 .then(Unauthenticated::default),
             starts: vec![Vec::new(); servers],
@@ -133,7 +138,6 @@ impl Oracles {
             demands_linearizable_reads: settings.linearizable_reads && settings.migration.is_none(),
             is_dismissing: false,
             steps: vec![(0, 0); servers],
-            is_calm: settings.is_calm(),
             migrates: settings.migration.is_some(),
             old_history: Vec::new(),
         }
@@ -168,34 +172,6 @@ impl Oracles {
         self.durability.before_start(server, host.disk(), &looks)
     }
 
-    /// A server is about to say something to another one.
-    pub fn sent(&mut self, sending: &Sending<'_>, disk: &SimDisk) -> Result<(), Violation> {
-        let judged = self
-            .durability
-            .look_at(sending.from, disk)
-            .and_then(|()| self.peers.sent(sending, &mut self.durability));
-        judged.map_err(|violation| self.with_roles(violation))
-    }
-
-    /// A server reads bytes of `side`.
-    pub fn heard(
-        &mut self,
-        server: usize,
-        (conn, side): (ConnNumber, Side),
-        now: Micros,
-        bytes: &[u8],
-    ) {
-        if let (Some(unauthenticated), Side::Dialler) = (&mut self.unauthenticated, side) {
-            unauthenticated.read(conn, bytes);
-        }
-        self.peers.failover.heard(server, conn, now);
-        if let Some(from) = self.peers.heard((conn, side), now) {
-            for said in self.votes.heard(conn, (from, server), bytes) {
-                self.peers.failover.notified(server, from, &said);
-            }
-        }
-    }
-
     /// A server closes the connection of a client.
     pub fn closed(&mut self, conn: ConnNumber) {
         self.closing.push(conn);
@@ -224,34 +200,11 @@ impl Oracles {
         observed: &Observation<'_>,
         notice: Notice<'_>,
     ) -> Result<(), Violation> {
-        if let Notice::Protocol(note) = notice {
-            self.noted(server, note, now)?;
-        }
-        if let Notice::PeerRejected = notice {
-            self.peers.failover.rejects(server);
-        }
+        self.check_protocol_notice(server, now, &observed.zab, notice)?;
+        self.check_retention(server, observed, notice)?;
         self.track_holds(server, now, observed, notice);
         self.check_digest_notice(server, observed, notice)?;
         self.check_scrub_notice(server, observed, notice)
-    }
-
-    /// What a server notes of the protocol is no sign of somebody's fault, where nobody is broken.
-    fn noted(&mut self, server: usize, note: &Note, now: Micros) -> Result<(), Violation> {
-        if let (Note::LockedOut { learner }, Some(Role::Leading { epoch })) =
-            (note, self.roles[server])
-        {
-            let epoch = epoch.0;
-            self.peers.turned_away(server, (*learner, epoch), now);
-        }
-        self.noted_silence(server, note, now)?;
-        let (Note::IllegalMessage { .. } | Note::Contradiction { .. }) = note else {
-            return Ok(());
-        };
-        if !self.is_calm {
-            return Ok(());
-        }
-        let seen = format!("{} notes {note:?}", server_name(server));
-        Err(self.with_roles(Rule::LegalMessages.violated(seen).server(server)))
     }
 
     /// How often a server has started.
@@ -332,10 +285,12 @@ impl Oracles {
         &mut self,
         server: usize,
         now: Micros,
+        order: u64,
         host: &impl Server,
         applied: &[Record],
     ) -> Result<(), Violation> {
         let judged = self.step(server, now, host, applied);
+        self.end_link_step(server, order);
         judged.map_err(|violation| self.with_roles(violation))
     }
 
@@ -353,13 +308,8 @@ impl Oracles {
             resumed
         };
         self.steps[server] = (now, resumed);
-        self.durability.quorums.batch_ends(server);
         let clock_rate = host.clock_rate();
         let is_active = host.is_active();
-        if !is_active {
-            // A paused leader cannot step down.
-            self.peers.support.follows(server);
-        }
         let observed = host.observe();
         self.check_holds(server, now, host, observed.as_ref())?;
         let closing = std::mem::take(&mut self.closing);
@@ -369,6 +319,7 @@ impl Oracles {
         if self.follows_old_history(server, &observed, disk)? {
             return Ok(());
         }
+        self.links_at(server, now);
         let mut fresh = None;
         for record in applied {
             let (zxid, chain) = (record.zxid.0, record.chain.0);
@@ -386,10 +337,13 @@ impl Oracles {
             self.durability.serves(server);
         }
         self.divergence.look_at(server, &observed);
-        if !self.divergence.is_wrong(server) {
+        if self.divergence.is_wrong(server) {
+            Rule::StateDeterminism.excused("because a fault made this server misapply a write");
+        } else {
             self.ledger
                 .states_are_equal(server, observed.applied, observed.state)?;
         }
+        self.check_apply_ahead(server, &observed.zab, applied)?;
         let applied = observed.applied.0;
         self.durability
             .stepped(server, disk, &observed.zab, applied)?;
@@ -399,19 +353,10 @@ impl Oracles {
         }
         let committed = observed.zab.committed.0;
         let was = self.roles[server].replace(role);
-        // Where members may change, a server also asks voters who leads, and needs no election.
-        let listed = (!self.reconfigures).then(|| self.durability.quorums.listed());
-        self.votes.stepped(server, was, &observed.zab, listed)?;
         self.close(server, was, role, closing);
         if let Role::Leading { epoch } = role {
             self.peers.leads_with(epoch.0, observed.zab.last.0, now);
             self.ledger.leads_with(applied, observed.zab.last.0);
-            let rules = self.durability.quorums.rules_of(server);
-            let times = (now, self.timing.tick, self.sync_timeout);
-            self.peers.support.check_quorum(server, &rules, times)?;
-        } else {
-            self.peers.support.follows(server);
-            self.peers.support.has_stepped_down |= matches!(was, Some(Role::Leading { .. }));
         }
         let led = led_meanwhile(was, role, committed);
         let now_is = (was != Some(role)).then_some(role);
@@ -424,15 +369,14 @@ impl Oracles {
             self.role(term, role)?;
         }
         // A leader may commit, end its epoch and prepare the next in one step. A single voter may lead in between.
-        let led_before = matches!(led.or(was), Some(Role::Leading { .. }));
-        if let (false, Some(zxid), Role::LeadingPrepare { .. }) = (led_before, fresh, role)
-            && !self.durability.quorums.is_ever_single()
-        {
+        let led_before = self.links(server).has_led_in_step() || led.is_some();
+        if let (false, Some(zxid), Role::LeadingPrepare { .. }) = (led_before, fresh, role) {
             let name = server_name(server);
             let seen = format!("{name} applies {zxid:?}, and its epoch is not established");
             return Err(Rule::EpochMarker.violated(seen).server(server).at(zxid.0));
         }
-        self.commits(server, (led.or(was), role), committed)?;
+        self.commits(server, led.or(was), role, committed)?;
+        self.check_links(server, was, &observed.zab)?;
         let committed = self.durability.last_committed();
         self.peers.observers_learn_commits(server, committed)
     }
@@ -457,7 +401,8 @@ impl Oracles {
     fn commits(
         &mut self,
         server: usize,
-        (was, role): (Option<Role>, Role),
+        was: Option<Role>,
+        role: Role,
         committed: u64,
     ) -> Result<(), Violation> {
         if let (Role::Leading { epoch }, _) | (_, Some(Role::Leading { epoch })) = (role, was) {
@@ -491,6 +436,7 @@ impl Oracles {
             }
             return Ok(());
         };
+        Rule::ElectionSafety.checked();
         match self.leaders.insert(epoch.0, term) {
             None => self.durability.established(server, epoch.0),
             Some(before) => {
@@ -541,6 +487,9 @@ fn led_meanwhile(was: Option<Role>, role: Role, committed: u64) -> Option<Role> 
 /// A leader always has a timer. A server in another role may wait for its disk alone.
 fn timers_are_armed(server: usize, observed: &Observation<'_>) -> Result<(), Violation> {
     let leads = matches!(observed.zab.role, Role::Leading { .. });
+    if leads {
+        Rule::LeaderTimer.checked();
+    }
     if !leads || observed.has_deadline {
         return Ok(());
     }

@@ -12,7 +12,7 @@ mod tests;
 
 pub use self::commits::Commit;
 use self::commits::Commits;
-use self::logs::LogRules;
+use self::logs::{LogRules, excuse_log_rules};
 use crate::chains::Chains;
 use crate::collections::SortedSet;
 use crate::evidence::DurableDisk;
@@ -25,6 +25,8 @@ use sim_script::names::{server_name, zxid_name};
 use wal::{File, Finding};
 use zab_core::Summary;
 use zk_types::{Standing, Zxid};
+
+pub(crate) const DAMAGED: &str = "because a fault has damaged this server's disk";
 
 /// The durable contents of the disks, and the servers' earlier promises.
 #[derive(Clone, Debug)]
@@ -62,8 +64,6 @@ pub struct Durability {
     /// What every zxid stands for.
     pub chains: Chains,
     commits: Commits,
-    /// A server that counts again, with its promise at that time; `None` once the readmission was judged.
-    readmitted: Option<(usize, u32)>,
     /// Servers that are not in recovery. Recovery may make the rest of a batch durable, long after its beginning.
     recovered: Servers,
     /// Servers that have diverged: until their logs are empty, and until they have a leader's history.
@@ -109,7 +109,6 @@ impl Durability {
             logs: vec![LogRules::default(); servers],
             chains: Chains::default(),
             commits: Commits::default(),
-            readmitted: None,
             recovered: 0,
             emptying: 0,
             refilling: 0,
@@ -226,25 +225,18 @@ impl Durability {
         self.look_at(server, disk)?;
         self.began(server, now.delivered.0);
         self.recovered |= bit(server);
-        if self.forgot[server] {
-            Rule::AmnesiaDetected.checked();
-            Rule::NoLockout.checked();
-        }
         let name = server_name(server);
-        let is_lone = self.is_lone_voter(server);
-        if std::mem::take(&mut self.forgot[server])
-            && now.standing != Standing::Amnesiac
-            && !is_lone
-        {
-            let seen = format!("{name} lost its promise and starts as {:?}", now.standing);
-            return Err(Rule::AmnesiaDetected.violated(seen).server(server));
+        if std::mem::take(&mut self.forgot[server]) {
+            self.check_amnesia_detected(server, now)?;
         }
         if self.harm[server] == Harm::Hidden {
             self.harm[server] = Harm::Started;
         }
         if self.is_corrupt(server) {
+            Rule::CrashRecovery.excused(DAMAGED);
             return self.corruption_was_reported(server, now);
         }
+        Rule::NoStaleRecords.checked();
         if let Some(zxid) = self.images[server].remains(disk) {
             let seen = format!(
                 "{name} starts with {:?} as its last record and leaves {} behind it",
@@ -260,6 +252,8 @@ impl Durability {
         let Some(shown) = self.shown[server] else {
             return Ok(());
         };
+        Rule::CrashRecovery.checked();
+        Rule::LogDurability.checked();
         for finding in findings {
             match finding {
                 Finding::TornTail { .. }
@@ -280,10 +274,9 @@ impl Durability {
         let promise_is_shown = shown.promise == promise_of(now) || !now.settled;
         if (now.last.0, now.last_chain.0) != shown.last || !promise_is_shown {
             let seen = format!(
-                "{name} recovered {:?}, {:?} and epoch {}, and its disk showed {}, {:?}",
+                "{name} recovered {:?} and {}, and its disk showed {} and {}",
                 now.last,
-                now.standing,
-                now.accepted.0,
+                promise_of(now),
                 zxid_name(shown.last.0),
                 shown.promise
             );
@@ -296,6 +289,24 @@ impl Durability {
         Ok(())
     }
 
+    fn check_amnesia_detected(&self, server: usize, now: &Summary) -> Result<(), Violation> {
+        if self.is_lone_voter(server) {
+            Rule::AmnesiaDetected
+                .excused("because no other server relies on the only voter's promise");
+            return Ok(());
+        }
+        Rule::AmnesiaDetected.checked();
+        if now.standing == Standing::Amnesiac {
+            return Ok(());
+        }
+        let seen = format!(
+            "{} lost its promise, and starts as {}",
+            server_name(server),
+            promise_of(now).standing
+        );
+        Err(Rule::AmnesiaDetected.violated(seen).server(server))
+    }
+
     /// Rot in a record that a later one proves durable is no torn write.
     fn corruption_was_reported(&mut self, server: usize, now: &Summary) -> Result<(), Violation> {
         let Some(provable) = self.provable[server].filter(|provable| now.last.0 < *provable) else {
@@ -304,15 +315,14 @@ impl Durability {
         match now.standing {
             Standing::Damaged | Standing::Amnesiac => {
                 Rule::CorruptionDetected.checked();
-                Rule::NoLockout.checked();
                 Ok(())
             }
             Standing::Fresh | Standing::Member => {
                 let seen = format!(
-                    "{} recovered {:?} as {:?}, and {} had been durable",
+                    "{} recovered {:?} as {}, and {} had been durable",
                     server_name(server),
                     now.last,
-                    now.standing,
+                    promise_of(now).standing,
                     zxid_name(provable)
                 );
                 Err(Rule::CorruptionDetected
@@ -334,6 +344,9 @@ impl Durability {
         self.look_at(server, disk)?;
         self.stated[server] = self.stated[server].max(self.images[server].committed());
         if self.is_corrupt(server) || self.emptying & bit(server) != 0 {
+            for rule in [Rule::CommitPoint, Rule::DiskAgreement] {
+                rule.excused("because this server's disk is damaged, or being emptied");
+            }
             return Ok(());
         }
         self.applied_is_durable(server, now, applied)?;
@@ -353,6 +366,7 @@ impl Durability {
     fn agrees(&self, server: usize, now: &Summary) -> Result<(), Violation> {
         let image = &self.images[server];
         let last = image.last_mark();
+        Rule::DiskAgreement.checked();
         let agree = (now.last.0, now.last_chain.0) == last
             && image.promise == Some(promise_of(now))
             && image.promise_is_whole;
@@ -360,13 +374,14 @@ impl Durability {
             return Ok(());
         }
         let seen = format!(
-            "{} relies on {:?}, {:?} and epoch {}, and its disk holds {}, {:?}{}",
+            "{} relies on {:?} and {}, and its disk holds {} and {}{}",
             server_name(server),
             now.last,
-            now.standing,
-            now.accepted.0,
+            promise_of(now),
             zxid_name(last.0),
-            image.promise,
+            image
+                .promise
+                .map_or("no promise".to_owned(), |promise| promise.to_string()),
             if image.promise_is_whole {
                 ""
             } else {
@@ -464,6 +479,7 @@ impl Durability {
         self.import_cutover(server)?;
         self.records_are_honest(server)?;
         if is_unknown {
+            excuse_log_rules();
             self.logs[server] = LogRules::unknown();
         } else {
             self.log_changed(server, &change)?;
@@ -480,11 +496,15 @@ impl Durability {
         file: &File,
     ) -> Result<(), Violation> {
         self.look_at(server, disk)?;
-        if file.name.starts_with("log.") {
-            Rule::SegmentRemoval.checked();
+        if !file.name.starts_with("log.") {
+            return Ok(());
         }
-        let needed = self.images[server].needs(file);
-        let Some(zxid) = needed.filter(|_| !self.is_excused(server)) else {
+        if self.is_excused(server) {
+            Rule::SegmentRemoval.excused(DAMAGED);
+            return Ok(());
+        }
+        Rule::SegmentRemoval.checked();
+        let Some(zxid) = self.images[server].needs(file) else {
             return Ok(());
         };
         let seen = format!(
@@ -528,6 +548,7 @@ impl Durability {
     /// Records make only true claims, and cut records cannot come back.
     fn records_are_honest(&self, server: usize) -> Result<(), Violation> {
         let image = &self.images[server];
+        Rule::NoOverclaim.checked();
         if let Some(zxid) = image.overclaims() {
             let seen = format!(
                 "{} wrote {} and said in it that it was durable",

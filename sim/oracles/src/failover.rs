@@ -76,10 +76,9 @@ impl Failover {
     }
 
     /// A learner acknowledges NEWLEADER. It reads all earlier heartbeats before it serves.
-    pub fn follows(&mut self, learner: usize, conn: ConnNumber, led: (usize, u32)) {
+    pub fn follows(&mut self, learner: usize, conn: ConnNumber, leader: usize, epoch: u32) {
         self.watches.remove(&learner);
         if self.timeouts.contains_key(&conn) {
-            let (leader, epoch) = led;
             let silence = Silence::default();
             let watch = Watch {
                 conn,
@@ -114,6 +113,7 @@ impl Failover {
             Some((epoch, _, _)) if !looks && epoch > u64::from(watch.epoch) => {
                 silence.ever_agreed = Servers::MAX;
             }
+            _ if said.standing != DurableStanding::Member => {}
             Some((_, _, theirs)) if theirs != leader => silence.ever_agreed |= bit(from),
             _ if looks => silence.ever_agreed |= bit(from),
             _ => {}
@@ -142,6 +142,7 @@ impl Failover {
     pub fn check_departure(
         &self,
         server: usize,
+        is_member: bool,
         rules: &[&QuorumRule],
         now: Micros,
     ) -> Result<(), Violation> {
@@ -149,9 +150,11 @@ impl Failover {
             return Ok(());
         };
         let (timeout, silent) = (self.timeouts[&watch.conn], now - watch.silence.since);
-        let agreed = watch.silence.ever_agreed | bit(server);
-        let may_leave = |rule: &&QuorumRule| !rule.votes(server) || rule.is_quorum(agreed);
-        if silent + timeout / 20 >= timeout && rules.iter().any(may_leave) {
+        let agreed = watch.silence.ever_agreed | if is_member { bit(server) } else { 0 };
+        Rule::PreVote.checked();
+        Rule::Failover.checked();
+        let may_leave = rules.iter().all(|rule| !rule.votes(server)) || all_agree(rules, agreed);
+        if silent + timeout / 20 >= timeout && may_leave {
             return Ok(());
         }
         let seen = format!(
@@ -168,7 +171,8 @@ impl Failover {
     /// A running learner has taken a step, and still serves.
     pub fn check_follower(
         &mut self,
-        (server, is_member): (usize, bool),
+        server: usize,
+        is_member: bool,
         rules: &[&QuorumRule],
         now: Micros,
     ) -> Result<(), Violation> {
@@ -180,6 +184,9 @@ impl Failover {
             return Ok(());
         }
         let agreed = silence.agreed | if is_member { bit(server) } else { 0 };
+        if silence.has_asked {
+            Rule::Failover.checked();
+        }
         let why = if silence.has_asked && all_agree(rules, agreed) {
             "a quorum has lost it"
         } else if !silence.has_asked && silence.intervals.step(now, timeout) > INTERVALS_MAX {
@@ -199,7 +206,8 @@ impl Failover {
     /// A running leader has taken a step. `silent` gives the other servers from which it has read nothing for so long.
     pub fn check_leader(
         &mut self,
-        (leader, now): (usize, Micros),
+        leader: usize,
+        now: Micros,
         rules: &[&QuorumRule],
         silent: impl Fn(Micros) -> Servers,
     ) -> Result<(), Violation> {
@@ -210,6 +218,7 @@ impl Failover {
             *isolated = Intervals::default();
             return Ok(());
         }
+        Rule::IsolatedLeader.checked();
         if isolated.step(now, *timeout) <= ISOLATED_INTERVALS_MAX {
             return Ok(());
         }

@@ -15,6 +15,7 @@ use files::{
     segment_header, snapshot_mark,
 };
 pub use files::{newest_slot, sealed};
+use std::fmt;
 use wal::{Directory, File};
 
 /// Smallest unit that reaches the platter whole.
@@ -29,11 +30,32 @@ pub enum DurableStanding {
     Amnesiac,
 }
 
+impl fmt::Display for DurableStanding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            DurableStanding::Fresh => "fresh",
+            DurableStanding::Member => "a member",
+            DurableStanding::Damaged => "damaged",
+            DurableStanding::Amnesiac => "amnesiac",
+        })
+    }
+}
+
 /// A promise that is durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DurablePromise {
     pub accepted: u32,
     pub standing: DurableStanding,
+}
+
+impl fmt::Display for DurablePromise {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "a promise of epoch {} ({})",
+            self.accepted, self.standing
+        )
+    }
 }
 
 /// A zxid and the hash of everything up to it.
@@ -221,6 +243,13 @@ impl Image {
         } else {
             self.records[index - 1].0
         }
+    }
+
+    /// How many snapshots the manifest lists.
+    pub fn snapshot_count(&self) -> usize {
+        self.manifest
+            .as_ref()
+            .map_or(0, |manifest| manifest.snapshots.len())
     }
 
     /// The last record of each epoch after the base.

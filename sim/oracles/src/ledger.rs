@@ -163,6 +163,7 @@ impl Ledger {
         };
         let violation =
             |rule: Rule, seen| Err(rule.violated(seen).server(server).at(record.zxid.0));
+        Rule::StateMachineSafety.checked();
         let first = match self.entries.get(position) {
             Some(entry) if entry.record == *record => false,
             Some(entry) if entry.record.zxid == record.zxid => {
@@ -225,6 +226,9 @@ impl Ledger {
             return Ok(());
         };
         let (known, other) = *self.entries[index].state.get_or_insert((state, server));
+        if other != server {
+            Rule::StateDeterminism.checked();
+        }
         if known == state {
             return Ok(());
         }

@@ -19,6 +19,7 @@ pub mod holding;
 pub mod image;
 mod keeper;
 pub mod ledger;
+mod links;
 pub mod liveness;
 pub mod login;
 pub mod memory;

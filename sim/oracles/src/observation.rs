@@ -4,7 +4,7 @@ use crate::clients::Watches;
 use crate::ledger::State;
 use crate::violation::Violation;
 use server_metrics::status::EnsembleView;
-use sim_core::internal::{ConnNumber, Micros, SimDisk};
+use sim_core::internal::{ConnNumber, Micros, Port, Side, SimDisk};
 use wal::File;
 use zab_core::io::Note;
 use zab_core::{Role, Summary};
@@ -52,6 +52,37 @@ pub struct Observation<'s> {
     pub newest_snapshot: Option<SnapshotId>,
     pub has_deadline: bool,
     pub is_migrating: bool,
+}
+
+/// The configured limits of one process. Times are on its own clock.
+#[derive(Clone, Copy, Default)]
+pub struct Limits {
+    pub tick: Micros,
+    /// `initLimit` and `syncLimit` as times.
+    pub init_timeout: Micros,
+    pub sync_timeout: Micros,
+    /// `None` if only `syncLimit` applies.
+    pub failover_timeout: Option<Micros>,
+    pub backlog_bytes: usize,
+    pub window_bytes: usize,
+    pub counter_max: u32,
+    pub has_observer_masters: bool,
+    /// How many observers may receive a snapshot at once.
+    pub observer_snapshots: usize,
+    pub snapshot_txns: usize,
+    /// Lengthens the snapshot interval to one transaction for this many znodes, unless it is 0.
+    pub snapshot_nodes_per_txn: usize,
+    pub snapshots_kept: usize,
+}
+
+/// A server's end of a connection to an election or quorum port.
+#[derive(Clone, Copy)]
+pub struct PeerLink {
+    pub conn: ConnNumber,
+    pub side: Side,
+    pub port: Port,
+    /// `None` if the other end is no server of the ensemble.
+    pub peer: Option<usize>,
 }
 
 /// The log messages of a server that matter to a rule.

@@ -29,6 +29,7 @@ pub fn packet(status: i32, token: &[u8]) -> Vec<u8> {
 pub fn check_intrusion(server: usize, sent: &[u8]) -> Result<Option<&[u8]>, Violation> {
     let (mut bytes, mut first) = (Bytes(sent), None);
     while let (Ok(magic), Ok(status)) = (bytes.take(MAGIC.len()), bytes.int()) {
+        Rule::PeerAuthentication.checked();
         if magic != MAGIC || status == SUCCESS {
             let seen = format!("{} accepted an intruder", server_name(server));
             return Err(Rule::PeerAuthentication.violated(seen).server(server));
@@ -50,6 +51,7 @@ impl Unauthenticated {
     /// A server reads bytes from a peer that connected to it.
     pub fn read(&mut self, conn: ConnNumber, bytes: &[u8]) {
         if !bytes.is_empty() && self.begun.insert(conn) && bytes[0] != MAGIC[0] {
+            Rule::PeerAuthentication.checked();
             self.due.push(conn);
         }
     }

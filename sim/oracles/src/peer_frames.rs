@@ -5,22 +5,69 @@ use crate::bytes::{Bytes, Malformed};
 use crate::image::DurableStanding;
 use crate::peer_auth::MAGIC;
 
+/// The bytes that a server counts for a record in memory, in addition to its body.
+pub(crate) const RECORD_OVERHEAD_BYTES: usize = 96;
+
 /// A frame between two servers, as far as it is judged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Said {
-    LeaderInfo { epoch: u32 },
-    AckEpoch { segments: Vec<u64>, counted: bool },
-    Trunc { to: u64 },
-    Snap { zxid: u64 },
-    SnapDone { last: u64 },
-    Proposal { zxid: u64, chain: u64 },
-    Ack { zxid: u64 },
-    Commit { zxid: u64 },
-    NewLeader { epoch: u32, target: u64 },
-    UpToDate { committed: u64 },
-    Ping { round: u64, committed: u64 },
-    Pong { round: u64 },
-    Heartbeat { timeout_ms: u64 },
+    FollowerInfo {
+        standing: DurableStanding,
+    },
+    LeaderInfo {
+        epoch: u32,
+    },
+    AckEpoch {
+        segments: Vec<u64>,
+        counted: bool,
+    },
+    Trunc {
+        to: u64,
+    },
+    Snap {
+        zxid: u64,
+    },
+    SnapDone {
+        last: u64,
+    },
+    /// `bytes` is the record's share of a backlog.
+    Proposal {
+        zxid: u64,
+        chain: u64,
+        bytes: usize,
+        is_config: bool,
+    },
+    Ack {
+        zxid: u64,
+    },
+    Commit {
+        zxid: u64,
+    },
+    NewLeader {
+        epoch: u32,
+        target: u64,
+    },
+    UpToDate {
+        committed: u64,
+    },
+    Ping {
+        round: u64,
+        committed: u64,
+    },
+    Pong {
+        round: u64,
+    },
+    SnapWant,
+    Readmitted,
+    Sync {
+        serial: u64,
+    },
+    SyncDone {
+        serial: u64,
+    },
+    Heartbeat {
+        timeout_ms: u64,
+    },
     Notification(Notification),
     Other,
 }
@@ -103,6 +150,12 @@ fn read(payload: &[u8]) -> Result<Said, Malformed> {
 
 fn message(bytes: &mut Bytes<'_>) -> Result<Said, Malformed> {
     Ok(match bytes.number()? {
+        0 => {
+            epoch(bytes)?;
+            Said::FollowerInfo {
+                standing: standing(bytes)?,
+            }
+        }
         1 => Said::LeaderInfo {
             epoch: epoch(bytes)?,
         },
@@ -119,18 +172,22 @@ fn message(bytes: &mut Bytes<'_>) -> Result<Said, Malformed> {
         5 => Said::Snap {
             zxid: bytes.number()?,
         },
+        6 => Said::SnapWant,
         8 => Said::SnapDone {
             last: outline(bytes)?.last().copied().unwrap_or_default(),
         },
         9 => {
             let zxid = bytes.number()?;
             bytes.number()?;
-            if bytes.number()? != 0 {
-                let length = usize::try_from(bytes.number()?).map_err(|_| Malformed)?;
-                bytes.take(length)?;
+            let kind = bytes.number()?;
+            let length = if kind == 0 { 0 } else { bytes.number()? };
+            let body = bytes.take(usize::try_from(length).map_err(|_| Malformed)?)?;
+            Said::Proposal {
+                zxid,
+                chain: bytes.number()?,
+                bytes: body.len() + RECORD_OVERHEAD_BYTES,
+                is_config: kind == 2,
             }
-            let chain = bytes.number()?;
-            Said::Proposal { zxid, chain }
         }
         10 => Said::Ack {
             zxid: bytes.number()?,
@@ -145,12 +202,19 @@ fn message(bytes: &mut Bytes<'_>) -> Result<Said, Malformed> {
         13 => Said::UpToDate {
             committed: bytes.number()?,
         },
+        14 => Said::Readmitted,
         15 => Said::Ping {
             round: bytes.number()?,
             committed: bytes.number()?,
         },
         16 => Said::Pong {
             round: bytes.number()?,
+        },
+        17 => Said::Sync {
+            serial: bytes.number()?,
+        },
+        18 => Said::SyncDone {
+            serial: bytes.number()?,
         },
         20 => Said::Heartbeat {
             timeout_ms: bytes.number()?,
@@ -171,19 +235,22 @@ fn notification(bytes: &mut Bytes<'_>) -> Result<Notification, Malformed> {
         2 => PeerState::Leading,
         _ => return Err(Malformed),
     };
-    let standing = match bytes.number()? {
-        0 => DurableStanding::Fresh,
-        1 => DurableStanding::Member,
-        2 => DurableStanding::Damaged,
-        3 => DurableStanding::Amnesiac,
-        _ => return Err(Malformed),
-    };
     Ok(Notification {
         vote,
         round,
         state,
-        standing,
+        standing: standing(bytes)?,
     })
+}
+
+fn standing(bytes: &mut Bytes<'_>) -> Result<DurableStanding, Malformed> {
+    match bytes.number()? {
+        0 => Ok(DurableStanding::Fresh),
+        1 => Ok(DurableStanding::Member),
+        2 => Ok(DurableStanding::Damaged),
+        3 => Ok(DurableStanding::Amnesiac),
+        _ => Err(Malformed),
+    }
 }
 
 /// The last zxid of each epoch of a history.

@@ -3,43 +3,29 @@
 
 mod claims;
 mod leaders;
-mod outside;
-mod silence;
-mod stalled;
-mod support;
 #[cfg(test)]
 mod tests;
 
 use self::claims::{
-    acknowledged, histories_are_stated_as_they_are, promised, shared_records_stay,
-    streamed_in_order, told, voted,
+    acknowledged, check_voter_state, histories_are_stated_as_they_are, promised,
+    shared_records_stay, streamed_in_order, told, voted,
 };
 use self::leaders::Leaders;
-use self::outside::Outside;
-use self::silence::Silence;
-use self::stalled::Stalled;
-use self::support::Support;
 use crate::chains::is_marker;
-use crate::collections::SortedMap;
-use crate::durability::Durability;
+use crate::collections::{SortedMap, SortedSet};
+use crate::durability::{DAMAGED, Durability};
 use crate::failover::Failover;
 use crate::image::{DurableStanding, Image};
 use crate::peer_frames::{Reader, Said};
-use crate::quorum_model::Known;
 use crate::rule::Rule;
 use crate::violation::Violation;
-use sim_core::internal::{ConnNumber, Micros, Port, Side};
+use sim_core::internal::{ConnNumber, Micros, Side};
 use sim_script::names::{server_name, zxid_name};
-use std::collections::VecDeque;
-use zk_types::ServerId;
 
 /// Bytes that one server is about to send to another.
 pub struct Sending<'b> {
-    /// The place of the bytes in the order of events.
-    pub order: u64,
     pub time: Micros,
     pub conn: ConnNumber,
-    pub port: Port,
     /// The end that sends.
     pub side: Side,
     pub from: usize,
@@ -49,12 +35,8 @@ pub struct Sending<'b> {
     pub applied: &'b dyn Fn() -> u64,
     /// The last record that the sender's log will have, while writes to it are under way.
     pub unwritten: &'b dyn Fn() -> Option<u64>,
-    /// How long the sender's disk has been busy with one write to the log that all others do without.
-    pub stalled: &'b dyn Fn() -> Micros,
     /// The number of the sender's start.
     pub incarnation: usize,
-    /// The sender's tick, and how long it lets a peer be silent.
-    pub patience: (Micros, Micros),
 }
 
 /// A server's disk.
@@ -64,26 +46,21 @@ pub struct Holding<'i> {
     pub is_corrupt: bool,
 }
 
-/// A ping that was answered.
-#[derive(Clone, Copy, Debug)]
-pub struct Round {
-    pub leader: usize,
-    pub learner: usize,
-    /// When the ping was sent, in the order of all events.
-    pub asked: u64,
-    /// When its answer was sent.
-    pub answered: u64,
-    /// The members that the leader went by then.
-    pub known: Known,
+impl Holding<'_> {
+    /// Records a check of `rule`, or an excuse if damage may hide the evidence.
+    pub fn can_verify(&self, rule: Rule) -> bool {
+        if self.is_corrupt {
+            rule.excused(DAMAGED);
+        } else {
+            rule.checked();
+        }
+        !self.is_corrupt
+    }
 }
 
 /// One link between two servers; the learner dials.
 #[derive(Clone, Debug, Default)]
 struct Link {
-    /// Who dialled an election port.
-    voter: Option<usize>,
-    /// The ends of a quorum link: who was dialled, and who dialled.
-    ends: Option<(usize, usize)>,
     readers: [Reader; 2],
     /// The epoch that the leader told.
     epoch: Option<u32>,
@@ -97,9 +74,6 @@ struct Link {
     acked: Option<u64>,
     /// Whether the learner was told that it is up to date.
     is_serving: bool,
-    /// Unanswered rounds of pings, with the time of the ping.
-    pings: VecDeque<(u64, u64)>,
-    silence: Silence,
 }
 
 /// The links, and messages that may be sent only once.
@@ -110,30 +84,22 @@ pub struct Peers {
     counted: SortedMap<u64, u32>,
     /// By zxid: when the leader first had the record in its log, or sent the record.
     proposed: SortedMap<u64, Micros>,
+    /// The zxids of configuration records.
+    pub config_records: SortedSet<u64>,
     leaders: Leaders,
     /// By leader: the last record sent to an observer.
     observed: SortedMap<usize, u64>,
-    outside: Outside,
-    stalled: Stalled,
-    pub support: Support,
     pub failover: Failover,
     /// How many messages there were.
     pub messages: u64,
-    /// In the order of their answers.
-    pub rounds: Vec<Round>,
     /// Who took a snapshot of another server, and when.
     pub snapshots: Vec<(usize, Micros)>,
 }
 
 impl Peers {
-    /// Checks what is about to be sent.
-    pub fn sent(&mut self, sending: &Sending<'_>, disks: &mut Durability) -> Result<(), Violation> {
+    /// Returns the messages that the bytes complete.
+    pub fn parse(&mut self, sending: &Sending<'_>) -> Result<Vec<Said>, Violation> {
         let link = self.links.entry(sending.conn).or_default();
-        match (sending.side, sending.port) {
-            (Side::Dialler, Port::Election) => link.voter = Some(sending.from),
-            (Side::Dialler, Port::Quorum) => link.ends = Some((sending.to, sending.from)),
-            (Side::Dialler, Port::Client) | (Side::Accepter, _) => {}
-        }
         let Ok(frames) = link.readers[sending.side.index()].push(sending.bytes) else {
             let seen = format!(
                 "{} sends bytes that are no frame",
@@ -142,20 +108,20 @@ impl Peers {
             return Err(Rule::LegalMessages.violated(seen).server(sending.from));
         };
         self.messages += u64::try_from(frames.len()).expect("few frames");
-        frames
-            .into_iter()
-            .try_for_each(|said| self.judge(said, sending, disks))
+        Ok(frames)
     }
 
-    fn judge(
+    /// Checks a message that is about to be sent.
+    pub fn judge(
         &mut self,
-        said: Said,
+        said: &Said,
         sending: &Sending<'_>,
         disks: &mut Durability,
     ) -> Result<(), Violation> {
         let link = self.links.get_mut(&sending.conn).expect("it sends");
         let holding = disks.holding(sending.from);
-        match said {
+        Rule::LegalMessages.checked();
+        match *said {
             Said::LeaderInfo { epoch } => {
                 link.epoch = Some(epoch);
                 let rules = disks.quorums.rules_of(sending.from);
@@ -163,14 +129,17 @@ impl Peers {
                 link.is_of_master = !votes && self.leaders.is_led_by_another(epoch, sending.from);
                 promised(epoch, sending, &holding)
             }
-            Said::AckEpoch { segments, counted } => {
+            Said::AckEpoch {
+                ref segments,
+                counted,
+            } => {
                 link.sent = segments.last().copied().unwrap_or_default();
                 let Some(epoch) = link.epoch else {
                     let seen = format!("{} promises what nobody asked for", name(sending));
                     return Err(violation(Rule::LegalMessages, seen, sending));
                 };
                 promised(epoch, sending, &holding)?;
-                histories_are_stated_as_they_are(&segments, sending, &holding)?;
+                histories_are_stated_as_they_are(segments, sending, &holding)?;
                 if counted {
                     self.leaders.supported(sending.to, epoch, sending.from);
                     self.promised_once(epoch, sending, &disks.holding(sending.from))?;
@@ -193,7 +162,15 @@ impl Peers {
                 self.snapshots.push((sending.from, sending.time));
                 Ok(())
             }
-            Said::Proposal { zxid, chain } => {
+            Said::Proposal {
+                zxid,
+                chain,
+                is_config,
+                ..
+            } => {
+                if is_config {
+                    self.config_records.insert(zxid);
+                }
                 let before = std::mem::replace(&mut link.sent, zxid);
                 let (epoch, is_of_master) = (link.epoch, link.is_of_master);
                 streamed_in_order(before, zxid, epoch, sending)?;
@@ -229,9 +206,9 @@ impl Peers {
                 self.leaders
                     .acknowledged(sending.to, link.epoch, sending.from);
                 if is_first {
-                    self.outside.follows(sending.to, sending.from);
-                    let led = (sending.to, link.epoch.unwrap_or_default());
-                    self.failover.follows(sending.from, sending.conn, led);
+                    let epoch = link.epoch.unwrap_or_default();
+                    self.failover
+                        .follows(sending.from, sending.conn, sending.to, epoch);
                     disks.synchronised(sending.from);
                 }
                 Ok(())
@@ -240,33 +217,8 @@ impl Peers {
                 link.is_serving = true;
                 told(link, committed, sending, disks)
             }
-            Said::Commit { zxid } => told(link, zxid, sending, disks),
-            Said::Ping { round, committed } => {
-                link.pings.push_back((round, sending.order));
-                if let Some(epoch) = link.epoch.filter(|_| link.is_serving) {
-                    link.silence.is_noticed(sending)?;
-                    if !link.is_of_master {
-                        if self.stalled.is_noticed(sending)? {
-                            Rule::StalledLeader.checked();
-                        }
-                        self.outside.is_noticed(epoch, sending)?;
-                    }
-                }
+            Said::Commit { zxid: committed } | Said::Ping { committed, .. } => {
                 told(link, committed, sending, disks)
-            }
-            Said::Pong { round } => {
-                while let Some((asked, order)) = link.pings.pop_front_if(|(at, _)| *at <= round) {
-                    if asked == round {
-                        self.rounds.push(Round {
-                            leader: sending.to,
-                            learner: sending.from,
-                            asked: order,
-                            answered: sending.order,
-                            known: disks.quorums.known(sending.to),
-                        });
-                    }
-                }
-                Ok(())
             }
             Said::Heartbeat { timeout_ms } => {
                 self.failover
@@ -274,26 +226,14 @@ impl Peers {
                 Ok(())
             }
             Said::Notification(notification) => voted(&notification, sending, &holding),
-            Said::Other => Ok(()),
+            Said::FollowerInfo { standing } => check_voter_state(standing, sending, &holding),
+            Said::Pong { .. }
+            | Said::SnapWant
+            | Said::Readmitted
+            | Said::Sync { .. }
+            | Said::SyncDone { .. }
+            | Said::Other => Ok(()),
         }
-    }
-
-    /// A server has read bytes. Returns their sender if they came to an election port. In the other direction, such a
-    /// link carries only authentication packets.
-    pub fn heard(&mut self, (conn, side): (ConnNumber, Side), time: Micros) -> Option<usize> {
-        let link = self.links.get_mut(&conn)?;
-        if side == Side::Dialler {
-            link.silence.ends(time);
-            if let Some((leader, learner)) = link.ends {
-                self.support.heard(leader, learner, time);
-            }
-        }
-        link.voter.filter(|_| side == Side::Dialler)
-    }
-
-    /// A leader reports that it refused a server with a promise of a later epoch.
-    pub fn turned_away(&mut self, leader: usize, (learner, epoch): (ServerId, u32), time: Micros) {
-        self.outside.turned_away(leader, (learner, epoch), time);
     }
 
     /// A promise that counts is given once.
@@ -309,11 +249,12 @@ impl Peers {
             Some(DurableStanding::Fresh | DurableStanding::Member)
         ) {
             let seen = format!(
-                "{} promises epoch {epoch}, being {standing:?}",
+                "{} promises epoch {epoch}, although it lost data",
                 name(sending)
             );
             return Err(violation(Rule::Abstention, seen, sending));
         }
+        Rule::SinglePromise.checked();
         let storage = holding.image.storage_id.unwrap_or_default();
         let before = self.counted.insert(storage, epoch);
         match before.filter(|before| *before >= epoch) {
@@ -329,8 +270,15 @@ impl Peers {
     }
 
     /// A leader has taken a step, after which everything up to `committed` is known to be committed.
-    pub fn observers_learn_commits(&self, leader: usize, committed: u64) -> Result<(), Violation> {
-        let sent = self.observed.get(&leader).copied().unwrap_or_default();
+    pub fn observers_learn_commits(
+        &mut self,
+        leader: usize,
+        committed: u64,
+    ) -> Result<(), Violation> {
+        let Some(sent) = self.observed.remove(&leader) else {
+            return Ok(());
+        };
+        Rule::ObserverStream.checked();
         if sent <= committed {
             return Ok(());
         }

@@ -3,7 +3,9 @@
 
 use crate::collections::{SortedMap, SortedSet};
 use crate::image::{Image, Mark};
-use zk_types::Membership;
+use sim_script::names::{server_name, zxid_name};
+use std::fmt;
+use zk_types::{Membership, ServerId};
 
 /// Servers, a bit for each.
 pub type Servers = u32;
@@ -11,6 +13,16 @@ pub type Servers = u32;
 /// The bit of a server.
 pub fn bit(server: usize) -> Servers {
     1 << server
+}
+
+pub fn index_of(id: ServerId) -> usize {
+    usize::try_from(id.0 - 1).expect("few servers")
+}
+
+/// The names of a set of servers, for messages.
+pub(crate) fn names(set: Servers) -> String {
+    let servers = (0..Servers::BITS as usize).filter(|server| set & bit(*server) != 0);
+    servers.map(server_name).collect::<Vec<_>>().join(" ")
 }
 
 /// Which servers are a quorum.
@@ -35,7 +47,7 @@ impl QuorumRule {
         let mut groups: SortedMap<Option<u64>, Vec<(usize, u32)>> = SortedMap::new();
         let mut voters = 0;
         for (id, member) in members.voters() {
-            let server = usize::try_from(id.0 - 1).expect("few servers");
+            let server = index_of(id);
             voters |= bit(server);
             if member.weight > 0 {
                 let group = groups.entry(member.group).or_default();
@@ -48,6 +60,18 @@ impl QuorumRule {
 
     pub fn votes(&self, server: usize) -> bool {
         self.voters & bit(server) != 0
+    }
+
+    pub fn has_weight(&self, server: usize) -> bool {
+        self.weighted() & bit(server) != 0
+    }
+
+    /// The voters whose weight is not 0.
+    pub fn weighted(&self) -> Servers {
+        self.groups
+            .iter()
+            .flatten()
+            .fold(0, |set, (voter, _)| set | bit(*voter))
     }
 
     /// Whether more than half of the weight agrees in more than half of the groups.
@@ -68,6 +92,25 @@ pub struct Known {
     pub pending: Option<u64>,
 }
 
+impl Known {
+    /// Without a pending configuration that comes after `zxid`, and so has no say in its commit.
+    pub fn up_to(self, zxid: u64) -> Known {
+        Known {
+            pending: self.pending.filter(|version| *version <= zxid),
+            ..self
+        }
+    }
+}
+
+impl fmt::Display for Known {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&zxid_name(self.current))?;
+        self.pending.map_or(Ok(()), |pending| {
+            write!(f, " with {} pending", zxid_name(pending))
+        })
+    }
+}
+
 /// All members that records ever named.
 #[derive(Clone, Debug)]
 pub struct QuorumModel {
@@ -77,8 +120,8 @@ pub struct QuorumModel {
     in_force: SortedSet<u64>,
     /// What each server knows now.
     known: Vec<Known>,
-    /// The members that each server knew at the end of its previous batch of inputs.
-    known_before: Vec<Known>,
+    /// By server: the configurations that it used earlier in its current step.
+    known_before: Vec<Vec<Known>>,
     /// The members of these records, as they were named.
     members: SortedMap<u64, Membership>,
     /// By server: the version of the members in its configuration file. The server goes by this file until a record of
@@ -96,7 +139,7 @@ impl QuorumModel {
             named: SortedMap::from([(0, listed)]),
             in_force: SortedSet::from([0]),
             known: vec![Known::default(); servers],
-            known_before: vec![Known::default(); servers],
+            known_before: vec![Vec::new(); servers],
             members: SortedMap::new(),
             files: vec![0; servers],
             is_refounded: false,
@@ -118,7 +161,7 @@ impl QuorumModel {
         if self.known[server] == known {
             return;
         }
-        self.known[server] = known;
+        self.known_before[server].push(std::mem::replace(&mut self.known[server], known));
         for members in [Some(current), pending].into_iter().flatten() {
             let version = members.version();
             if version > 0 && !self.members.contains_key(&version) {
@@ -134,7 +177,7 @@ impl QuorumModel {
 
     /// A server has sent what came of a batch of inputs.
     pub fn batch_ends(&mut self, server: usize) {
-        self.known_before[server] = self.known[server];
+        self.known_before[server].clear();
     }
 
     /// What the configuration file of a server lists from now on: the members in force, if a record named them.
@@ -173,12 +216,40 @@ impl QuorumModel {
         self.rules_known(self.known[server])
     }
 
-    /// Whether a server had a vote, as another one knows, at any time in the batch of inputs under way. Messages leave at
-    /// the end of their batch, and the vote may be over by then.
+    /// Every configuration that a server has used in its current step. Its messages leave only when the step ends.
+    pub fn known_in_step(&self, server: usize) -> impl Iterator<Item = Known> {
+        self.known_before[server]
+            .iter()
+            .copied()
+            .chain([self.known[server]])
+    }
+
+    pub fn has_changed_in_step(&self, server: usize) -> bool {
+        !self.known_before[server].is_empty()
+    }
+
+    /// Whether `by` regarded `server` as a voter at any time in its current step.
     pub fn had_vote(&self, by: usize, server: usize) -> bool {
-        let known = [self.known_before[by], self.known[by]].into_iter();
-        let mut rules = known.flat_map(|known| self.rules_known(known));
-        rules.any(|rule| rule.votes(server))
+        self.known_in_step(by)
+            .any(|known| self.voters(known) & bit(server) != 0)
+    }
+
+    /// Whether `by` regarded `set` as a quorum at any time in its current step.
+    pub fn was_quorum(&self, by: usize, set: Servers) -> bool {
+        self.known_in_step(by)
+            .any(|known| self.is_quorum(known, set))
+    }
+
+    /// Whether `set` is a quorum of the current configuration and of the pending one.
+    pub fn is_quorum(&self, known: Known, set: Servers) -> bool {
+        let agrees = |version| self.rule(version).is_quorum(set);
+        agrees(known.current) && known.pending.is_none_or(agrees)
+    }
+
+    /// The voters of the current and the pending configuration.
+    pub fn voters(&self, known: Known) -> Servers {
+        self.rule(known.current).voters
+            | known.pending.map_or(0, |version| self.rule(version).voters)
     }
 
     /// The rules by which a server decides that knows these members.
@@ -204,17 +275,6 @@ impl QuorumModel {
             Some(_) | None => last,
         };
         self.named.range(first..).map(|(_, rule)| rule).collect()
-    }
-
-    /// Whether one server was ever enough.
-    pub fn is_ever_single(&self) -> bool {
-        let decides_alone = |rule: &QuorumRule| {
-            let servers = 0..self.known.len();
-            servers
-                .into_iter()
-                .any(|server| rule.is_quorum(bit(server)))
-        };
-        self.named.values().any(decides_alone)
     }
 
     /// Records with new members that a log has after `after` and through `upto`.

@@ -1,66 +1,75 @@
-//! A sync is answered only after a quorum has shown that its leader still leads.
+//! A client's sync succeeds only after a quorum has confirmed that the leader still leads.
 
-use crate::collections::SortedMap;
-use crate::peers::Round;
-use crate::quorum_model::{QuorumModel, Servers, all_agree, bit};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use crate::wire::{FrameKind, Request, Tap};
+use sim_script::names::zxid_name;
 use std::collections::VecDeque;
 
-/// Between the sending of a sync and its answer, some leader asked a quorum whether it is there,
-/// and was answered. Until the `cutover` of a migration, Apache's leader answers, which asks nobody.
-pub fn judge(
-    rounds: &[Round],
-    taps: &[Tap],
-    quorums: &QuorumModel,
-    cutover: u64,
-) -> Result<(), Violation> {
-    for tap in taps {
-        let mut waiting = VecDeque::new();
-        for frame in &tap.frames {
-            match &frame.what {
-                FrameKind::Request { request, .. } => waiting.push_back((request, frame.order)),
-                FrameKind::Reply { error, zxid, .. } => {
-                    let Some((Request::Sync, sent)) = waiting.pop_front() else {
-                        continue;
-                    };
-                    let stated = (*error, *zxid > cutover.cast_signed()) == (0, true);
-                    if stated && !is_confirmed(rounds, sent, frame.order, quorums) {
-                        let seen = format!(
-                            "a sync was answered at {}, and no quorum was asked for it",
-                            sim_script::names::zxid_name(zxid.cast_unsigned())
-                        );
-                        return Err(Rule::ConfirmedSync
-                            .violated(seen)
-                            .client(tap.client)
-                            .server(tap.server)
-                            .at(zxid.cast_unsigned()));
-                    }
-                }
-                FrameKind::Connect { .. }
-                | FrameKind::Connected { .. }
-                | FrameKind::Event { .. } => {}
-            }
-        }
-    }
-    Ok(())
+/// The pings that a quorum has answered, in the order of the answers.
+#[derive(Clone, Default)]
+pub(crate) struct Confirmations(Vec<Confirmation>);
+
+/// Event numbers.
+#[derive(Clone, Copy)]
+struct Confirmation {
+    pinged: u64,
+    answered: u64,
 }
 
-fn is_confirmed(rounds: &[Round], sent: u64, answered: u64, quorums: &QuorumModel) -> bool {
-    let end = rounds.partition_point(|round| round.answered < answered);
-    let mut confirmed: SortedMap<usize, Servers> = SortedMap::new();
-    for round in rounds[..end].iter().rev() {
-        if round.answered <= sent {
-            break;
-        }
-        if round.asked > sent {
-            let servers = confirmed.entry(round.leader).or_insert(bit(round.leader));
-            *servers |= bit(round.learner);
-            if all_agree(&quorums.rules_known(round.known), *servers) {
-                return true;
-            }
+impl Confirmations {
+    /// An older ping with a later answer confirms nothing new, so both numbers increase along the list.
+    pub(crate) fn add(&mut self, pinged: u64, answered: u64) {
+        if self.0.last().is_none_or(|last| pinged > last.pinged) {
+            self.0.push(Confirmation { pinged, answered });
         }
     }
-    quorums.is_ever_single()
+
+    /// `cutover` is the last zxid of the Apache ensemble in a migration, and otherwise 0.
+    pub(crate) fn check_syncs(&self, taps: &[Tap], cutover: u64) -> Result<(), Violation> {
+        for tap in taps {
+            let mut waiting = VecDeque::new();
+            for frame in &tap.frames {
+                if let FrameKind::Request { request, .. } = &frame.what {
+                    waiting.push_back((request, frame.order));
+                } else if let FrameKind::Reply { error, zxid, .. } = frame.what
+                    && let Some((Request::Sync, sent)) = waiting.pop_front()
+                    && error == 0
+                {
+                    let outcome = self.check_sync(sent, frame.order, zxid.cast_unsigned(), cutover);
+                    outcome.map_err(|violation| violation.client(tap.client).server(tap.server))?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn check_sync(
+        &self,
+        sent: u64,
+        answered: u64,
+        zxid: u64,
+        cutover: u64,
+    ) -> Result<(), Violation> {
+        if cutover > 0 && zxid <= cutover {
+            Rule::ConfirmedSync.excused("because Apache's leader answered, which asks no quorum");
+            return Ok(());
+        }
+        Rule::ConfirmedSync.checked();
+        let next = self
+            .0
+            .partition_point(|confirmation| confirmation.pinged <= sent);
+        if self
+            .0
+            .get(next)
+            .is_some_and(|confirmation| confirmation.answered <= answered)
+        {
+            return Ok(());
+        }
+        let seen = format!(
+            "a sync succeeds at {}, and no quorum has confirmed a leader since it was sent",
+            zxid_name(zxid)
+        );
+        Err(Rule::ConfirmedSync.violated(seen).at(zxid))
+    }
 }

@@ -2,13 +2,16 @@
 //! follows only a leader on which a quorum agrees, or a server that claims to lead.
 
 use crate::collections::SortedMap;
+use crate::image::DurableStanding;
+use crate::links::Links;
 use crate::peer_frames::{Notification, PeerState, Reader, Said};
-use crate::quorum_model::{QuorumRule, Servers, bit};
+use crate::quorum_model::{Known, QuorumModel, Servers, bit, index_of, names};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::ConnNumber;
 use sim_script::names::server_name;
 use zab_core::{Role, Summary};
+use zk_types::Standing;
 
 /// Epoch, zxid and server.
 type Vote = (u64, u64, u64);
@@ -32,6 +35,8 @@ struct Ear {
     settled: SortedMap<usize, Vec<Option<(Vote, PeerState)>>>,
     /// Whether the adversary suggested the server's leader, without an election.
     was_told: bool,
+    /// Whether the server belonged to an ensemble after its previous step. It then ignores fresh servers.
+    has_joined: bool,
 }
 
 impl Votes {
@@ -56,7 +61,8 @@ impl Votes {
     pub fn heard(
         &mut self,
         conn: ConnNumber,
-        (from, to): (usize, usize),
+        from: usize,
+        to: usize,
         bytes: &[u8],
     ) -> Vec<Notification> {
         let reader = self.readers.entry(conn).or_default();
@@ -70,44 +76,44 @@ impl Votes {
         heard
     }
 
-    /// A server has taken a step: if the step ended an election, a quorum of the heard votes must agree. `listed` are
-    /// the voters, where elections alone name leaders.
+    /// Checks the election that a server's step has ended, if any.
     pub fn stepped(
         &mut self,
-        server: usize,
         was: Option<Role>,
-        now: &Summary,
-        listed: Option<&QuorumRule>,
+        zab: &Summary,
+        links: &Links,
+        quorums: &QuorumModel,
     ) -> Result<(), Violation> {
-        if listed.is_some_and(|rule| !rule.votes(server)) {
-            return Ok(());
-        }
-        let ear = &mut self.ears[server];
+        let ear = &mut self.ears[index_of(zab.me)];
         let was_told = std::mem::take(&mut ear.was_told);
-        ear.votes = ear.votes.split_off(&(now.round, 0));
-        let has_looked = matches!(was, None | Some(Role::Looking));
-        let has_decided = matches!(
-            now.role,
-            Role::LeadingPrepare { .. } | Role::FollowingPrepare { .. }
-        );
-        let decided = now.vote.filter(|_| has_looked && has_decided && !was_told);
-        let judged = decided.zip(listed).map_or(Ok(()), |(vote, listed)| {
-            let vote = (u64::from(vote.epoch.0), vote.zxid.0, vote.leader.0);
-            ear.is_enough(server, (now.round, vote), listed)
-        });
+        ear.votes.retain(|(round, _), _| *round >= zab.round);
+        let has_decided = matches!(was, None | Some(Role::Looking))
+            && matches!(
+                zab.role,
+                Role::LeadingPrepare { .. } | Role::FollowingPrepare { .. }
+            );
+        if has_decided && was_told {
+            Rule::ElectionQuorum.excused("because the simulator suggested this leader");
+        } else if has_decided {
+            ear.check_decision(zab, links, quorums)?;
+        }
+        ear.has_joined = zab.standing != Standing::Fresh;
         ear.settle();
-        judged
+        Ok(())
     }
 }
 
 impl Ear {
     fn heard(&mut self, from: usize, said: &Notification) {
         let looks = said.state == PeerState::Looking;
-        let decided = said.vote.filter(|_| !looks).map(|vote| (vote, said.state));
+        let counts = said.standing == DurableStanding::Member
+            || said.standing == DurableStanding::Fresh && !self.has_joined;
+        let vote = said.vote.filter(|_| counts);
+        let decided = vote.filter(|_| !looks).map(|vote| (vote, said.state));
         if looks || decided.is_some() {
             self.settled.entry(from).or_default().push(decided);
         }
-        let Some(vote) = said.vote else {
+        let Some(vote) = vote else {
             return;
         };
         let votes = self.votes.entry((said.round, from)).or_default();
@@ -116,26 +122,48 @@ impl Ear {
         }
     }
 
-    /// A quorum voted for the same in this round, or follows the one who is voted for.
-    fn is_enough(
+    fn check_decision(
         &self,
-        own: usize,
-        (round, vote): (u64, Vote),
-        listed: &QuorumRule,
+        zab: &Summary,
+        links: &Links,
+        quorums: &QuorumModel,
     ) -> Result<(), Violation> {
-        if listed.is_quorum(self.agreeing(own, round, vote))
-            || listed.is_quorum(self.following(vote))
-            || self.says_that_it_leads(vote)
-        {
+        let Some(vote) = zab.vote else { return Ok(()) };
+        let (server, leader) = (index_of(zab.me), index_of(vote.leader));
+        // The server has found a leader by dialling it, without an election.
+        if links.has_epoch_from(leader) {
             return Ok(());
         }
-        let seen = format!(
-            "{} ends round {round} for {vote:x?}, having heard {:x?} and {:x?}",
-            server_name(own),
-            self.votes,
-            self.settled
-        );
-        Err(Rule::ElectionQuorum.violated(seen).server(own))
+        let vote = (u64::from(vote.epoch.0), vote.zxid.0, vote.leader.0);
+        let mut agreeing = self.agreeing(server, zab.round, vote);
+        if matches!(zab.standing, Standing::Damaged | Standing::Amnesiac) {
+            agreeing &= !bit(server);
+        }
+        // A voter that does not know of its promotion yet sends no vote, but asks to follow.
+        if leader == server && quorums.known(server) != Known::default() {
+            agreeing |= links.waiting_voters();
+        }
+        Rule::ElectionQuorum.checked();
+        if !quorums.was_quorum(server, agreeing) && !self.says_that_it_leads(vote) {
+            let seen = format!(
+                "{} elects {} in round {} with the votes of [{}]",
+                server_name(server),
+                server_name(leader),
+                zab.round,
+                names(agreeing)
+            );
+            return Err(Rule::ElectionQuorum.violated(seen).server(server));
+        }
+        let is_followed = self
+            .settled
+            .values()
+            .flatten()
+            .flatten()
+            .any(|(theirs, _)| *theirs == vote);
+        if leader == server && !is_followed {
+            links.check_finalize_wait(agreeing, quorums)?;
+        }
+        Ok(())
     }
 
     /// Who voted for the same in this round, its own vote among them.
@@ -143,24 +171,6 @@ impl Ear {
         let votes = self.votes.range((round, 0)..=(round, usize::MAX));
         let agree = votes.filter(|(_, votes)| votes.contains(&vote));
         agree.fold(bit(own), |set, ((_, from), _)| set | bit(*from))
-    }
-
-    /// Who follows the same leader in its epoch, that leader among them.
-    fn following(&self, (epoch, _, leader): Vote) -> Servers {
-        let agrees = |(said, _): &(Vote, PeerState)| (said.0, said.2) == (epoch, leader);
-        let leads = |server: usize, (said, state): &(Vote, PeerState)| {
-            *state == PeerState::Leading
-                && said.0 == epoch
-                && u64::try_from(server + 1) == Ok(leader)
-        };
-        let mut all = self.settled.iter();
-        if all.any(|(server, said)| said.iter().flatten().any(|said| leads(*server, said))) {
-            let said = self.settled.iter();
-            said.filter(|(_, said)| said.iter().flatten().any(agrees))
-                .fold(0, |set, (server, _)| set | bit(*server))
-        } else {
-            0
-        }
     }
 
     /// Who hears less than a quorum may take the word of a leader that hears one.
@@ -181,7 +191,6 @@ impl Ear {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::image::DurableStanding;
 
     const VOTE: Vote = (1, 1 << 32, 1);
 
@@ -221,20 +230,18 @@ mod tests {
     }
 
     #[test]
-    fn followers_count_only_beside_their_leader() {
-        let mut ear = Ear::default();
-        ear.heard(1, &said(4, VOTE, PeerState::Following));
-        ear.heard(2, &said(9, VOTE, PeerState::Following));
-        assert_eq!(ear.following(VOTE), 0);
-        ear.heard(0, &said(7, (1, 9, 1), PeerState::Leading));
-        assert_eq!(ear.following(VOTE), 0b111);
-        ear.heard(2, &said(10, VOTE, PeerState::Looking));
-        assert_eq!(
-            ear.following(VOTE),
-            0b111,
-            "it may have looked after the election ended"
+    fn a_member_ignores_the_votes_of_fresh_servers() {
+        let mut ear = Ear {
+            has_joined: true,
+            ..Ear::default()
+        };
+        ear.heard(
+            1,
+            &Notification {
+                standing: DurableStanding::Fresh,
+                ..said(4, VOTE, PeerState::Looking)
+            },
         );
-        ear.settle();
-        assert_eq!(ear.following(VOTE), 0b011);
+        assert_eq!(ear.agreeing(0, 4, VOTE), 0b001);
     }
 }

@@ -40,13 +40,6 @@ pub(super) struct LaneState {
     room: Vec<u8>,
 }
 
-impl LaneState {
-    /// When the operation under way began.
-    pub(super) fn running_since(&self) -> Option<Micros> {
-        self.running.as_ref().map(|running| running.since)
-    }
-}
-
 /// An operation under way.
 #[derive(Clone, Debug)]
 pub(super) struct Running {
@@ -307,9 +300,13 @@ impl Host {
     /// A leader's snapshot is taken in no faster than the disk takes it.
     pub(super) fn staging_is_bounded(&self, task: &DiskTask) -> Result<(), Violation> {
         let is_staged = |task: &&DiskTask| matches!(&task.op, DiskOp::Write { file, .. } if file.name == "staged.tmp");
+        if !is_staged(&task) {
+            return Ok(());
+        }
+        Rule::SnapshotFlowControl.checked();
         let waiting = self.lanes.iter().flat_map(|lane| &lane.waiting);
         let waiting = waiting.filter(is_staged).count();
-        if !is_staged(&task) || waiting <= STAGED_MAX {
+        if waiting <= STAGED_MAX {
             return Ok(());
         }
         let seen = format!(
@@ -325,11 +322,15 @@ impl Host {
             return Ok(());
         };
         let has_copies = ["promise", "manifest"].contains(&file.name.as_str());
-        if !has_copies || !self.disk.risks_both_halves(file, COPY_BYTES) {
+        if !has_copies {
+            return Ok(());
+        }
+        Rule::OneIntactCopy.checked();
+        if !self.disk.risks_both_halves(file, COPY_BYTES) {
             return Ok(());
         }
         let name = server_name(self.index);
-        let seen = format!("{name} writes both copies of {file:?} at once");
+        let seen = format!("{name} writes both copies of {} at once", file.name);
         Err(Rule::OneIntactCopy.violated(seen).server(self.index))
     }
 }

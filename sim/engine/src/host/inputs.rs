@@ -1,5 +1,6 @@
 //! What a host tells its replica: bytes, connections, finished disk operations and due timers.
 
+use super::observation::peer_link;
 use super::{Context, Host, Purpose, Step, Waiting, origin};
 use crate::panics;
 use replica::io::Input;
@@ -74,6 +75,7 @@ impl Host {
                     .take_if(|directory| *directory == free.directory);
                 cx.notes
                     .record(|recorder| recorder.disk_heard(self.index, FreeSpace::TASK));
+                cx.oracles.on_out_of_space(self.index);
                 self.handle(Input::DiskFull(free), cx)
             }
             Waiting::Disk { id, bytes } => {
@@ -102,9 +104,11 @@ impl Host {
                         self.handle(Input::PeerConnected { link }, cx)
                     }
                     (SocketIo::Bytes(bytes), Some(Purpose::Link(link))) => {
-                        let (wire, bytes) = ((conn, side.other()), &bytes);
-                        let now = cx.queue.now();
-                        cx.oracles.heard(self.index, wire, now, bytes);
+                        let bytes = &bytes;
+                        if let Some(end) = peer_link(conn, side, cx) {
+                            cx.oracles
+                                .on_peer_read(self.index, cx.queue.now(), end, bytes);
+                        }
                         self.handle(Input::PeerBytes { link, bytes }, cx)
                     }
                     (SocketIo::Bytes(bytes), Some(Purpose::Client(conn))) => self.handle(
@@ -120,6 +124,7 @@ impl Host {
                     (SocketIo::Closed, Some(Purpose::Link(link))) => {
                         self.purposes.remove(&conn);
                         self.links.remove(&link);
+                        cx.oracles.on_peer_lost(self.index, cx.queue.now(), conn);
                         self.handle(Input::PeerClosed { link }, cx)
                     }
                     (SocketIo::Closed, Some(Purpose::Client(id))) => {
@@ -211,6 +216,7 @@ impl Host {
         cx: &mut Context<'_>,
     ) -> Result<Step, Violation> {
         if step == Step::Alive {
+            cx.oracles.on_batch_end(self.index, cx.queue.now());
             self.ask_kerberos();
             self.set_timer(cx);
             if !self.inbox.is_empty() {
@@ -231,6 +237,7 @@ impl Host {
             return Ok(Step::Alive);
         };
         self.records.input(local, wall, &input);
+        Rule::NoServerPanic.checked();
         if let Err(panic) = panics::catch(|| replica.step(local, wall, input)) {
             let seen = format!("{} panicked: {panic}", server_name(self.index));
             return Err(Rule::NoServerPanic.violated(seen).server(self.index));

@@ -3,10 +3,53 @@
 use super::{Context, Host};
 use replica::{HoldFailure, Notice, Replica};
 use server_metrics::status::EnsembleView;
-use sim_core::internal::{ConnNumber, Micros, SimDisk};
+use sim_core::internal::{ConnNumber, Micros, Side, SimDisk};
 use sim_oracles::ledger::State;
-use sim_oracles::observation::{Notice as Observed, Observation, Server, hash_sessions};
+use sim_oracles::observation::{
+    Limits, Notice as Observed, Observation, PeerLink, Server, hash_sessions,
+};
 use sim_oracles::violation::Violation;
+use std::time::Duration;
+
+pub(super) fn limits(settings: &replica::Settings) -> Limits {
+    let config = &settings.config;
+    let micros = |time: Duration| Micros::try_from(time.as_micros()).expect("a short time");
+    let sync_timeout = micros(config.tick * config.sync_limit);
+    Limits {
+        tick: micros(config.tick),
+        init_timeout: micros(config.tick * config.init_limit),
+        sync_timeout,
+        failover_timeout: settings
+            .failover_timeout
+            .map(micros)
+            .filter(|timeout| (1_000..sync_timeout).contains(timeout)),
+        backlog_bytes: config.backlog_bytes_max,
+        window_bytes: config.window_bytes_max,
+        counter_max: config.counter_max,
+        has_observer_masters: settings.observer_masters,
+        observer_snapshots: settings.observer_snapshots_max.get(),
+        snapshot_txns: config.snapshot_txns as usize,
+        snapshot_nodes_per_txn: config.snapshot_nodes_per_txn as usize,
+        snapshots_kept: config.snapshots_kept as usize,
+    }
+}
+
+/// Describes the `side` end of a connection.
+pub(super) fn peer_link(conn: ConnNumber, side: Side, cx: &Context<'_>) -> Option<PeerLink> {
+    let (dialler, accepter, port) = cx.net.ends(conn)?;
+    let other = if side == Side::Dialler {
+        accepter
+    } else {
+        dialler
+    };
+    let peer = (other < cx.settings.servers).then_some(other);
+    Some(PeerLink {
+        conn,
+        side,
+        port,
+        peer,
+    })
+}
 
 impl Server for Host {
     fn disk(&self) -> &SimDisk {
@@ -68,8 +111,13 @@ impl Host {
             cx.notes
                 .record(|recorder| recorder.applied(self.index, record.zxid.0));
         }
-        cx.oracles
-            .stepped(self.index, cx.queue.now(), self, &applied)
+        cx.oracles.stepped(
+            self.index,
+            cx.queue.now(),
+            cx.trace_hash.events(),
+            self,
+            &applied,
+        )
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "no rule needs the others")]

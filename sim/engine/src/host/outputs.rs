@@ -1,13 +1,16 @@
 //! Carries out the outputs of a server, in order.
 
+use super::observation::peer_link;
 use super::{Context, Host, Purpose, Step};
 use crate::host::notices::notice_text;
 use crate::panics;
 use replica::io::Output;
 use replica::{Notice, PeerPort, Reading};
-use sim_core::internal::{ConnNumber, Micros, Port, Side};
+use sim_core::internal::{ConnNumber, Port, Side};
 use sim_oracles::checks::views::check_evicted;
+use sim_oracles::observation::PeerLink;
 use sim_oracles::peers::Sending;
+use sim_oracles::quorum_model::index_of;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::names::server_name;
@@ -94,14 +97,17 @@ impl Host {
                     PeerPort::Election => Port::Election,
                     PeerPort::Quorum => Port::Quorum,
                 };
+                cx.oracles
+                    .on_peer_dial(self.index, now, index_of(to), port)?;
                 let conn = self.dial(to, port, &address, cx)?;
                 self.purposes.insert(conn, Purpose::Link(link));
                 self.links.insert(link, (conn, Side::Dialler));
             }
             Output::PeerSend { link, bytes } => {
                 cx.trace_hash.push(now, 33, name, &bytes);
+                Rule::ClosedLink.checked();
                 let Some((conn, side)) = self.links.get(&link).copied() else {
-                    let seen = format!("{} sends on {link:?}", server_name(self.index));
+                    let seen = format!("{} sends on a closed link", server_name(self.index));
                     return Err(Rule::ClosedLink.violated(seen).server(self.index));
                 };
                 self.record_sending(conn, side, &bytes, cx);
@@ -112,6 +118,7 @@ impl Host {
                 cx.trace_hash.push(now, 34, name, &link.0.to_be_bytes());
                 if let Some((conn, side)) = self.links.remove(&link) {
                     self.purposes.remove(&conn);
+                    cx.oracles.on_peer_close(self.index, now, conn);
                     cx.net.close(conn, side);
                 }
             }
@@ -175,17 +182,9 @@ impl Host {
         bytes: &[u8],
         cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
-        let Some((dialler, accepter, port)) = cx.net.ends(conn) else {
+        let Some(link @ PeerLink { peer: Some(to), .. }) = peer_link(conn, side, cx) else {
             return Ok(());
         };
-        let to = match side {
-            Side::Dialler => accepter,
-            Side::Accepter => dialler,
-        };
-        // Whoever sends nonsense on a port for servers is told nothing that matters.
-        if to >= cx.settings.servers {
-            return Ok(());
-        }
         let applied = || {
             let replica = self.replica.as_ref().expect("it sends");
             replica.observe().applied.0
@@ -199,27 +198,16 @@ impl Host {
         let sending = Sending {
             applied: &applied,
             unwritten: &unwritten,
-            stalled: &|| self.log_stalls(now),
             incarnation: cx.oracles.incarnation(self.index),
-            patience: self.patience(cx.settings.tick),
-            order: cx.trace_hash.events(),
-            time: cx.queue.now(),
+            time: now,
             conn,
-            port,
             side,
             from: self.index,
             to,
             bytes,
         };
-        cx.oracles.sent(&sending, &self.disk)
-    }
-
-    /// How long the log has been busy with one write, while everything in it is committed by others.
-    fn log_stalls(&self, now: Micros) -> Micros {
-        let summary = self.replica.as_ref().expect("it sends").summary();
-        let goes_on = summary.committed == summary.last && summary.durable < summary.last;
-        let since = self.lanes[0].running_since().filter(|_| goes_on);
-        since.map_or(0, |since| now - since)
+        cx.oracles
+            .on_peer_send(link, &sending, cx.trace_hash.events(), &self.disk)
     }
 
     fn event(&mut self, notice: &Notice, words: String, cx: &mut Context<'_>) {

@@ -14,7 +14,7 @@ use crate::timeline::Timeline;
 use crate::violation::Violation;
 use crate::watches::AtEnd;
 use crate::wire::Tap;
-use crate::{history, memory, reaping, resumes, sessions, syncs, watches};
+use crate::{history, memory, reaping, resumes, sessions, watches};
 use sim_core::internal::Micros;
 use sim_script::names::server_name;
 use sim_script::settings::{Locality, Rollout};
@@ -52,12 +52,7 @@ impl Oracles {
         if self.is_sampled() {
             both_agree(&timeline, taps)?;
         }
-        syncs::judge(
-            &self.peers.rounds,
-            taps,
-            &self.durability.quorums,
-            self.ledger.cutover,
-        )?;
+        self.confirmations.check_syncs(taps, self.ledger.cutover)?;
         sessions::judge_moves(&timeline, moves)?;
         let proposed_at = |zxid| {
             let index = self.ledger.find(Zxid(zxid))?;

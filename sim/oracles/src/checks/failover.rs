@@ -1,37 +1,15 @@
 //! Feeds the oracles of silent leaders and slow disks.
 
 use super::Oracles;
+use crate::peer_frames::RECORD_OVERHEAD_BYTES;
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::Micros;
 use sim_script::names::{server_name, zxid_name};
-use zab_core::io::Note;
 use zab_core::{Role, Summary};
-use zk_types::Standing;
-
-/// What a server counts for a record in memory, beside its body.
-const RECORD_OVERHEAD_BYTES: usize = 96;
+use zk_types::{Record, RecordBody, Standing, Zxid};
 
 impl Oracles {
-    pub(super) fn noted_silence(
-        &mut self,
-        server: usize,
-        note: &Note,
-        now: Micros,
-    ) -> Result<(), Violation> {
-        let serves = matches!(self.roles[server], Some(Role::Following { .. }));
-        if let Note::LeaderSilent { .. } = note {
-            self.peers.failover.asks(server);
-        } else if serves && matches!(note, Note::LeaderAbandoned { .. }) {
-            Rule::Failover.checked();
-            Rule::PreVote.checked();
-            Rule::IsolatedLeader.checked();
-            let rules = self.durability.quorums.rules_of(server);
-            return self.peers.failover.check_departure(server, &rules, now);
-        }
-        Ok(())
-    }
-
     /// A running server has taken a step.
     pub(super) fn check_failover(
         &mut self,
@@ -39,22 +17,71 @@ impl Oracles {
         zab: &Summary,
         now: Micros,
     ) -> Result<(), Violation> {
-        if self.failover_timeout.is_none() {
+        let Some(links) = self.links[server]
+            .as_ref()
+            .filter(|links| links.limits.failover_timeout.is_some())
+        else {
             return Ok(());
-        }
+        };
         let rules = self.durability.quorums.rules_of(server);
-        let (failover, support) = (&mut self.peers.failover, &self.peers.support);
+        let failover = &mut self.peers.failover;
         match zab.role {
             Role::Following { .. } => {
                 let is_member = zab.standing == Standing::Member;
-                failover.check_follower((server, is_member), &rules, now)
+                failover.check_follower(server, is_member, &rules, now)
             }
             Role::Leading { .. } => {
-                let silent = |time: Micros| !support.heard_since(server, now.saturating_sub(time));
-                failover.check_leader((server, now), &rules, silent)
+                let silent = |span| !links.read_within(span);
+                failover.check_leader(server, now, &rules, silent)
             }
             Role::Looking | Role::LeadingPrepare { .. } | Role::FollowingPrepare { .. } => Ok(()),
         }
+    }
+
+    /// The size of the committed records after one zxid, up to another.
+    fn bytes_between(&self, after: Zxid, last: Zxid) -> usize {
+        let records = self
+            .ledger
+            .entries()
+            .iter()
+            .rev()
+            .map(|entry| &entry.record);
+        let records = records
+            .take_while(|record| record.zxid > after)
+            .filter(|record| record.zxid <= last);
+        records
+            .map(|record| record.body_length() + RECORD_OVERHEAD_BYTES)
+            .sum()
+    }
+
+    /// One step may apply any number of records, provided that it starts within the limit.
+    pub(super) fn check_apply_ahead(
+        &self,
+        server: usize,
+        zab: &Summary,
+        applied: &[Record],
+    ) -> Result<(), Violation> {
+        let mut ahead = applied
+            .iter()
+            .filter(|record| record.zxid > zab.durable)
+            .peekable();
+        let Some(first) = ahead.peek().map(|record| record.zxid) else {
+            return Ok(());
+        };
+        Rule::ApplyAheadLimit.checked();
+        let bytes = self.bytes_between(zab.durable, Zxid(first.0 - 1));
+        let what = if ahead.any(|record| matches!(record.body, RecordBody::Config(_))) {
+            "a configuration record".to_owned()
+        } else if bytes >= self.links(server).limits.backlog_bytes {
+            format!("more than {bytes} bytes")
+        } else {
+            return Ok(());
+        };
+        let seen = format!("{} applies {what} ahead of its disk", server_name(server));
+        Err(Rule::ApplyAheadLimit
+            .violated(seen)
+            .server(server)
+            .at(first.0))
     }
 
     /// A serving server applies what it knows to be committed, whatever its disk does. It may wait only with a full
@@ -64,16 +91,23 @@ impl Oracles {
         if !self.durability.applies_ahead || !serves || zab.durable >= zab.committed {
             return Ok(());
         }
-        Rule::SlowDisk.checked();
-        if zab.delivered == zab.committed || self.durability.quorums.has_changed() {
+        if zab.delivered == zab.committed {
+            Rule::SlowDisk.checked();
             return Ok(());
         }
-        let records = self.ledger.entries().iter().rev().map(|it| &it.record);
-        let ahead = records
-            .take_while(|record| record.zxid > zab.durable)
-            .filter(|record| record.zxid <= zab.delivered);
-        let bytes = ahead.map(|record| record.body_length() + RECORD_OVERHEAD_BYTES);
-        if bytes.sum::<usize>() >= self.backlog_bytes_max {
+        if self
+            .peers
+            .config_records
+            .range(zab.durable.0 + 1..=zab.committed.0)
+            .next()
+            .is_some()
+        {
+            Rule::SlowDisk.excused("because this server waits for a configuration record");
+            return Ok(());
+        }
+        if self.bytes_between(zab.durable, zab.delivered) >= self.links(server).limits.backlog_bytes
+        {
+            Rule::SlowDisk.excused("because this server is a whole backlog ahead of its disk");
             return Ok(());
         }
         let seen = format!(

@@ -54,6 +54,9 @@ impl Oracles {
 
     /// The old ensemble has committed a cutover at this zxid, or with `None` has aborted the last one.
     pub fn old_cutover(&mut self, zxid: Option<Zxid>) -> Result<(), Violation> {
+        if zxid.is_none() {
+            Rule::FinalCutover.checked();
+        }
         if let Some((final_zxid, _)) = self.durability.imported() {
             let seen = format!(
                 "the cutover znode is written again, and a new server's disk has the cutover at {}",
@@ -81,6 +84,7 @@ impl Oracles {
 
     /// `vivarium migrate finish` reports success.
     pub fn migration_finished(&self) -> Result<(), Violation> {
+        Rule::MigrationFinished.checked();
         if self.has_cut_over() && self.epochs() > 0 {
             return Ok(());
         }
@@ -123,6 +127,7 @@ impl Oracles {
         let found = self
             .old_history
             .binary_search_by_key(&zxid, |old| old.record.zxid);
+        Rule::OldHistory.checked();
         let wrong = match found.map(|index| self.old_history[index].state) {
             Ok(Some(old)) if old != observed.state => "with other data than the old ensemble had",
             Err(_) if zxid != Zxid::ZERO => "which the old ensemble has not committed",
@@ -141,6 +146,7 @@ impl Oracles {
 fn shows_no_old_members(server: usize, observed: &Observation<'_>) -> Result<(), Violation> {
     let config = observed.tree.get_data(CONFIG, &[]).ok();
     let config = config.and_then(|(data, _)| data);
+    Rule::NoOldMembers.checked();
     if !config.is_some_and(|data| String::from_utf8_lossy(data).contains("=apache")) {
         return Ok(());
     }

@@ -3,7 +3,6 @@
 use super::Oracles;
 use crate::checks::views::check_view;
 use crate::observation::Server;
-use crate::rule::Rule;
 use crate::violation::Violation;
 use server_metrics::status::EnsembleView;
 use zab_core::Role;
@@ -12,9 +11,6 @@ use zk_types::Membership;
 impl Oracles {
     /// Somebody asks a server about the ensemble.
     pub fn viewed(&mut self, view: &EnsembleView, role: Role) -> Result<(), Violation> {
-        Rule::TruthfulView.checked();
-        Rule::CompleteView.checked();
-        Rule::Eviction.checked();
         check_view(view, role, &self.leaders)
     }
 

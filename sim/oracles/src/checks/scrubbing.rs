@@ -1,6 +1,7 @@
 //! The scrub blames only corrupt files, keeps them from learners, and makes up for them.
 
 use super::Oracles;
+use crate::durability::DAMAGED;
 use crate::image::is_snapshot;
 use crate::observation::{Notice, Observation, Server};
 use crate::rule::Rule;
@@ -16,6 +17,7 @@ use zk_types::SnapshotId;
 pub(super) struct Scrub {
     /// Whether a file of its disk was ever corrupted, or could not be read.
     pub(super) has_cause: bool,
+    has_reported: bool,
     /// The files that it has reported since its last snapshot, and that snapshot.
     reported: Vec<(File, Option<SnapshotId>)>,
 }
@@ -56,8 +58,7 @@ impl Oracles {
             scrub
                 .reported
                 .push((file.clone(), observed.newest_snapshot));
-            Rule::AccurateScrub.checked();
-            Rule::Quarantine.checked();
+            scrub.has_reported = true;
             Rule::ScrubRepair.checked();
         }
         Ok(())
@@ -70,10 +71,22 @@ impl Oracles {
         task: &DiskTask,
         disk: &SimDisk,
     ) -> Result<(), Violation> {
-        let mut reported = self.scrubs[server].reported.iter();
-        if let DiskOp::Read { file, .. } = &task.op
-            && reported.any(|(corrupt, _)| corrupt == file)
-            && !task.is_scrub()
+        let DiskOp::Read { file, .. } = &task.op else {
+            return Ok(());
+        };
+        let scrub = &self.scrubs[server];
+        if task.is_scrub() {
+            if scrub.has_cause {
+                Rule::AccurateScrub.excused(DAMAGED);
+            } else {
+                Rule::AccurateScrub.checked();
+            }
+            return Ok(());
+        }
+        if scrub.has_reported {
+            Rule::Quarantine.checked();
+        }
+        if scrub.reported.iter().any(|(corrupt, _)| corrupt == file)
             && is_snapshot(&file.name)
             && !is_intact(disk, file)
         {

@@ -2,17 +2,14 @@
 
 use crate::collections::SortedMap;
 use crate::observation::Server;
+use crate::quorum_model::index_of;
 use crate::rule::Rule;
 use crate::sessions::Term;
 use crate::violation::Violation;
 use server_metrics::status::{EnsembleView, MemberRole, MemberView};
 use sim_script::names::server_name;
 use zab_core::Role;
-use zk_types::{ServerId, SessionId};
-
-fn index_of(id: ServerId) -> usize {
-    usize::try_from(id.0 - 1).expect("few servers")
-}
+use zk_types::SessionId;
 
 /// A view names only the true leader of its server's epoch, and without a leader it vouches for nobody.
 pub fn check_view(
@@ -39,6 +36,7 @@ pub fn check_view(
                 && view.members.iter().all(is_unknown)
         }
     };
+    Rule::TruthfulView.checked();
     if is_honest {
         return Ok(());
     }
@@ -78,6 +76,7 @@ pub fn views_agree(
                 false => [role, MemberRole::Unknown].contains(&member.role),
             }
         };
+        Rule::CompleteView.checked();
         if !view.members.iter().all(is_right) {
             return Err(Rule::CompleteView
                 .violated(describe(&view))
@@ -89,6 +88,7 @@ pub fn views_agree(
 
 /// A session is over when its eviction succeeds.
 pub fn check_evicted(server: usize, session: SessionId, is_open: bool) -> Result<(), Violation> {
+    Rule::Eviction.checked();
     if !is_open {
         return Ok(());
     }
@@ -99,13 +99,17 @@ pub fn check_evicted(server: usize, session: SessionId, is_open: bool) -> Result
 fn describe(view: &EnsembleView) -> String {
     let member = |it: &MemberView| {
         let (name, role) = (server_name(index_of(it.id)), it.role.name());
-        format!("{name} {role} at {:?}, lag {:?}", it.zxid, it.lag)
+        match it.zxid.zip(it.lag) {
+            Some((zxid, lag)) => format!("{name} {role} at {zxid:?}, lag {lag}"),
+            None => format!("{name} {role}"),
+        }
     };
     let members: Vec<String> = view.members.iter().map(member).collect();
     let name = server_name(index_of(view.server));
     format!(
-        "{name} shows leader {:?}; {}",
-        view.leader,
+        "{name} shows the leader {}; {}",
+        view.leader
+            .map_or("as unknown".to_owned(), |id| server_name(index_of(id))),
         members.join("; ")
     )
 }

@@ -3,7 +3,7 @@
 use super::Durability;
 use crate::collections::SortedMap;
 use crate::image::{DurableStanding, Mark};
-use crate::quorum_model::{QuorumRule, Servers, all_agree, bit};
+use crate::quorum_model::{QuorumRule, Servers, all_agree, bit, names};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_script::names::{server_name, zxid_name};
@@ -92,6 +92,7 @@ impl Durability {
         if known.is_some_and(|known| known.0 >= zxid) {
             return Ok(());
         }
+        Rule::Integrity.checked();
         let Some(chain) = self.chains.get(zxid) else {
             let seen = format!(
                 "{} shows {} committed, which nobody proposed",
@@ -102,7 +103,9 @@ impl Durability {
         };
         let mark = (zxid, chain);
         self.commits.by_epoch.insert(epoch, mark);
-        self.markers_commit_first(server, epoch, zxid)?;
+        if known.is_none_or(|known| known.0 >> 32 < u64::from(epoch)) {
+            self.markers_commit_first(server, epoch, zxid)?;
+        }
         if zxid <= self.commits.last.0 {
             return Ok(());
         }
@@ -112,7 +115,6 @@ impl Durability {
         if !self.quorums.at(zxid).1.votes(server) {
             Rule::RemovedLeader.checked();
         }
-        self.readmission()?;
         self.survives()
     }
 
@@ -175,16 +177,24 @@ impl Durability {
         let (known, image) = (self.quorums.known(server), &self.images[server]);
         let committed = now.committed.0.max(self.stated[server]);
         let written = self.quorums.read_off(server, image, committed);
+        Rule::LoggedMembership.checked();
         if known != written {
             let seen = format!(
-                "{} goes by the members of {known:x?}, and its log names {written:x?}",
+                "{} uses the members of {known}, and its log names those of {written}",
                 server_name(server)
             );
             return Err(Rule::LoggedMembership.violated(seen).server(server));
         }
         let open = self.quorums.changes(image, image.committed(), image.last());
+        if !open.is_empty() {
+            Rule::SingleReconfiguration.checked();
+        }
         if open.len() > 1 {
-            let seen = format!("the log of {} has {open:x?}", server_name(server));
+            let seen = format!(
+                "the log of {} has {} uncommitted reconfigurations",
+                server_name(server),
+                open.len()
+            );
             return Err(Rule::SingleReconfiguration.violated(seen).server(server));
         }
         Ok(())
@@ -193,6 +203,7 @@ impl Durability {
     /// A leader commits nothing of its own accord before its epoch's marker.
     fn markers_commit_first(&self, server: usize, epoch: u32, zxid: u64) -> Result<(), Violation> {
         let marker = u64::from(epoch) << 32;
+        Rule::EpochMarker.checked();
         if zxid >= marker || zxid <= self.committed_before(epoch) {
             return Ok(());
         }
@@ -207,68 +218,36 @@ impl Durability {
     /// Committed records are on the disks of a quorum. A disk that was lost, rots or states its own damage counts with
     /// the records that it had acknowledged before.
     fn commits_are_durable(&self, mark: Mark, rules: &[&QuorumRule]) -> Result<(), Violation> {
-        let servers = 0..self.images.len();
-        let excused = |server: usize| self.is_excused(server) || self.is_damaged(server);
-        let holders: Vec<usize> = servers
-            .clone()
-            .filter(|server| self.holds(*server, mark))
-            .collect();
-        let set = servers
-            .filter(|server| holders.contains(server) || excused(*server))
-            .fold(0, |set, server| set | bit(server));
-        if all_agree(rules, set) {
-            return Ok(());
-        }
-        let names: Vec<String> = holders.into_iter().map(server_name).collect();
-        let seen = format!(
-            "{} was committed while only [{}] hold it durably",
-            zxid_name(mark.0),
-            names.join(" ")
-        );
         let rule = if rules.len() > 1 {
             Rule::JointQuorum
         } else {
             Rule::DurableQuorum
         };
+        let holders = self.servers_where(|server| self.holds(server, mark));
+        if all_agree(rules, holders) {
+            rule.checked();
+            return Ok(());
+        }
+        let damaged =
+            self.servers_where(|server| self.is_excused(server) || self.is_damaged(server));
+        if all_agree(rules, holders | damaged) {
+            rule.excused("because a damaged disk may have lost the record after acknowledging it");
+            return Ok(());
+        }
+        let seen = format!(
+            "{} is committed, and durable only on [{}]",
+            zxid_name(mark.0),
+            names(holders)
+        );
         Err(rule.violated(seen).at(mark.0))
-    }
-
-    /// A server that lost its promise counts again only after it has heard of an epoch that all other voters have
-    /// promised: the lost promise cannot matter any more.
-    fn readmission(&mut self) -> Result<(), Violation> {
-        let Some((server, epoch)) = self.readmitted.take() else {
-            return Ok(());
-        };
-        let accepted = |server: usize| self.images[server].promise.map_or(0, |p| p.accepted);
-        let listed = self.quorums.listed();
-        // No promise of an observer ever counted. Where members change, others were to answer.
-        if self.quorums.has_changed() || !listed.votes(server) {
-            return Ok(());
-        }
-        let others =
-            (0..self.images.len()).filter(|other| *other != server && listed.votes(*other));
-        for other in others {
-            if accepted(other) < epoch && !self.lost[other] && !self.is_corrupt(other) {
-                let seen = format!(
-                    "{} counts again in epoch {epoch}, and {} promised only {}",
-                    server_name(server),
-                    server_name(other),
-                    accepted(other)
-                );
-                return Err(Rule::Readmission
-                    .violated(seen)
-                    .server(server)
-                    .server(other));
-            }
-        }
-        Ok(())
     }
 
     /// Of every quorum that could elect, the servers with the best log hold everything that was
     /// committed. Asked whenever a disk or a commit changes.
     pub(super) fn survives(&self) -> Result<(), Violation> {
         let mark = self.commits.last;
-        let mut lacking = (0..self.images.len()).filter(|server| !self.holds(*server, mark));
+        let lacking = (0..self.images.len()).filter(|server| !self.holds(*server, mark));
+        let mut lacking = lacking.inspect(|_| Rule::CommitSurvival.checked());
         let Some(leader) = lacking.find(|server| self.could_lead(*server)) else {
             return Ok(());
         };
@@ -289,9 +268,7 @@ impl Durability {
     /// Whether servers without a better log are enough to elect this one, by the members that its log names.
     fn could_lead(&self, leader: usize) -> bool {
         let last = self.images[leader].last();
-        let supports = |server: &usize| self.images[*server].last() <= last;
-        let supporters = (0..self.images.len()).filter(supports);
-        let supporters: Servers = supporters.fold(0, |set, server| set | bit(server));
+        let supporters = self.servers_where(|server| self.images[server].last() <= last);
         let rules = self.quorums.rules_by(leader, &self.images[leader]);
         let members = supporters & self.standing(DurableStanding::Member);
         let fresh = supporters & self.standing(DurableStanding::Fresh);
@@ -299,6 +276,11 @@ impl Durability {
             && rules.iter().any(|rule| rule.votes(leader))
             && all_agree(&rules, members);
         is_elected || fresh & bit(leader) != 0 && self.may_found(leader, fresh)
+    }
+
+    fn servers_where(&self, filter: impl Fn(usize) -> bool) -> Servers {
+        let servers = (0..self.images.len()).filter(|server| filter(*server));
+        servers.fold(0, |set, server| set | bit(server))
     }
 
     /// Whether a disk holds the committed history up to `mark`.
@@ -328,7 +310,7 @@ impl Durability {
             return Ok(());
         }
         self.commits.owed.remove(&server);
-        if self.holds(server, mark) || self.is_corrupt(server) {
+        if !self.holding(server).can_verify(Rule::LeaderCompleteness) || self.holds(server, mark) {
             return Ok(());
         }
         let seen = format!(

@@ -1,7 +1,7 @@
 //! How the log on a disk may change: it grows without holes, is cut only on a leader's order, and
 //! what was cut comes back only when a leader sends it again.
 
-use super::Durability;
+use super::{DAMAGED, Durability};
 use crate::chains::follows;
 use crate::collections::SortedSet;
 use crate::image::{Change, Mark};
@@ -37,10 +37,23 @@ impl LogRules {
     }
 }
 
+pub(super) fn excuse_log_rules() {
+    for rule in [
+        Rule::LogContinuity,
+        Rule::LogDurability,
+        Rule::TruncationIsFinal,
+        Rule::LogRetention,
+        Rule::NoUnderclaim,
+    ] {
+        rule.excused(DAMAGED);
+    }
+}
+
 impl Durability {
     /// The log on a disk has changed.
     pub(super) fn log_changed(&mut self, server: usize, change: &Change) -> Result<(), Violation> {
         if self.is_excused(server) {
+            excuse_log_rules();
             return Ok(());
         }
         self.logs_have_no_holes(server, &change.added)?;
@@ -58,8 +71,7 @@ impl Durability {
         self.nothing_vanishes_unordered(server, &change.removed)?;
         self.nothing_rises_again(server, &change.added)?;
         if !change.removed.is_empty() {
-            Rule::SafeTruncation.checked();
-            Rule::TruncationIsFinal.checked();
+            Rule::LogDurability.checked();
         }
         let rules = &mut self.logs[server];
         let removed = change.removed.iter().map(|(zxid, _)| *zxid);
@@ -71,6 +83,7 @@ impl Durability {
     fn logs_have_no_holes(&self, server: usize, added: &[Mark]) -> Result<(), Violation> {
         let image = &self.images[server];
         for (zxid, _) in added {
+            Rule::LogContinuity.checked();
             let before = image.before(*zxid);
             if !follows(before, *zxid) {
                 let seen = format!(
@@ -144,6 +157,9 @@ impl Durability {
 
     /// From its announcement to the end of its term a leader's history only grows.
     fn leaders_cut_nothing(&self, server: usize, removed: &[Mark]) -> Result<(), Violation> {
+        if self.logs[server].leads {
+            Rule::LeaderAppendOnly.checked();
+        }
         let Some((zxid, _)) = removed.first().filter(|_| self.logs[server].leads) else {
             return Ok(());
         };
@@ -174,6 +190,9 @@ impl Durability {
     /// What was cut comes back only if a leader sends it again.
     fn nothing_rises_again(&self, server: usize, added: &[Mark]) -> Result<(), Violation> {
         let removed = &self.logs[server].removed;
+        if !removed.is_empty() {
+            Rule::TruncationIsFinal.checked();
+        }
         let Some((zxid, _)) = added.iter().find(|(zxid, _)| removed.contains(zxid)) else {
             return Ok(());
         };
@@ -242,6 +261,7 @@ impl Durability {
             let seen = format!("{} {seen}", server_name(server));
             Err(rule.violated(seen).server(server).at(zxid))
         };
+        Rule::CommitPoint.checked();
         if applied < was_applied || now.committed.0 < was_committed {
             let (applied, committed) = (zxid_name(applied), zxid_name(now.committed.0));
             let seen = format!("went back to {applied} applied and {committed} committed");

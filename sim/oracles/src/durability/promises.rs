@@ -16,12 +16,11 @@ impl Durability {
         let Some(promise) = image.promise else {
             return Ok(());
         };
-        let was = before.map(|before| before.standing);
-        if (was, promise.standing) == (Some(DurableStanding::Amnesiac), DurableStanding::Member) {
-            self.readmitted = Some((server, promise.accepted));
-        }
         if promise.standing == DurableStanding::Member {
             self.lost[server] = false;
+        }
+        if before != Some(promise) {
+            Rule::PromiseKept.checked();
         }
         self.promise_is_kept(server, promise)?;
         self.epochs_are_promised(server, promise)
@@ -61,7 +60,10 @@ impl Durability {
     ) -> Result<(), Violation> {
         let last = self.images[server].last();
         let remembers = promise.standing != DurableStanding::Amnesiac;
-        if remembers && last >> 32 > u64::from(promise.accepted) && !self.is_corrupt(server) {
+        if remembers
+            && self.holding(server).can_verify(Rule::EpochPromised)
+            && last >> 32 > u64::from(promise.accepted)
+        {
             let seen = format!(
                 "{} holds {} and promised {}",
                 server_name(server),

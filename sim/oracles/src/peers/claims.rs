@@ -2,7 +2,7 @@
 
 use super::{Holding, Link, Sending, name, violation};
 use crate::chains::{follows, is_marker};
-use crate::durability::{Commit, Durability};
+use crate::durability::{Commit, DAMAGED, Durability};
 use crate::image::DurableStanding;
 use crate::peer_frames::{Notification, PeerState};
 use crate::rule::Rule;
@@ -16,15 +16,17 @@ pub(super) fn streamed_in_order(
     epoch: Option<u32>,
     sending: &Sending<'_>,
 ) -> Result<(), Violation> {
+    Rule::ProposalOrder.checked();
     let is_later = epoch.is_none_or(|epoch| zxid >> 32 > u64::from(epoch));
     if follows(before, zxid) && !is_later {
         return Ok(());
     }
     let seen = format!(
-        "{} sends {} after {} in epoch {epoch:?}",
+        "{} sends {} after {} in epoch {}",
         name(sending),
         zxid_name(zxid),
-        zxid_name(before)
+        zxid_name(before),
+        epoch.unwrap_or_default()
     );
     Err(violation(Rule::ProposalOrder, seen, sending)
         .at(zxid)
@@ -38,6 +40,9 @@ pub(super) fn histories_are_stated_as_they_are(
     sending: &Sending<'_>,
     holding: &Holding<'_>,
 ) -> Result<(), Violation> {
+    if !holding.can_verify(Rule::TruePosition) {
+        return Ok(());
+    }
     let base = holding.image.base.0;
     let stated: Vec<u64> = segments
         .iter()
@@ -46,7 +51,7 @@ pub(super) fn histories_are_stated_as_they_are(
         .collect();
     let held = holding.image.outline();
     let will_hold = || stated.last().copied() == (sending.unwritten)();
-    if stated == held || holding.is_corrupt || will_hold() {
+    if stated == held || will_hold() {
         return Ok(());
     }
     let words = |outline: &[u64]| {
@@ -70,8 +75,10 @@ pub(super) fn shared_records_stay(
 ) -> Result<(), Violation> {
     let (leader, learner) = (disks.holding(sending.from), disks.holding(sending.to));
     if leader.is_corrupt || learner.is_corrupt {
+        Rule::SafeTruncation.excused(DAMAGED);
         return Ok(());
     }
+    Rule::SafeTruncation.checked();
     let next = learner.image.records.partition_point(|mark| mark.0 <= last);
     let shared = learner.image.records.get(next);
     let shared = shared.filter(|mark| leader.image.records.binary_search(mark).is_ok());
@@ -96,6 +103,7 @@ pub(super) fn promised(
     sending: &Sending<'_>,
     holding: &Holding<'_>,
 ) -> Result<(), Violation> {
+    Rule::TruePosition.checked();
     let accepted = holding.image.promise.map_or(0, |promise| promise.accepted);
     if accepted >= epoch {
         return Ok(());
@@ -141,10 +149,10 @@ pub(super) fn acknowledged(
         );
         Err(violation(rule, seen, sending).at(zxid).at(end))
     };
-    if !image.has(zxid) && !holding.is_corrupt {
+    if holding.can_verify(Rule::DurableAck) && !image.has(zxid) {
         return ends(Rule::DurableAck, image.last());
     }
-    if image.last() > link.sent && !holding.is_corrupt {
+    if holding.can_verify(Rule::LogPrefix) && image.last() > link.sent {
         return ends(Rule::LogPrefix, image.last());
     }
     let is_fresh = image
@@ -168,6 +176,7 @@ pub(super) fn told(
     sending: &Sending<'_>,
     disks: &mut Durability,
 ) -> Result<(), Violation> {
+    Rule::CommitPoint.checked();
     if committed > link.sent {
         let seen = format!(
             "{} tells {} to commit {}, having sent it {}",
@@ -197,6 +206,24 @@ pub(super) fn told(
     })
 }
 
+/// The leader believes the voter state in FOLLOWERINFO, so a server must not hide a loss there.
+pub(super) fn check_voter_state(
+    stated: DurableStanding,
+    sending: &Sending<'_>,
+    holding: &Holding<'_>,
+) -> Result<(), Violation> {
+    let durable = holding.image.promise.map(|promise| promise.standing);
+    let Some(durable @ (DurableStanding::Damaged | DurableStanding::Amnesiac)) = durable else {
+        return Ok(());
+    };
+    Rule::Abstention.checked();
+    if stated == durable {
+        return Ok(());
+    }
+    let seen = format!("{} claims to be {stated}, and is {durable}", name(sending));
+    Err(violation(Rule::Abstention, seen, sending))
+}
+
 /// A looking server states the last record of its disk, and proposes no leader if the disk lost its promise.
 pub(super) fn voted(
     notification: &Notification,
@@ -207,9 +234,16 @@ pub(super) fn voted(
         notification.standing,
         DurableStanding::Damaged | DurableStanding::Amnesiac
     );
+    if forgot {
+        Rule::Abstention.checked();
+    }
     let is_looking = notification.state == PeerState::Looking;
     if forgot && is_looking && notification.vote.is_some() {
-        let seen = format!("{} votes, being {:?}", name(sending), notification.standing);
+        let seen = format!(
+            "{} votes although it is {}",
+            name(sending),
+            notification.standing
+        );
         return Err(violation(Rule::Abstention, seen, sending));
     }
     let durable = holding.image.promise.map(|promise| promise.standing);
@@ -220,7 +254,7 @@ pub(super) fn voted(
     };
     if notification.vote.is_some() && !is_entitled {
         let seen = format!(
-            "{} votes as {:?}, and its disk says {durable:?}",
+            "{} votes as {}, which is not the voter state on its disk",
             name(sending),
             notification.standing
         );

@@ -55,7 +55,7 @@ impl Leaders {
         let is_first = !self.announced.contains_key(&epoch);
         self.epochs_have_one_leader(epoch, sending)?;
         // Later, other members may decide than those that promised.
-        if is_first || !disks.quorums.has_changed() {
+        if is_first {
             self.leaders_are_promised(epoch, sending, disks)?;
         }
         Ok(())
@@ -67,6 +67,7 @@ impl Leaders {
         epoch: u32,
         sending: &Sending<'_>,
     ) -> Result<(), Violation> {
+        Rule::ElectionSafety.checked();
         let own = (sending.from, sending.incarnation);
         let first = *self.announced.entry(epoch).or_insert(own);
         if first == own {
@@ -102,12 +103,11 @@ impl Leaders {
             .fold(0, |set, server| set | bit(server));
         let standing = disks.holding(sending.from).image.promise;
         let founds = standing.is_some_and(|it| it.standing == DurableStanding::Fresh);
-        let (is_enough, rule) = if founds {
-            (disks.may_found(sending.from, set), Rule::PromiseQuorum)
+        Rule::PromiseQuorum.checked();
+        let is_enough = if founds {
+            disks.may_found(sending.from, set)
         } else {
-            let rule = Rule::PromiseQuorum;
-            let rules = disks.quorums.rules_of(sending.from);
-            (all_agree(&rules, set), rule)
+            disks.quorums.was_quorum(sending.from, set)
         };
         if is_enough {
             return Ok(());
@@ -117,7 +117,7 @@ impl Leaders {
             name(sending),
             set.count_ones()
         );
-        Err(violation(rule, seen, sending))
+        Err(violation(Rule::PromiseQuorum, seen, sending))
     }
 
     /// A leader proposes a transaction of its own epoch.
@@ -149,6 +149,7 @@ impl Leaders {
         let none = SortedSet::new();
         let followers = self.followers.get(&(sending.from, epoch)).unwrap_or(&none);
         let followers: Servers = followers.iter().fold(0, |set, server| set | bit(*server));
+        Rule::EpochEstablished.checked();
         let marker = u64::from(epoch) << 32;
         let holding = disks.holding(sending.from);
         let has_marker = holding.image.has(marker) || disks.is_excused(sending.from);
@@ -175,6 +176,7 @@ fn earlier_epochs_are_delivered_first(
     zxid: u64,
     sending: &Sending<'_>,
 ) -> Result<(), Violation> {
+    Rule::PrimaryIntegrity.checked();
     let applied = (sending.applied)();
     if applied >= u64::from(epoch) << 32 {
         return Ok(());

@@ -7,30 +7,39 @@ use zk_types::Membership;
 const E1: u64 = 1 << 32;
 const E2: u64 = 2 << 32;
 
-/// A message that is about to leave.
+/// A connection, its sender and its receiver.
+type Route = (ConnNumber, usize, usize);
+
+#[expect(clippy::needless_pass_by_value, reason = "keeps the calls short")]
 fn say(
     peers: &mut Peers,
     disks: &mut Durability,
-    (conn, from, to): (ConnNumber, usize, usize),
+    route: Route,
     said: Said,
 ) -> Result<(), Violation> {
+    let (conn, from, to) = route;
     let sending = Sending {
-        order: 1,
         time: 0,
         conn,
-        port: Port::Quorum,
         side: Side::Dialler,
         from,
         to,
         bytes: &[],
         applied: &|| E1 + 5,
         unwritten: &|| None,
-        stalled: &|| 0,
         incarnation: 1,
-        patience: (1_000, 5_000),
     };
     peers.links.entry(conn).or_default();
-    peers.judge(said, &sending, disks)
+    peers.judge(&said, &sending, disks)
+}
+
+fn proposal_of(zxid: u64, chain: u64) -> Said {
+    Said::Proposal {
+        zxid,
+        chain,
+        bytes: 100,
+        is_config: false,
+    }
 }
 
 fn short(outcome: Result<(), Violation>) -> &'static str {
@@ -74,10 +83,7 @@ fn a_follower_is_synchronised() -> (Peers, Durability) {
 #[test]
 fn an_acknowledgement_of_what_is_not_durable_is_noticed() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
-    let proposal = Said::Proposal {
-        zxid: E1 + 1,
-        chain: 4,
-    };
+    let proposal = proposal_of(E1 + 1, 4);
     say(&mut peers, &mut disks, (7, 0, 1), proposal).unwrap();
     let early = say(
         &mut peers,
@@ -92,7 +98,7 @@ fn an_acknowledgement_of_what_is_not_durable_is_noticed() {
 fn a_synchronised_log_with_more_than_was_sent_is_noticed() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
     for zxid in [E1 + 1, E1 + 2] {
-        let proposal = Said::Proposal { zxid, chain: zxid };
+        let proposal = proposal_of(zxid, zxid);
         disks.image_mut(1).records.push((zxid, zxid));
         if zxid == E1 + 1 {
             say(&mut peers, &mut disks, (7, 0, 1), proposal).unwrap();
@@ -178,10 +184,7 @@ fn a_proposal_before_its_epoch_is_established_is_noticed() {
     disks.image_mut(2).records.push((E2, 6));
     let link = peers.links.entry(9).or_default();
     (link.epoch, link.sent) = (Some(2), E2);
-    let proposal = Said::Proposal {
-        zxid: E2 + 1,
-        chain: 8,
-    };
+    let proposal = proposal_of(E2 + 1, 8);
     let early = say(&mut peers, &mut disks, (9, 2, 1), proposal);
     assert_eq!(short(early), "S7 epoch established");
 }
@@ -195,10 +198,7 @@ fn a_proposal_before_earlier_epochs_are_applied_is_noticed() {
     }
     let link = peers.links.entry(9).or_default();
     (link.epoch, link.sent) = (Some(2), E2);
-    let proposal = Said::Proposal {
-        zxid: E2 + 1,
-        chain: 8,
-    };
+    let proposal = proposal_of(E2 + 1, 8);
     let early = say(&mut peers, &mut disks, (9, 0, 1), proposal);
     assert_eq!(short(early), "S29 primary integrity");
 }
@@ -206,18 +206,12 @@ fn a_proposal_before_earlier_epochs_are_applied_is_noticed() {
 #[test]
 fn a_gap_and_a_second_meaning_of_a_zxid_are_noticed() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
-    let gap = Said::Proposal {
-        zxid: E1 + 2,
-        chain: 4,
-    };
+    let gap = proposal_of(E1 + 2, 4);
     let gap = say(&mut peers, &mut disks, (7, 0, 1), gap);
     assert_eq!(short(gap), "S8 proposal order");
     let (mut peers, mut disks) = a_follower_is_synchronised();
     disks.chains.histories_match(2, E1 + 1, 99).unwrap();
-    let other = Said::Proposal {
-        zxid: E1 + 1,
-        chain: 4,
-    };
+    let other = proposal_of(E1 + 1, 4);
     let other = say(&mut peers, &mut disks, (7, 0, 1), other);
     assert_eq!(short(other), "S11 log matching");
 }
@@ -253,7 +247,7 @@ fn a_learner_that_is_told_to_commit_before_it_serves_is_noticed() {
 fn a_server_is_sent_proposals_until_the_batch_ends_in_which_it_loses_its_vote() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
     let mut propose = |disks: &mut Durability, zxid| {
-        let proposal = Said::Proposal { zxid, chain: zxid };
+        let proposal = proposal_of(zxid, zxid);
         say(&mut peers, disks, (7, 0, 1), proposal).unwrap();
         peers.observers_learn_commits(0, E1)
     };
@@ -292,6 +286,8 @@ fn an_ensemble_that_is_founded_without_all_is_noticed() {
         epoch: 1,
         target: E1,
     };
+    peers.leaders = Leaders::default();
+    peers.leaders.supported(0, 1, 1);
     let early = say(&mut peers, &mut disks, (7, 0, 1), announced);
     assert_eq!(short(early), "S5 promise quorum");
 }

@@ -117,8 +117,8 @@ rules! {
             "records from earlier epochs commit only with the new epoch's marker"
             "every commit";
         Readmission S33 Safety "readmission"
-            "a server that lost its promise votes again only once no earlier promise of it can matter"
-            "whenever such a server's disk lets it vote again";
+            "a voter that lost its promise votes again only after all other voters have answered a ping sent after its synchronisation"
+            "every READMITTED; whenever a server stops being amnesiac";
         SingleReconfiguration S34 Safety "single reconfiguration"
             "a reconfiguration is proposed only after the previous one has committed"
             "every step with no disk write pending";
@@ -158,6 +158,27 @@ rules! {
         Termination S47 Resource "termination"
             "a run ends within 20 million events"
             "every run";
+        CommitQuorum S48 Safety "commit quorum"
+            "a leader commits only what a quorum of synchronised voters that remember their promises has acknowledged"
+            "every commit, including the epoch marker: the ACKs that the leader has read";
+        SyncQuorum S49 Safety "sync quorum"
+            "a SYNC is answered after all earlier proposals are committed, and such a quorum has answered a later ping"
+            "every SYNCDONE";
+        ReadyQuorum S50 Safety "ready quorum"
+            "new members are proposed only if a quorum of them is synchronised and may vote"
+            "every proposal that changes voters or weights";
+        BootstrapWait S51 Safety "bootstrap wait"
+            "a bootstrap without all voters first waits half of `initLimit` for them"
+            "every epoch that a fresh leader chooses";
+        ApplyAheadLimit S52 Safety "apply-ahead limit"
+            "a server applies no reconfiguration, and at most one backlog of records, ahead of its disk"
+            "every step that applies a record before it is durable";
+        EligibleLeader S53 Safety "eligible leader"
+            "only a voter with weight that has all its data tries to lead"
+            "the start of every term";
+        CounterLimit S54 Safety "counter limit"
+            "no zxid exceeds the last counter of an epoch"
+            "every step of a leader near that counter";
     }
     Disks {
         CrashRecovery D1 Safety "crash recovery"
@@ -208,6 +229,12 @@ rules! {
         Restart D16 Safety "restart"
             "a server starts from any state that a crash leaves"
             "every start";
+        SnapshotRetention D17 Resource "snapshot retention"
+            "a server keeps as many snapshots as configured, and fewer only if space is limited"
+            "every snapshot of an undamaged server; the files of idle servers";
+        SnapshotInterval D18 Resource "snapshot interval"
+            "a snapshot follows after at most `snapCount` records"
+            "as L11";
     }
     Beyond {
         JustifiedOutage B1 Liveness "justified outage"
@@ -231,11 +258,11 @@ rules! {
             "all servers reach the same state when writes stop"
             "at the end";
         SilentLearner L6 Liveness "silent learner"
-            "a leader drops a learner that is silent for `syncLimit`"
-            "pings to learners from which its leader reads nothing";
+            "a leader drops a learner that is silent for `syncLimit`, or for `initLimit` until it is synchronised"
+            "every step of a leader or observer master";
         NoLockout L10 Liveness "no lockout"
             "no server stays locked out because it promised a later epoch"
-            "pings of a leader that rejected such a server";
+            "every step of a leader that rejected such a server";
         Quiescence L11 Liveness "quiescence"
             "idle servers write nothing and send only pings and heartbeats"
             "two ticks before the end, if nothing is committed in them";
@@ -244,33 +271,75 @@ rules! {
             "as L11";
         StalledLeader L13 Liveness "stalled leader"
             "a leader with a stalled disk steps down if the others can continue"
-            "pings of a leader whose disk has been busy with one write for longer than `syncLimit` and two ticks";
+            "every step of a leader whose disk is behind the commit point";
         CheckQuorum L14 Liveness "check quorum"
-            "a leader that does not hear from a quorum steps down"
-            "every step of a leader: the bytes that it has read from its followers";
+            "a leader steps down within half a tick of losing its quorum of servers that may vote"
+            "every step of a leader without one";
         Failover L15 Liveness "failover"
             "a silent leader is replaced in time: a follower asks the others, and leaves as soon as a quorum agrees"
             "every step of a follower or observer in runs with heartbeats: the bytes and notifications that it has read";
         PreVote L16 Liveness "pre-vote"
-            "no election is forced by one follower"
+            "a follower leaves a silent leader only after the failover timeout, and if a quorum of servers that may vote agrees"
             "whenever a follower leaves because of missed heartbeats; as L15";
         IsolatedLeader L17 Liveness "isolated leader"
             "a leader that may have been replaced steps down in time"
             "as L14, in runs with heartbeats";
         SlowDisk L18 Liveness "slow disk"
-            "one bad disk stalls nobody: a server applies what it knows to be committed"
-            "every step of a server whose disk is behind. `sim/tests/failover.rs` times L15 to L18 as clients see them";
+            "a server applies what it knows to be committed without waiting for its own disk"
+            "every step of a server whose disk is behind";
         DivergenceHealed L19 Liveness "divergence healed"
             "different trees are healed; without a majority, the leader raises an alarm"
             "as L1, after a misapplied write";
         ScrubRepair L20 Liveness "scrub repair"
             "the scrub finds a corrupt newest snapshot, and a new snapshot follows every report"
             "as L1, in runs with scrubbing";
+        SilentLeader L21 Liveness "silent leader"
+            "a learner leaves a leader that is silent for `syncLimit`, or for `initLimit` until it is synchronised"
+            "every step of a learner";
+        SlowLearner L22 Liveness "slow learner"
+            "a leader drops a learner that owes an ACK for `syncLimit`, or that of NEWLEADER for both limits together"
+            "every step of a leader or observer master";
+        EpochTimeout L23 Liveness "epoch timeout"
+            "a candidate gives up when one phase of establishing its epoch exceeds `initLimit`"
+            "every step of a candidate";
+        JustifiedStepDown L24 Liveness "justified step-down"
+            "a leader steps down only if it lacks a quorum or its vote, is isolated or diverged, has a slow disk, or needs a new epoch"
+            "the end of every term, also under faults";
+        StableLink L25 Liveness "stable link"
+            "a server closes a quorum link only after its timeout, or for another documented cause"
+            "every close after ACKEPOCH, also under faults";
+        PromptCommit L26 Liveness "prompt commit"
+            "a leader commits a record as soon as a quorum has acknowledged it"
+            "every step of a leader with outstanding proposals";
+        PromptBroadcast L27 Liveness "prompt broadcast"
+            "a leader sends records and commits at once, unless the backlog is full"
+            "every step of a leader";
+        PromptReply L28 Liveness "prompt reply"
+            "a learner answers pings, accepts commits and acknowledges durable records at once"
+            "every step of a serving learner";
+        PingInterval L29 Liveness "ping interval"
+            "a leader sends two pings per tick, and four heartbeats per failover timeout"
+            "every step of a leader";
+        LearnerBacklog L30 Resource "learner backlog"
+            "a learner is sent no further record while its backlog is full"
+            "every proposal to a learner whose backlog is half full";
+        SnapshotTransfers L31 Resource "snapshot transfers"
+            "no more observers than configured receive a snapshot at once"
+            "every SNAP to an observer";
+        LogWindow L32 Resource "log window"
+            "a server keeps no more applied records in memory than its window holds"
+            "every step with a half-full window and no write pending";
+        DialBackOff L33 Resource "dial back-off"
+            "a server backs off before it dials a peer again"
+            "every repeated dial within one second and one role";
+        FinalizeWait L34 Liveness "finalize wait"
+            "a winner that lacks the votes of reachable voters first waits for a better vote"
+            "the end of every such election";
     }
     Clients {
         ConfirmedSync G5 History "confirmed sync"
             "a sync is answered only by a leader that a quorum has confirmed"
-            "at the end: pings and their answers";
+            "at the end: the pongs that leaders have read from servers that may vote";
         SessionKept G13 History "session kept"
             "without faults, no session expires while its client keeps it alive"
             "every expiry that a client sees";

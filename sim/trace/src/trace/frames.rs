@@ -44,13 +44,8 @@ fn unparsed_name(frame: &[u8]) -> String {
         Some(_) | None => return "hello".to_owned(),
     };
     let name = match message {
-        0 => "followerinfo",
         3 => "diff",
-        6 => "snapwant",
         7 => "snapchunk",
-        14 => "readmitted",
-        17 => "sync",
-        18 => "syncdone",
         19 => "request or answer",
         _ => "another message",
     };
@@ -90,6 +85,11 @@ fn describe_peer_message(parsed: &Said) -> Description {
         Said::Heartbeat { timeout_ms } => {
             Description::of(format!("heartbeat, timeout {timeout_ms} ms"))
         }
+        Said::FollowerInfo { .. } => Description::of("followerinfo".to_owned()),
+        Said::SnapWant => Description::of("snapwant".to_owned()),
+        Said::Readmitted => Description::of("readmitted".to_owned()),
+        Said::Sync { .. } => Description::of("sync".to_owned()),
+        Said::SyncDone { .. } => Description::of("syncdone".to_owned()),
         Said::Pong { round } => Description::of(format!("pong {round}")),
         Said::Notification(notification) => {
             let looking = if notification.state == PeerState::Looking {

@@ -1,0 +1,158 @@
+//! Passes the traffic between servers to the oracles of replication, elections and quorum links.
+
+use super::Oracles;
+use crate::links::Links;
+use crate::observation::{Limits, Notice, PeerLink};
+use crate::peers::Sending;
+use crate::rule::Rule;
+use crate::violation::Violation;
+use sim_core::internal::{Clock, ConnNumber, Micros, Port, Side, SimDisk};
+use zab_core::io::Note;
+use zab_core::{Role, Summary};
+use zk_types::Standing;
+
+const STARTED: &str = "the server has started";
+
+impl Oracles {
+    /// A process is about to start with these limits.
+    pub fn on_configured(&mut self, server: usize, limits: Limits, clock: Clock) {
+        self.links[server] = Some(Links::new(server, limits, clock));
+        self.retention.reset(server);
+    }
+
+    pub(super) fn links(&self, server: usize) -> &Links {
+        self.links[server].as_ref().expect(STARTED)
+    }
+
+    pub(super) fn links_at(&mut self, server: usize, now: Micros) -> &mut Links {
+        self.links[server].as_mut().expect(STARTED).at(now)
+    }
+
+    pub fn on_peer_dial(
+        &mut self,
+        server: usize,
+        now: Micros,
+        peer: usize,
+        port: Port,
+    ) -> Result<(), Violation> {
+        self.links_at(server, now).check_dial(peer, port)
+    }
+
+    /// Checks bytes that are about to leave as event number `order`.
+    pub fn on_peer_send(
+        &mut self,
+        link: PeerLink,
+        sending: &Sending<'_>,
+        order: u64,
+        disk: &SimDisk,
+    ) -> Result<(), Violation> {
+        let mut check = || {
+            self.durability.look_at(sending.from, disk)?;
+            let links = self.links[sending.from]
+                .as_mut()
+                .expect(STARTED)
+                .at(sending.time);
+            for message in self.peers.parse(sending)? {
+                self.peers.judge(&message, sending, &mut self.durability)?;
+                links.on_send(link, &message, order, &self.durability.quorums)?;
+            }
+            Ok(())
+        };
+        check().map_err(|violation| self.with_roles(violation))
+    }
+
+    pub fn on_peer_read(&mut self, server: usize, now: Micros, link: PeerLink, bytes: &[u8]) {
+        self.links_at(server, now).on_read(link, bytes);
+        self.peers.failover.heard(server, link.conn, now);
+        if link.side == Side::Dialler {
+            return;
+        }
+        if let Some(unauthenticated) = &mut self.unauthenticated {
+            unauthenticated.read(link.conn, bytes);
+        }
+        if let (Some(peer), Port::Election) = (link.peer, link.port) {
+            for notification in self.votes.heard(link.conn, peer, server, bytes) {
+                self.peers.failover.notified(server, peer, &notification);
+            }
+        }
+    }
+
+    /// A server closes a link.
+    pub fn on_peer_close(&mut self, server: usize, now: Micros, conn: ConnNumber) {
+        self.links_at(server, now).on_close(conn, true);
+    }
+
+    /// A server learns that a link is gone.
+    pub fn on_peer_lost(&mut self, server: usize, now: Micros, conn: ConnNumber) {
+        self.links_at(server, now).on_close(conn, false);
+    }
+
+    /// A server has handled its due timers and sent all its messages.
+    pub fn on_batch_end(&mut self, server: usize, now: Micros) {
+        self.links_at(server, now).on_batch_end();
+    }
+
+    #[expect(clippy::wildcard_enum_match_arm, reason = "no rule needs the others")]
+    pub(super) fn check_protocol_notice(
+        &mut self,
+        server: usize,
+        now: Micros,
+        zab: &Summary,
+        notice: Notice<'_>,
+    ) -> Result<(), Violation> {
+        let (failover, quorums) = (&mut self.peers.failover, &self.durability.quorums);
+        let follows = matches!(self.roles[server], Some(Role::Following { .. }));
+        match notice {
+            Notice::PeerRejected => failover.rejects(server),
+            Notice::Protocol(Note::LeaderSilent { .. }) => failover.asks(server),
+            Notice::Protocol(Note::LeaderAbandoned { .. }) if follows => {
+                let is_member = zab.standing == Standing::Member;
+                failover.check_departure(server, is_member, &quorums.rules_of(server), now)?;
+            }
+            Notice::Protocol(Note::CounterExhausted) | Notice::Diverged => {
+                self.expired_epochs.insert(zab.current.0);
+            }
+            _ => {}
+        }
+        let links = self.links[server].as_mut().expect(STARTED);
+        links.at(now).on_notice(notice, zab, quorums)
+    }
+
+    pub(super) fn check_links(
+        &mut self,
+        server: usize,
+        was: Option<Role>,
+        zab: &Summary,
+    ) -> Result<(), Violation> {
+        let links = self.links[server].as_mut().expect(STARTED);
+        self.votes
+            .stepped(was, zab, links, &self.durability.quorums)?;
+        links.check_step(zab, &self.durability.quorums)
+    }
+
+    pub(super) fn end_link_step(&mut self, server: usize, order: u64) {
+        if let Some(links) = &mut self.links[server] {
+            if let Some(pinged) = links.confirmed_ping(order, &self.durability.quorums) {
+                self.confirmations.add(pinged, order);
+            }
+            links.end_step();
+        }
+        self.durability.quorums.batch_ends(server);
+    }
+
+    /// Checks that the leader stayed, from the time when [`Oracles::epochs`] was `epochs` and the ensemble was healthy.
+    pub fn check_stable_leader(&self, epochs: usize) -> Result<(), Violation> {
+        let ended = self.leaders.iter().take(self.epochs() - 1).skip(epochs - 1);
+        for (epoch, term) in ended {
+            if !self.expired_epochs.contains(epoch) {
+                return Err(Rule::StableLeader
+                    .violated(format!("epoch {epoch} ended without a fault"))
+                    .server(term.server));
+            }
+            Rule::StableLeader
+                .excused("because this epoch's counter ran out, or one of its servers diverged");
+        }
+        Rule::StableLeader.checked();
+        Ok(())
+    }
+}

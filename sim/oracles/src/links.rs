@@ -1,0 +1,347 @@
+//! A model of one server's quorum links, built only from the bytes that it has read and sent.
+//!
+//! The model knows what the server can know and runs on the server's clock, so its rules are exact under any fault.
+//! Messages leave at the end of a step, later than the decision to send them. A closed link therefore stays in the
+//! model until its step ends.
+
+mod flow_control;
+mod link;
+mod progress;
+mod quorums;
+mod stability;
+mod timeouts;
+
+use self::flow_control::Dials;
+use self::link::{ClosedBy, Link};
+use self::timeouts::Stall;
+use crate::collections::{SortedMap, SortedSet};
+use crate::observation::{Limits, Notice, PeerLink};
+use crate::peer_frames::Said;
+use crate::quorum_model::{QuorumModel, Servers, bit, index_of};
+use crate::rule::Rule;
+use crate::violation::Violation;
+use sim_core::internal::{Clock, ConnNumber, Micros, Port, Side};
+use sim_script::names::server_name;
+use zab_core::io::Note;
+use zab_core::{Phase, Role, Summary};
+use zk_types::{Instant, Standing};
+
+/// The links of one process. All times are on its clock.
+#[derive(Clone)]
+pub(crate) struct Links {
+    server: usize,
+    pub(crate) limits: Limits,
+    clock: Clock,
+    now: Micros,
+    links: Vec<Link>,
+    /// Accepted connections that come from no server, and whether each is still open.
+    impostors: SortedMap<ConnNumber, bool>,
+    role: Role,
+    role_since: Micros,
+    looking_since: Micros,
+    /// The server that this one followed last, if any.
+    last_leader: Servers,
+    /// Servers in whose name a FOLLOWERINFO may have arrived.
+    informed: Servers,
+    /// Learners that this leader rejected because they promised a later epoch.
+    locked_out: SortedSet<usize>,
+    /// Since when this leader has lacked a quorum of the members in force, or of the joint configuration.
+    no_quorum_since: Option<Micros>,
+    no_joint_quorum_since: Option<Micros>,
+    /// When a learner last reported its history to this candidate.
+    discovery_at: Micros,
+    /// When this server began to synchronise its learners for a new epoch.
+    synchronising_since: Option<Micros>,
+    stall: Option<Stall>,
+    /// Since when disk writes have been pending without a break.
+    writing_since: Option<Micros>,
+    /// Whether the server has had a learner in its present role.
+    has_fed_learners: bool,
+    /// The commit point and the voter state after the previous step.
+    committed: u64,
+    standing: Option<Standing>,
+    dials: SortedMap<(usize, bool), Dials>,
+    step: StepEvents,
+}
+
+/// The events of the current step.
+#[derive(Clone, Default)]
+struct StepEvents {
+    /// Whether the server handled its due timers and sent all its messages.
+    is_complete: bool,
+    /// When the term began that this server ended in this step.
+    ended_term: Option<Micros>,
+    /// Whether the server reported a reason to close links that another rule verifies.
+    has_reported_cause: bool,
+    was_readmitted: bool,
+}
+
+impl Links {
+    pub(crate) fn new(server: usize, limits: Limits, clock: Clock) -> Self {
+        Links {
+            server,
+            limits,
+            clock,
+            now: 0,
+            links: Vec::new(),
+            impostors: SortedMap::new(),
+            role: Role::Looking,
+            role_since: 0,
+            looking_since: 0,
+            last_leader: 0,
+            informed: bit(server),
+            locked_out: SortedSet::new(),
+            no_quorum_since: None,
+            no_joint_quorum_since: None,
+            discovery_at: 0,
+            synchronising_since: None,
+            stall: None,
+            writing_since: None,
+            has_fed_learners: false,
+            committed: 0,
+            standing: None,
+            dials: SortedMap::new(),
+            step: StepEvents::default(),
+        }
+    }
+
+    /// Advances the model to this simulated time.
+    pub(crate) fn at(&mut self, time: Micros) -> &mut Self {
+        self.now = self.clock.local(time).micros_since(Instant::default());
+        self
+    }
+
+    fn position(&mut self, link: PeerLink, peer: usize) -> usize {
+        let found = self.links.iter().position(|known| known.conn == link.conn);
+        found.unwrap_or_else(|| {
+            self.links.push(Link::new(link, peer, self.now));
+            self.links.len() - 1
+        })
+    }
+
+    pub(crate) fn on_read(&mut self, link: PeerLink, bytes: &[u8]) {
+        let Some(peer) = link.peer else {
+            if link.side == Side::Accepter {
+                self.impostors.insert(link.conn, true);
+                self.informed = Servers::MAX;
+            }
+            return;
+        };
+        if link.port != Port::Quorum {
+            // A sign of life ends the back-off.
+            self.dials.remove(&(peer, false));
+            return;
+        }
+        let index = self.position(link, peer);
+        let link = &mut self.links[index];
+        for message in link.read(bytes, self.now) {
+            if let Said::FollowerInfo { .. } = message {
+                self.informed |= bit(peer);
+            } else if let Said::Ack { .. } = message {
+                self.locked_out.remove(&peer);
+            }
+            self.step.was_readmitted |= message == Said::Readmitted;
+            link.record(&message, self.now, 0);
+        }
+    }
+
+    /// Checks a message that is about to leave as event number `order`.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "no rule needs the others")]
+    pub(crate) fn on_send(
+        &mut self,
+        link: PeerLink,
+        message: &Said,
+        order: u64,
+        quorums: &QuorumModel,
+    ) -> Result<(), Violation> {
+        let Some(peer) = link.peer.filter(|_| link.port == Port::Quorum) else {
+            return Ok(());
+        };
+        let index = self.position(link, peer);
+        let link = &self.links[index];
+        match message {
+            Said::Proposal { .. } => self.check_backlog(link)?,
+            Said::Snap { .. } => self.check_transfers(link, quorums)?,
+            Said::Readmitted => self.check_readmission(link, quorums)?,
+            Said::SyncDone { serial } => self.check_sync(link, *serial, quorums)?,
+            _ => {}
+        }
+        self.links[index].record(message, self.now, order);
+        Ok(())
+    }
+
+    pub(crate) fn on_close(&mut self, conn: ConnNumber, is_own: bool) {
+        if let Some(link) = self.links.iter_mut().find(|link| link.conn == conn) {
+            link.closed_by = Some(if is_own {
+                ClosedBy::Server
+            } else {
+                ClosedBy::Peer
+            });
+        } else if let Some(is_open) = self.impostors.get_mut(&conn) {
+            *is_open = false;
+        }
+    }
+
+    #[expect(clippy::wildcard_enum_match_arm, reason = "no rule needs the others")]
+    pub(crate) fn on_notice(
+        &mut self,
+        notice: Notice<'_>,
+        zab: &Summary,
+        quorums: &QuorumModel,
+    ) -> Result<(), Violation> {
+        match notice {
+            Notice::Role { role, .. } => {
+                match role {
+                    Role::Looking => self.looking_since = self.now,
+                    Role::LeadingPrepare { epoch: None } => self.check_eligibility(zab, quorums)?,
+                    Role::LeadingPrepare { epoch: Some(_) } => {
+                        self.check_bootstrap_wait(zab, quorums)?
+                    }
+                    Role::Leading { .. } => self.last_leader = 0,
+                    Role::FollowingPrepare { leader } | Role::Following { leader, .. } => {
+                        self.last_leader = bit(index_of(leader))
+                    }
+                }
+                if self.leads() {
+                    self.step.ended_term = Some(self.role_since);
+                }
+                (self.role, self.role_since) = (role, self.now);
+                (self.no_quorum_since, self.no_joint_quorum_since) = (None, None);
+                (self.synchronising_since, self.stall) = (None, None);
+                self.has_fed_learners = false;
+                self.dials = SortedMap::new();
+            }
+            Notice::Protocol(Note::LockedOut { learner }) if self.leads() => {
+                self.locked_out.insert(index_of(*learner));
+            }
+            Notice::Protocol(Note::LeaderAbandoned { .. }) | Notice::Diverged => {
+                self.step.has_reported_cause = true
+            }
+            Notice::Protocol(Note::IllegalMessage { from, what }) => {
+                return self
+                    .check_complaint(&format!("receives an illegal {what} from s{}", from.0));
+            }
+            Notice::Protocol(Note::Contradiction { with }) => {
+                return self.check_complaint(&format!(
+                    "finds that the history of s{} contradicts its own",
+                    with.0
+                ));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn check_complaint(&self, complaint: &str) -> Result<(), Violation> {
+        if self.is_excused_by_impostor(Rule::LegalMessages) {
+            return Ok(());
+        }
+        Err(self.violation(Rule::LegalMessages, complaint))
+    }
+
+    pub(crate) fn on_batch_end(&mut self) {
+        self.step.is_complete = true;
+    }
+
+    /// A server that is paused, or crashes in the middle of a step, cannot meet a deadline.
+    pub(crate) fn check_step(
+        &mut self,
+        zab: &Summary,
+        quorums: &QuorumModel,
+    ) -> Result<(), Violation> {
+        self.check_commit(zab, quorums)?;
+        self.check_counter(zab)?;
+        self.check_voter_state(zab)?;
+        self.check_reconfiguration(quorums)?;
+        if zab.phase == Phase::Synchronisation {
+            self.synchronising_since.get_or_insert(self.now);
+        }
+        if self.step.is_complete {
+            self.check_timeouts(zab, quorums)?;
+            self.check_progress(zab, quorums)?;
+            self.check_stability(zab, quorums)?;
+            self.check_window(zab)?;
+        }
+        (self.committed, self.standing) = (zab.committed.0, Some(zab.standing));
+        self.writing_since = (!zab.settled).then(|| self.writing_since.unwrap_or(self.now));
+        Ok(())
+    }
+
+    pub(crate) fn end_step(&mut self) {
+        if self.step.ended_term.is_some() {
+            self.locked_out = SortedSet::new();
+        }
+        self.links.retain(Link::is_open);
+        self.impostors.retain(|_, is_open| *is_open);
+        self.step = StepEvents::default();
+    }
+
+    /// The leader, and the learners from which it has read within `span`.
+    pub(crate) fn read_within(&self, span: Micros) -> Servers {
+        if !self.impostors.is_empty() {
+            return Servers::MAX;
+        }
+        self.with_learners(|link| self.now - link.read_at <= span)
+    }
+
+    /// The peers that have asked to follow this server, and may vote.
+    pub(crate) fn waiting_voters(&self) -> Servers {
+        if !self.impostors.is_empty() {
+            return Servers::MAX;
+        }
+        self.with_learners(Link::may_promise) & !bit(self.server)
+    }
+
+    /// Whether `leader` has answered a FOLLOWERINFO of this server with an epoch.
+    pub(crate) fn has_epoch_from(&self, leader: usize) -> bool {
+        self.links
+            .iter()
+            .any(|link| !link.is_learner && link.peer == leader && link.has_epoch)
+    }
+
+    fn leads(&self) -> bool {
+        matches!(self.role, Role::Leading { .. })
+    }
+
+    pub(crate) fn has_led_in_step(&self) -> bool {
+        self.leads() || self.step.ended_term.is_some()
+    }
+
+    fn learners(&self) -> impl Iterator<Item = &Link> {
+        self.links.iter().filter(|link| link.is_learner)
+    }
+
+    /// This server, and the learners whose links pass the filter.
+    fn with_learners(&self, filter: impl Fn(&Link) -> bool) -> Servers {
+        let links = self.learners().filter(|link| filter(link));
+        links.fold(bit(self.server), |set, link| set | bit(link.peer))
+    }
+
+    /// An impostor sends illegal messages, and its handshake replaces the link of the real server.
+    fn is_excused_by_impostor(&self, rule: Rule) -> bool {
+        if !self.impostors.is_empty() {
+            rule.excused("because an impostor is connected to this server");
+        }
+        !self.impostors.is_empty()
+    }
+
+    fn violation(&self, rule: Rule, what: &str) -> Violation {
+        let seen = format!("{} {what}", server_name(self.server));
+        rule.violated(seen).server(self.server)
+    }
+
+    /// Records a check. `what` continues a sentence that starts with the server's name.
+    fn require(
+        &self,
+        rule: Rule,
+        holds: bool,
+        what: impl FnOnce() -> String,
+    ) -> Result<(), Violation> {
+        rule.checked();
+        if holds {
+            Ok(())
+        } else {
+            Err(self.violation(rule, &what()))
+        }
+    }
+}

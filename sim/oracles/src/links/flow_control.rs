@@ -1,0 +1,103 @@
+//! The limits on memory, transfers and retries. Source: `zab.md` §8.2 and §18.
+
+use super::link::Stage;
+use super::{Link, Links};
+use crate::quorum_model::{QuorumModel, bit};
+use crate::rule::Rule;
+use crate::violation::Violation;
+use sim_core::internal::{Micros, Port, SECOND};
+use sim_script::names::server_name;
+use zab_core::{Phase, Summary};
+
+/// Pauses that double from 20 ms allow nine dials per second and address. Without the doubling there are fifty.
+const DIALS_PER_SECOND_MAX: u32 = 25;
+
+/// The dials of one port within one second.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Dials {
+    since: Micros,
+    count: u32,
+}
+
+impl Links {
+    /// The limit may be exceeded by one record, so that a record of any size can be sent.
+    pub(super) fn check_backlog(&self, link: &Link) -> Result<(), Violation> {
+        let (bytes, limit) = (link.unacked_bytes, self.limits.backlog_bytes);
+        if bytes < limit / 2 {
+            return Ok(());
+        }
+        self.require(Rule::LearnerBacklog, bytes < limit, || {
+            format!(
+                "sends {} a record with {bytes} bytes unacknowledged; the limit is {limit}",
+                link.name()
+            )
+        })
+    }
+
+    pub(super) fn check_transfers(
+        &self,
+        link: &Link,
+        quorums: &QuorumModel,
+    ) -> Result<(), Violation> {
+        let observes = |link: &Link| !quorums.had_vote(self.server, link.peer);
+        let others = self.with_learners(|other| {
+            other.is_open() && other.stage == Stage::Transfer && observes(other)
+        });
+        let others = (others & !bit(self.server) & !bit(link.peer)).count_ones() as usize;
+        if !observes(link) {
+            return Ok(());
+        }
+        self.require(
+            Rule::SnapshotTransfers,
+            others < self.limits.observer_snapshots,
+            || {
+                format!(
+                    "sends {} a snapshot while {others} other observers receive one",
+                    link.name()
+                )
+            },
+        )
+    }
+
+    pub(super) fn check_window(&mut self, zab: &Summary) -> Result<(), Violation> {
+        self.has_fed_learners |= self.learners().any(|link| link.has_epoch);
+        let is_applied = zab.phase == Phase::Broadcast && zab.settled && zab.delivered == zab.last;
+        let (bytes, limit) = (zab.window_bytes, self.limits.window_bytes);
+        if bytes < limit / 2 || !is_applied {
+            return Ok(());
+        }
+        if bytes > limit && self.has_fed_learners {
+            Rule::LogWindow.excused("because this server may keep records for a learner");
+            return Ok(());
+        }
+        self.require(Rule::LogWindow, bytes <= limit, || {
+            format!("keeps {bytes} bytes of applied records in memory; the limit is {limit}")
+        })
+    }
+
+    pub(super) fn check_counter(&self, zab: &Summary) -> Result<(), Violation> {
+        let (counter, limit) = (zab.last.counter(), self.limits.counter_max);
+        if !self.leads() || counter < limit {
+            return Ok(());
+        }
+        self.require(Rule::CounterLimit, counter == limit, || {
+            format!("proposes counter {counter}; the last one is {limit}")
+        })
+    }
+
+    pub(crate) fn check_dial(&mut self, peer: usize, port: Port) -> Result<(), Violation> {
+        let dials = self.dials.entry((peer, port == Port::Quorum)).or_default();
+        if dials.count == 0 || self.now - dials.since > SECOND {
+            *dials = Dials {
+                since: self.now,
+                count: 1,
+            };
+            return Ok(());
+        }
+        dials.count += 1;
+        let count = dials.count;
+        self.require(Rule::DialBackOff, count <= DIALS_PER_SECOND_MAX, || {
+            format!("dials {} {count} times within a second", server_name(peer))
+        })
+    }
+}

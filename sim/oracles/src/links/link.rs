@@ -1,0 +1,216 @@
+//! The state of one quorum link, as one of its ends knows it.
+
+use crate::image::DurableStanding;
+use crate::observation::PeerLink;
+use crate::peer_frames::{Reader, Said};
+use sim_core::internal::{ConnNumber, Micros, Side};
+use sim_script::names::server_name;
+use std::collections::VecDeque;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ClosedBy {
+    Server,
+    Peer,
+}
+
+/// The learner's progress.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Stage {
+    #[default]
+    Discovery,
+    /// After ACKEPOCH or SNAPDONE.
+    AwaitsPlan,
+    /// After SNAP.
+    Transfer,
+    /// After NEWLEADER.
+    Announced,
+    /// After the first ACK.
+    Synchronised,
+    /// After UPTODATE.
+    Serving,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct Link {
+    pub(super) conn: ConnNumber,
+    pub(super) peer: usize,
+    /// Whether the peer is the learner.
+    pub(super) is_learner: bool,
+    pub(super) closed_by: Option<ClosedBy>,
+    reader: Reader,
+    /// When bytes last arrived, and when they last completed a message.
+    pub(super) read_at: Micros,
+    pub(super) message_at: Micros,
+    pub(super) stage: Stage,
+    pub(super) stage_since: Micros,
+    /// When the learner last reported its position or asked for a chunk.
+    pub(super) progress_at: Micros,
+    /// The voter state in the learner's latest FOLLOWERINFO.
+    standing: Option<DurableStanding>,
+    pub(super) has_epoch: bool,
+    /// The last record that the learner has, or was sent.
+    pub(super) sent: u64,
+    pub(super) acked: u64,
+    pub(super) committed: u64,
+    pub(super) unacked: VecDeque<Proposal>,
+    pub(super) unacked_bytes: usize,
+    unanswered: VecDeque<Ping>,
+    pub(super) last_ping: Ping,
+    pub(super) answered_ping: Ping,
+    /// The last round of pings before the learner was synchronised.
+    pub(super) round_at_sync: u64,
+    pub(super) heartbeat_at: Option<Micros>,
+    pub(super) syncs: VecDeque<PendingSync>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Proposal {
+    zxid: u64,
+    bytes: usize,
+    pub(super) time: Micros,
+}
+
+#[derive(Clone, Copy, Default)]
+pub(super) struct Ping {
+    pub(super) round: u64,
+    /// Its event number, at the end that sent it.
+    pub(super) order: u64,
+    pub(super) time: Micros,
+    /// A learner cannot acknowledge before NEWLEADER, so its pong confirms the records up to here instead.
+    confirms: u64,
+}
+
+/// A SYNC, with the last ping round and the last record that preceded it.
+#[derive(Clone, Copy)]
+pub(super) struct PendingSync {
+    pub(super) serial: u64,
+    pub(super) round: u64,
+    pub(super) zxid: u64,
+}
+
+impl Link {
+    pub(super) fn new(link: PeerLink, peer: usize, now: Micros) -> Self {
+        Link {
+            conn: link.conn,
+            peer,
+            is_learner: link.side == Side::Accepter,
+            read_at: now,
+            message_at: now,
+            stage_since: now,
+            ..Link::default()
+        }
+    }
+
+    pub(super) fn name(&self) -> String {
+        server_name(self.peer)
+    }
+
+    pub(super) fn is_open(&self) -> bool {
+        self.closed_by.is_none()
+    }
+
+    pub(super) fn is_synchronised(&self) -> bool {
+        self.stage >= Stage::Synchronised
+    }
+
+    pub(super) fn may_promise(&self) -> bool {
+        matches!(
+            self.standing,
+            Some(DurableStanding::Fresh | DurableStanding::Member)
+        )
+    }
+
+    /// Whether the learner counts in the leader's quorums, provided that the configuration gives it a vote.
+    pub(super) fn counts(&self) -> bool {
+        self.is_synchronised() && self.standing != Some(DurableStanding::Amnesiac)
+    }
+
+    /// Returns the messages that these bytes complete. Malformed bytes were reported when they were sent.
+    pub(super) fn read(&mut self, bytes: &[u8], now: Micros) -> Vec<Said> {
+        let messages = self.reader.push(bytes).unwrap_or_default();
+        self.read_at = now;
+        if !messages.is_empty() {
+            self.message_at = now;
+        }
+        messages
+    }
+
+    /// Records a message in either direction.
+    pub(super) fn record(&mut self, message: &Said, now: Micros, order: u64) {
+        let stage = self.stage;
+        match *message {
+            Said::FollowerInfo { standing } => self.standing = Some(standing),
+            Said::LeaderInfo { .. } => self.has_epoch = true,
+            Said::AckEpoch { ref segments, .. } => {
+                self.await_plan(segments.last().copied().unwrap_or_default(), now)
+            }
+            Said::SnapDone { last } => self.await_plan(last, now),
+            Said::Trunc { to } => self.sent = to,
+            Said::Snap { .. } => self.stage = Stage::Transfer,
+            Said::SnapWant => self.progress_at = now,
+            Said::Proposal { zxid, bytes, .. } => {
+                self.sent = zxid;
+                self.unacked_bytes += bytes;
+                self.unacked.push_back(Proposal {
+                    zxid,
+                    bytes,
+                    time: now,
+                });
+            }
+            Said::NewLeader { .. } => self.stage = Stage::Announced,
+            Said::Ack { zxid } => {
+                if !self.is_synchronised() {
+                    (self.stage, self.round_at_sync) = (Stage::Synchronised, self.last_ping.round);
+                }
+                self.acked = zxid;
+                self.confirm(zxid);
+            }
+            Said::UpToDate { committed } => {
+                (self.stage, self.committed) = (Stage::Serving, committed)
+            }
+            Said::Commit { zxid } => self.committed = zxid,
+            Said::Ping { round, committed } => {
+                self.committed = self.committed.max(committed);
+                let confirms = if stage < Stage::Announced {
+                    self.sent
+                } else {
+                    0
+                };
+                self.last_ping = Ping {
+                    round,
+                    order,
+                    time: now,
+                    confirms,
+                };
+                self.unanswered.push_back(self.last_ping);
+            }
+            Said::Pong { round } => {
+                while let Some(ping) = self.unanswered.pop_front_if(|ping| ping.round <= round) {
+                    self.answered_ping = ping;
+                    self.confirm(ping.confirms);
+                }
+            }
+            Said::Sync { serial } => self.syncs.push_back(PendingSync {
+                serial,
+                round: self.last_ping.round,
+                zxid: self.sent,
+            }),
+            Said::SyncDone { serial } => self.syncs.retain(|sync| sync.serial != serial),
+            Said::Heartbeat { .. } => self.heartbeat_at = Some(now),
+            Said::Readmitted | Said::Notification(_) | Said::Other => {}
+        }
+        if self.stage != stage {
+            self.stage_since = now;
+        }
+    }
+
+    fn await_plan(&mut self, last: u64, now: Micros) {
+        (self.stage, self.sent, self.progress_at) = (Stage::AwaitsPlan, last, now);
+    }
+
+    fn confirm(&mut self, zxid: u64) {
+        while let Some(proposal) = self.unacked.pop_front_if(|proposal| proposal.zxid <= zxid) {
+            self.unacked_bytes -= proposal.bytes;
+        }
+    }
+}

@@ -1,0 +1,104 @@
+//! A server does at once whatever it can do. Otherwise a later write, a ping or an election would hide the omission.
+
+use super::link::Stage;
+use super::{Link, Links};
+use crate::quorum_model::QuorumModel;
+use crate::rule::Rule;
+use crate::violation::Violation;
+use sim_script::names::zxid_name;
+use zab_core::Summary;
+
+impl Links {
+    pub(super) fn check_progress(
+        &self,
+        zab: &Summary,
+        quorums: &QuorumModel,
+    ) -> Result<(), Violation> {
+        for link in self
+            .links
+            .iter()
+            .filter(|link| link.is_open() && link.stage == Stage::Serving)
+        {
+            if !link.is_learner {
+                self.check_replies(link, zab)?;
+            } else if self.leads() {
+                self.check_stream(link, zab, quorums)?;
+                self.check_pings(link)?;
+            }
+        }
+        let known = quorums.known(self.server);
+        // A leader that lost its vote must not commit.
+        if !self.leads()
+            || zab.committed == zab.last
+            || !quorums.rule(known.current).has_weight(self.server)
+        {
+            return Ok(());
+        }
+        let next = zab.committed.0 + 1;
+        let acked = self.acknowledgers(next, zab, Link::is_open);
+        self.require(
+            Rule::PromptCommit,
+            !quorums.is_quorum(known.up_to(next), acked),
+            || {
+                format!(
+                    "has not committed {}, which a quorum has acknowledged",
+                    zxid_name(next)
+                )
+            },
+        )
+    }
+
+    fn check_stream(
+        &self,
+        link: &Link,
+        zab: &Summary,
+        quorums: &QuorumModel,
+    ) -> Result<(), Violation> {
+        let votes = quorums
+            .rule(quorums.known(self.server).current)
+            .votes(link.peer);
+        let due = if votes { zab.last.0 } else { zab.committed.0 };
+        let has_records = link.sent >= due || link.unacked_bytes >= self.limits.backlog_bytes;
+        let has_commit = link.committed >= zab.committed.0.min(link.sent);
+        self.require(Rule::PromptBroadcast, has_records && has_commit, || {
+            format!(
+                "has sent {} records up to {} of {}, and the commit point {} of {}",
+                link.name(),
+                zxid_name(link.sent),
+                zxid_name(due),
+                zxid_name(link.committed),
+                zxid_name(zab.committed.0)
+            )
+        })
+    }
+
+    fn check_pings(&self, link: &Link) -> Result<(), Violation> {
+        let has_ping = self.now - link.last_ping.time.max(link.stage_since) <= self.round();
+        let has_heartbeat = self.limits.failover_timeout.is_none_or(|timeout| {
+            link.heartbeat_at
+                .is_some_and(|time| self.now - time <= timeout / 4)
+        });
+        self.require(Rule::PingInterval, has_ping && has_heartbeat, || {
+            format!(
+                "owes {} a {}",
+                link.name(),
+                if has_ping { "heartbeat" } else { "ping" }
+            )
+        })
+    }
+
+    fn check_replies(&self, link: &Link, zab: &Summary) -> Result<(), Violation> {
+        let omission = if link.answered_ping.round < link.last_ping.round {
+            Some("has not answered a ping")
+        } else if zab.committed.0 < link.committed {
+            Some("has ignored a commit")
+        } else if zab.settled && link.acked < link.sent {
+            Some("has no write pending, and has not acknowledged a proposal")
+        } else {
+            None
+        };
+        self.require(Rule::PromptReply, omission.is_none(), || {
+            format!("{} of {}", omission.unwrap_or_default(), link.name())
+        })
+    }
+}

@@ -1,0 +1,232 @@
+//! Each decision of a leader needs a quorum of servers that may vote: synchronised voters with weight that remember
+//! their promises. Source: `zab.md` §9, §13, §14 and §17.
+
+use super::{Link, Links};
+use crate::quorum_model::{Known, QuorumModel, Servers, bit, names};
+use crate::rule::Rule;
+use crate::violation::Violation;
+use sim_core::internal::Micros;
+use sim_script::names::zxid_name;
+use zab_core::Summary;
+use zk_types::Standing;
+
+/// How long a winner waits for a better vote, unless a tick is shorter.
+const FINALIZE_WAIT: Micros = 200_000;
+
+impl Links {
+    /// The servers that count and have acknowledged `zxid`, over links that pass the filter.
+    pub(super) fn acknowledgers(
+        &self,
+        zxid: u64,
+        zab: &Summary,
+        filter: impl Fn(&Link) -> bool,
+    ) -> Servers {
+        let set = self.with_learners(|link| link.counts() && link.acked >= zxid && filter(link));
+        if zab.durable.0 >= zxid {
+            set
+        } else {
+            set & !bit(self.server)
+        }
+    }
+
+    /// The commit of the epoch marker establishes the epoch, so this also checks the quorum for NEWLEADER.
+    pub(super) fn check_commit(
+        &self,
+        zab: &Summary,
+        quorums: &QuorumModel,
+    ) -> Result<(), Violation> {
+        let zxid = zab.committed.0;
+        if zxid <= self.committed || !self.has_led_in_step() {
+            return Ok(());
+        }
+        let acked = self.acknowledgers(zxid, zab, |_| true);
+        let suffices = |known: Known| quorums.is_quorum(known.up_to(zxid), acked);
+        self.require(
+            Rule::CommitQuorum,
+            quorums.known_in_step(self.server).any(suffices),
+            || {
+                format!(
+                    "commits {} with countable acknowledgements from [{}]",
+                    zxid_name(zxid),
+                    names(acked)
+                )
+            },
+        )
+    }
+
+    /// An observer master only relays its leader's answer, so it needs no quorum of its own.
+    pub(super) fn check_sync(
+        &self,
+        link: &Link,
+        serial: u64,
+        quorums: &QuorumModel,
+    ) -> Result<(), Violation> {
+        let Some(sync) = link.syncs.iter().find(|sync| sync.serial == serial) else {
+            return Err(self.violation(
+                Rule::LegalMessages,
+                "answers a SYNC that it did not receive",
+            ));
+        };
+        let confirmed =
+            self.with_learners(|link| link.counts() && link.answered_ping.round > sync.round);
+        let is_confirmed = !self.has_led_in_step() || quorums.was_quorum(self.server, confirmed);
+        self.require(Rule::SyncQuorum, is_confirmed && link.committed >= sync.zxid, || {
+            format!("answers a SYNC that {} sent after {}, at commit point {} and confirmed by [{}]",
+                link.name(), zxid_name(sync.zxid), zxid_name(link.committed), names(confirmed))
+        })
+    }
+
+    /// The event number of the latest ping that a quorum has answered, or `order` if this leader is a quorum alone.
+    pub(crate) fn confirmed_ping(&self, order: u64, quorums: &QuorumModel) -> Option<u64> {
+        if !self.has_led_in_step() {
+            return None;
+        }
+        let is_confirmed = |order: &u64| {
+            let answered =
+                self.with_learners(|link| link.counts() && link.answered_ping.order >= *order);
+            quorums.was_quorum(self.server, answered)
+        };
+        let pings = self.learners().map(|link| link.answered_ping.order);
+        pings.chain([order]).filter(is_confirmed).max()
+    }
+
+    /// ADR 0005. No candidate counts an observer's promise, so an observer need not wait.
+    pub(super) fn check_readmission(
+        &self,
+        learner: &Link,
+        quorums: &QuorumModel,
+    ) -> Result<(), Violation> {
+        let voters = || {
+            quorums
+                .known_in_step(self.server)
+                .map(|known| quorums.voters(known))
+        };
+        if voters().any(|voters| voters & bit(learner.peer) == 0) {
+            return Ok(());
+        }
+        let answered = self.with_learners(|link| {
+            link.is_synchronised() && link.answered_ping.round > learner.round_at_sync
+        });
+        let all_answered = voters().any(|voters| voters & !(answered | bit(learner.peer)) == 0);
+        self.require(
+            Rule::Readmission,
+            learner.is_synchronised() && all_answered,
+            || {
+                format!(
+                    "readmits {}, and only [{}] have answered a ping since it was synchronised",
+                    learner.name(),
+                    names(answered)
+                )
+            },
+        )
+    }
+
+    pub(super) fn check_voter_state(&self, zab: &Summary) -> Result<(), Violation> {
+        if self.standing != Some(Standing::Amnesiac) || zab.standing == Standing::Amnesiac {
+            return Ok(());
+        }
+        self.require(Rule::Readmission, self.step.was_readmitted, || {
+            "stops being amnesiac without READMITTED".to_owned()
+        })
+    }
+
+    /// A leader cannot see the observers that its followers feed, and assumes that they are ready.
+    pub(super) fn check_reconfiguration(&self, quorums: &QuorumModel) -> Result<(), Violation> {
+        let known = quorums.known(self.server);
+        let is_new = |_: &u64| self.leads() && quorums.has_changed_in_step(self.server);
+        let Some(version) = known.pending.filter(is_new) else {
+            return Ok(());
+        };
+        let (old, new) = (quorums.rule(known.current), quorums.rule(version));
+        if old == new {
+            return Ok(());
+        }
+        let ready = self
+            .with_learners(|link| link.counts() || link.is_synchronised() && !old.votes(link.peer));
+        if !new.is_quorum(ready)
+            && self.limits.has_observer_masters
+            && new.is_quorum(ready | !old.voters)
+        {
+            Rule::ReadyQuorum.excused("because a follower may feed the promoted observers");
+            return Ok(());
+        }
+        self.require(Rule::ReadyQuorum, new.is_quorum(ready), || {
+            format!(
+                "proposes the voters [{}] while only [{}] are ready",
+                names(new.voters),
+                names(ready)
+            )
+        })
+    }
+
+    /// The server has just won an election. It need not wait for the leader that it has left.
+    pub(crate) fn check_finalize_wait(
+        &self,
+        agreeing: Servers,
+        quorums: &QuorumModel,
+    ) -> Result<(), Violation> {
+        let missing = quorums.rule(quorums.known(self.server).current).weighted()
+            & !agreeing
+            & !self.last_leader;
+        if missing == 0 || quorums.has_changed_in_step(self.server) {
+            return Ok(());
+        }
+        let waited = self.now - self.looking_since;
+        self.require(
+            Rule::FinalizeWait,
+            waited >= FINALIZE_WAIT.min(self.limits.tick),
+            || {
+                format!(
+                    "wins an election after {} ms, without the votes of [{}]",
+                    waited / 1_000,
+                    names(missing)
+                )
+            },
+        )
+    }
+
+    /// The server has just become a candidate.
+    pub(super) fn check_eligibility(
+        &self,
+        zab: &Summary,
+        quorums: &QuorumModel,
+    ) -> Result<(), Violation> {
+        let mut rules = quorums
+            .known_in_step(self.server)
+            .flat_map(|known| quorums.rules_known(known));
+        let has_weight = rules.any(|rule| rule.has_weight(self.server));
+        let has_data = [self.standing, Some(zab.standing)]
+            .iter()
+            .any(|standing| matches!(standing, Some(Standing::Fresh | Standing::Member)));
+        self.require(Rule::EligibleLeader, has_weight && has_data, || {
+            format!(
+                "tries to lead without {}",
+                if has_data { "a vote" } else { "all its data" }
+            )
+        })
+    }
+
+    /// The server has just chosen an epoch.
+    pub(super) fn check_bootstrap_wait(
+        &self,
+        zab: &Summary,
+        quorums: &QuorumModel,
+    ) -> Result<(), Violation> {
+        let missing = quorums.voters(quorums.known(self.server)) & !self.informed;
+        if zab.standing != Standing::Fresh || missing == 0 {
+            return Ok(());
+        }
+        let waited = self.now - self.role_since;
+        self.require(
+            Rule::BootstrapWait,
+            waited >= self.limits.init_timeout / 2,
+            || {
+                format!(
+                    "bootstraps without [{}] after {} ms",
+                    names(missing),
+                    waited / 1_000
+                )
+            },
+        )
+    }
+}

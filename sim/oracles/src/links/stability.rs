@@ -1,0 +1,127 @@
+//! No timeout fires early: a server ends a term or closes a link only for a documented cause. Source: `zab.md` §4, §10.
+
+use super::link::{ClosedBy, Stage};
+use super::{Link, Links};
+use crate::quorum_model::{QuorumModel, names};
+use crate::rule::Rule;
+use crate::violation::Violation;
+use sim_core::internal::{Micros, SECOND};
+use zab_core::{Phase, Summary};
+
+impl Links {
+    pub(super) fn check_stability(
+        &self,
+        zab: &Summary,
+        quorums: &QuorumModel,
+    ) -> Result<(), Violation> {
+        if self.step.has_reported_cause {
+            return Ok(());
+        }
+        if let Some(since) = self.step.ended_term {
+            return self.check_step_down(since, zab, quorums);
+        }
+        let still_serves = zab.phase == Phase::Broadcast && self.role_since < self.now;
+        let is_dropped = |link: &&Link| {
+            link.closed_by == Some(ClosedBy::Server) && link.stage > Stage::Discovery
+        };
+        for link in self.links.iter().filter(is_dropped) {
+            let has_cause = if link.is_learner {
+                !still_serves || self.may_drop(link, zab)
+            } else {
+                self.may_leave(link, zab)
+            };
+            if !has_cause && quorums.has_changed_in_step(self.server) {
+                Rule::StableLink.excused("because the server's members changed in this step");
+            } else if has_cause || !self.is_excused_by_impostor(Rule::StableLink) {
+                self.require(Rule::StableLink, has_cause, || {
+                    format!(
+                        "closes its link to {}, {} ms after the last message",
+                        link.name(),
+                        (self.now - link.message_at) / 1_000
+                    )
+                })?;
+            }
+        }
+        Ok(())
+    }
+
+    fn check_step_down(
+        &self,
+        term_since: Micros,
+        zab: &Summary,
+        quorums: &QuorumModel,
+    ) -> Result<(), Violation> {
+        let is_linked =
+            |link: &Link| link.closed_by != Some(ClosedBy::Peer) && !self.may_drop(link, zab);
+        let following = self.with_learners(|link| link.counts() && is_linked(link));
+        let lacks_quorum = quorums
+            .known_in_step(self.server)
+            .any(|known| !quorums.is_quorum(known, following));
+        let in_force = quorums.rule(quorums.known(self.server).current);
+        let is_isolated = self.limits.failover_timeout.is_some_and(|timeout| {
+            in_force.is_quorum(!self.with_learners(|link| {
+                is_linked(link) && self.now - link.message_at < timeout * 3 / 2
+            }))
+        });
+        let ends_lockout =
+            !self.locked_out.is_empty() && self.now >= term_since + self.limits.sync_timeout;
+        if lacks_quorum {
+            Rule::CheckQuorum.checked();
+        }
+        if ends_lockout {
+            Rule::NoLockout.checked();
+        }
+        let has_cause = lacks_quorum
+            || is_isolated
+            || ends_lockout
+            || !in_force.has_weight(self.server)
+            || zab.last.counter() >= self.limits.counter_max
+            || self.has_slow_disk();
+        if !has_cause && self.is_excused_by_impostor(Rule::JustifiedStepDown) {
+            return Ok(());
+        }
+        self.require(Rule::JustifiedStepDown, has_cause, || {
+            format!(
+                "steps down, although it has the quorum [{}]",
+                names(following)
+            )
+        })
+    }
+
+    fn may_drop(&self, link: &Link, zab: &Summary) -> bool {
+        let (init, sync) = (self.limits.init_timeout, self.limits.sync_timeout);
+        let is_slow = if link.is_synchronised() {
+            link.unacked
+                .front()
+                .is_some_and(|oldest| self.now - oldest.time > sync)
+        } else {
+            self.now - link.progress_at > init + sync
+        };
+        let is_replaced = self
+            .learners()
+            .any(|other| other.peer == link.peer && other.conn != link.conn);
+        let left_window = link.stage != Stage::Transfer && link.sent < zab.window_start.0;
+        is_slow
+            || is_replaced
+            || left_window
+            || self.now - link.message_at > self.silence_limit(link)
+    }
+
+    fn may_leave(&self, link: &Link, zab: &Summary) -> bool {
+        // The timer keeps its length until the next message arrives.
+        let limit = if link.stage == Stage::Synchronised {
+            self.limits.init_timeout.min(self.limits.sync_timeout)
+        } else {
+            self.silence_limit(link)
+        };
+        self.now - link.message_at >= limit
+            || self.has_slow_disk()
+            || self.standing != Some(zab.standing)
+    }
+
+    fn has_slow_disk(&self) -> bool {
+        let limit = SECOND.min(self.limits.sync_timeout);
+        self.writing_since
+            .is_some_and(|since| self.now - since > limit)
+    }
+}
