@@ -267,7 +267,12 @@ impl Context {
     /// Whether this server may vote now: it has a weight, its voter state is durable and allows voting, and its disk is not
     /// stalled.
     pub(crate) fn may_vote(&self) -> bool {
-        self.quorum().electors().contains(self.me)
+        zk_types::mutant!(
+            "candidate-without-weight",
+            self.quorum().electors(),
+            self.voters()
+        )
+        .contains(self.me)
             && may_propose(self.standing())
             && self.standing() == self.store.promise_durable().standing
             && !self.disk_is_stalled

@@ -297,7 +297,11 @@ impl Store {
     /// Whether committed records are delivered without waiting for this server's disk. New members wait for it: the
     /// layer above writes them to files, which must not be ahead of the log.
     pub(crate) fn may_deliver_ahead(&self) -> bool {
-        self.ahead_bytes < self.ahead_bytes_max && self.configs.at() <= self.durable
+        mutant!(
+            "applies-ahead-without-limit",
+            self.ahead_bytes < self.ahead_bytes_max,
+            true
+        ) && self.configs.at() <= self.durable
     }
 
     /// Whether delivery may run ahead of the disk and some committed records are not yet durable here.

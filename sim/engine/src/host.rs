@@ -152,6 +152,8 @@ pub(crate) struct Host {
     pub(crate) resumed_at: Micros,
     purposes: SortedMap<ConnNumber, Purpose>,
     conns: SortedMap<ConnId, ConnNumber>,
+    /// The network forgets a connection before the server has read its last bytes.
+    peer_links: SortedMap<ConnNumber, sim_oracles::observation::PeerLink>,
     links: SortedMap<LinkId, (ConnNumber, Side)>,
     accepted: u64,
     clients: u64,
@@ -213,6 +215,7 @@ impl Host {
             resumed_at: 0,
             purposes: SortedMap::new(),
             conns: SortedMap::new(),
+            peer_links: SortedMap::new(),
             links: SortedMap::new(),
             accepted: 0,
             clients: 0,
@@ -399,6 +402,7 @@ impl Host {
         self.purposes.clear();
         self.conns.clear();
         self.links.clear();
+        self.peer_links.clear();
         self.dies_after = None;
         self.dies_at_file = None;
         let running: Vec<DiskOp> = self

@@ -3,6 +3,7 @@
 pub mod checkpoint;
 mod director;
 mod ending;
+mod idle;
 mod sampling;
 
 use self::director::Director;
@@ -17,7 +18,7 @@ use crate::nemesis::{Injector, Nemesis};
 use crate::operator::Operator;
 use crate::workload::Workload;
 use sim_core::internal::{Micros, Noise, NoiseRules, Side, SocketEvent, SocketIo};
-use sim_oracles::liveness::{Activity, Recovery};
+use sim_oracles::liveness::Recovery;
 use sim_oracles::rule::{Rule, Tally};
 use sim_oracles::violation::Violation;
 use sim_script::fault::{Fault, FaultKind};
@@ -45,8 +46,6 @@ pub(crate) struct World {
     migration: Option<Box<Migration>>,
     /// All operations that clients have submitted.
     ops: Log<Op>,
-    /// When everything had healed, for the bounds.
-    healed_at: Micros,
     /// How often the time of faults was made longer.
     pub(crate) prolonged: u32,
     /// Whether the clients have sent the burst of requests that precedes the next fault.
@@ -54,11 +53,7 @@ pub(crate) struct World {
     /// How long after healing the first leader served, and when all was well.
     pub(crate) recovery: Option<Micros>,
     pub(crate) stages: Recovery,
-    /// How many transactions were committed when faults ended.
-    to_catch_up: usize,
-    /// What had happened when all was well, and when nobody had asked for anything for a while.
-    well: Option<Activity>,
-    idle: Option<(Micros, Activity)>,
+    ending: ending::Ending,
 }
 
 /// Borrows a [`Handle`], and leaves the actors free to be borrowed too.
@@ -117,14 +112,11 @@ impl World {
             migration,
             ops: Log::default(),
             operator: Operator::new(seed),
-            healed_at: 0,
             prolonged: 0,
             has_burst: false,
             recovery: None,
             stages: Recovery::default(),
-            to_catch_up: 0,
-            well: None,
-            idle: None,
+            ending: ending::Ending::default(),
         }
     }
 

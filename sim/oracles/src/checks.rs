@@ -336,6 +336,9 @@ impl Oracles {
         if serves && observed.zab.standing == Standing::Member {
             self.durability.serves(server);
         }
+        if !applied.is_empty() {
+            self.count_digest_check(server);
+        }
         self.divergence.look_at(server, &observed);
         if self.divergence.is_wrong(server) {
             Rule::StateDeterminism.excused("because a fault made this server misapply a write");

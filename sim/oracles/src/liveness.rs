@@ -8,6 +8,7 @@ use core::fmt;
 use serde::Serialize;
 use sim_core::internal::Micros;
 use sim_script::names::server_name;
+use sim_script::settings::Settings;
 
 /// How far service has come back, from the first stage to the last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -133,61 +134,73 @@ impl Recoveries {
     }
 }
 
-/// Counters that must stand still while clients are silent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The counters of an ensemble at one moment.
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Activity {
-    /// Epochs that somebody led.
-    pub epochs: usize,
-    /// Transactions that were committed.
-    pub txns: usize,
-    /// The last record that was proposed, which commits a little later.
+    pub time: Micros,
+    /// The last committed zxid.
+    pub committed: u64,
+    /// The last zxid in any log.
     pub logged: u64,
-    /// Writes to disks.
+    /// Disk writes.
     pub writes: u64,
     /// Messages between servers.
     pub messages: u64,
 }
 
-/// Once service is back, one leader stays.
-pub fn one_leader_stays(before: Activity, now: Activity) -> Result<(), Violation> {
-    if now.epochs == before.epochs {
-        return Ok(());
-    }
-    let more = now.epochs - before.epochs;
-    let seen = format!("{more} more epochs began without a fault");
-    Err(Rule::StableLeader.violated(seen))
-}
-
-/// While nothing is proposed, disks are not written to, and servers say no more to each other than
-/// pings, heartbeats and their answers: at most 24 messages with each learner within two ticks, and three more for each
-/// of the `heartbeats` in that time.
-pub fn idle_servers_are_quiet(
+/// Checks an interval in which nothing was proposed or committed.
+pub fn check_quiescence(
     before: Activity,
     now: Activity,
-    (learners, heartbeats): (u64, u64),
+    settings: &Settings,
+    trees_differ: bool,
 ) -> Result<(), Violation> {
-    if (now.txns, now.logged) != (before.txns, before.logged) {
-        return Ok(());
-    }
     let (writes, messages) = (now.writes - before.writes, now.messages - before.messages);
-    if writes == 0 && messages <= (24 + 3 * heartbeats) * learners {
+    let span = now.time - before.time;
+    let is_silent = messages <= idle_messages_max(settings, span);
+    if writes == 0 && !is_silent && trees_differ {
+        Rule::Quiescence.excused("because servers keep comparing trees that still differ");
         return Ok(());
     }
-    let seen = format!("{writes} writes to disks and {messages} messages in two ticks");
-    Err(Rule::Quiescence.violated(seen))
+    Rule::Quiescence.checked();
+    if writes == 0 && is_silent {
+        return Ok(());
+    }
+    Err(Rule::Quiescence.violated(format!(
+        "{writes} disk writes and {messages} messages in {} ms",
+        span / 1_000
+    )))
 }
 
-/// Once nobody waits for anything, a server keeps nothing of what is done: it would add up for ever.
-pub fn idle_servers_have_forgotten(
-    servers: impl Iterator<Item = (usize, Vec<&'static str>)>,
-) -> Result<(), Violation> {
-    for (server, left_over) in servers {
-        if !left_over.is_empty() {
-            let seen = format!("{} keeps {}", server_name(server), left_over.join(", "));
-            return Err(Rule::NoLeaks.violated(seen).server(server));
-        }
+fn idle_messages_max(settings: &Settings, span: Micros) -> u64 {
+    let count = |filter: &dyn Fn(usize) -> bool| {
+        (0..settings.servers)
+            .filter(|server| filter(*server))
+            .count() as u64
+    };
+    let times = |interval: Micros| span / interval + 1;
+    let learners = settings.servers as u64 - 1;
+    // A ping, its pong, and session reports, which an observer master relays.
+    let pings = 4 * learners * times(settings.tick / 2);
+    let heartbeats = settings
+        .failover_timeout
+        .map_or(0, |timeout| 3 * learners * times(timeout / 4));
+    // A server that holds connections confirms its leader with a sync, perhaps relayed, and a round of pings.
+    let holders = count(&|server| settings.holding.is_on_at(server));
+    let confirmations = holders * (4 + 2 * learners) * times(settings.tick / 3);
+    // A report and a table about once per second, and the table again from an observer master.
+    let status = 3 * count(&|server| settings.shares_status(server)) * times(950_000);
+    pings + heartbeats + confirmations + status
+}
+
+/// `left_over` names the bookkeeping that an idle server still has.
+pub fn check_no_leaks(server: usize, left_over: &[&str]) -> Result<(), Violation> {
+    Rule::NoLeaks.checked();
+    if left_over.is_empty() {
+        return Ok(());
     }
-    Ok(())
+    let seen = format!("{} keeps {}", server_name(server), left_over.join(", "));
+    Err(Rule::NoLeaks.violated(seen).server(server))
 }
 
 #[cfg(test)]
@@ -236,27 +249,22 @@ mod tests {
     }
 
     #[test]
-    fn a_chatty_or_writing_ensemble_is_noticed_and_a_pinging_one_is_not() {
-        let before = Activity {
-            epochs: 2,
-            txns: 9,
-            logged: 9,
-            writes: 5,
-            messages: 100,
+    fn idle_servers_may_ping_but_not_write_or_flood() {
+        let settings = Settings {
+            servers: 3,
+            ..Settings::draw(0, sim_script::options::Profile::Quiet)
         };
-        let after = |writes, messages| Activity {
-            writes,
-            messages,
-            ..before
+        let is_quiet = |writes, messages| {
+            let now = Activity {
+                time: settings.tick,
+                writes,
+                messages,
+                ..Activity::default()
+            };
+            check_quiescence(Activity::default(), now, &settings, false).is_ok()
         };
-        assert!(idle_servers_are_quiet(before, after(5, 116), (2, 0)).is_ok());
-        assert!(idle_servers_are_quiet(before, after(6, 116), (2, 0)).is_err());
-        assert!(idle_servers_are_quiet(before, after(5, 200), (2, 0)).is_err());
-        let more = Activity {
-            epochs: 3,
-            ..before
-        };
-        assert!(one_leader_stays(before, before).is_ok());
-        assert!(one_leader_stays(before, more).is_err());
+        assert!(is_quiet(0, 8));
+        assert!(!is_quiet(1, 8));
+        assert!(!is_quiet(0, 2_000));
     }
 }

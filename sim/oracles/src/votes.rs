@@ -139,8 +139,10 @@ impl Ear {
         if matches!(zab.standing, Standing::Damaged | Standing::Amnesiac) {
             agreeing &= !bit(server);
         }
-        // A voter that does not know of its promotion yet sends no vote, but asks to follow.
-        if leader == server && quorums.known(server) != Known::default() {
+        // A voter that asks to follow counts as a vote. It may not know of its promotion, or not be reachable.
+        if leader == server
+            && (zab.standing != Standing::Fresh || quorums.known(server) != Known::default())
+        {
             agreeing |= links.waiting_voters();
         }
         Rule::ElectionQuorum.checked();

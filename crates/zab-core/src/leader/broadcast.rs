@@ -26,7 +26,12 @@ impl Leader {
             | Stage::Collecting(_)
             | Stage::Synchronising(_) => None,
             Stage::Broadcasting(_) if !cx.may_lead() => None,
-            Stage::Broadcasting(_) if last.counter() < cx.settings.counter_max => last.successor(),
+            Stage::Broadcasting(_)
+                if last.counter()
+                    < cx.settings.counter_max + mutant!("counter-one-too-far", 0, 1) =>
+            {
+                last.successor()
+            }
             Stage::Broadcasting(_) => None,
         }
     }
@@ -127,7 +132,13 @@ impl Leader {
             .learners
             .by_link
             .values()
-            .filter(|learner| is_counted(cx, learner))
+            .filter(|learner| {
+                mutant!(
+                    "amnesiac-ack-counted",
+                    is_counted(cx, learner),
+                    cx.votes(learner.server)
+                )
+            })
             .filter(|learner| learner.is_synced())
             .filter_map(|learner| Some((learner.stream()?.matched, learner.server)))
             .collect();

@@ -128,7 +128,14 @@ impl Leader {
             .learners
             .by_link
             .values()
-            .filter(|learner| learner.is_synced() && is_counted(cx, learner))
+            .filter(|learner| {
+                learner.is_synced()
+                    && mutant!(
+                        "amnesiac-pong-counted",
+                        is_counted(cx, learner),
+                        cx.votes(learner.server)
+                    )
+            })
             .map(|learner| (learner.pong, learner.server))
             .collect();
         answered.push((self.learners.ping_round, cx.me));

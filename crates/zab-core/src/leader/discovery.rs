@@ -148,7 +148,7 @@ impl Leader {
             Some(Bootstrap::Marked) => now.since(began) < cx.ticks(cx.settings.init_limit) / 2,
             Some(Bootstrap::All | Bootstrap::TooFew) | None => false,
         };
-        if waits || !self.suffices(cx, informed) {
+        if mutant!("bootstrap-without-waiting", waits, false) || !self.suffices(cx, informed) {
             return Next::Stay;
         }
         let highest = self

@@ -114,6 +114,11 @@ impl Leader {
                 .voters()
                 .iter()
                 .all(|server| server == cx.me || answered(server));
+        let all = mutant!(
+            "readmitted-early-after-a-reconfig",
+            all,
+            all || cx.store.configs().is_logged()
+        );
         mutant!("readmitted-without-all", all, true)
     }
 

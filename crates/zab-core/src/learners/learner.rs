@@ -236,7 +236,7 @@ impl Learner {
             if stream.sent >= horizon {
                 return Pumped::Enough;
             }
-            if stream.flight_bytes >= limit {
+            if mutant!("backlog-unlimited", stream.flight_bytes >= limit, false) {
                 let cannot_ack = stream.announcement == Announcement::Due;
                 let wants = cannot_ack && stream.credit.is_none();
                 return if wants {
@@ -377,7 +377,8 @@ impl Learner {
         let init = cx.ticks(cx.settings.init_limit);
         let sync = cx.ticks(cx.settings.sync_limit);
         if self.is_synced() {
-            let is_silent = now.since(self.heard_at) > sync;
+            let is_silent =
+                now.since(self.heard_at) > mutant!("learner-dropped-early", sync, sync / 2);
             if mutant!("silent-learner-kept", is_silent, false) {
                 return Some(CloseReason::Silence);
             }

@@ -1,6 +1,5 @@
 //! What a host tells its replica: bytes, connections, finished disk operations and due timers.
 
-use super::observation::peer_link;
 use super::{Context, Host, Purpose, Step, Waiting, origin};
 use crate::panics;
 use replica::io::Input;
@@ -16,6 +15,9 @@ impl Host {
     /// Something came from the network.
     pub(crate) fn told(&mut self, told: SocketEvent, cx: &mut Context<'_>) {
         if told.process == self.process && self.replica.is_some() {
+            if let SocketIo::Accepted(Port::Election | Port::Quorum) = told.io {
+                self.add_peer_link(told.conn, told.side, cx);
+            }
             self.inbox.push_back(Waiting::Told(told));
             self.wake(cx);
         }
@@ -105,7 +107,7 @@ impl Host {
                     }
                     (SocketIo::Bytes(bytes), Some(Purpose::Link(link))) => {
                         let bytes = &bytes;
-                        if let Some(end) = peer_link(conn, side, cx) {
+                        if let Some(end) = self.peer_links.get(&conn).copied() {
                             cx.oracles
                                 .on_peer_read(self.index, cx.queue.now(), end, bytes);
                         }
@@ -124,6 +126,7 @@ impl Host {
                     (SocketIo::Closed, Some(Purpose::Link(link))) => {
                         self.purposes.remove(&conn);
                         self.links.remove(&link);
+                        self.peer_links.remove(&conn);
                         cx.oracles.on_peer_lost(self.index, cx.queue.now(), conn);
                         self.handle(Input::PeerClosed { link }, cx)
                     }

@@ -34,23 +34,6 @@ pub(super) fn limits(settings: &replica::Settings) -> Limits {
     }
 }
 
-/// Describes the `side` end of a connection.
-pub(super) fn peer_link(conn: ConnNumber, side: Side, cx: &Context<'_>) -> Option<PeerLink> {
-    let (dialler, accepter, port) = cx.net.ends(conn)?;
-    let other = if side == Side::Dialler {
-        accepter
-    } else {
-        dialler
-    };
-    let peer = (other < cx.settings.servers).then_some(other);
-    Some(PeerLink {
-        conn,
-        side,
-        port,
-        peer,
-    })
-}
-
 impl Server for Host {
     fn disk(&self) -> &SimDisk {
         &self.disk
@@ -103,6 +86,27 @@ impl Server for Host {
 }
 
 impl Host {
+    /// Remembers the other end of a connection that this server has dialled or accepted.
+    pub(super) fn add_peer_link(&mut self, conn: ConnNumber, side: Side, cx: &Context<'_>) {
+        if let Some((dialler, accepter, port)) = cx.net.ends(conn) {
+            let other = if side == Side::Dialler {
+                accepter
+            } else {
+                dialler
+            };
+            let peer = (other < cx.settings.servers).then_some(other);
+            self.peer_links.insert(
+                conn,
+                PeerLink {
+                    conn,
+                    side,
+                    port,
+                    peer,
+                },
+            );
+        }
+    }
+
     /// Runs the checks that follow each step of the server.
     pub(crate) fn check_step(&mut self, cx: &mut Context<'_>) -> Result<(), Violation> {
         let replica = self.replica.as_mut();

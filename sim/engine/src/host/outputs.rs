@@ -1,6 +1,5 @@
 //! Carries out the outputs of a server, in order.
 
-use super::observation::peer_link;
 use super::{Context, Host, Purpose, Step};
 use crate::host::notices::notice_text;
 use crate::panics;
@@ -101,6 +100,7 @@ impl Host {
                     .on_peer_dial(self.index, now, index_of(to), port)?;
                 let conn = self.dial(to, port, &address, cx)?;
                 self.purposes.insert(conn, Purpose::Link(link));
+                self.add_peer_link(conn, Side::Dialler, cx);
                 self.links.insert(link, (conn, Side::Dialler));
             }
             Output::PeerSend { link, bytes } => {
@@ -118,6 +118,7 @@ impl Host {
                 cx.trace_hash.push(now, 34, name, &link.0.to_be_bytes());
                 if let Some((conn, side)) = self.links.remove(&link) {
                     self.purposes.remove(&conn);
+                    self.peer_links.remove(&conn);
                     cx.oracles.on_peer_close(self.index, now, conn);
                     cx.net.close(conn, side);
                 }
@@ -182,7 +183,8 @@ impl Host {
         bytes: &[u8],
         cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
-        let Some(link @ PeerLink { peer: Some(to), .. }) = peer_link(conn, side, cx) else {
+        let Some(link @ PeerLink { peer: Some(to), .. }) = self.peer_links.get(&conn).copied()
+        else {
             return Ok(());
         };
         let applied = || {

@@ -85,6 +85,18 @@ impl Oracles {
         divergence.misapplied < MISAPPLIED_MAX && divergence.at_risk() & bit(server) == 0
     }
 
+    /// A server has applied records, so it has a new digest to compare.
+    pub(super) fn count_digest_check(&self, server: usize) {
+        let comparing = self.divergence.comparing;
+        if comparing & bit(server) != 0 && comparing != bit(server) && !self.has_misapplied() {
+            Rule::NoFalseAlarm.checked();
+        }
+    }
+
+    pub fn has_wrong_tree(&self) -> bool {
+        self.divergence.wrong != 0
+    }
+
     pub fn has_misapplied(&self) -> bool {
         self.divergence.misapplied > 0
     }

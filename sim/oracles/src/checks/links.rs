@@ -7,6 +7,7 @@ use crate::peers::Sending;
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::{Clock, ConnNumber, Micros, Port, Side, SimDisk};
+use sim_script::names::server_name;
 use zab_core::io::Note;
 use zab_core::{Role, Summary};
 use zk_types::Standing;
@@ -138,6 +139,19 @@ impl Oracles {
             links.end_step();
         }
         self.durability.quorums.batch_ends(server);
+    }
+
+    /// While all servers serve, nothing keeps a damaged or amnesiac one from becoming a member again.
+    pub fn check_votes_regained(&self) -> Result<(), Violation> {
+        let Some(server) = (0..self.links.len()).find(|server| !self.durability.is_member(*server))
+        else {
+            return Ok(());
+        };
+        let seen = format!(
+            "{} serves, and has not regained its vote",
+            server_name(server)
+        );
+        Err(Rule::EveryServerServes.violated(seen).server(server))
     }
 
     /// Checks that the leader stayed, from the time when [`Oracles::epochs`] was `epochs` and the ensemble was healthy.

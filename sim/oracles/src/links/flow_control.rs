@@ -60,7 +60,7 @@ impl Links {
     }
 
     pub(super) fn check_window(&mut self, zab: &Summary) -> Result<(), Violation> {
-        self.has_fed_learners |= self.learners().any(|link| link.has_epoch);
+        self.has_fed_learners = self.has_fed_learners || self.learners().any(|link| link.has_epoch);
         let is_applied = zab.phase == Phase::Broadcast && zab.settled && zab.delivered == zab.last;
         let (bytes, limit) = (zab.window_bytes, self.limits.window_bytes);
         if bytes < limit / 2 || !is_applied {

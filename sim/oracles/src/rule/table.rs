@@ -249,7 +249,7 @@ rules! {
             "no epoch begins in a healthy ensemble"
             "from recovery to the end of the run";
         EveryServerServes L3 Liveness "every server serves"
-            "every server runs and serves after the faults end, even if it was damaged or wiped"
+            "every server runs, serves and regains its vote after the faults end, even if it was damaged or wiped"
             "as L1";
         RequestsAnswered L4 Liveness "requests answered"
             "every request is answered"
@@ -265,7 +265,7 @@ rules! {
             "every step of a leader that rejected such a server";
         Quiescence L11 Liveness "quiescence"
             "idle servers write nothing and send only pings and heartbeats"
-            "two ticks before the end, if nothing is committed in them";
+            "the last tick of a run, in which nothing is proposed";
         NoLeaks L12 Resource "no leaks"
             "idle servers hold no leftover requests, changes or counts"
             "as L11";

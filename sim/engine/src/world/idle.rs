@@ -1,0 +1,83 @@
+//! The checks of a healthy ensemble whose clients send no requests.
+
+use crate::ensemble::Ensemble;
+use crate::host::Host;
+use replica::{Metric, MetricValue};
+use sim_core::internal::Micros;
+use sim_oracles::checks::views::views_agree;
+use sim_oracles::liveness::{Activity, check_no_leaks, check_quiescence};
+use sim_oracles::rule::Rule;
+use sim_oracles::violation::Violation;
+use sim_script::names::server_name;
+use sim_script::settings::Settings;
+
+pub(super) fn activity(ensemble: &Ensemble, time: Micros) -> Activity {
+    let replicas = ensemble.hosts.iter().filter_map(Host::replica);
+    Activity {
+        time,
+        committed: ensemble.oracles.ledger.last().0,
+        logged: replicas
+            .map(|replica| replica.summary().last.0)
+            .max()
+            .unwrap_or_default(),
+        writes: ensemble
+            .hosts
+            .iter()
+            .map(|host| host.disk.last_write())
+            .sum(),
+        messages: ensemble.oracles.messages(),
+    }
+}
+
+/// Checks an interval in which nothing was proposed or committed.
+pub(super) fn check(
+    ensemble: &Ensemble,
+    settings: &Settings,
+    before: Activity,
+    now: Activity,
+) -> Result<(), Violation> {
+    check_quiescence(before, now, settings, ensemble.oracles.has_wrong_tree())?;
+    for (server, host) in ensemble.hosts.iter().enumerate() {
+        check_no_leaks(
+            server,
+            &host.replica().expect("all servers run").left_over(),
+        )?;
+        ensemble.oracles.check_idle_snapshots(server, host)?;
+    }
+    let all_share = (0..settings.servers).all(|server| settings.shares_status(server));
+    // Figures take seconds to arrive, so only runs with a console wait for them.
+    views_agree(&ensemble.hosts, all_share, settings.is_watched)?;
+    check_data_limit(ensemble, settings)
+}
+
+/// The leader applies the smallest memory limit that a voter has reported.
+fn check_data_limit(ensemble: &Ensemble, settings: &Settings) -> Result<(), Violation> {
+    let has_limit =
+        |leader: &usize| settings.shares_status(*leader) && settings.data_limit(*leader).is_some();
+    let Some(leader) = ensemble.leader().filter(has_limit) else {
+        return Ok(());
+    };
+    let replica = ensemble.hosts[leader].replica().expect("a leader runs");
+    let voters = replica.known_members().0.voters();
+    let voters = voters.filter_map(|(id, _)| usize::try_from(id.0 - 1).ok());
+    let stating = voters
+        .filter(|voter| settings.shares_status(*voter))
+        .chain([leader]);
+    let smallest = stating
+        .filter_map(|voter| settings.data_limit(voter))
+        .min()
+        .unwrap_or_default();
+    let is_right = |metric: &Metric| {
+        metric.name == "memory_data_limit_bytes"
+            && metric.value == MetricValue::Gauge(smallest as i128)
+    };
+    Rule::MemoryLimit.checked();
+    if replica.metrics().iter().any(is_right) {
+        return Ok(());
+    }
+    let seen = format!(
+        "{} does not apply the limit of {smallest} bytes",
+        server_name(leader)
+    );
+    Err(Rule::MemoryLimit.violated(seen).server(leader))
+}
