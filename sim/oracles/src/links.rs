@@ -193,7 +193,13 @@ impl Links {
             Notice::Role { role, .. } => {
                 match role {
                     Role::Looking => self.looking_since = self.now,
-                    Role::LeadingPrepare { epoch: None } => self.check_eligibility(zab, quorums)?,
+                    Role::LeadingPrepare { epoch: None } => {
+                        self.check_eligibility(zab, quorums)?;
+                        // The timeouts of learners that connected during the election start now.
+                        for link in &mut self.links {
+                            link.read_at = self.now;
+                        }
+                    }
                     Role::LeadingPrepare { epoch: Some(_) } => {
                         self.check_bootstrap_wait(zab, quorums)?
                     }

@@ -15,7 +15,7 @@ pub fn bit(server: usize) -> Servers {
     1 << server
 }
 
-pub fn index_of(id: ServerId) -> usize {
+pub(crate) fn index_of(id: ServerId) -> usize {
     usize::try_from(id.0 - 1).expect("few servers")
 }
 
@@ -222,6 +222,11 @@ impl QuorumModel {
             .iter()
             .copied()
             .chain([self.known[server]])
+    }
+
+    /// Whether this record introduced a configuration, and does not merely repeat one.
+    pub fn is_version(&self, zxid: u64) -> bool {
+        self.named.contains_key(&zxid)
     }
 
     pub fn has_changed_in_step(&self, server: usize) -> bool {

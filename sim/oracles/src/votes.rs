@@ -77,7 +77,7 @@ impl Votes {
     }
 
     /// Checks the election that a server's step has ended, if any.
-    pub fn stepped(
+    pub(crate) fn stepped(
         &mut self,
         was: Option<Role>,
         zab: &Summary,

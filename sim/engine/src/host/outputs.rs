@@ -9,7 +9,6 @@ use sim_core::internal::{ConnNumber, Port, Side};
 use sim_oracles::checks::views::check_evicted;
 use sim_oracles::observation::PeerLink;
 use sim_oracles::peers::Sending;
-use sim_oracles::quorum_model::index_of;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::names::server_name;
@@ -96,11 +95,13 @@ impl Host {
                     PeerPort::Election => Port::Election,
                     PeerPort::Quorum => Port::Quorum,
                 };
-                cx.oracles
-                    .on_peer_dial(self.index, now, index_of(to), port)?;
+
                 let conn = self.dial(to, port, &address, cx)?;
                 self.purposes.insert(conn, Purpose::Link(link));
                 self.add_peer_link(conn, Side::Dialler, cx);
+                if let Some(peer) = self.peer_links.get(&conn).and_then(|end| end.peer) {
+                    cx.oracles.on_peer_dial(self.index, now, peer, port)?;
+                }
                 self.links.insert(link, (conn, Side::Dialler));
             }
             Output::PeerSend { link, bytes } => {

@@ -7,7 +7,7 @@ use crate::violation::Violation;
 use sim_core::internal::Micros;
 use sim_script::names::{server_name, zxid_name};
 use zab_core::{Role, Summary};
-use zk_types::{Record, RecordBody, Standing, Zxid};
+use zk_types::{Record, Standing, Zxid};
 
 impl Oracles {
     /// A running server has taken a step.
@@ -70,8 +70,8 @@ impl Oracles {
         };
         Rule::ApplyAheadLimit.checked();
         let bytes = self.bytes_between(zab.durable, Zxid(first.0 - 1));
-        let what = if ahead.any(|record| matches!(record.body, RecordBody::Config(_))) {
-            "a configuration record".to_owned()
+        let what = if ahead.any(|record| self.durability.quorums.is_version(record.zxid.0)) {
+            "a reconfiguration".to_owned()
         } else if bytes >= self.links(server).limits.backlog_bytes {
             format!("more than {bytes} bytes")
         } else {
