@@ -242,7 +242,13 @@ impl Client {
             {
                 self.drop_connection(now, Loss::HandshakeTimeout);
             }
-            Phase::Up { last_heard, .. } if last_heard + self.session.read_timeout() <= now => {
+            Phase::Up { last_heard, .. }
+                if zk_types::mutant!(
+                    "client-times-out-early",
+                    last_heard + self.session.read_timeout() <= now,
+                    last_heard + self.session.read_timeout() / 3 <= now
+                ) =>
+            {
                 self.drop_connection(now, Loss::ReadTimeout);
             }
             Phase::Up { last_sent, .. }

@@ -144,6 +144,10 @@ impl Ensemble {
         let is_open = |conn| step == Step::Alive && host.keeps(conn);
         self.oracles.check_unauthenticated(server, is_open)?;
         self.hosts[server].check_step(context!(env, self))?;
+        if step == Step::Alive {
+            self.oracles
+                .check_client_ports(server, env.queue.now(), &self.hosts)?;
+        }
         self.check_addresses(server, env)?;
         if let Step::Dies(crash) = step {
             env.count("deaths at an effect");

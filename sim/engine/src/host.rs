@@ -1,6 +1,7 @@
 //! One server with its process, its disk and its clocks, driven as by a real shell.
 
 mod admin;
+mod client_port;
 mod config;
 mod disk_lanes;
 mod files;
@@ -391,6 +392,7 @@ impl Host {
     pub(crate) fn die(&mut self, fate: Crash, cx: &mut Context<'_>) {
         let now = cx.queue.now();
         self.replica = None;
+        cx.oracles.service.reset(self.index, now, self.clock.rate);
         self.records.end();
         self.inbox.clear();
         self.restores = admin::Restores::default();

@@ -6,6 +6,7 @@ pub(crate) mod hostile;
 mod known;
 pub(crate) mod misbehaving;
 pub(crate) mod probe;
+mod raw;
 pub(crate) mod recipe_client;
 pub(crate) mod recipe_workload;
 mod recipes;

@@ -18,6 +18,7 @@ use crate::nemesis::{Injector, Nemesis};
 use crate::operator::Operator;
 use crate::workload::Workload;
 use sim_core::internal::{Micros, Noise, NoiseRules, Side, SocketEvent, SocketIo};
+use sim_oracles::checks::RunEnd;
 use sim_oracles::liveness::Recovery;
 use sim_oracles::rule::{Rule, Tally};
 use sim_oracles::violation::Violation;
@@ -141,17 +142,17 @@ impl World {
     }
 
     pub(crate) fn verdict(&self) -> Result<(), Violation> {
-        let end = (self.env.queue.now(), self.env.settings.tick);
         let moves = &self.workload.rude.moves;
         let is_healthy = self.recovery.is_some() || !self.env.settings.beyond;
-        let held =
-            (0..self.ensemble.hosts.len()).map(|server| self.env.net.client_connections(server));
+
         self.ensemble.oracles.verdict(
-            (&self.env.taps, &held.collect::<Vec<usize>>()),
-            &self.workload.clients,
-            moves,
+            &RunEnd {
+                taps: &self.env.taps,
+                clients: &self.workload.clients,
+                moves,
+                has_recovered: is_healthy,
+            },
             &self.ensemble.hosts,
-            (end, is_healthy),
         )
     }
 
@@ -201,12 +202,10 @@ impl World {
             Event::Client(index, event) => {
                 self.workload.clients[index].event(event, &mut self.env.taps, context!(self))?;
             }
-            Event::Rude(conn) => {
-                let when = (self.env.trace_hash.events(), now);
-                self.workload
-                    .rude
-                    .due(conn, when, &mut self.env.taps, &mut self.env.net);
-            }
+            Event::Rude(conn) => self
+                .workload
+                .rude
+                .due(conn, &mut self.env.taps, context!(self)),
             Event::Probe(conn) => {
                 self.workload
                     .probes
@@ -260,9 +259,7 @@ impl World {
             for (time, name, event) in self.env.net.due.drain(..) {
                 self.env.queue.at(time, Event::Net(event, name));
             }
-            for (delay, conn) in self.workload.rude.later.drain(..) {
-                self.env.queue.after(delay, Event::Rude(conn));
-            }
+
             let Some(told) = self.env.net.socket_events.pop_front() else {
                 return Ok(());
             };

@@ -4,7 +4,7 @@ use crate::bytes::{Bytes, Malformed};
 use crate::model::code;
 use core::fmt;
 use core::net::IpAddr;
-use sim_script::policy::{Policy, SASL_WILDCARD};
+use sim_script::policy::{ACL_ENTRIES_MAX, Policy, SASL_WILDCARD};
 use smol_str::{SmolStr, format_smolstr};
 use std::rc::Rc;
 
@@ -72,7 +72,7 @@ impl Caller {
 }
 
 /// An ACL: permissions by subject. The order of entries does not matter for equality.
-#[derive(Clone, Eq)]
+#[derive(Clone, Debug, Eq)]
 pub struct Acl(Rc<[(i32, Id)]>);
 
 impl Acl {
@@ -119,7 +119,7 @@ impl Acl {
                 return Err(code::INVALID_ACL);
             }
         }
-        if stored.is_empty() {
+        if stored.is_empty() || stored.len() > ACL_ENTRIES_MAX {
             return Err(code::INVALID_ACL);
         }
         Ok(Acl(stored.into()))
@@ -151,7 +151,7 @@ impl PartialEq for Acl {
     }
 }
 
-impl fmt::Debug for Acl {
+impl fmt::Display for Acl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let entry = |(perms, to): &(i32, Id)| format!("{}:{}:{perms}", to.scheme, to.id);
         let entries: Vec<String> = self.0.iter().map(entry).collect();

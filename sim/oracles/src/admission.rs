@@ -27,20 +27,36 @@ pub fn check_admission(taps: &[Tap], may_throttle: bool) -> Result<(), Violation
             }
             let is_locked_out = expected == Some(&Expected::Rejected(code::AUTH_REQUIRED));
             if exchange.error == code::THROTTLED && !is_locked_out {
+                Rule::Throttle.checked();
                 if may_throttle && may_be_throttled(exchange.request) {
                     continue;
                 }
-                return violation(Rule::Throttle, "which is a throttle's");
+                return violation(Rule::Throttle, "but must not be throttled");
+            }
+            let rule = if matches!(exchange.request, Request::Login(_)) {
+                Rule::Credentials
+            } else {
+                Rule::Admission
+            };
+            if expected.is_some()
+                || tap
+                    .logins
+                    .caller(0)
+                    .policy
+                    .required
+                    .names()
+                    .next()
+                    .is_some()
+            {
+                rule.checked();
             }
             if !is_as_expected(expected, &exchange, &mut nonces) {
-                let rule = if matches!(exchange.request, Request::Login(_)) {
-                    Rule::Credentials
-                } else {
-                    Rule::Admission
-                };
                 return violation(rule, &describe(expected));
             }
             is_rejected = matches!(expected, Some(Expected::Rejected(_)));
+            if is_rejected {
+                Rule::RejectionIsFinal.checked();
+            }
         }
     }
     Ok(())

@@ -2,10 +2,10 @@
 //! the end the whole history.
 
 mod budget;
+mod clients;
 mod digests;
 mod end;
 mod failover;
-mod holding;
 mod links;
 mod migration;
 mod operator;
@@ -14,13 +14,12 @@ mod snapshots;
 pub mod views;
 
 use self::digests::Divergence;
+pub use self::end::RunEnd;
 use self::migration::OldCommit;
 use self::scrubbing::Scrub;
 use self::snapshots::Retention;
-use crate::closes::Close;
 use crate::collections::{SortedMap, SortedSet};
 use crate::durability::{Commit, Durability};
-use crate::holding::Holds;
 use crate::ledger::Ledger;
 use crate::links::Links;
 use crate::memory::DataLimits;
@@ -28,8 +27,8 @@ use crate::observation::{Notice, Observation, Server};
 use crate::peer_auth::Unauthenticated;
 use crate::peers::Peers;
 use crate::quorum_model::QuorumRule;
-use crate::resumes::Timing;
 use crate::rule::Rule;
+use crate::service::Service;
 use crate::sessions::Term;
 use crate::syncs::Confirmations;
 use crate::violation::Violation;
@@ -37,14 +36,11 @@ use crate::votes::Votes;
 use sim_core::internal::{ConnNumber, Micros, SimDisk};
 use sim_script::members::listed;
 use sim_script::names::{server_name, zxid_name};
+use sim_script::settings::Settings;
 use sim_script::settings::security::PeerAuth;
-use sim_script::settings::{Locality, Rollout, Settings, Throttles};
 use wal::{File, Finding};
 use zab_core::Role;
 use zk_types::{Membership, Record, Standing};
-
-/// A server that takes no step for longer than this was paused.
-const STANDSTILL: Micros = 2_500_000;
 
 /// All judges.
 #[derive(Clone)]
@@ -64,31 +60,15 @@ pub struct Oracles {
     /// The leaders of epochs, past and present.
     leaders: SortedMap<u32, Term>,
     roles: Vec<Option<Role>>,
-    /// Who knows a session.
-    locality: Locality,
-    timing: Timing,
-    throttles: Throttles,
+    tick: Micros,
     failover_timeout: Option<Micros>,
     /// `None` if peers need not authenticate.
     unauthenticated: Option<Unauthenticated>,
     /// When each server started.
     starts: Vec<Vec<Micros>>,
-    /// The times at which the servers took their present roles.
-    since: Vec<Micros>,
-    /// Connections of clients that servers have closed, with those of the step under way.
-    closes: Vec<Close>,
-    closing: Vec<ConnNumber>,
-    /// Which servers hold connections, and whether followers may feed observers.
-    holding: (Rollout, bool),
-    holds: Holds,
+    pub service: Service,
     /// The sessions that somebody has tried to evict.
     pub evicted: SortedSet<i64>,
-    /// False in a migration even if the setting is on: Apache answers a sync without asking a quorum.
-    demands_linearizable_reads: bool,
-    /// Whether the server has given a reason, in the step under way, to close all its connections.
-    is_dismissing: bool,
-    /// The times of the servers' last steps, and of their last steps after standing still.
-    steps: Vec<(Micros, Micros)>,
     /// Whether the servers migrate from an Apache ensemble, and what that ensemble has committed.
     migrates: bool,
     old_history: Vec<OldCommit>,
@@ -97,7 +77,6 @@ pub struct Oracles {
 impl Oracles {
     pub fn new(settings: &Settings) -> Self {
         let servers = settings.servers;
-        let ms = |time: Micros| i32::try_from(time / 1_000).expect("some seconds");
         let mut ledger = Ledger::new(servers);
         ledger.root_age = settings.work.root_age;
         ledger.data_limits = DataLimits::of(settings);
@@ -116,28 +95,13 @@ impl Oracles {
             scrubs: vec![Scrub::default(); servers],
             leaders: SortedMap::new(),
             roles: vec![None; servers],
-            locality: settings.locality,
-            timing: Timing {
-                timeout_ms: (
-                    ms(settings.session_timeout.0),
-                    ms(settings.session_timeout.1),
-                ),
-                tick: settings.tick,
-            },
-            throttles: settings.throttles,
+            tick: settings.tick,
             failover_timeout: settings.failover_timeout,
             unauthenticated: (settings.peer_proofs != PeerAuth::Nothing)
                 .then(Unauthenticated::default),
             starts: vec![Vec::new(); servers],
-            since: vec![0; servers],
-            closes: Vec::new(),
-            closing: Vec::new(),
-            holding: (settings.holding, settings.masters),
-            holds: Holds::default(),
+            service: Service::new(settings),
             evicted: SortedSet::new(),
-            demands_linearizable_reads: settings.linearizable_reads && settings.migration.is_none(),
-            is_dismissing: false,
-            steps: vec![(0, 0); servers],
             migrates: settings.migration.is_some(),
             old_history: Vec::new(),
         }
@@ -165,16 +129,11 @@ impl Oracles {
         self.starts[server].push(now);
         self.roles[server] = None;
         self.votes.started(server);
-        self.holds.started(server);
+        self.service.reset(server, now, host.clock_rate());
         self.divergence.started(server);
         self.scrubs[server].started();
         let looks = host.disk().as_cached();
         self.durability.before_start(server, host.disk(), &looks)
-    }
-
-    /// A server closes the connection of a client.
-    pub fn closed(&mut self, conn: ConnNumber) {
-        self.closing.push(conn);
     }
 
     /// A server is told whom to follow.
@@ -202,7 +161,6 @@ impl Oracles {
     ) -> Result<(), Violation> {
         self.check_protocol_notice(server, now, &observed.zab, notice)?;
         self.check_retention(server, observed, notice)?;
-        self.track_holds(server, now, observed, notice);
         self.check_digest_notice(server, observed, notice)?;
         self.check_scrub_notice(server, observed, notice)
     }
@@ -301,18 +259,9 @@ impl Oracles {
         host: &impl Server,
         applied: &[Record],
     ) -> Result<(), Violation> {
-        let (last, resumed) = self.steps[server];
-        let resumed = if now - last > STANDSTILL {
-            now
-        } else {
-            resumed
-        };
-        self.steps[server] = (now, resumed);
         let clock_rate = host.clock_rate();
         let is_active = host.is_active();
         let observed = host.observe();
-        self.check_holds(server, now, host, observed.as_ref())?;
-        let closing = std::mem::take(&mut self.closing);
         let (Some(observed), disk) = (observed, host.disk()) else {
             return Ok(());
         };
@@ -356,7 +305,6 @@ impl Oracles {
         }
         let committed = observed.zab.committed.0;
         let was = self.roles[server].replace(role);
-        self.close(server, was, role, closing);
         if let Role::Leading { epoch } = role {
             self.peers.leads_with(epoch.0, observed.zab.last.0, now);
             self.ledger.leads_with(applied, observed.zab.last.0);
@@ -382,22 +330,6 @@ impl Oracles {
         self.check_links(server, was, &observed.zab)?;
         let committed = self.durability.last_committed();
         self.peers.observers_learn_commits(server, committed)
-    }
-
-    /// Notes what a server closed that is what it was before, in an epoch that it serves.
-    fn close(&mut self, server: usize, was: Option<Role>, role: Role, closing: Vec<ConnNumber>) {
-        let time = self.steps[server].0;
-        if was != Some(role) {
-            self.since[server] = time;
-            return;
-        }
-        let (Role::Leading { epoch } | Role::Following { epoch, .. }) = role else {
-            return;
-        };
-        let term = self.leaders.get(&epoch.0).map_or(time, |term| term.since);
-        let since = self.since[server].max(term);
-        let closes = closing.into_iter().map(|conn| Close { conn, time, since });
-        self.closes.extend(closes);
     }
 
     /// A leader commits what it knows to be committed; everybody else was told.

@@ -9,6 +9,9 @@ use client_core::{ClientError, ClientRequest, EventKind, Response, Ticket, Watch
 use sim_script::names::zxid_name;
 use zk_types::{ErrorCode, Zxid};
 
+const UNREADABLE: &str =
+    "because an ACL may hide the change; the event was checked on the wire only";
+
 /// A request was settled.
 pub struct Record<'r> {
     pub order: u64,
@@ -53,7 +56,6 @@ struct Watch {
 #[derive(Clone, Copy, Debug)]
 struct Fired {
     order: u64,
-    kind: EventKind,
     zxid: Option<Zxid>,
 }
 
@@ -104,6 +106,9 @@ impl Watches {
 
     /// A request was settled.
     pub fn reply(&mut self, record: &Record<'_>) -> Result<(), Violation> {
+        if !self.chroot.is_empty() && matches!(record.result, Ok(Response::Created { .. })) {
+            Rule::Chroot.checked();
+        }
         // A refusal may show no state at all.
         if let Some(zxid) = record.zxid.filter(|zxid| zxid.0 != u64::MAX) {
             self.shown.push((record.order, zxid.0));
@@ -148,8 +153,8 @@ impl Watches {
             _ => return self.error(record),
         };
         let Some(armed) = record.zxid else {
-            let seen = format!("{:?} succeeded without a server", record.request);
-            return Err(Rule::WriteResult.violated(seen).client(self.client));
+            let seen = format!("a read of {path} succeeded without a reply");
+            return Err(Rule::FaithfulResult.violated(seen).client(self.client));
         };
         self.watches.insert(
             record.ticket,
@@ -177,8 +182,11 @@ impl Watches {
             Err(ClientError::Server(ErrorCode::SessionExpired))
         );
         if unknown_code || (from_server && record.zxid.is_none() && !expired) {
-            let seen = format!("{:?} was settled with {:?}", record.request, record.result);
-            return Err(Rule::WriteResult.violated(seen).client(self.client));
+            let seen = format!(
+                "request {} completed with a result that no server sends",
+                record.ticket.0
+            );
+            return Err(Rule::FaithfulResult.violated(seen).client(self.client));
         }
         Ok(())
     }
@@ -198,20 +206,26 @@ impl Watches {
             return Ok(());
         }
         let Some(watch) = self.watches.get_mut(&watched.ticket) else {
-            let seen = format!("{event:?} for {:?}, which watches nothing", watched.ticket);
+            let seen = format!(
+                "an event on {} went to request {}, which set no watch",
+                event.path, watched.ticket.0
+            );
             return violation(Rule::NoSpuriousEvent, seen);
         };
+        Rule::NoSpuriousEvent.checked();
         if watch.over || watch.path != absolute(self.chroot, &event.path) {
-            let seen = format!("{event:?} for a watch on {}", watch.path);
+            let seen = format!(
+                "an event on {} went to a watch on {}, which does not expect it",
+                event.path, watch.path
+            );
             return violation(Rule::NoSpuriousEvent, seen);
         }
         if watch.fired.is_some() {
-            let seen = format!("{event:?} after another event");
+            let seen = format!("the one-time watch on {} fired twice", event.path);
             return violation(Rule::WatchFires, seen);
         }
         watch.fired = Some(Fired {
             order: watched.order,
-            kind: event.kind,
             zxid: event.zxid,
         });
         Ok(())
@@ -248,12 +262,17 @@ impl Watches {
         let mut changes = all[since..].iter().copied();
         let first = changes.next();
         if first.is_some_and(|zxid| timeline.is_hidden(&watch.path, zxid)) {
+            Rule::WatchFires.excused(UNREADABLE);
             return Ok(());
         }
         let violation = |rule: Rule, seen: String| {
             let what = format!(
-                "{:?} watch on {} set at {}: {seen}",
-                watch.kind,
+                "{} watch on {} set at {}: {seen}",
+                if watch.kind == Kind::Children {
+                    "child"
+                } else {
+                    "data"
+                },
                 watch.path,
                 zxid_name(watch.armed)
             );
@@ -263,9 +282,9 @@ impl Watches {
         // While its client was away, a node that did not exist may have come and gone unseen.
         let forgiving = watch.kind == Kind::Missing && watch.moved;
         match (watch.fired, first) {
-            (Some(fired), None) => violation(
+            (Some(_), None) => violation(
                 Rule::NoSpuriousEvent,
-                format!("{:?} came though nothing changed", fired.kind),
+                "it fired although nothing changed".to_owned(),
             ),
             (Some(fired), Some(first)) => {
                 let stated = fired.zxid.map(|zxid| zxid.0);
@@ -273,6 +292,9 @@ impl Watches {
                 let right = stated.is_none_or(|zxid| {
                     zxid == first || (watch.moved && changes.any(|change| change == zxid))
                 });
+                if stated.is_some() {
+                    Rule::EventOrder.checked();
+                }
                 if !right {
                     let seen = format!(
                         "fired for {}, but {} was the first change",
@@ -300,11 +322,15 @@ impl Watches {
             }
             (None, Some(first)) if settled && !watch.over => {
                 if forgiving && timeline.node_at(&watch.path, last).is_none() {
+                    Rule::WatchFires.excused(
+                        "because the znode came and went while the client was disconnected",
+                    );
                     return Ok(());
                 }
                 // A client that comes back is told nothing of a node that it may not read by then; W5 judges that moment.
                 let mut later = timeline.moments.iter().filter(|moment| moment.zxid > first);
                 if watch.moved && later.any(|moment| timeline.is_hidden(&watch.path, moment.zxid)) {
+                    Rule::WatchFires.excused(UNREADABLE);
                     return Ok(());
                 }
                 violation(

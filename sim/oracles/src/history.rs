@@ -7,19 +7,22 @@ pub mod linearizable;
 mod past;
 pub mod search;
 
-use self::answers::{Stamps, answer_matches, failure};
+pub(crate) use self::answers::failure;
+use self::answers::{Stamps, answer_matches};
 use self::past::{
     Past, at_most_once, failed_writes_change_nothing, in_order, own_writes_are_seen,
     writes_keep_their_order,
 };
 use crate::acl::Caller;
+use crate::asked::Asked;
 use crate::collections;
 use crate::collections::SortedMap;
+use crate::evidence::FEATURES;
 use crate::ledger::Ledger;
 use crate::model::{Writer, code};
 use crate::reads::Reader;
 use crate::rule::Rule;
-use crate::timeline::{Telling, Timeline};
+use crate::timeline::{QUOTA_CHANGING, Telling, Timeline};
 use crate::txn::Change;
 use crate::violation::Violation;
 use crate::wire::{FrameKind, Request, Tap};
@@ -27,9 +30,6 @@ use core::cell::Cell;
 use sim_script::names::zxid_name;
 use sim_script::settings::Locality;
 use std::collections::VecDeque;
-
-/// The answer of a server without a quorum to what needs one.
-const NOT_READ_ONLY: i32 = -119;
 
 /// Every write that clients put on a wire, by session and request number.
 #[derive(Clone, Debug, Default)]
@@ -139,22 +139,13 @@ fn judge_replies(
 
 /// A request without a reply so far.
 struct Waiting<'t> {
+    /// The index among the connection's frames.
+    frame: usize,
     xid: i32,
     request: &'t Request,
     caller: &'t Caller,
     /// The last zxid in an answer to any client before the request was sent.
     floor: u64,
-}
-
-/// Whether the transaction of a stamp is that of the request that was answered with it, and
-/// changed something.
-fn took_effect(timeline: &Timeline, tap: &Tap, xid: i32, stamp: i64) -> bool {
-    let index = timeline.find(stamp.max(0).cast_unsigned());
-    let entry = index.and_then(|index| timeline.moments[index].entry.as_ref());
-    entry.is_some_and(|entry| {
-        let own = Some(entry.session) == tap.session && entry.cxid == xid;
-        own && !matches!(entry.change, Change::Error(_))
-    })
 }
 
 /// The replies on one connection.
@@ -176,6 +167,7 @@ impl<'t> Replies<'t> {
         match &self.tap.frames[place].what {
             FrameKind::Request { xid, request } => {
                 self.waiting.push_back(Waiting {
+                    frame: place,
                     xid: *xid,
                     request,
                     caller: self.tap.logins.caller(place),
@@ -193,6 +185,7 @@ impl<'t> Replies<'t> {
                     let seen = format!("a reply to request {xid}, which is none");
                     return Err(self.violation(Rule::WriteResult, seen));
                 };
+                Rule::SessionOrder.checked();
                 if front.xid != *xid {
                     let seen = format!("request {xid} before request {}", front.xid);
                     return Err(self.violation(Rule::SessionOrder, seen));
@@ -226,14 +219,17 @@ impl<'t> Replies<'t> {
             floor,
             ..
         } = *waiting;
-        if zxid == 0 || error == NOT_READ_ONLY || error == code::THROTTLED {
+        if zxid == 0 || error == code::NOT_READ_ONLY || error == code::THROTTLED {
             return Ok(());
         }
         if request.is_write() {
-            if !took_effect(timeline, self.tap, xid, stamp) {
+            if !timeline.is_transaction_of(zxid, self.tap.session, xid) {
                 return Ok(());
             }
             past.finished = past.finished.max(zxid);
+            if floor > 0 {
+                Rule::RealTimeOrder.checked();
+            }
             if zxid > floor {
                 return Ok(());
             }
@@ -246,6 +242,7 @@ impl<'t> Replies<'t> {
             return Err(self.violation(Rule::RealTimeOrder, seen).at(zxid).at(floor));
         }
         if matches!(request, Request::Sync) {
+            Rule::SyncBarrier.checked();
             self.synced = self.synced.max(floor);
         }
         if zxid >= self.synced {
@@ -271,16 +268,46 @@ impl<'t> Replies<'t> {
         error: i32,
         body: &[u8],
     ) -> Result<(), Violation> {
-        if stamp <= 0 {
+        let request = waiting.request;
+        if stamp <= 0 && self.needs_no_state(waiting, error) {
             return Ok(());
         }
         let stamp = stamp.cast_unsigned();
-        self.nothing_older_is_served(waiting, stamp)?;
-        let Some(index) = timeline.find(stamp) else {
-            let seen = format!("a reply shows {}, which is not committed", zxid_name(stamp));
+        Rule::ReadCommitted.checked();
+        let index = timeline.find(stamp);
+        // After a restart, a read-only server may not know that anything is committed.
+        if index.is_none() && !(stamp == 0 && self.tap.read_only) {
+            let seen = format!(
+                "the reply to {} carries {}, which is not a committed zxid",
+                request.words(),
+                zxid_name(stamp)
+            );
             return Err(self.violation(Rule::ReadCommitted, seen).at(stamp));
+        }
+        self.nothing_older_is_served(waiting, stamp)?;
+        // Other rules demand the causes of these errors.
+        let is_checked_elsewhere = match failure(request, error, body) {
+            code::THROTTLED => true,
+            code::SESSION_EXPIRED | code::SESSION_MOVED => request.is_write(),
+            code::QUOTA_EXCEEDED => !request.is_write(),
+            0 => *request == Request::CloseSession,
+            _ => false,
         };
-        if waiting.request.is_write() {
+        if is_checked_elsewhere {
+            return Ok(());
+        }
+        if self.tap.read_only && needs_a_quorum(request) {
+            Rule::ReadOnlyMode.checked();
+            if error == code::NOT_READ_ONLY {
+                return Ok(());
+            }
+            let seen = format!(
+                "a read-only server answered {} with error {error}",
+                request.words()
+            );
+            return Err(self.violation(Rule::ReadOnlyMode, seen));
+        }
+        if let Some(index) = index.filter(|_| request.is_write()) {
             return self.write(timeline, waiting, index, error, body);
         }
         let reader = Reader {
@@ -289,9 +316,8 @@ impl<'t> Replies<'t> {
             caller: waiting.caller,
             stamp,
         };
-        let needs_a_quorum = waiting.request.is_of_keeper() && self.tap.read_only;
-        let is_refused = error == code::THROTTLED || (error == NOT_READ_ONLY && needs_a_quorum);
-        if is_refused || reader.is_right(waiting.request, error, body) == Ok(true) {
+        Rule::ReadResult.checked();
+        if reader.is_right(waiting.request, error, body) == Ok(true) {
             return Ok(());
         }
         let seen = format!(
@@ -303,12 +329,32 @@ impl<'t> Replies<'t> {
         Err(self.violation(Rule::ReadResult, seen).at(stamp))
     }
 
+    /// Whether a reply comes from authentication, or rejects an opcode. Only such replies have no zxid.
+    fn needs_no_state(&self, waiting: &Waiting<'_>, error: i32) -> bool {
+        let reads_features = |request: &Request| matches!(request, Request::GetData { path, .. } if path == FEATURES);
+        let mut earlier = self
+            .tap
+            .exchanges()
+            .take_while(|it| it.frame < waiting.frame);
+        // A page that is sent before the reply about the features has arrived may overtake that read.
+        let sent = self.tap.frames[waiting.frame].time;
+        let is_page = matches!(waiting.request, Request::Asked(asked) if matches!(**asked, Asked::Page { .. }));
+        let is_unknown = matches!(waiting.request, Request::Other(_))
+            || is_page
+                && !earlier.any(|it| reads_features(it.request) && it.error == 0 && it.time < sent);
+        self.tap.logins.expected(waiting.frame).is_some()
+            || error == code::UNIMPLEMENTED && is_unknown
+    }
+
     /// A server refuses a client that has seen a later state.
     fn nothing_older_is_served(&self, waiting: &Waiting<'_>, stamp: u64) -> Result<(), Violation> {
         let first = self.tap.frames.first().map(|frame| &frame.what);
         let Some(FrameKind::Connect { last_seen, .. }) = first else {
             return Ok(());
         };
+        if *last_seen > 0 && waiting.frame == 1 {
+            Rule::NoStaleServer.checked();
+        }
         if stamp >= *last_seen {
             return Ok(());
         }
@@ -342,11 +388,7 @@ impl<'t> Replies<'t> {
             .entry
             .as_ref()
             .is_some_and(|entry| entry.session == session && entry.cxid == waiting.xid);
-        let closing = matches!(waiting.request, Request::CloseSession);
-        let no_quorum = self.tap.read_only && error == NOT_READ_ONLY;
-        if no_quorum || error == -112 || error == -118 || error == -127 || closing {
-            return Ok(());
-        }
+        Rule::WriteResult.checked();
         let described = || {
             format!(
                 "{} (request {} of session {session:#x}) was answered error {error} at {}",
@@ -370,7 +412,7 @@ impl<'t> Replies<'t> {
         if answer_matches(expected, waiting.request, error, body, Stamps::Compared) == Ok(true) {
             return Ok(());
         }
-        let seen = format!("{}, and had to be answered {expected:?}", described());
+        let seen = format!("{}, and had to be answered with {expected}", described());
         Err(self.violation(Rule::WriteResult, seen).at(moment.zxid))
     }
 
@@ -390,16 +432,14 @@ impl<'t> Replies<'t> {
         // Only a request that cannot be decoded may be refused by a server that has yet to apply earlier writes.
         let first = Some(floor).filter(|floor| *floor <= stamp || error == code::MARSHALLING);
         let failure = failure(waiting.request, error, body);
-        // The session is closing, or has moved.
-        if matches!(failure, -112 | -118) {
-            return Ok(());
-        }
+
         let session = self.tap.session.unwrap_or_default();
         for zxid in states.chain(first) {
             let mut writer = Writer::new(session, waiting.caller, u64::MAX, 0);
             writer.is_local = timeline.locality == Locality::Local;
             if writer.has_quotas && timeline.are_quotas_changing(zxid) {
                 if failure == code::QUOTA_EXCEEDED {
+                    Rule::WriteResult.excused(QUOTA_CHANGING);
                     return Ok(());
                 }
                 writer.has_quotas = false;
@@ -407,6 +447,7 @@ impl<'t> Replies<'t> {
             if let (code::QUOTA_EXCEEDED, Some(limits)) = (failure, timeline.data_limits)
                 && limits.may_refuse(&timeline.last, zxid, writer, waiting.request)
             {
+                Rule::MemoryLimit.checked();
                 return Ok(());
             }
             let (change, answer) = timeline.last.expect_at(zxid, writer, waiting.request);
@@ -432,4 +473,11 @@ impl<'t> Replies<'t> {
             .client(self.tap.client)
             .server(self.tap.server)
     }
+}
+
+/// Whether a read-only server must reject the request.
+fn needs_a_quorum(request: &Request) -> bool {
+    request.is_write() && *request != Request::CloseSession
+        || *request == Request::Sync
+        || matches!(request, Request::Asked(asked) if matches!(**asked, Asked::Guard(_)))
 }

@@ -15,8 +15,8 @@ use base64::engine::general_purpose::STANDARD;
 use core::net::IpAddr;
 use sha1::{Digest, Sha1};
 use sim_script::policy::{
-    ENSEMBLE, Kerberos, LAYERS, Origin, Policy, REALM, SASL_SUPER, SASL_USERS, SUPER_LOGIN,
-    X509_SUPER,
+    ENSEMBLE, IDENTITIES_MAX, Kerberos, LAYERS, Origin, Policy, REALM, SASL_SUPER, SASL_USERS,
+    SUPER_LOGIN, X509_SUPER,
 };
 use smol_str::SmolStr;
 
@@ -139,7 +139,7 @@ impl Logins {
                     self.add(Id::new("super", ""));
                 }
                 self.add(Id::new("digest", &digest_id(&login)));
-                true
+                self.caller.ids.len() <= IDENTITIES_MAX
             }
             "ip" => true,
             "x509" => self.caller.has_scheme("x509"),

@@ -1,10 +1,10 @@
 //! The memory limit: the data does not grow beyond it, and nothing else is refused because of it.
 
 use crate::acl::{Acl, perms};
-use crate::model::{CONFIG, Model, Node, QUOTAS, Writer};
+use crate::model::{CONFIG, Model, Node, QUOTAS, Writer, code};
 use crate::rule::Rule;
 use crate::violation::Violation;
-use crate::wire::Request;
+use crate::wire::{Request, Tap};
 use sim_script::names::zxid_name;
 use sim_script::settings::Settings;
 
@@ -12,6 +12,8 @@ const NODE_BYTES: usize = 192;
 const ACL_BYTES: usize = 256;
 const ACL_ENTRY_BYTES: usize = 128;
 const SESSION_BYTES: usize = 128;
+/// A watch on a path of this length is never among the few that may use the reserve.
+const LONG_PATH_BYTES: usize = 64 << 10;
 
 /// At most what the data of the nodes comes to that servers write by themselves.
 const SELF_WRITTEN_BYTES_MAX: usize = 768;
@@ -40,6 +42,9 @@ impl DataLimits {
         (before, after): (usize, usize),
     ) -> Result<(), Violation> {
         let used = after + SESSION_BYTES * model.sessions.len();
+        if after > before {
+            Rule::MemoryLimit.checked();
+        }
         // A leader takes a session as gone that is being closed a second time.
         if after <= before || used <= self.largest + SESSION_BYTES {
             return Ok(());
@@ -108,4 +113,54 @@ fn tree_bytes<'n>(nodes: impl Iterator<Item = (&'n str, &'n Node)>) -> usize {
         bytes += ACL_BYTES + entries.sum::<usize>();
     }
     bytes
+}
+
+/// Checks the memory share of watches. Only watches on very long paths fill it, and those never fire.
+pub fn check_watch_share(taps: &[Tap], share: Option<usize>) -> Result<(), Violation> {
+    let share = share.unwrap_or(usize::MAX);
+    let watch_bytes = |request: &Request| {
+        if let Request::Exists { path, watch: true } = request
+            && path.len() >= LONG_PATH_BYTES
+        {
+            path.len()
+        } else {
+            0
+        }
+    };
+    for tap in taps {
+        let violation = |seen| {
+            Err(Rule::MemoryShare
+                .violated(seen)
+                .client(tap.client)
+                .server(tap.server))
+        };
+        let mut watched = 0;
+        for exchange in tap.exchanges().filter(|it| !it.request.is_write()) {
+            let bytes = watch_bytes(exchange.request);
+            if exchange.error == code::QUOTA_EXCEEDED {
+                Rule::MemoryShare.checked();
+                let at_server = taps
+                    .iter()
+                    .filter(|other| other.server == tap.server)
+                    .flat_map(Tap::requests);
+                let requested: usize = at_server
+                    .map(|(_, (_, request))| watch_bytes(request))
+                    .sum();
+                if bytes == 0 || requested < share / 10 * 9 {
+                    return violation(format!(
+                        "read {} failed for lack of memory, although there was room",
+                        exchange.xid
+                    ));
+                }
+            } else if exchange.error == code::NO_NODE {
+                watched += bytes;
+                if watched > share {
+                    return violation(format!(
+                        "one connection has {watched} bytes of watches; their share is {share}"
+                    ));
+                }
+            }
+        }
+    }
+    Ok(())
 }

@@ -31,8 +31,11 @@ pub mod code {
     pub const NO_CHILDREN_FOR_EPHEMERALS: i32 = -108;
     pub const NODE_EXISTS: i32 = -110;
     pub const NOT_EMPTY: i32 = -111;
+    pub const SESSION_EXPIRED: i32 = -112;
     pub const INVALID_ACL: i32 = -114;
     pub const AUTH_FAILED: i32 = -115;
+    pub const SESSION_MOVED: i32 = -118;
+    pub const NOT_READ_ONLY: i32 = -119;
     pub const EPHEMERAL_ON_LOCAL_SESSION: i32 = -120;
     pub const AUTH_REQUIRED: i32 = -124;
     pub const QUOTA_EXCEEDED: i32 = -125;
@@ -132,22 +135,13 @@ impl Node {
         is_allowed.then_some(()).ok_or(code::NO_AUTH)
     }
 
-    /// Whether it is a container that was used and has no children left.
-    pub fn is_abandoned(&self) -> bool {
-        self.mortality == Mortality::Emptied && self.creations > 0 && self.children == 0
-    }
-
-    /// Whether it may go by itself.
-    fn is_due(&self, path: &str, now: i64) -> Result<(), Impossible> {
-        let is_due = match self.mortality {
+    /// Whether the leader may delete it at this wall-clock time, provided that it has no children.
+    pub fn is_due(&self, now_ms: i64) -> bool {
+        match self.mortality {
             Mortality::Never => false,
             Mortality::Emptied => self.creations > 0,
-            Mortality::After(ttl_ms) => now.saturating_sub(self.mtime) > ttl_ms,
-        };
-        if is_due {
-            return Ok(());
+            Mortality::After(ttl_ms) => now_ms.saturating_sub(self.mtime) > ttl_ms,
         }
-        Err(Impossible(format!("{path} goes before its time")))
     }
 }
 
@@ -340,7 +334,9 @@ impl Model {
                 })?;
             }
             Change::Reap { path } => {
-                existing(self.node(path), path)?.is_due(path, time)?;
+                if !existing(self.node(path), path)?.is_due(time) {
+                    return Err(Impossible(format!("{path} is deleted before it is due")));
+                }
                 self.delete(zxid, path)?;
             }
             Change::Members { data } => {
@@ -455,7 +451,9 @@ impl Model {
         let expected = self.owned.remove(&session).unwrap_or_default();
         if !expected.iter().eq(paths.iter().collect::<SortedSet<_>>()) {
             return Err(Impossible(format!(
-                "session {session:#x} ends with the nodes {expected:?}, its end deletes {paths:?}"
+                "session {session:#x} owns [{}], but its end deletes [{}]",
+                expected.iter().as_slice().join(", "),
+                paths.join(", ")
             )));
         }
         paths.iter().try_for_each(|path| self.delete(zxid, path))

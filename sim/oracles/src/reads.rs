@@ -39,7 +39,7 @@ impl<'t> Reader<'t> {
         if let Some(data) = announcement(request) {
             return Ok(error == 0 && bytes.buffer()? == Some(data));
         }
-        let is_checked_elsewhere = matches!(request, Request::Sync | Request::Other(_))
+        let is_checked_elsewhere = matches!(request, Request::Other(_))
             || matches!(request, Request::Asked(asked) if matches!(**asked, Asked::Watches { .. }));
         match self.outcome(request) {
             _ if is_checked_elsewhere => Ok(true),

@@ -1,7 +1,11 @@
 //! Sessions: a session does not end before its time, and a session that moved is not heard at its old server.
 
-use crate::collections::{SortedMap, SortedSet};
-use crate::history::Writes;
+pub(crate) mod handshakes;
+mod lifetimes;
+
+pub use self::lifetimes::Lifetimes;
+use crate::collections::SortedMap;
+use crate::model::code;
 use crate::rule::Rule;
 use crate::timeline::Timeline;
 use crate::txn::Change;
@@ -11,9 +15,6 @@ use sim_core::internal::Micros;
 use sim_script::names::{server_name, zxid_name};
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
-
-/// The answer to whoever speaks when the end of the session is under way already.
-const SESSION_EXPIRED: i32 = -112;
 
 /// A session that one server handed over to another, for good.
 #[derive(Clone, Copy, Debug)]
@@ -47,7 +48,10 @@ pub fn judge_moves(timeline: &Timeline, moves: &[Move]) -> Result<(), Violation>
             {
                 continue;
             }
-            arrived |= entry.origin == id(moved.to) && entry.cxid == moved.shown;
+            if entry.origin == id(moved.to) && entry.cxid == moved.shown {
+                Rule::MovedSession.checked();
+                arrived = true;
+            }
             if arrived && entry.origin == id(moved.from) {
                 let seen = format!(
                     "session {:#x} moved from {} to {}, and {} came through {}",
@@ -67,66 +71,53 @@ pub fn judge_moves(timeline: &Timeline, moves: &[Move]) -> Result<(), Violation>
     Ok(())
 }
 
-/// No session ends by itself before its timeout has passed since its client was last answered by
-/// the leader that ended it. The leader decides on an end when it proposes it, and may answer
-/// pings until it is applied. `bounds_ms` are the shortest and the longest timeout.
+/// A session expires no earlier than a timeout after the leader's election, or after a request that the leader itself
+/// answered. `bounds_ms` are the limits of session timeouts.
 pub fn judge_expiry(
-    timeline: &Timeline,
+    lifetimes: &Lifetimes,
     taps: &[Tap],
-    (writes, evicted): (&Writes<'_>, &SortedSet<i64>),
-    (terms, bounds_ms): (&SortedMap<u32, Term>, (i32, i32)),
-    proposed_at: impl Fn(u64) -> Option<Micros>,
+    terms: &SortedMap<u32, Term>,
+    bounds_ms: &RangeInclusive<i32>,
 ) -> Result<(), Violation> {
-    let mut over = SortedMap::new();
-    let mut opened_in = SortedMap::new();
-    for entry in timeline
-        .moments
-        .iter()
-        .filter_map(|moment| moment.entry.as_ref())
-    {
-        let epoch = u32::try_from(entry.zxid >> 32).expect("an epoch has 32 bits");
-        if let Change::CreateSession { timeout_ms } = entry.change {
-            opened_in.insert(entry.session, (epoch, timeout_ms));
-        }
-        let ends = matches!(entry.change, Change::CloseSession { .. });
-        if !ends || over.insert(entry.session, ()).is_some() {
-            continue;
-        }
-        if !writes.of(entry.session, entry.cxid).is_empty() || evicted.contains(&entry.session) {
-            continue;
-        }
-        let (Some(term), Some(ended)) = (terms.get(&epoch), proposed_at(entry.zxid)) else {
+    for expiry in lifetimes.expiries() {
+        let Some(term) = terms.get(&expiry.epoch) else {
+            Rule::NoEarlyExpiry
+                .excused("because the old ensemble of a migration expired the session");
             continue;
         };
-        // A new leader has heard nobody, and gives each session its whole time.
-        let opened = opened_in.get(&entry.session);
-        let taken_over = opened.filter(|(opened, _)| *opened < epoch);
-        let taken_over = taken_over.map(|(_, timeout_ms)| (term.since, *timeout_ms));
-        let resumed_ms = shortest_resumed(entry.session, taps, (term.since, ended), bounds_ms);
-        for tap in taps.iter().filter(|tap| tap.session == Some(entry.session)) {
-            let Some((heard, timeout_ms)) = last_heard(tap, term, ended).or(taken_over) else {
-                continue;
-            };
+        let opened_ms = i32::try_from(expiry.timeout / 1_000).expect("it came from an i32");
+        let elected = expiry.is_inherited.then_some((term.since, opened_ms));
+        let resumed_ms = shortest_resumed(expiry.session, taps, term.since, expiry.time, bounds_ms);
+        let own = taps
+            .iter()
+            .filter(|tap| tap.session == Some(expiry.session));
+        for (renewed, timeout_ms) in own
+            .filter_map(|tap| last_heard(tap, term, expiry.time))
+            .chain(elected)
+        {
+            Rule::NoEarlyExpiry.checked();
             let timeout_ms = resumed_ms.map_or(timeout_ms, |resumed_ms| resumed_ms.min(timeout_ms));
-            let passed = ended.saturating_sub(heard) * term.clock_rate / 1_000_000;
-            let timeout = u64::try_from(timeout_ms).unwrap_or(0) * 1_000;
-            if passed < timeout {
+            let passed = expiry.time.saturating_sub(renewed) * term.clock_rate / 1_000_000;
+            if passed < u64::try_from(timeout_ms).unwrap_or(0) * 1_000 {
                 let seen = format!(
-                    "{} ended session {:#x} of {timeout_ms} ms at {}, {} ms after it was heard",
+                    "{} expired session {:#x} with a timeout of {timeout_ms} ms only {} ms after its renewal",
                     server_name(term.server),
-                    entry.session,
-                    zxid_name(entry.zxid),
+                    expiry.session,
                     passed / 1_000
                 );
                 return Err(Rule::NoEarlyExpiry
                     .violated(seen)
-                    .client(tap.client)
                     .server(term.server)
-                    .at(entry.zxid));
+                    .at(expiry.zxid));
             }
         }
     }
     Ok(())
+}
+
+/// The server that opened a session.
+pub(crate) fn home_of(session: i64) -> Option<usize> {
+    usize::from(session.to_be_bytes()[0]).checked_sub(1)
 }
 
 /// The shortest timeout that clients asked for when they resumed a session. The timeout of the last request holds for the
@@ -134,8 +125,9 @@ pub fn judge_expiry(
 fn shortest_resumed(
     session: i64,
     taps: &[Tap],
-    (since, until): (Micros, Micros),
-    bounds_ms: (i32, i32),
+    since: Micros,
+    until: Micros,
+    bounds_ms: &RangeInclusive<i32>,
 ) -> Option<i32> {
     let resumed = taps.iter().filter_map(|tap| {
         let asked = tap.frames.first()?;
@@ -152,7 +144,7 @@ fn shortest_resumed(
         }
         let Some(answered) = tap.frames.get(1) else {
             // The leader may have been told, and the answer lost.
-            return Some(wanted_ms.clamp(bounds_ms.0, bounds_ms.1));
+            return Some(wanted_ms.clamp(*bounds_ms.start(), *bounds_ms.end()));
         };
         let FrameKind::Connected {
             session: granted,
@@ -211,16 +203,21 @@ pub fn judge_homes(timeline: &Timeline, taps: &[Tap], homes: &Homes<'_>) -> Resu
         let was_thrown_away = taps
             .iter()
             .any(|tap| tap.read_only && tap.session == Some(*session));
-        if *session == 0 || is_global(*session) || was_thrown_away {
+        if *session == 0 || is_global(*session) {
             continue;
         }
+        if was_thrown_away {
+            Rule::LocalSession
+                .excused("because the session was served in read-only mode, and may end with it");
+            continue;
+        }
+        Rule::LocalSession.checked();
         let name = server_name(tap.server);
         let violation = |rule: Rule, seen| {
             let violation = rule.violated(seen);
             Err(violation.client(tap.client).server(tap.server))
         };
-        let is_at_home =
-            session.cast_unsigned() >> 56 == u64::try_from(tap.server + 1).unwrap_or(0);
+        let is_at_home = home_of(*session) == Some(tap.server);
         let announced_at = last_announced(*session, asked.order, taps);
         if *granted != 0 && !is_at_home && announced_at.is_none() {
             let seen = format!("{name} resumed session {session:#x}, which it cannot know");
@@ -228,6 +225,10 @@ pub fn judge_homes(timeline: &Timeline, taps: &[Tap], homes: &Homes<'_>) -> Resu
         }
         let may_have_ended =
             announced_at.is_some_and(|at| homes.took_snapshot(tap.server, at..=answered.time));
+        if *granted == 0 && is_at_home && may_have_ended {
+            Rule::NoEarlyExpiry
+                .excused("because a snapshot hid the outcome of the local session's upgrade");
+        }
         if *granted == 0
             && is_at_home
             && !may_have_ended
@@ -317,22 +318,20 @@ fn left_of(session: i64, now: Micros, taps: &[Tap], homes: &Homes<'_>) -> Option
     (passed < timeout).then(|| (timeout - passed) / 1_000)
 }
 
-/// A session whose client has said nothing for long is over, if one leader has led all the while.
-/// `now` is the end of the world; `tick` is that of its servers. `resumed` has when
-/// each of them last went on after standing still.
+/// A generous bound on expiry for real servers, checked at the end of a run. Simulated runs have an exact one.
 pub fn judge_silence(
     timeline: &Timeline,
     taps: &[Tap],
-    (terms, resumed): (&SortedMap<u32, Term>, &[Micros]),
-    (now, tick): (Micros, Micros),
+    terms: &SortedMap<u32, Term>,
+    now: Micros,
+    tick: Micros,
 ) -> Result<(), Violation> {
     let Some((_, term)) = terms.last_key_value() else {
         return Ok(());
     };
     for session in timeline.last.sessions.keys() {
         let own = taps.iter().filter(|tap| tap.session == Some(*session));
-        // A leader that stood still gives everybody new time.
-        let mut last = term.since.max(resumed[term.server]);
+        let mut last = term.since;
         let mut timeout_ms = None;
         for frame in own.flat_map(|tap| &tap.frames) {
             last = last.max(frame.time);
@@ -344,6 +343,7 @@ pub fn judge_silence(
         let Some(timeout) = timeout_ms.and_then(|ms| Micros::try_from(ms).ok()) else {
             continue;
         };
+        Rule::SilentSession.checked();
         let patience = timeout * 2_000 + tick * 6 + 2_000_000;
         if now.saturating_sub(last) > patience {
             let seen = format!(
@@ -354,21 +354,6 @@ pub fn judge_silence(
         }
     }
     Ok(())
-}
-
-/// Whether the end of a session was proposed by then, and came.
-pub(super) fn is_over(
-    timeline: &Timeline,
-    session: i64,
-    by: Micros,
-    proposed_at: &impl Fn(u64) -> Option<Micros>,
-) -> bool {
-    let mut entries = timeline.moments.iter().filter_map(|at| at.entry.as_ref());
-    entries.any(|entry| {
-        entry.session == session
-            && matches!(entry.change, Change::CloseSession { .. })
-            && proposed_at(entry.zxid).is_some_and(|time| time <= by)
-    })
 }
 
 /// When the last request was sent that the leader itself answered during its term.
@@ -388,7 +373,7 @@ fn last_heard(tap: &Tap, term: &Term, end: Micros) -> Option<(Micros, i32)> {
             }
             FrameKind::Reply { error, .. } => {
                 let sent = waiting.pop_front().flatten();
-                let counts = *error != SESSION_EXPIRED && frame.time <= end;
+                let counts = *error != code::SESSION_EXPIRED && frame.time <= end;
                 heard = sent.filter(|sent| counts && *sent >= term.since).or(heard);
             }
             FrameKind::Connect { .. } | FrameKind::Event { .. } => {}

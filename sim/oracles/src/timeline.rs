@@ -1,6 +1,7 @@
 //! The history of the tree according to the ledger: the nodes at any zxid, and the correct answers to writes.
 
 mod below;
+mod describe;
 
 use crate::acl::{Acl, Caller, perms};
 use crate::history::Writes;
@@ -48,6 +49,9 @@ pub struct Timeline {
 /// Codes by which a request is turned away without looking at the tree: the session is closing,
 /// has moved, or the request waited too long.
 const REFUSALS: [i32; 4] = [-112, -118, -127, -12];
+
+pub(crate) const QUOTA_CHANGING: &str =
+    "because a quota had just changed; all but the quota was checked";
 
 /// A history under construction: transactions are compared with the requests behind them.
 pub struct Telling<'l> {
@@ -149,6 +153,25 @@ impl Timeline {
         Ok(())
     }
 
+    /// The committed transactions.
+    pub fn entries(&self) -> impl Iterator<Item = &Entry> {
+        self.moments
+            .iter()
+            .filter_map(|moment| moment.entry.as_ref())
+    }
+
+    /// Whether `zxid` is the successful transaction of this request.
+    pub fn is_transaction_of(&self, zxid: u64, session: Option<i64>, xid: i32) -> bool {
+        let entry = self
+            .find(zxid)
+            .and_then(|index| self.moments[index].entry.as_ref());
+        entry.is_some_and(|entry| {
+            Some(entry.session) == session
+                && entry.cxid == xid
+                && !matches!(entry.change, Change::Error(_))
+        })
+    }
+
     /// The node at `path` after everything through `zxid`.
     pub fn node_at(&self, path: &str, zxid: u64) -> Option<&Node> {
         self.last.node_at(path, zxid)
@@ -199,12 +222,13 @@ impl Timeline {
 
     fn take(&mut self, zxid: u64, entry: Entry, writes: &Writes<'_>) -> Result<Moment, Violation> {
         let violation = |rule: Rule, seen| rule.violated(seen).at(zxid);
+        Rule::ValidTransaction.checked();
         if entry.zxid != zxid {
             let seen = format!("{} says it is {}", zxid_name(zxid), zxid_name(entry.zxid));
             return Err(violation(Rule::ValidTransaction, seen));
         }
         let answer = self.judge(&entry, writes)?;
-        // The eviction of a local session ends a session that the log never opened.
+        // The eviction of a local session ends a session that the log never opened. `Lifetimes` demands the eviction.
         let evicts_local = self.locality != Locality::Global
             && matches!(&entry.change, Change::CloseSession { paths } if paths.is_empty())
             && !self.last.sessions.contains_key(&entry.session);
@@ -250,6 +274,7 @@ impl Timeline {
         }
         let zxid = entry.zxid;
         let requests = writes.of(entry.session, entry.cxid);
+        Rule::RequestedTransaction.checked();
         if requests.is_empty() {
             // Only a server itself gives up closing a session that is closed already.
             if matches!(entry.change, Change::Error(_)) {
@@ -272,7 +297,10 @@ impl Timeline {
                 return Ok(None);
             }
             let mut writer = Writer::new(entry.session, caller, zxid, entry.time);
-            writer.has_quotas &= !self.are_quotas_changing(zxid);
+            if writer.has_quotas && self.are_quotas_changing(zxid) {
+                Rule::WriteResult.excused(QUOTA_CHANGING);
+                writer.has_quotas = false;
+            }
             let (change, answer) = self.last.expect(writer, request);
             if is_same(&change, &entry.change) {
                 return Ok(Some(answer));
@@ -281,7 +309,7 @@ impl Timeline {
         }
         let (request, change) = expected.expect("there was a request");
         let seen = format!(
-            "{}: {} became {:?}, and had to become {change:?}",
+            "{}: {} was logged as \"{}\", but had to be \"{change}\"",
             zxid_name(zxid),
             request.words(),
             entry.change
@@ -290,6 +318,9 @@ impl Timeline {
     }
 
     fn judge_session(&self, entry: &Entry) -> Result<(), Violation> {
+        if !self.last.closed.is_empty() {
+            Rule::NoWriteAfterClose.checked();
+        }
         if self.last.sessions.contains_key(&entry.session) {
             return Ok(());
         }

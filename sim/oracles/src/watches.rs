@@ -32,9 +32,47 @@ pub enum AtEnd {
     Gone,
 }
 
+/// The recent changes that a server keeps for persistent watches.
+#[derive(Clone, Copy)]
+pub struct History {
+    /// The server has recorded all changes after this zxid.
+    pub start: u64,
+    pub bytes_max: usize,
+}
+
+impl History {
+    /// Whether all changes between two zxids must still be kept. A server drops half of its history at a time.
+    fn must_cover(self, timeline: &Timeline, after: u64, through: u64) -> bool {
+        let acl_bytes = |acl: &Acl| {
+            acl.entries()
+                .iter()
+                .map(|(_, to)| 32 + to.scheme.len() + to.id.len())
+                .sum::<usize>()
+        };
+        let effects = timeline
+            .between(after, through)
+            .iter()
+            .flat_map(|moment| &moment.effects);
+        let bytes = effects.flat_map(|effect| {
+            effect
+                .parent_acl
+                .iter()
+                .chain([&effect.acl])
+                .map(|acl| 32 + effect.path.len() + acl_bytes(acl))
+        });
+        after >= self.start && bytes.sum::<usize>() < self.bytes_max / 2
+    }
+}
+
 /// Checks the events of one connection; gives how many watches wait on it at last.
-pub fn judge(timeline: &Timeline, tap: &Tap, at_end: AtEnd) -> Result<usize, Violation> {
+pub fn judge(
+    timeline: &Timeline,
+    tap: &Tap,
+    at_end: AtEnd,
+    history: Option<History>,
+) -> Result<usize, Violation> {
     let mut connection = Connection::new(timeline, tap, tap.logins.caller(0));
+    connection.history = history;
     let mut waiting = VecDeque::new();
     for (index, frame) in tap.frames.iter().enumerate() {
         match &frame.what {
@@ -66,9 +104,11 @@ pub fn judge(timeline: &Timeline, tap: &Tap, at_end: AtEnd) -> Result<usize, Vio
 /// A server has exactly the watches that wait on its open connections: the watches of a closed connection are gone.
 pub fn none_is_left_over(
     server: usize,
-    (watches, watchers): (usize, usize),
+    counts: (usize, usize),
     waiting: &[usize],
 ) -> Result<(), Violation> {
+    Rule::NoWatchLeak.checked();
+    let (watches, watchers) = counts;
     let watching = waiting.iter().filter(|count| **count > 0).count();
     let all: usize = waiting.iter().sum();
     if (watches, watchers) == (all, watching) {
@@ -118,6 +158,7 @@ struct Connection<'t> {
     caught_up: Vec<(i32, SmolStr)>,
     /// Past events that came before the reply to a `setWatches`.
     replayed: Vec<Owed>,
+    history: Option<History>,
 }
 
 impl<'t> Connection<'t> {
@@ -131,6 +172,7 @@ impl<'t> Connection<'t> {
             owed: VecDeque::new(),
             caught_up: Vec::new(),
             replayed: Vec::new(),
+            history: None,
         }
     }
 
@@ -152,6 +194,7 @@ impl<'t> Connection<'t> {
             path: path.to_owned(),
             zxid,
         };
+        Rule::WatchFires.checked();
         match self.owed.pop_front() {
             Some(owed) if owed == event => Ok(()),
             None if may_replay => {
@@ -170,7 +213,12 @@ impl<'t> Connection<'t> {
 
     fn reply(&mut self, request: &Request, zxid: u64, error: i32) -> Result<(), Violation> {
         self.advance(zxid);
-        self.nothing_is_owed(&request.words())?;
+        if !self.watches.is_empty() {
+            Rule::EventBeforeReply.checked();
+        }
+        if !self.owed.is_empty() {
+            self.nothing_is_owed(&format!("the reply to {}", request.words()))?;
+        }
         if let Request::SetWatches(set) = request {
             return self.set_again(set, zxid);
         }
@@ -209,7 +257,7 @@ impl<'t> Connection<'t> {
                     path,
                     kind,
                     is_removal,
-                } => self.asked(path, *kind, *is_removal, (error, zxid))?,
+                } => self.asked(path, *kind, *is_removal, error, zxid)?,
                 Asked::List(list) if list.watch && error == 0 => {
                     self.wait(&list.path, zxid)?.child = true;
                 }
@@ -252,7 +300,23 @@ impl<'t> Connection<'t> {
         let is_complete = !stayed.watches.is_empty()
             && set.data.iter().any(|path| path == GAP_PATH)
             && !self.caught_up.contains(&(DELETED, GAP_PATH.into()));
-        if missed.ends_with(&replayed) && (!is_complete || missed.len() == replayed.len()) {
+        if !stayed.watches.is_empty() {
+            Rule::WatchReplay.checked();
+        }
+        let is_kept = !stayed.watches.is_empty()
+            && self
+                .history
+                .is_some_and(|history| history.must_cover(self.timeline, set.relative, zxid));
+        if is_kept && self.caught_up.contains(&(DELETED, GAP_PATH.into())) {
+            let seen = format!(
+                "setWatches reported a gap since {}, although the history must reach back that far",
+                zxid_name(set.relative)
+            );
+            return Err(self.violation(Rule::WatchReplay, seen, zxid));
+        }
+        if missed.ends_with(&replayed)
+            && (!(is_complete || is_kept) || missed.len() == replayed.len())
+        {
             return Ok((replayed, is_complete));
         }
         let list = |events: &[Owed]| events.iter().map(words).collect::<Vec<_>>().join(", ");
@@ -333,12 +397,21 @@ impl<'t> Connection<'t> {
             node.is_none_or(|node| node.acl.allows(perms::READ, self.caller))
         };
         expected.retain(may_read);
+        Rule::RestoredWatch.checked();
         if self.caught_up != expected {
+            let list = |events: &[(i32, SmolStr)]| {
+                events
+                    .iter()
+                    .map(|(kind, path)| format!("{} on {path}", event_name(*kind)))
+                    .collect::<Vec<_>>()
+                    .join(", ")
+            };
             let seen = format!(
-                "setWatches since {} at {} fired {:?}, and had to fire {expected:?}",
+                "setWatches since {} at {} fired [{}], but had to fire [{}]",
                 zxid_name(set.relative),
                 zxid_name(zxid),
-                self.caught_up
+                list(&self.caught_up),
+                list(&expected)
             );
             return Err(self.violation(Rule::RestoredWatch, seen, zxid));
         }
@@ -359,7 +432,8 @@ impl<'t> Connection<'t> {
         path: &str,
         kind: i32,
         is_removal: bool,
-        (error, zxid): (i32, u64),
+        error: i32,
+        zxid: u64,
     ) -> Result<(), Violation> {
         let mut waits = self.watches.get(path).copied().unwrap_or_default();
         let before = waits;
@@ -371,9 +445,10 @@ impl<'t> Connection<'t> {
             _ => waits = Waits::default(),
         }
         let expected = if waits == before { NO_WATCHER } else { 0 };
+        Rule::NoSpuriousEvent.checked();
         if error != expected {
             let seen = format!(
-                "watches of kind {kind} on {path}, where {before:?} wait, were answered {error}"
+                "a request for watches of kind {kind} on {path} got error {error} instead of {expected}"
             );
             return Err(self.violation(Rule::NoSpuriousEvent, seen, zxid));
         }
@@ -384,6 +459,7 @@ impl<'t> Connection<'t> {
     }
 
     fn wait(&mut self, path: &str, zxid: u64) -> Result<&mut Waits, Violation> {
+        Rule::AtomicWatch.checked();
         if zxid < self.position {
             let seen = format!(
                 "a watch on {path} is set at {}, after events through {}",
@@ -399,7 +475,7 @@ impl<'t> Connection<'t> {
         match self.owed.front() {
             None => Ok(()),
             Some(owed) => {
-                let seen = format!("{} had not come by the reply to {before}", words(owed));
+                let seen = format!("{} had not arrived by {before}", words(owed));
                 Err(self.violation(Rule::EventBeforeReply, seen, owed.zxid))
             }
         }
@@ -433,12 +509,12 @@ impl<'t> Connection<'t> {
             is_told |= self.child_trigger(path);
         }
         if is_told {
-            self.owe((path, acl), kind, zxid);
+            self.owe(path, acl, kind, zxid);
         }
         if let (Some((parent, _)), Some(acl)) = (split(path), &effect.parent_acl)
             && self.child_trigger(parent)
         {
-            self.owe((parent, acl), CHILDREN, zxid);
+            self.owe(parent, acl, CHILDREN, zxid);
         }
     }
 
@@ -474,7 +550,7 @@ impl<'t> Connection<'t> {
     }
 
     /// A client that may not read a node is told nothing, but the watch is gone all the same.
-    fn owe(&mut self, (path, acl): (&str, &Acl), kind: i32, zxid: u64) {
+    fn owe(&mut self, path: &str, acl: &Acl, kind: i32, zxid: u64) {
         if !acl.allows(perms::READ, self.caller) {
             return;
         }
@@ -493,13 +569,17 @@ impl<'t> Connection<'t> {
     }
 }
 
-fn words(owed: &Owed) -> String {
-    let kind = match owed.kind {
+fn event_name(kind: i32) -> &'static str {
+    match kind {
         CREATED => "NodeCreated",
         DELETED => "NodeDeleted",
         CHANGED => "NodeDataChanged",
         CHILDREN => "NodeChildrenChanged",
         _ => "an unknown event",
-    };
+    }
+}
+
+fn words(owed: &Owed) -> String {
+    let kind = event_name(owed.kind);
     format!("{kind} on {} of {}", owed.path, zxid_name(owed.zxid))
 }

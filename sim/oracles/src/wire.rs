@@ -1,5 +1,6 @@
 //! What travels between a client and a server, read off the wire by the oracles' own reader.
 
+pub mod opcode;
 mod requests;
 
 pub use self::requests::{Request, SetWatches, parts, request};
@@ -100,6 +101,9 @@ pub struct Exchange<'t> {
     pub frame: usize,
     pub xid: i32,
     pub request: &'t Request,
+    /// When the reply arrived.
+    pub time: Micros,
+    pub zxid: i64,
     pub error: i32,
     pub body: &'t [u8],
 }
@@ -143,7 +147,11 @@ impl Tap {
     pub fn exchanges(&self) -> impl Iterator<Item = Exchange<'_>> {
         let mut requests = self.requests();
         self.frames.iter().filter_map(move |frame| {
-            let FrameKind::Reply { error, body, .. } = &frame.what else {
+            let time = frame.time;
+            let FrameKind::Reply {
+                zxid, error, body, ..
+            } = &frame.what
+            else {
                 return None;
             };
             let (frame, (xid, request)) = requests.next()?;
@@ -151,6 +159,8 @@ impl Tap {
                 frame,
                 xid,
                 request,
+                time,
+                zxid: *zxid,
                 error: *error,
                 body,
             })
@@ -249,7 +259,7 @@ impl Stream {
     }
 }
 
-fn connect(frame: &[u8]) -> Result<FrameKind, Malformed> {
+pub(crate) fn connect(frame: &[u8]) -> Result<FrameKind, Malformed> {
     let mut bytes = Bytes(frame);
     bytes.int()?;
     Ok(FrameKind::Connect {
@@ -260,7 +270,7 @@ fn connect(frame: &[u8]) -> Result<FrameKind, Malformed> {
     })
 }
 
-fn connected(frame: &[u8]) -> Result<FrameKind, Malformed> {
+pub(crate) fn connected(frame: &[u8]) -> Result<FrameKind, Malformed> {
     let mut bytes = Bytes(frame);
     bytes.int()?;
     let timeout_ms = bytes.int()?;

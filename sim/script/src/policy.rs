@@ -29,6 +29,15 @@ pub const REALM: &str = "SIM";
 /// The name for the scheme `ensemble`.
 pub const ENSEMBLE: &str = "vivarium";
 
+/// The most identities of one connection.
+pub const IDENTITIES_MAX: usize = 64;
+
+/// The most entries of one ACL.
+pub const ACL_ENTRIES_MAX: usize = 1_024;
+
+/// The bytes that a reply to `getData` adds to the data. Data is accepted only if that reply fits in a frame.
+pub const DATA_REPLY_BYTES: usize = 88;
+
 /// Who may connect, and what is enforced. The default is an empty `zoo.cfg`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -47,6 +56,9 @@ pub struct Policy {
     pub strips_realm: bool,
     pub skips_acls: bool,
     pub enforces_quotas: bool,
+    /// Filled in by [`crate::settings::Settings::policy`].
+    #[serde(skip)]
+    pub frame_bytes_max: Option<usize>,
 }
 
 /// A set of authentication schemes.

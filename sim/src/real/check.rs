@@ -8,7 +8,7 @@ use sim_oracles::history::Writes;
 use sim_oracles::history::search::both_agree;
 use sim_oracles::ledger::Ledger;
 use sim_oracles::rule::Rule;
-use sim_oracles::sessions::Term;
+use sim_oracles::sessions::{Lifetimes, Term};
 use sim_oracles::violation::Violation;
 use sim_oracles::watches::AtEnd;
 use sim_oracles::wire::{FrameKind, Tap};
@@ -67,30 +67,23 @@ fn run_oracles(evidence: &Evidence, finding: &mut Finding) -> Result<(), Violati
     let timeline = history::judge(&ledger, &taps, &writes, Locality::Global)?;
     both_agree(&timeline, &taps)?;
     let terms = terms(evidence);
-    let any_timeout = (0, i32::MAX);
-    sessions::judge_expiry(
-        &timeline,
-        &taps,
-        (&writes, &SortedSet::new()),
-        (&terms, any_timeout),
-        |zxid| {
-            let index = timeline.find(zxid)?;
-            let entry = timeline.moments[index].entry.as_ref()?;
-            // The log has the time in whole milliseconds.
-            let since = entry.time + 1 - evidence.began_ms;
-            Some(Micros::try_from(since).unwrap_or(0) * 1_000)
-        },
-    )?;
-    let never = vec![0; evidence.logs.len()];
-    let end = (evidence.ended, evidence.tick);
-    sessions::judge_silence(&timeline, &taps, (&terms, &never), end)?;
+    let lifetimes = Lifetimes::new(&timeline, &writes, &SortedSet::new(), |zxid| {
+        let index = timeline.find(zxid)?;
+        let entry = timeline.moments[index].entry.as_ref()?;
+        // The log has the time in whole milliseconds.
+        let since = entry.time + 1 - evidence.began_ms;
+        Some(Micros::try_from(since).unwrap_or(0) * 1_000)
+    })?;
+    lifetimes.check_replies(&taps)?;
+    sessions::judge_expiry(&lifetimes, &taps, &terms, &(0..=i32::MAX))?;
+    sessions::judge_silence(&timeline, &taps, &terms, evidence.ended, evidence.tick)?;
     for (conversation, tap) in evidence.conversations.iter().zip(&taps) {
         let at_end = if conversation.is_open {
             AtEnd::Open
         } else {
             AtEnd::Gone
         };
-        watches::judge(&timeline, tap, at_end)?;
+        watches::judge(&timeline, tap, at_end, None)?;
     }
     Ok(())
 }

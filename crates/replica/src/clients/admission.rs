@@ -154,7 +154,12 @@ impl Clients {
     }
 
     fn admit(&mut self, now: Instant, wall: WallTime, conn: ConnId, ip: IpAddr, port: u16) {
-        let until = now + self.config.limits.greeting;
+        let until = now
+            + zk_types::mutant!(
+                "handshake-timeout-doubled",
+                self.config.limits.greeting,
+                self.config.limits.greeting * 2
+            );
         let frame_bytes_max = self.config.frame_bytes_max;
         let connection = Connection::new(conn, ip, port, wall, frame_bytes_max, until);
         self.connections.insert(connection);
@@ -176,7 +181,12 @@ impl Clients {
 
     fn is_at_limit(&self, ip: IpAddr) -> bool {
         let (per_ip, total) = self.connection_limits();
-        self.connections.count_from(ip) >= per_ip || self.connections.len() >= total
+        self.connections.count_from(ip) >= per_ip
+            || zk_types::mutant!(
+                "one-connection-too-many",
+                self.connections.len() >= total,
+                self.connections.len() > total
+            )
     }
 
     /// An address may have as many connections waiting as it may have open. Each takes a descriptor.

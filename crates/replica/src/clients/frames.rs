@@ -273,7 +273,12 @@ impl Clients {
             Phase::Opening(_) => unreachable!("no frame is decoded while a session opens"),
         };
         let requests_max = self.config.limits.requests_max;
-        let is_free = self.throttled.len() == 0 && awaited < requests_max;
+        let is_free = self.throttled.len() == 0
+            && zk_types::mutant!(
+                "one-request-too-many",
+                awaited < requests_max,
+                awaited <= requests_max
+            );
         let is_throttled = requests_max > 0 && !is_free;
         let round = self.read_rounds.needed_by(frame);
         if !is_throttled && round == 0 && connection.throttled.0 == 0 {

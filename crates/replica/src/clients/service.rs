@@ -58,7 +58,11 @@ impl Clients {
         self.read_rounds.abandon();
         if self.mode() == Mode::Open {
             self.touches.clear();
-            self.handshakes_wait = Some(now + HANDSHAKES_WAIT);
+            self.handshakes_wait = Some(zk_types::mutant!(
+                "handshakes-do-not-wait",
+                now + HANDSHAKES_WAIT,
+                now
+            ));
         }
         match role {
             Role::Looking => self.wait_for_a_quorum(now),
@@ -118,7 +122,12 @@ impl Clients {
     pub(super) fn wait_for_a_quorum(&mut self, now: Instant) {
         let serves_readers = self.config.sessions.read_only == ReadOnlyMode::On && self.has_peers;
         self.service = if serves_readers {
-            let until = now + self.config.tick.max(READ_ONLY_DELAY_MIN);
+            let until = now
+                + zk_types::mutant!(
+                    "read-only-too-soon",
+                    self.config.tick.max(READ_ONLY_DELAY_MIN),
+                    self.config.tick / 2
+                );
             Service::WithoutQuorum { until }
         } else {
             Service::Closed

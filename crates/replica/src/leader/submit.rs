@@ -168,7 +168,11 @@ impl Leader {
         if self.submit_eviction(origin, request, &op, context) {
             return;
         }
-        if self.term().evicted.contains(&request.session) {
+        if zk_types::mutant!(
+            "busy-leader-reports-expiry",
+            self.term().evicted.contains(&request.session),
+            self.term().proposed.len() > 2 && request.cxid > 0
+        ) {
             return self.refuse(origin, context, &Refusal::Error(ErrorCode::SessionExpired));
         }
         let session_check = match op {

@@ -191,7 +191,7 @@ impl Order {
         if has_moved || self.is_opening(conn) {
             return self.close(conn);
         }
-        let applied = view.applied;
+        let applied = zk_types::mutant!("refusal-without-a-zxid", view.applied, Zxid::ZERO);
         self.answer_write(conn, tag, view, |xid, _, out| match refusal {
             Refusal::Error(code) => reply::error(out, xid, applied, *code),
             Refusal::Multi(codes) => {

@@ -218,7 +218,11 @@ impl Order {
         let resubmit = |request| Effect::Resubmit(conn, request);
         self.effects.extend(writes.into_iter().map(resubmit));
         if let Some(Waiting::Sync { tag, .. }) = pipeline.queue.back().map(|last| &last.waiting) {
-            self.effects.push_back(Effect::Sync(SyncTag(tag.0)));
+            zk_types::mutant!(
+                "held-sync-not-repeated",
+                self.effects.push_back(Effect::Sync(SyncTag(tag.0))),
+                ()
+            );
         }
         self.pipelines.mark_unflushed(conn);
         self.send_ready_replies(conn, view);

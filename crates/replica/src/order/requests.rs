@@ -24,7 +24,11 @@ impl Order {
             rights,
             ..
         } = *request;
-        if body.len() + HEADER_BYTES > self.config.frame_bytes_max
+        if zk_types::mutant!(
+            "frame-limit-omits-the-header",
+            body.len() + HEADER_BYTES,
+            body.len()
+        ) > self.config.frame_bytes_max
             && header.opcode != OpCode::MultiRead.code()
         {
             return self.refuse_too_long(request, view);

@@ -194,7 +194,9 @@ impl Replica {
             && self.members.voters().count() > 1
             && !self.state.sessions().is_empty()
         {
-            self.leader.postpone_expiry(self.now + timeout * 4);
+            self.leader.postpone_expiry(
+                self.now + zk_types::mutant!("previous-leader-not-outwaited", timeout * 4, timeout),
+            );
         }
     }
 

@@ -6,6 +6,7 @@ use replica::io::Input;
 use replica::{ConnId, PeerPort, Replica, accepted_link};
 use sim_core::internal::{ConnNumber, Domain, Port, Side, SocketEvent, SocketIo};
 use sim_oracles::rule::Rule;
+use sim_oracles::service::Traffic;
 use sim_oracles::violation::Violation;
 use sim_script::names::server_name;
 use sim_trace::trace::Recorder;
@@ -132,6 +133,7 @@ impl Host {
                     }
                     (SocketIo::Closed, Some(Purpose::Client(id))) => {
                         self.purposes.remove(&conn);
+                        self.show_traffic(id, Traffic::ClosedByClient, cx)?;
                         self.conns.remove(&id);
                         self.handle(Input::ClientClosed { conn: id }, cx)
                     }
@@ -236,6 +238,7 @@ impl Host {
     ) -> Result<Step, Violation> {
         let now = cx.queue.now();
         let (local, wall) = (self.clock.local(now), self.clock.wall(now));
+        self.show_input(&input, cx)?;
         let Some(replica) = self.replica.as_mut() else {
             return Ok(Step::Alive);
         };

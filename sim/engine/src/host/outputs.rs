@@ -41,6 +41,7 @@ impl Host {
                 }
                 self.effects += 1;
             }
+            self.show_output(&output, cx)?;
             self.effect(output, cx)?;
         }
     }
@@ -65,7 +66,6 @@ impl Host {
             Output::ClientSend { conn, bytes } => {
                 cx.trace_hash.push(now, 30, name, &bytes);
                 if let Some(conn) = self.conns.get(&conn) {
-                    cx.oracles.answered((self.index, *conn), now, &bytes)?;
                     self.record_sending(*conn, Side::Accepter, &bytes, cx);
                     cx.net.send(*conn, Side::Accepter, bytes);
                 }
@@ -74,7 +74,6 @@ impl Host {
                 cx.trace_hash.push(now, 31, name, &conn.0.to_be_bytes());
                 if let Some(number) = self.conns.remove(&conn) {
                     self.purposes.remove(&number);
-                    cx.oracles.closed(number);
                     cx.net.close(number, Side::Accepter);
                 }
             }

@@ -14,6 +14,7 @@ use sim_script::policy::{
     SUPER_LOGIN, X509_SUPER,
 };
 use sim_script::settings::Settings;
+use sim_script::settings::security::LARGE_REQUEST_BYTES;
 use std::time::Duration;
 
 /// The source addresses of probes: on both sides of the subnets in their ACLs.
@@ -75,13 +76,17 @@ pub(super) fn configure(server: &mut replica::Settings, settings: &Settings) {
     config.skip_acl = policy.skips_acls;
     config.enforce_quota = policy.enforces_quotas;
     config.connections_per_ip_max = throttles.per_ip_max;
+    config.connections_max = throttles.connections_max;
     let limits = &mut config.limits;
+    if let Some(timeout) = throttles.handshake_timeout {
+        limits.greeting = Duration::from_micros(timeout);
+    }
     limits.throttled_wait_max = Duration::from_micros(throttles.wait_max);
     if throttles.closes_stale {
         limits.when_stale = WhenStale::Close;
     }
     limits.large_requests = (throttles.large_bytes_max > 0).then_some(LargeRequestLimits {
-        above_bytes: 500,
+        above_bytes: LARGE_REQUEST_BYTES,
         bytes_max: throttles.large_bytes_max,
     });
     if let Some(connects) = &mut limits.connects {

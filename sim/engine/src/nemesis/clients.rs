@@ -83,6 +83,7 @@ pub(super) fn apply(fault: &Fault, workload: &mut Workload, cx: &mut Handle<'_>)
         Fault::Probes { key } => {
             workload.probes.launch(key, &cx.env.settings, net);
             workload.hostile.intrude(key, net);
+            workload.rude.test_a_limit(key, &cx.env.settings, net);
         }
         Fault::MalformedTraffic { key } => {
             workload

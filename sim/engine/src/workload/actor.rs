@@ -55,8 +55,7 @@ impl Workload {
         } else if self.probes.owns(event.conn) {
             self.probes.told(event, taps, context!(cx))
         } else {
-            let when = (cx.env.trace_hash.events(), cx.env.queue.now());
-            self.rude.told(event, when, taps, &mut cx.env.net)
+            self.rude.told(event, taps, context!(cx))
         }
     }
 

@@ -55,6 +55,7 @@ pub(crate) enum Aim {
 pub(crate) struct SimClient {
     pub(crate) index: usize,
     node: usize,
+    tick: Micros,
     machine: Client,
     /// Counts machines: a session that is over is followed by another.
     generation: u64,
@@ -63,6 +64,8 @@ pub(crate) struct SimClient {
     is_over: bool,
     /// Whether the client's list of servers may be incomplete.
     roams: bool,
+    /// Whether that was ever so during the current session.
+    has_roamed: bool,
     roster: Roster,
     /// The version of the members that the client read last, if it follows them.
     members_read: Option<u64>,
@@ -99,12 +102,14 @@ impl SimClient {
         SimClient {
             index,
             node: settings.servers + index,
+            tick: settings.tick,
             machine,
             generation: 0,
             conn: None,
             is_up: false,
             is_over: false,
             roams: false,
+            has_roamed: false,
             roster: roaming::whole_roster(settings),
             members_read: None,
             is_closing: false,
@@ -174,9 +179,19 @@ impl SimClient {
 
     /// Draws the pause before the next request. A client that was not served for a while hurries afterwards.
     pub(crate) fn draw_pause(&mut self, now: Micros, think: Micros) -> Micros {
+        let think = self.think_time(think);
         let pause = 1 + self.rng.below(think * 2);
         let is_late = self.is_late(now, think);
         if is_late { pause / HURRY + 1 } else { pause }
+    }
+
+    /// After the faults, waiting would only add pings to the run.
+    fn think_time(&self, usual: Micros) -> Micros {
+        if self.aim == Aim::Proof {
+            usual.min(self.tick / 8)
+        } else {
+            usual
+        }
     }
 
     /// Whether it was answered less often than it wanted to ask.
@@ -266,7 +281,7 @@ impl SimClient {
     }
 
     fn think(&self, domain: Domain, key: Key, event: ClientEvent, cx: &mut Context<'_>) {
-        let think = cx.settings.think;
+        let think = self.think_time(cx.settings.think);
         let pause = cx.noise.range_or(domain, key, 1, think * 2, think);
         cx.queue.after(pause, Event::Client(self.index, event));
     }
@@ -380,6 +395,7 @@ impl SimClient {
     ) -> Result<(), Violation> {
         let now = Instant::from_micros(cx.queue.now());
         let machine = &mut self.machine;
+        Rule::NoClientPanic.checked();
         panics::catch(|| machine.handle(now, input)).map_err(|panic| {
             let seen = format!("{} panicked: {panic}", client_name(self.index));
             Rule::NoClientPanic.violated(seen).client(self.index)
@@ -432,6 +448,7 @@ impl SimClient {
         self.machine = machine(cx.noise, self.index, self.generation, cx.settings);
         self.roster = roaming::whole_roster(cx.settings);
         self.members_read = None;
+        self.has_roamed = false;
         self.is_over = false;
         self.is_closing = false;
         self.timer_due = None;

@@ -1,381 +1,331 @@
-//! Clients that speak the protocol but break its customs: they write after closing their session, and use a session on
-//! two connections at once.
+//! Clients that send valid frames but misuse them: they write after closing their session, use a session on two
+//! connections, or exceed limits. They never reconnect, however long a reply takes.
 
-use crate::host::origin;
+mod limits;
+
+use self::limits::LimitTest;
+use super::raw::{Message, RawConnection, Session};
+use crate::event::Event;
+use crate::host::Context;
 use crate::net::Net;
-use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent, SocketIo};
+use sim_core::internal::{ConnNumber, Node, Port, Rng, Side, SocketEvent, SocketIo};
+use sim_oracles::acl::perms;
 use sim_oracles::collections::SortedMap;
-use sim_oracles::login::Logins;
-use sim_oracles::rule::Rule;
 use sim_oracles::sessions::Move;
 use sim_oracles::violation::Violation;
-use sim_oracles::wire::Tap;
+use sim_oracles::wire::{Tap, opcode};
 use sim_script::draws::Stream;
 use sim_script::fault::StormKind;
-use sim_script::policy::Policy;
 use sim_script::settings::Settings;
 
-/// Request number of the write that shows a session on its new server.
-const XID_MOVED: i32 = 1_000;
+/// The xid of the first write after a session has moved.
+const MOVED_XID: i32 = 1_000;
+const PERSISTENT: i32 = 0;
+const EPHEMERAL: i32 = 1;
 
-/// What one connection is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Manner {
-    /// Sends a write, the end of its session, and another write, without waiting.
-    Racer,
-    /// Opens a session that another connection takes over.
-    Left,
-    /// Takes over the session of that connection.
-    Taker(ConnNumber),
-    /// Opens a session, and says nothing more.
+enum Behaviour {
+    /// Pipelines writes before and after `closeSession`.
+    WriteAfterClose,
+    /// Opens a session, and keeps writing after another connection has resumed it.
+    OldOwner,
+    /// Resumes the session of this connection.
+    NewOwner(ConnNumber),
+    /// Opens a session, and sends no pings.
     Silent,
-    /// Watches a node that the last watcher of the storm creates.
-    Watcher { storm: u64, is_last: bool },
-    /// Asks for this many things at once.
-    Hasty(u32),
-    /// Says nothing for about as long as its session lasts, and then writes.
-    Sleeper,
+    /// Watches a znode that the last watcher of the storm creates.
+    Watcher {
+        storm: u64,
+        is_last: bool,
+    },
+    /// Pipelines this many requests.
+    Pipeline(u32),
+    /// Writes at about the time when its session expires.
+    LateWriter,
+    Limit(LimitTest),
 }
 
 #[derive(Clone, Debug)]
-struct Call {
-    manner: Manner,
+struct Client {
+    behaviour: Behaviour,
     server: usize,
-    /// Session and password to ask for.
-    wanted: Option<(i64, Vec<u8>)>,
-    tap: Option<usize>,
-    connect_response: Vec<u8>,
-    done: bool,
-    /// Decides the further steps of the connection.
+    /// The session to ask for.
+    session: Session,
+    /// `None` before the handshake, and after bytes that the tap cannot decode.
+    connection: Option<RawConnection>,
+    has_begun: bool,
     rng: Rng,
 }
 
-/// Clients without manners.
 #[derive(Clone, Debug)]
 pub(crate) struct Rude {
     node: Node,
     servers: usize,
-    tick: Micros,
-    policy: Policy,
-    /// What taps call it: a client after all others.
-    client: usize,
-    calls: SortedMap<ConnNumber, Call>,
-    count: u64,
-    /// What happens a while after now, to be taken by the world.
-    pub(crate) later: Vec<(Micros, ConnNumber)>,
-    /// Sessions that moved, for the oracles.
+    clients: SortedMap<ConnNumber, Client>,
+    storms: u64,
+    has_filled_memory: bool,
     pub(crate) moves: Vec<Move>,
 }
-
-/// When something happens: its place in the order of all events, and the time.
-pub(crate) type When = (u64, Micros);
 
 impl Rude {
     pub(crate) fn new(node: Node, settings: &Settings) -> Self {
         Rude {
             node,
             servers: settings.servers,
-            client: settings.clients,
-            tick: settings.tick,
-            policy: settings.policy(),
-            calls: SortedMap::new(),
-            count: 0,
-            later: Vec::new(),
+            clients: SortedMap::new(),
+            storms: 0,
+            has_filled_memory: false,
             moves: Vec::new(),
         }
     }
 
-    /// Dials somebody, to misbehave once the session is granted.
+    /// Connects one client that misuses its session.
     pub(crate) fn strike(&mut self, key: u64, net: &mut Net) {
         let mut rng = Rng::new(key, Stream::Action, 1);
         let server = rng.index(self.servers);
-        let manner = match rng.below(4) {
-            0 => Manner::Racer,
-            1 => Manner::Sleeper,
-            _ if self.servers > 1 => Manner::Left,
-            _ => Manner::Racer,
+        let behaviour = match rng.below(4) {
+            1 => Behaviour::LateWriter,
+            2.. if self.servers > 1 => Behaviour::OldOwner,
+            _ => Behaviour::WriteAfterClose,
         };
-        self.dial(server, manner, None, rng, net);
+        self.dial(server, behaviour, Session::default(), rng, net);
     }
 
-    /// Many dial at once.
     pub(crate) fn storm(&mut self, kind: StormKind, server: usize, count: u32, net: &mut Net) {
-        self.count += 1;
-        let storm = self.count;
-        let dials = if kind == StormKind::Pipeline {
+        self.storms += 1;
+        let storm = self.storms;
+        let clients = if kind == StormKind::Pipeline {
             1
         } else {
             count
         };
-        for nth in 1..=dials {
-            let manner = match kind {
-                StormKind::Silence => Manner::Silent,
-                StormKind::Watches => Manner::Watcher {
+        for nth in 1..=clients {
+            let behaviour = match kind {
+                StormKind::Silence => Behaviour::Silent,
+                StormKind::Watches => Behaviour::Watcher {
                     storm,
-                    is_last: nth == dials,
+                    is_last: nth == clients,
                 },
-                StormKind::Pipeline => Manner::Hasty(count),
+                StormKind::Pipeline => Behaviour::Pipeline(count),
             };
-            let rng = Rng::new(storm, Stream::Action, 2);
-            self.dial(server, manner, None, rng, net);
+            self.dial(
+                server,
+                behaviour,
+                Session::default(),
+                Rng::new(storm, Stream::Action, 2),
+                net,
+            );
         }
     }
 
-    /// Hangs up everywhere.
+    /// Connects the clients for one test of a limit.
+    pub(crate) fn test_a_limit(&mut self, key: u64, settings: &Settings, net: &mut Net) {
+        let mut rng = Rng::new(key, Stream::Action, 5);
+        let (server, test) = (rng.index(self.servers), LimitTest::draw(&mut rng, settings));
+        // Megabytes of traffic are too slow to repeat.
+        if test.fills_memory() && std::mem::replace(&mut self.has_filled_memory, true) {
+            return;
+        }
+        for _ in 0..test.connections() {
+            self.dial(
+                server,
+                Behaviour::Limit(test),
+                Session::default(),
+                rng.clone(),
+                net,
+            );
+        }
+    }
+
+    /// Closes all connections.
     pub(crate) fn stop(&mut self, net: &mut Net) {
-        for conn in std::mem::take(&mut self.calls).into_keys() {
+        for conn in std::mem::take(&mut self.clients).into_keys() {
             net.close(conn, Side::Dialler);
         }
     }
 
-    /// Something came from the network.
     pub(crate) fn told(
         &mut self,
-        told: SocketEvent,
-        when: When,
+        event: SocketEvent,
         taps: &mut Vec<Tap>,
-        net: &mut Net,
+        cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
-        match told.io {
-            SocketIo::Connected => self.connected(told.conn, when, taps, net),
-            SocketIo::Bytes(bytes) => return self.bytes(told.conn, &bytes, when, taps, net),
-            SocketIo::Closed => {
-                self.calls.remove(&told.conn);
+        let conn = event.conn;
+        let Some(client) = self.clients.get_mut(&conn) else {
+            return Ok(());
+        };
+        match event.io {
+            SocketIo::Connected if client.behaviour == Behaviour::Limit(LimitTest::NoHandshake) => {
             }
+            SocketIo::Connected => {
+                client.connection =
+                    Some(RawConnection::open(conn, client.session.clone(), taps, cx))
+            }
+            SocketIo::Bytes(bytes) => {
+                if let Some(connection) = &mut client.connection
+                    && connection.receive(&bytes, taps, cx)?
+                {
+                    if !std::mem::replace(&mut client.has_begun, true) {
+                        self.begin(conn, taps, cx);
+                    } else if let Behaviour::Limit(test) = client.behaviour
+                        && let Some(bytes) = test.last_bytes(cx.settings)
+                    {
+                        client.connection = None;
+                        cx.net.send(conn, Side::Dialler, bytes);
+                    }
+                }
+            }
+            SocketIo::Closed => drop(self.clients.remove(&conn)),
             SocketIo::Sent(_) | SocketIo::Accepted(_) => {}
         }
         Ok(())
     }
 
-    /// A postponed step of a connection is due.
-    pub(crate) fn due(&mut self, conn: ConnNumber, when: When, taps: &mut [Tap], net: &mut Net) {
-        if let Some(call) = self.calls.get(&conn) {
-            let frame = if let Manner::Watcher { storm, .. } = call.manner {
-                create_at(2, &watched(storm), 0)
+    /// Sends a delayed write.
+    pub(crate) fn due(&mut self, conn: ConnNumber, taps: &mut [Tap], cx: &mut Context<'_>) {
+        if let Some(Client {
+            behaviour,
+            connection: Some(connection),
+            ..
+        }) = self.clients.get_mut(&conn)
+        {
+            let path = if let Behaviour::Watcher { storm, .. } = *behaviour {
+                storm_path(storm)
             } else {
-                self.create(1, 0)
+                format!("/late-{conn}-{}", connection.session.last_xid)
             };
-            self.send(conn, &[frame], when, taps, net);
+            connection.send(vec![create(&path, b"late", PERSISTENT)], taps, cx);
         }
     }
 
     fn dial(
         &mut self,
         server: usize,
-        manner: Manner,
-        wanted: Option<(i64, Vec<u8>)>,
-        rng: Rng,
+        behaviour: Behaviour,
+        mut session: Session,
+        mut rng: Rng,
         net: &mut Net,
     ) {
-        let conn = net.dial(self.node, server, Port::Client);
-        let call = Call {
-            manner,
+        let asks_for_any_timeout = matches!(
+            behaviour,
+            Behaviour::WriteAfterClose
+                | Behaviour::OldOwner
+                | Behaviour::NewOwner(_)
+                | Behaviour::Limit(_)
+        );
+        session.timeout_ms = if asks_for_any_timeout {
+            rng.pick(&[4_000, 4_000, 0, 3_600_000])
+        } else {
+            4_000
+        };
+        let client = Client {
+            behaviour,
             server,
-            wanted,
-            tap: None,
-            connect_response: Vec::new(),
-            done: false,
+            session,
+            connection: None,
+            has_begun: false,
             rng,
         };
-        self.calls.insert(conn, call);
+        self.clients
+            .insert(net.dial(self.node, server, Port::Client), client);
     }
 
-    fn connected(&mut self, conn: ConnNumber, when: When, taps: &mut Vec<Tap>, net: &mut Net) {
-        let Some(call) = self.calls.get_mut(&conn) else {
-            return;
-        };
-        call.tap = Some(taps.len());
-        let mut tap = Tap::without_manners(self.client, call.server);
-        tap.logins = Logins::new(self.policy, origin(net, conn));
-        taps.push(tap);
-        let (session, password) = call.wanted.clone().unwrap_or((0, vec![0; 16]));
-        let timeout_ms = match call.manner {
-            Manner::Racer | Manner::Left | Manner::Taker(_) => {
-                call.rng.pick(&[4_000, 4_000, 0, 3_600_000])
+    /// A client has been given its session.
+    fn begin(&mut self, conn: ConnNumber, taps: &mut [Tap], cx: &mut Context<'_>) {
+        let client = self
+            .clients
+            .get_mut(&conn)
+            .expect("it has just received bytes");
+        let connection = client.connection.as_mut().expect("it is connected");
+        connection.send(client.behaviour.first_requests(conn, cx.settings), taps, cx);
+        let (server, mut rng, mut session) = (
+            client.server,
+            client.rng.clone(),
+            connection.session.clone(),
+        );
+        match client.behaviour {
+            Behaviour::Watcher { is_last: true, .. } => {
+                cx.queue.after(cx.settings.tick, Event::Rude(conn))
             }
-            Manner::Silent | Manner::Watcher { .. } | Manner::Hasty(_) | Manner::Sleeper => 4_000,
-        };
-        let mut frame = vec![0; 12];
-        frame.extend_from_slice(&u32::to_be_bytes(timeout_ms));
-        frame.extend_from_slice(&session.to_be_bytes());
-        push_buffer(&mut frame, &password);
-        self.send(conn, &[frame], when, taps, net);
-    }
-
-    fn bytes(
-        &mut self,
-        conn: ConnNumber,
-        bytes: &[u8],
-        when: When,
-        taps: &mut [Tap],
-        net: &mut Net,
-    ) -> Result<(), Violation> {
-        let Some(call) = self.calls.get_mut(&conn) else {
-            return Ok(());
-        };
-        let tap = &mut taps[call.tap.expect("bytes come over a connection that is up")];
-        if tap.down(when, bytes).is_err() {
-            let rule = Rule::ServerFrames;
-            let seen = "somebody without manners was sent bytes that are no frame".to_owned();
-            return Err(rule.violated(seen).server(call.server));
-        }
-        if call.connect_response.len() < 40 {
-            call.connect_response.extend_from_slice(bytes);
-        }
-        let Some(session) = tap.session else {
-            return Ok(());
-        };
-        if call.done {
-            return Ok(());
-        }
-        let (manner, server) = (call.manner, call.server);
-        let mut rng = call.rng.clone();
-        let password = call.connect_response[24..40].to_vec();
-        match manner {
-            Manner::Racer => {
-                let frames = [
-                    self.create(1, 1),
-                    request(2, -11),
-                    self.create(3, 1),
-                    self.create(4, 0),
-                ];
-                self.send(conn, &frames, when, taps, net);
-                self.finish(conn);
+            Behaviour::LateWriter => {
+                let timeout = u64::from(session.timeout_ms.unsigned_abs()) * 1_000;
+                cx.queue.after(
+                    timeout + rng.below(cx.settings.tick * 5 / 2),
+                    Event::Rude(conn),
+                );
             }
-            Manner::Silent => {
-                if conn.is_multiple_of(20) {
-                    let frame = self.create(1, 1);
-                    self.send(conn, &[frame], when, taps, net);
-                }
-                self.finish(conn);
-            }
-            Manner::Watcher { storm, is_last } => {
-                self.send(conn, &[exists(1, &watched(storm), true)], when, taps, net);
-                if is_last {
-                    self.later.push((self.tick, conn));
-                }
-                self.finish(conn);
-            }
-            Manner::Hasty(count) => {
-                let frames = (1..=i32::try_from(count).expect("small")).map(|xid| {
-                    if xid % 10 == 0 {
-                        self.create(xid, 1)
-                    } else {
-                        exists(xid, "/", false)
-                    }
-                });
-                let frames: Vec<_> = frames.collect();
-                self.send(conn, &frames, when, taps, net);
-                self.finish(conn);
-            }
-            Manner::Sleeper => {
-                let timeout = u64::from(timeout_of(&call.connect_response)) * 1_000;
-                let silence = timeout + rng.below(self.tick * 5 / 2);
-                self.later.push((silence, conn));
-                self.finish(conn);
-            }
-            Manner::Left => {
+            Behaviour::OldOwner => {
                 let to = (server + 1 + rng.index(self.servers - 1)) % self.servers;
-                let mut password = password;
                 if rng.percent(20) {
-                    password[0] ^= 1;
+                    session.password[rng.pick(&[0, 7, 15])] ^= 1;
                 }
-                self.dial(to, Manner::Taker(conn), Some((session, password)), rng, net);
-                self.finish(conn);
+                session.last_xid = MOVED_XID - 1;
+                self.dial(to, Behaviour::NewOwner(conn), session, rng, cx.net);
             }
-            Manner::Taker(left) => {
-                let frame = self.create(XID_MOVED, 0);
-                self.send(conn, &[frame], when, taps, net);
-                self.finish(conn);
-                if let Some(from) = self.calls.get(&left).map(|call| call.server) {
+            Behaviour::NewOwner(old) => {
+                if let Some(from) = self.clients.get(&old).map(|client| client.server) {
                     self.moves.push(Move {
-                        session,
+                        session: session.id,
                         from,
                         to: server,
-                        shown: XID_MOVED,
+                        shown: MOVED_XID,
                     });
                     for _ in 0..4 {
-                        self.later.push((rng.below(4_000), left));
+                        cx.queue.after(rng.below(4_000), Event::Rude(old));
                     }
                 }
             }
+            Behaviour::WriteAfterClose
+            | Behaviour::Silent
+            | Behaviour::Watcher { .. }
+            | Behaviour::Pipeline(_)
+            | Behaviour::Limit(_) => {}
         }
-        Ok(())
-    }
-
-    fn finish(&mut self, conn: ConnNumber) {
-        self.calls
-            .get_mut(&conn)
-            .expect("it was just looked at")
-            .done = true;
-    }
-
-    fn send(
-        &mut self,
-        conn: ConnNumber,
-        frames: &[Vec<u8>],
-        when: When,
-        taps: &mut [Tap],
-        net: &mut Net,
-    ) {
-        let mut bytes = Vec::new();
-        for frame in frames {
-            push_buffer(&mut bytes, frame);
-        }
-        if let Some(tap) = self.calls.get(&conn).and_then(|call| call.tap) {
-            taps[tap]
-                .up(when, &bytes)
-                .expect("what is sent here is well-formed");
-            net.send(conn, Side::Dialler, bytes);
-        }
-    }
-
-    fn create(&mut self, xid: i32, flags: u32) -> Vec<u8> {
-        self.count += 1;
-        create_at(xid, &format!("/rude-{}", self.count), flags)
     }
 }
 
-/// What the watchers of a storm watch.
-fn watched(storm: u64) -> String {
-    // Now and then a longer name than most.
+impl Behaviour {
+    fn first_requests(self, conn: ConnNumber, settings: &Settings) -> Vec<Message> {
+        let write = |nth: u32, flags| create(&format!("/raw-{conn}-{nth}"), b"raw", flags);
+        match self {
+            Behaviour::WriteAfterClose => vec![
+                write(1, EPHEMERAL),
+                Message::new(opcode::CLOSE_SESSION),
+                write(2, EPHEMERAL),
+                write(3, PERSISTENT),
+            ],
+            Behaviour::Silent if conn.is_multiple_of(20) => vec![write(1, EPHEMERAL)],
+            Behaviour::Watcher { storm, .. } => vec![exists(&storm_path(storm), true)],
+            Behaviour::Pipeline(count) => (1..=count)
+                .map(|nth| {
+                    if nth % 10 == 0 {
+                        write(nth, EPHEMERAL)
+                    } else {
+                        exists("/", false)
+                    }
+                })
+                .collect(),
+            Behaviour::NewOwner(_) => vec![write(1, PERSISTENT)],
+            Behaviour::Limit(test) => test.requests(&format!("/raw-{conn}"), settings),
+            Behaviour::Silent | Behaviour::OldOwner | Behaviour::LateWriter => Vec::new(),
+        }
+    }
+}
+
+/// The znode that the clients of a storm watch. Every other one has a long name.
+fn storm_path(storm: u64) -> String {
     let length = if storm.is_multiple_of(2) { 300 } else { 0 };
     format!("/storm-{storm:0length$}")
 }
 
-fn create_at(xid: i32, path: &str, flags: u32) -> Vec<u8> {
-    let mut frame = request(xid, 1);
-    push_buffer(&mut frame, path.as_bytes());
-    push_buffer(&mut frame, b"rude");
-    frame.extend_from_slice(&1_u32.to_be_bytes());
-    frame.extend_from_slice(&31_u32.to_be_bytes());
-    push_buffer(&mut frame, b"world");
-    push_buffer(&mut frame, b"anyone");
-    frame.extend_from_slice(&flags.to_be_bytes());
-    frame
+fn create(path: &str, data: &[u8], flags: i32) -> Message {
+    Message::new(opcode::CREATE)
+        .text(path)
+        .buffer(data)
+        .acl(&[(perms::ALL, "world", "anyone".to_owned())])
+        .int(flags)
 }
 
-fn exists(xid: i32, path: &str, watch: bool) -> Vec<u8> {
-    let mut frame = request(xid, 3);
-    push_buffer(&mut frame, path.as_bytes());
-    frame.push(u8::from(watch));
-    frame
-}
-
-fn request(xid: i32, opcode: i32) -> Vec<u8> {
-    let mut frame = xid.to_be_bytes().to_vec();
-    frame.extend_from_slice(&opcode.to_be_bytes());
-    frame
-}
-
-fn push_buffer(bytes: &mut Vec<u8>, buffer: &[u8]) {
-    let length = u32::try_from(buffer.len()).expect("small");
-    bytes.extend_from_slice(&length.to_be_bytes());
-    bytes.extend_from_slice(buffer);
-}
-
-/// The session timeout that a connect response grants, in milliseconds.
-fn timeout_of(connect_response: &[u8]) -> u32 {
-    let field = connect_response[8..12].first_chunk().expect("four bytes");
-    u32::from_be_bytes(*field).max(1)
+fn exists(path: &str, watch: bool) -> Message {
+    Message::new(opcode::EXISTS).text(path).flag(watch)
 }

@@ -3,28 +3,23 @@
 //! oracles check their connections like any other, so a probe expects nothing itself.
 
 mod credentials;
-mod message;
 mod requests;
 
 use self::credentials::Step;
-use self::message::Message;
 use self::requests::Requests;
+use super::raw::{Message, RawConnection, Session};
 use crate::environment::Environment;
 use crate::event::Event;
 use crate::host::Context;
 use crate::net::Net;
 use sim_core::internal::{ConnNumber, Micros, Node, Port, Rng, Side, SocketEvent, SocketIo};
 use sim_oracles::collections::SortedMap;
-use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
-use sim_oracles::wire::{FrameKind, Tap};
+use sim_oracles::wire::Tap;
 use sim_script::draws::Stream;
 use sim_script::fault::Fault;
 use sim_script::settings::{Minority, Settings};
 use std::collections::VecDeque;
-
-/// The bytes of a handshake reply that hold the session's password.
-const PASSWORD: std::ops::Range<usize> = 24..40;
 
 /// All probes of a run.
 #[derive(Clone, Debug)]
@@ -43,23 +38,13 @@ struct Probe {
     top: String,
     /// The longest pause between two steps.
     pace: Micros,
+    /// The session to ask for.
     session: Session,
-    tap: Option<usize>,
-    /// The first bytes from the server.
-    handshake: Vec<u8>,
+    connection: Option<RawConnection>,
     steps: VecDeque<Step>,
     /// Bursts of requests after the steps.
     bursts: u64,
     is_pausing: bool,
-}
-
-/// What a probe takes from one connection to the next.
-#[derive(Clone, Debug, Default)]
-struct Session {
-    id: i64,
-    password: [u8; 16],
-    last_seen: i64,
-    xid: i32,
 }
 
 impl Probes {
@@ -89,17 +74,20 @@ impl Probes {
         let pace = rng.log_uniform(200, settings.tick / 2);
         for _ in 0..rng.range(1, 4) {
             let session = Session {
-                xid: rng.pick(&[0, 0, i32::MAX - 10_000]),
+                timeout_ms: 4_000,
+                accepts_read_only: settings.minority == Minority::Readable,
+                last_xid: rng.pick(&[0, 0, i32::MAX - 10_000]),
                 ..Session::default()
             };
             let rng = Rng::new(rng.next_u64(), Stream::Action, 3);
-            self.dial((top.to_owned(), pace), session, rng, settings, net);
+            self.dial(top.to_owned(), pace, session, rng, settings, net);
         }
     }
 
     fn dial(
         &mut self,
-        (top, pace): (String, Micros),
+        top: String,
+        pace: Micros,
         session: Session,
         mut rng: Rng,
         settings: &Settings,
@@ -110,8 +98,7 @@ impl Probes {
             top,
             pace,
             session,
-            tap: None,
-            handshake: Vec::new(),
+            connection: None,
             steps: credentials::draw(&mut rng, settings.policy()),
             bursts: rng.range(2, 14),
             is_pausing: false,
@@ -141,10 +128,18 @@ impl Probes {
         let conn = told.conn;
         let probe = self.open.get_mut(&conn).expect("the caller checked");
         match told.io {
-            SocketIo::Connected => probe.connected(conn, taps, cx),
-            SocketIo::Bytes(bytes) => return probe.received(conn, &bytes, taps, cx),
+            SocketIo::Connected => {
+                probe.connection = Some(RawConnection::open(conn, probe.session.clone(), taps, cx))
+            }
+            SocketIo::Bytes(bytes) => {
+                let connection = probe.connection.as_mut().expect("it is connected");
+                if connection.receive(&bytes, taps, cx)? && !probe.is_pausing {
+                    probe.is_pausing = true;
+                    cx.queue
+                        .after(probe.rng.range(1, probe.pace), Event::Probe(conn));
+                }
+            }
             SocketIo::Closed => {
-                probe.check_answered(taps, cx)?;
                 self.open.remove(&conn);
             }
             SocketIo::Sent(_) | SocketIo::Accepted(_) => {}
@@ -158,92 +153,33 @@ impl Probes {
             return;
         };
         probe.is_pausing = false;
-        let tap = &mut taps[probe.tap.expect("only a connected probe pauses")];
-        let messages = probe.next_messages(tap);
+        let mut connection = probe
+            .connection
+            .take()
+            .expect("only a connected probe pauses");
+        let messages = probe.next_messages(&taps[connection.tap]);
         if !messages.is_empty() {
-            let mut bytes = Vec::new();
-            for message in messages {
-                probe.session.xid += 1;
-                bytes.extend(message.into_frame(probe.session.xid));
-            }
-            return send(conn, bytes, tap, cx);
+            connection.send(messages, taps, cx);
+            probe.connection = Some(connection);
+            return;
         }
         let mut probe = self.open.remove(&conn).expect("it was just found");
         cx.net.close(conn, Side::Dialler);
         // Identities belong to a connection: the session must not take them along.
         if probe.rng.percent(60) {
-            let place = (probe.top, probe.pace);
-            self.dial(place, probe.session, probe.rng, cx.settings, cx.net);
+            self.dial(
+                probe.top,
+                probe.pace,
+                connection.session,
+                probe.rng,
+                cx.settings,
+                cx.net,
+            );
         }
     }
 }
 
 impl Probe {
-    fn connected(&mut self, conn: ConnNumber, taps: &mut Vec<Tap>, cx: &mut Context<'_>) {
-        let server = cx.net.ends(conn).map_or(0, |(_, to, _)| to);
-        let mut tap = Tap::without_manners(cx.settings.clients, server);
-        tap.logins = crate::host::logins(cx.settings, cx.net, conn);
-        let session = &self.session;
-        let handshake = Message::handshake(session.last_seen)
-            .int(4_000)
-            .long(session.id)
-            .buffer(&session.password)
-            .flag(cx.settings.minority == Minority::Readable);
-        send(conn, handshake.into_bare_frame(), &mut tap, cx);
-        self.tap = Some(taps.len());
-        taps.push(tap);
-    }
-
-    fn received(
-        &mut self,
-        conn: ConnNumber,
-        bytes: &[u8],
-        taps: &mut [Tap],
-        cx: &mut Context<'_>,
-    ) -> Result<(), Violation> {
-        let tap = &mut taps[self.tap.expect("bytes come over a connection that is up")];
-        let known = tap.frames.len();
-        if tap
-            .down((cx.trace_hash.events(), cx.queue.now()), bytes)
-            .is_err()
-        {
-            let seen = "a probe received bytes that are not a frame".to_owned();
-            return Err(Rule::ServerFrames.violated(seen).server(tap.server));
-        }
-        if self.handshake.len() < PASSWORD.end {
-            self.handshake.extend_from_slice(bytes);
-        }
-        for frame in &tap.frames[known..] {
-            if let FrameKind::Reply { zxid, .. } = frame.what {
-                self.session.last_seen = self.session.last_seen.max(zxid);
-            }
-        }
-        if let Some(session) = tap.session.filter(|_| tap.is_idle() && !self.is_pausing) {
-            self.session.id = session;
-            let password = &self.handshake[PASSWORD];
-            self.session.password.copy_from_slice(password);
-            self.is_pausing = true;
-            let pause = self.rng.range(1, self.pace);
-            cx.queue.after(pause, Event::Probe(conn));
-        }
-        Ok(())
-    }
-
-    /// The server has closed the connection. A probe sends no pings, so its session expires if a reply never comes.
-    fn check_answered(&self, taps: &[Tap], cx: &Context<'_>) -> Result<(), Violation> {
-        let waits = |tap: &&Tap| tap.session.is_some() && !tap.is_idle();
-        let Some(tap) = self.tap.map(|tap| &taps[tap]).filter(waits) else {
-            return Ok(());
-        };
-        let since = tap.frames.last().map_or(0, |frame| frame.time);
-        let waited = cx.queue.now() - since;
-        if !cx.settings.is_calm() || waited < cx.settings.session_timeout.0 * 3 / 4 {
-            return Ok(());
-        }
-        let seen = format!("a probe had no reply for {} ms", waited / 1_000);
-        Err(Rule::RequestsAnswered.violated(seen).server(tap.server))
-    }
-
     /// What to send without waiting; nothing when the probe is done.
     fn next_messages(&mut self, tap: &Tap) -> Vec<Message> {
         let mut messages = Vec::new();
@@ -267,10 +203,4 @@ impl Probe {
         }
         messages
     }
-}
-
-fn send(conn: ConnNumber, bytes: Vec<u8>, tap: &mut Tap, cx: &mut Context<'_>) {
-    let sent = tap.up((cx.trace_hash.events(), cx.queue.now()), &bytes);
-    sent.expect("probes send well-formed frames");
-    cx.net.send(conn, Side::Dialler, bytes);
 }

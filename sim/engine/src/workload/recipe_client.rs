@@ -9,7 +9,7 @@ mod revocation;
 use self::errand::Errand;
 use self::last_item::LastItem;
 pub(crate) use self::mirror::TREE;
-pub(crate) use self::plays::{COUNTER, GROUP, Mood, Play};
+pub(crate) use self::plays::{COUNTER, GROUP, MEETING, Mood, Play};
 use client_core::{ClientError, ClientRequest, EventKind, Response, Ticket, WatchedEvent};
 use recipes::{
     Addition, Ask, Attendance, Cache, Claim, Consumer, Contender, Delivery, Gate, Input, Lease,
@@ -17,6 +17,7 @@ use recipes::{
 };
 use sim_core::internal::Rng;
 use sim_oracles::collections::SortedMap;
+use sim_oracles::rule::Rule;
 use std::collections::VecDeque;
 use zk_types::{Instant, Zxid};
 
@@ -180,6 +181,9 @@ impl Player {
     }
 
     pub(crate) fn woken(&mut self, ticket: Ticket, event: &WatchedEvent) {
+        if matches!(self.machines[0], Some(Machine::Contender(..))) {
+            Rule::NoHerdEffect.checked();
+        }
         // Once a holder's first node is deleted, a revocation goes to its second node, which the next contender watches.
         let is_revocation =
             self.play == Play::Revocation && event.kind == EventKind::NodeDataChanged;
@@ -189,7 +193,7 @@ impl Player {
             && contender.node() != Some(&event.path)
             && self.asked.contains_key(&ticket)
         {
-            self.disturbance = Some(format!("{:?} of {}", event.kind, event.path));
+            self.disturbance = Some(format!("an event on {}", event.path));
         }
         self.tell(ticket, |ask| Input::Event { ask, event });
     }

@@ -4,9 +4,11 @@ mod outcome;
 
 use crate::ensemble::Ensemble;
 use crate::environment::Phase;
+use crate::host::Host;
 use crate::workload::Workload;
-use crate::workload::recipe_client::{Belief, Condition, Deed, GROUP, Mood, Play, Player};
+use crate::workload::recipe_client::{Belief, Condition, Deed, GROUP, MEETING, Mood, Play, Player};
 use recipes::Claim;
+use replica::Replica;
 use sim_core::internal::Micros;
 use sim_core::internal::Rng;
 use sim_oracles::collections::{SortedMap, SortedSet};
@@ -37,7 +39,9 @@ pub(crate) struct RecipeWorkload {
     /// The nodes of contenders that were asked for the lock.
     revoked: SortedSet<String>,
     /// The nodes of contenders that other clients delete.
-    violation: SortedSet<String>,
+    deleted: SortedSet<String>,
+    /// How many sessions had ended when the double barrier was last unused.
+    sessions_cleared: u64,
     /// How many committed records were searched for expiries.
     records_seen: usize,
 }
@@ -126,7 +130,13 @@ impl Workload {
                 beliefs.retain(|(index, _)| {
                     let player = self.clients[*index].player.as_ref();
                     let node = player.and_then(Player::held_node);
-                    node.is_none_or(|node| !self.recipe_workload.violation.contains(node))
+                    let is_deleted =
+                        node.is_some_and(|node| self.recipe_workload.deleted.contains(node));
+                    if is_deleted {
+                        Rule::MutualExclusion
+                            .excused("because another client deleted the holder's znode");
+                    }
+                    !is_deleted
                 });
                 self.recipe_workload.judge_holders(&beliefs)
             }
@@ -136,7 +146,7 @@ impl Workload {
                 self.watch_barrier(!beliefs.is_empty());
                 Ok(())
             }
-            Play::Meeting => self.judge_meeting(&beliefs),
+            Play::Meeting => self.judge_meeting(&beliefs, ensemble),
             Play::Group | Play::Mirror(_) | Play::Counter(_) => Ok(()),
         }
     }
@@ -157,11 +167,16 @@ impl Workload {
                 continue;
             };
             let mut clients = self.clients.iter();
-            if let Some(client) = clients.find(|client| client.session().0 == expiry.session)
+            if let Some(client) = clients
+                .find(|client| client.session().0 == expiry.session)
+                .inspect(|_| Rule::SessionLease.checked())
                 && let Some(until) = client.certain_until().filter(|until| now < *until)
             {
                 let (name, left) = (client_name(client.index), until.since(now));
-                let seen = format!("the session of {name} expired {left:?} before it could");
+                let seen = format!(
+                    "the session of {name} expired {} ms before the end of its lease",
+                    left.as_millis()
+                );
                 return Err(Rule::SessionLease.violated(seen).client(client.index));
             }
         }
@@ -204,33 +219,66 @@ impl Workload {
         }
     }
 
-    /// A participant whose session ended has a node for a while, and may come again meanwhile. So nothing is judged where
-    /// sessions end.
-    fn judge_meeting(&self, beliefs: &[(usize, Belief)]) -> Result<(), Violation> {
+    /// The znode of an ended session may be counted along with that of its client's next session. The rule applies again once
+    /// those sessions and their znodes are gone.
+    fn judge_meeting(
+        &mut self,
+        beliefs: &[(usize, Belief)],
+        ensemble: &Ensemble,
+    ) -> Result<(), Violation> {
+        let players = || self.clients.iter().flat_map(|client| &client.player);
+        let ended = players().map(Player::sessions).sum();
+        let is_cleared = |replica: &Replica| {
+            replica.applied() == ensemble.oracles.ledger.last()
+                && replica
+                    .tree()
+                    .stat(MEETING)
+                    .is_none_or(|stat| stat.num_children == 0)
+                && replica.sessions().iter().all(|(id, _)| {
+                    self.clients
+                        .iter()
+                        .any(|client| client.can_ask() && client.session() == id)
+                })
+        };
+        if players().all(Player::is_outside)
+            && ensemble
+                .hosts
+                .iter()
+                .filter_map(Host::replica)
+                .any(is_cleared)
+        {
+            self.recipe_workload.sessions_cleared = ended;
+        }
         let Some((inside, _)) = beliefs.first() else {
             return Ok(());
         };
-        let players = || self.clients.iter().flat_map(|client| &client.player);
-        let outside = self.clients.iter().find(|client| {
-            let player = client.player.as_ref();
-            player.is_some_and(Player::is_outside)
-        });
-        match outside {
-            Some(client) if players().all(|player| player.sessions() == 0) => {
-                let (outside, inside) = (client_name(client.index), client_name(*inside));
-                let seen = format!("{inside} is inside, {outside} is not there");
-                Err(Rule::DoubleBarrier.violated(seen).client(client.index))
-            }
-            Some(_) | None => Ok(()),
+        if ended > self.recipe_workload.sessions_cleared {
+            Rule::DoubleBarrier.excused(
+                "because a participant's session has ended since the barrier was last unused",
+            );
+            return Ok(());
         }
+        Rule::DoubleBarrier.checked();
+        let Some(outside) = players().position(Player::is_outside) else {
+            return Ok(());
+        };
+        let seen = format!(
+            "{} is inside the barrier while {} is outside",
+            client_name(*inside),
+            client_name(outside)
+        );
+        Err(Rule::DoubleBarrier.violated(seen).client(outside))
     }
 
     /// What clients still wait for after everything has healed.
-    pub(crate) fn recipes_missing(&self, ensemble: &Ensemble) -> Option<String> {
+    pub(crate) fn recipes_missing(&self, ensemble: &Ensemble) -> Option<Violation> {
         for client in &self.clients {
             let player = client.player.as_ref()?;
+            Rule::RecipeProgress.checked();
             if let Some(what) = player.missing() {
-                return Some(format!("{} {what}", client_name(client.index)));
+                return Some(
+                    Rule::RecipeProgress.violated(format!("{} {what}", client_name(client.index))),
+                );
             }
             if player.play() == Play::Group {
                 let expected = self.clients.iter().filter_map(|member| {
@@ -243,7 +291,9 @@ impl Workload {
                 let known = player.members();
                 if known.as_ref() != Some(&expected) {
                     let who = client_name(client.index);
-                    return Some(format!("{who} sees {known:?} of the members {expected:?}"));
+                    return Some(Rule::RecipeProgress.violated(format!(
+                        "{who} does not see all members of the group with their latest data"
+                    )));
                 }
             }
         }
@@ -252,7 +302,9 @@ impl Workload {
             .put
             .difference(&self.recipe_workload.gone)
             .next();
-        let lost = lost.map(|item| format!("nobody got the item {item}"));
+        let lost = lost.map(|item| {
+            Rule::RecipeProgress.violated(format!("no consumer received the item {item}"))
+        });
         lost.or_else(|| self.difference_from_the_tree(ensemble))
     }
 }
@@ -268,12 +320,13 @@ impl RecipeWorkload {
                 self.gone.insert(data);
             }
             Deed::Passed => {
+                Rule::Barrier.checked();
                 if let Some((_, true)) = self.barred.remove(&client) {
                     return violation(Rule::Barrier, format!("{who} passed"));
                 }
             }
             Deed::Revokes(node) => drop(self.revoked.insert(node)),
-            Deed::Breaks(node) => drop(self.violation.insert(node)),
+            Deed::Breaks(node) => drop(self.deleted.insert(node)),
             Deed::MissedTheLoss => {
                 return violation(
                     Rule::LossNoticed,
@@ -281,6 +334,7 @@ impl RecipeWorkload {
                 );
             }
             Deed::WasRevoked(node) => {
+                Rule::Revocation.checked();
                 if !self.revoked.contains(&node) {
                     return violation(Rule::Revocation, format!("nobody asked {who} for {node}"));
                 }
@@ -292,6 +346,7 @@ impl RecipeWorkload {
                 );
             }
             Deed::Counted(number) => {
+                Rule::CountedOnce.checked();
                 if !self.counted.insert(number) {
                     return violation(Rule::CountedOnce, format!("two additions made {number}"));
                 }
@@ -315,6 +370,9 @@ impl RecipeWorkload {
         });
         let holders: Vec<(usize, Claim, Zxid)> = holders.collect();
         let alone = holders.iter().find(|(_, claim, _)| *claim != Claim::Read);
+        if alone.is_some() {
+            Rule::MutualExclusion.checked();
+        }
         if let Some((one, _, _)) = alone
             && let Some((other, _, _)) = holders.iter().find(|(other, _, _)| other != one)
         {
@@ -322,6 +380,7 @@ impl RecipeWorkload {
             return Err(Rule::MutualExclusion.violated(seen).client(*one));
         }
         for (client, claim, fence) in holders {
+            Rule::Fencing.checked();
             let is_reader = claim == Claim::Read;
             let before = if is_reader {
                 self.fence_alone
@@ -342,6 +401,9 @@ impl RecipeWorkload {
 }
 
 fn judge_leases(beliefs: &[(usize, Belief)], size: usize) -> Result<(), Violation> {
+    if beliefs.len() >= size {
+        Rule::SemaphoreLimit.checked();
+    }
     if let Some((client, _)) = beliefs.get(size) {
         let seen = format!("{} clients have one of {size}", beliefs.len());
         return Err(Rule::SemaphoreLimit.violated(seen).client(*client));
@@ -352,6 +414,7 @@ fn judge_leases(beliefs: &[(usize, Belief)], size: usize) -> Result<(), Violatio
 fn judge_items(beliefs: &[(usize, Belief)]) -> Result<(), Violation> {
     let mut items = SortedMap::new();
     for (client, belief) in beliefs {
+        Rule::SingleConsumer.checked();
         if let Belief::WorksOn(item) = belief
             && let Some(other) = items.insert(item, *client)
         {

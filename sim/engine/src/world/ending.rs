@@ -219,10 +219,9 @@ impl World {
         if self.env.settings.scrub_interval.is_some() {
             check(Rule::ScrubRepair, oracles.unrepaired(hosts))?;
         }
-        check(
-            Rule::RecipeProgress,
-            self.workload.recipes_missing(&self.ensemble),
-        )
+        self.workload
+            .recipes_missing(&self.ensemble)
+            .map_or(Ok(()), Err)
     }
 }
 

@@ -3,22 +3,31 @@
 use super::Oracles;
 use crate::acl::Id;
 use crate::admission::check_admission;
-use crate::closes::judge_closes;
 use crate::history::Writes;
 use crate::history::search::both_agree;
 use crate::model::{CONFIG, QUOTAS};
 use crate::observation::{Client, Server};
 use crate::rule::Rule;
-use crate::sessions::{Homes, Move};
+use crate::sessions::{Homes, Lifetimes, Move, handshakes};
 use crate::timeline::Timeline;
 use crate::violation::Violation;
-use crate::watches::AtEnd;
+use crate::watches::{AtEnd, History};
 use crate::wire::Tap;
-use crate::{history, memory, reaping, resumes, sessions, watches};
+use crate::{history, memory, sessions, syncs, watches};
 use sim_core::internal::Micros;
 use sim_script::names::server_name;
-use sim_script::settings::{Locality, Rollout};
 use zk_types::{ErrorCode, Identity, Zxid};
+
+/// The clients' side of a finished run.
+pub struct RunEnd<'r, C> {
+    pub taps: &'r [Tap],
+    pub clients: &'r [C],
+    pub moves: &'r [Move],
+    /// Whether the ensemble recovered, which it need not after damage beyond the fault budget.
+    pub has_recovered: bool,
+}
+
+const STOPPED: &str = "because the server ended without a quorum, after damage beyond the budget";
 
 impl Oracles {
     /// Why not all servers agree yet.
@@ -34,110 +43,140 @@ impl Oracles {
         None
     }
 
-    /// Checks everything; `held` says how many connections of clients each server has.
-    pub fn verdict<C: Client, S: Server>(
+    /// Checks the complete history, and the final state of servers and clients.
+    pub fn verdict(
         &self,
-        (taps, held): (&[Tap], &[usize]),
-        clients: &[C],
-        moves: &[Move],
-        hosts: &[S],
-        (end, is_healthy): ((Micros, Micros), bool),
+        end: &RunEnd<'_, impl Client>,
+        hosts: &[impl Server],
     ) -> Result<(), Violation> {
-        check_admission(taps, self.throttles.wait_max > 0)?;
+        let (taps, settings) = (end.taps, &self.service.settings);
+        check_admission(taps, settings.throttles.wait_max > 0)?;
         let writes = Writes::collect(taps);
-        let timeline = history::judge(&self.ledger, taps, &writes, self.locality)?;
-        if self.demands_linearizable_reads {
-            history::linearizable::reads_are_linearizable(taps)?;
+        let timeline = history::judge(&self.ledger, taps, &writes, settings.locality)?;
+        if settings.linearizable_reads {
+            let first = if settings.migration.is_some() {
+                self.ledger.cutover + 1
+            } else {
+                0
+            };
+            history::linearizable::reads_are_linearizable(taps, first)?;
         }
         if self.is_sampled() {
             both_agree(&timeline, taps)?;
         }
-        self.confirmations.check_syncs(taps, self.ledger.cutover)?;
-        sessions::judge_moves(&timeline, moves)?;
-        let proposed_at = |zxid| {
-            let index = self.ledger.find(Zxid(zxid))?;
-            let applied = self.ledger.entries()[index].time;
-            let proposed = self.peers.proposed_at(zxid);
-            Some(proposed.map_or(applied, |proposed| proposed.min(applied)))
-        };
-        let terms = (&self.leaders, self.timing.timeout_ms);
-        sessions::judge_expiry(
-            &timeline,
+        syncs::judge(
+            &self.peers.rounds,
             taps,
-            (&writes, &self.evicted),
-            terms,
-            proposed_at,
+            &self.durability.quorums,
+            self.ledger.cutover,
         )?;
-        if self.locality == Locality::Global {
-            // A server that leaves the ensemble sends its clients elsewhere.
-            if !self.durability.quorums.has_changed() && !self.throttles.close_connections() {
-                judge_closes(&timeline, taps, &self.closes, proposed_at)?;
-            }
-            if let (Rollout::Everywhere, has_masters) = self.holding
-                && !self.throttles.close_connections()
-            {
-                self.holds
-                    .check_survival((&timeline, taps), has_masters, proposed_at)?;
-            }
-            if is_healthy {
-                let (timing, terms) = (self.timing, &self.leaders);
-                resumes::judge_refusals(&timeline, taps, terms, timing, proposed_at)?;
+        sessions::judge_moves(&timeline, end.moves)?;
+        self.check_sessions(&timeline, taps, &writes, hosts)?;
+        self.service.check_reaping(&timeline)?;
+        self.service
+            .check_requests_in_progress(&timeline, |zxid| self.first_proposed_at(zxid))?;
+        memory::check_watch_share(taps, settings.memory_share())?;
+        self.check_watches(&timeline, end, hosts)?;
+        for (server, host) in hosts.iter().enumerate() {
+            if !end.has_recovered {
+                Rule::FinalTree.excused(STOPPED);
+            } else if self.divergence.is_wrong(server) {
+                Rule::FinalTree.excused(
+                    "because the server misapplied a write, and no majority can correct it",
+                );
+            } else {
+                same_tree(server, host, &timeline)?;
             }
         }
-        resumes::judge_grants(taps, self.timing)?;
+        Ok(())
+    }
+
+    fn first_applied_at(&self, zxid: u64) -> Option<Micros> {
+        Some(self.ledger.entries()[self.ledger.find(Zxid(zxid))?].time)
+    }
+
+    fn first_proposed_at(&self, zxid: u64) -> Option<Micros> {
+        let applied = self.first_applied_at(zxid)?;
+        Some(
+            self.peers
+                .proposed_at(zxid)
+                .map_or(applied, |proposed| proposed.min(applied)),
+        )
+    }
+
+    fn check_sessions(
+        &self,
+        timeline: &Timeline,
+        taps: &[Tap],
+        writes: &Writes<'_>,
+        hosts: &[impl Server],
+    ) -> Result<(), Violation> {
+        let ms = |time: Micros| i32::try_from(time / 1_000).expect("a timeout is short");
+        let (shortest, longest) = self.service.settings.session_timeout;
+        let bounds_ms = ms(shortest)..=ms(longest);
+        let lifetimes = Lifetimes::new(timeline, writes, &self.evicted, |zxid| {
+            self.first_proposed_at(zxid)
+        })?;
+        lifetimes.check_replies(taps)?;
+        handshakes::judge_grants(taps, &bounds_ms)?;
+        handshakes::judge_refusals(&lifetimes, taps, |zxid| self.first_applied_at(zxid))?;
+        sessions::judge_expiry(&lifetimes, taps, &self.leaders, &bounds_ms)?;
+        self.service.check_expiries(&lifetimes)?;
+        self.service.check_closes(timeline, &lifetimes)?;
         let homes = Homes {
             starts: &self.starts,
             snapshots: &self.peers.snapshots,
-            clock_rates: hosts.iter().map(S::clock_rate).collect(),
+            clock_rates: hosts.iter().map(Server::clock_rate).collect(),
         };
-        sessions::judge_homes(&timeline, taps, &homes)?;
-        // A new leader also gives the previous one time to notice that it was replaced.
-        let led_since = self.leaders.last_key_value().map(|(_, term)| term.since);
-        let outwaited = led_since.zip(self.failover_timeout);
-        let outwaited = outwaited.map_or(0, |(since, timeout)| since + 4 * timeout);
-        let resumed = |(host, (_, stepped)): (&S, &(Micros, Micros))| {
-            host.resumed_at().max(*stepped).max(outwaited)
-        };
-        let resumed: Vec<Micros> = hosts.iter().zip(&self.steps).map(resumed).collect();
-        if is_healthy {
-            let terms = (&self.leaders, &resumed[..]);
-            sessions::judge_silence(&timeline, taps, terms, end)?;
-            reaping::judge_containers(&timeline, terms, end, |zxid| {
-                let index = self.ledger.find(Zxid(zxid))?;
-                Some(self.ledger.entries()[index].time)
-            })?;
-        }
-        let open_tap = |client: &C| client.open_tap().filter(|_| is_healthy);
-        let open: Vec<usize> = clients.iter().filter_map(open_tap).collect();
-        let mut waiting = vec![Vec::new(); hosts.len()];
-        for (number, tap) in taps.iter().enumerate() {
+        sessions::judge_homes(timeline, taps, &homes)
+    }
+
+    fn check_watches<C: Client>(
+        &self,
+        timeline: &Timeline,
+        end: &RunEnd<'_, C>,
+        hosts: &[impl Server],
+    ) -> Result<(), Violation> {
+        let open_tap = |client: &C| client.open_tap().filter(|_| end.has_recovered);
+        let open: Vec<usize> = end.clients.iter().filter_map(open_tap).collect();
+        let (starts, bytes_max) = (
+            self.service.history_starts(),
+            self.service.settings.watch_history_bytes(),
+        );
+        let mut counts = vec![Vec::new(); hosts.len()];
+        for (number, tap) in end.taps.iter().enumerate() {
             let at_end = if open.contains(&number) {
                 AtEnd::Open
             } else {
                 AtEnd::Gone
             };
-            let count = watches::judge(&timeline, tap, at_end)?;
+            let start = tap.conn.and_then(|conn| starts.get(&conn));
+            let count = watches::judge(
+                timeline,
+                tap,
+                at_end,
+                start.map(|&start| History { start, bytes_max }),
+            )?;
             if at_end == AtEnd::Open {
-                waiting[tap.server].push(count);
+                counts[tap.server].push(count);
             }
         }
-        for client in clients {
+        for client in end.clients {
             client
                 .watches()
-                .judge(&timeline, open_tap(client).is_some())?;
+                .judge(timeline, open_tap(client).is_some())?;
             if let (Some(_), Some(members)) = (open_tap(client), timeline.last.node(CONFIG)) {
                 client.knows_the_members(members.mzxid)?;
             }
         }
-        for (server, host) in hosts.iter().enumerate().filter(|_| is_healthy) {
-            if !self.divergence.is_wrong(server) {
-                same_tree(server, host, &timeline)?;
-            }
-            // The server cannot know that a connection ended in silence.
-            let knows_all = held[server] == waiting[server].len();
-            if let Some(observed) = host.observe().filter(|_| knows_all) {
-                let has = observed.watches;
-                watches::none_is_left_over(server, has, &waiting[server])?;
+        for (server, host) in hosts.iter().enumerate() {
+            if !end.has_recovered {
+                Rule::NoWatchLeak.excused(STOPPED);
+            } else if self.service.open_connections(server) != counts[server].len() {
+                Rule::NoWatchLeak
+                    .excused("because the server has not noticed that a connection is gone");
+            } else if let Some(observed) = host.observe() {
+                watches::none_is_left_over(server, observed.watches, &counts[server])?;
             }
         }
         Ok(())
@@ -147,7 +186,7 @@ impl Oracles {
     fn is_sampled(&self) -> bool {
         let last = self.ledger.entries().last();
         let chance = last.map_or(1, |entry| entry.record.chain.0);
-        self.locality == Locality::Global && chance.is_multiple_of(100)
+        chance.is_multiple_of(100)
     }
 }
 
@@ -156,6 +195,7 @@ fn same_tree(server: usize, host: &impl Server, timeline: &Timeline) -> Result<(
     let Some(observed) = host.observe() else {
         return Ok(());
     };
+    Rule::FinalTree.checked();
     let tree = observed.tree;
     let violation = |seen: String| {
         let seen = format!("{} {seen}", server_name(server));

@@ -98,7 +98,7 @@ fn multi_matches(
 }
 
 /// The error of a reply, or of the first failed part of a multi; 0 for a success.
-pub(super) fn failure(request: &Request, error: i32, body: &[u8]) -> i32 {
+pub(crate) fn failure(request: &Request, error: i32, body: &[u8]) -> i32 {
     if error != 0 || !matches!(request, Request::Multi(_)) {
         return error;
     }

@@ -9,8 +9,8 @@ use sim_script::names::zxid_name;
 use std::collections::VecDeque;
 
 /// A read shows a state at least as new as any that a client was shown before the read was sent. H4 checks that the
-/// reply matches the state of its zxid.
-pub fn reads_are_linearizable(taps: &[Tap]) -> Result<(), Violation> {
+/// reply matches the state of its zxid. States before `first` belong to the old ensemble of a migration.
+pub fn reads_are_linearizable(taps: &[Tap], first: u64) -> Result<(), Violation> {
     let mut unanswered = vec![VecDeque::new(); taps.len()];
     // Frames with the same place in the order of events are concurrent.
     let (mut now, mut shown, mut shown_before) = (0, 0, 0);
@@ -29,7 +29,16 @@ pub fn reads_are_linearizable(taps: &[Tap]) -> Result<(), Violation> {
         {
             let zxid = zxid.cast_unsigned();
             shown = shown.max(zxid);
-            if zxid < floor && is_read(request) && error != code::THROTTLED {
+            if !is_read(request) || error == code::THROTTLED {
+                continue;
+            }
+            if zxid < first {
+                Rule::LinearizableReads
+                    .excused("because Apache answers a sync without asking a quorum");
+                continue;
+            }
+            Rule::LinearizableReads.checked();
+            if zxid < floor {
                 let seen = format!(
                     "{} showed {}, but a client had seen {} before it was sent",
                     request.words(),

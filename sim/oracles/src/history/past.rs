@@ -37,7 +37,7 @@ pub(super) fn in_order(taps: &[Tap]) -> impl Iterator<Item = (usize, usize)> {
 /// A request makes at most one transaction.
 pub(super) fn at_most_once(timeline: &Timeline, writes: &Writes<'_>) -> Result<(), Violation> {
     let mut sessions: SortedMap<i64, Vec<(i32, u64)>> = SortedMap::new();
-    for entry in timeline.moments.iter().filter_map(|m| m.entry.as_ref()) {
+    for entry in timeline.entries() {
         let names = sessions.entry(entry.session).or_default();
         names.push((entry.cxid, entry.zxid));
     }
@@ -45,6 +45,9 @@ pub(super) fn at_most_once(timeline: &Timeline, writes: &Writes<'_>) -> Result<(
         // Sorted already, unless somebody began to count again.
         collections::sort(names);
         for same in names.chunk_by(|one, other| one.0 == other.0) {
+            if same[0].0 != 0 {
+                Rule::AtMostOnce.checked();
+            }
             if same.len() == 1 {
                 continue;
             }
@@ -91,6 +94,9 @@ pub(super) fn writes_keep_their_order(
             let Some(&zxid) = done.get(&(session, xid)).filter(|_| is_unique()) else {
                 continue;
             };
+            if *latest > 0 {
+                Rule::WriteOrder.checked();
+            }
             if zxid < *latest {
                 let seen = format!(
                     "request {xid} of session {session:#x} took effect at {}, and an earlier one at {}",
@@ -118,6 +124,7 @@ pub(super) fn failed_writes_change_nothing(
         for exchange in tap.exchanges().filter(|it| it.request.is_write()) {
             let error = failure(exchange.request, exchange.error, exchange.body);
             if error != 0 && writes.of(session, exchange.xid).len() == 1 {
+                Rule::FailedWrite.checked();
                 failed.insert((session, exchange.xid), (tap, exchange.request, error));
             }
         }
@@ -140,7 +147,7 @@ pub(super) fn failed_writes_change_nothing(
 /// A client that lost a connection looks for the outcome of its writes, and must find the writes that took effect.
 pub(super) fn own_writes_are_seen(timeline: &Timeline, taps: &[Tap]) -> Result<(), Violation> {
     let mut done: SortedMap<i64, SortedMap<i32, u64>> = SortedMap::new();
-    for entry in timeline.moments.iter().filter_map(|m| m.entry.as_ref()) {
+    for entry in timeline.entries() {
         let of_session = done.entry(entry.session).or_default();
         of_session.insert(entry.cxid, entry.zxid);
     }
@@ -156,6 +163,8 @@ pub(super) fn own_writes_are_seen(timeline: &Timeline, taps: &[Tap]) -> Result<(
         };
         let asked = asked.entry(session).or_default();
         if let Some((xid, shown)) = first_read(tap)
+            .filter(|_| *asked > 0)
+            .inspect(|_| Rule::ReadYourWrites.checked())
             && shown < *asked
         {
             let seen = format!(
@@ -250,6 +259,9 @@ impl Past {
             .remembered
             .get(&session)
             .filter(|_| tap.is_well_behaved);
+        if remembered.is_some() {
+            Rule::LastZxidReported.checked();
+        }
         let Some(remembered) = remembered.filter(|remembered| **remembered > last_seen) else {
             return Ok(());
         };

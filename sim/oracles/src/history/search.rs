@@ -14,6 +14,7 @@ use crate::timeline::Timeline;
 use crate::txn::Change;
 use crate::violation::Violation;
 use crate::wire::{FrameKind, Request, Tap};
+use sim_script::settings::Locality;
 use std::collections::VecDeque;
 
 /// The greatest number of operations in a search; an operation takes one bit.
@@ -43,30 +44,36 @@ pub enum Found {
     GaveUp,
 }
 
-/// Holds the verdict of the check, which was that nothing is wrong, against the search.
-///
-/// The search knows what clients asked for and no more, so it skips runs in which a server has deleted something by
-/// itself, or the outcome of a request depends on zxids, quotas or memory.
-pub fn both_agree(timeline: &Timeline, taps: &[Tap]) -> Result<(), Violation> {
-    let mut changes = timeline
-        .moments
-        .iter()
-        .filter_map(|moment| moment.entry.as_ref());
-    if changes.any(|entry| entry.is_restore() || matches!(entry.change, Change::Reap { .. })) {
-        return Ok(());
-    }
+/// Whether the search can model a history. It knows only the clients' requests: not deletions by the leader, restores, or
+/// outcomes that depend on zxids, quotas, memory or local sessions.
+fn is_searchable(timeline: &Timeline, taps: &[Tap]) -> bool {
     let needs_more = |tap: &Tap| {
         let caller = tap.logins.caller(tap.frames.len());
         caller.knows_keeper || caller.policy.enforces_quotas
     };
-    if timeline.data_limits.is_some()
-        || taps.iter().any(needs_more)
-        || search(timeline, taps) != Found::None
-    {
-        return Ok(());
+    timeline.locality == Locality::Global
+        && timeline.data_limits.is_none()
+        && !taps.iter().any(needs_more)
+        && !timeline
+            .entries()
+            .any(|entry| entry.is_restore() || matches!(entry.change, Change::Reap { .. }))
+}
+
+/// Confirms by a search that a history which passed the zxid-based check is linearizable.
+pub fn both_agree(timeline: &Timeline, taps: &[Tap]) -> Result<(), Violation> {
+    let rule = Rule::IndependentSearch;
+    match is_searchable(timeline, taps).then(|| search(timeline, taps)) {
+        None => rule
+            .excused("because the sampled history has operations that the search does not model"),
+        Some(Found::GaveUp) => {
+            rule.excused("because the sampled history has too many possible orders")
+        }
+        Some(Found::AnOrder) => rule.checked(),
+        Some(Found::None) => {
+            return Err(rule.violated("no order of the first operations explains their replies"));
+        }
     }
-    let seen = "no order of the first operations explains their answers".to_owned();
-    Err(Rule::IndependentSearch.violated(seen))
+    Ok(())
 }
 
 /// Searches for an order of the first operations that explains their answers.

@@ -7,6 +7,7 @@ use crate::keeper::KeeperWrite;
 use crate::model::quota::Usage;
 use crate::txn::{Change, Created, Mortality};
 use crate::wire::Request;
+use sim_script::policy::DATA_REPLY_BYTES;
 use smol_str::{SmolStr, format_smolstr};
 use std::rc::Rc;
 
@@ -185,8 +186,9 @@ impl Scratch<'_> {
             }
             Some(_) => return Err(code::NODE_EXISTS),
             None if above.owner != 0 => return Err(code::NO_CHILDREN_FOR_EPHEMERALS),
-            None => self.check_quota(&path, [1, quota::length(data.as_ref())])?,
+            None => self.check_size(data.as_ref())?,
         }
+        self.check_quota(&path, [1, quota::length(data.as_ref())])?;
         let above = above.with_another(zxid);
         let created = Created {
             path: path.clone(),
@@ -205,6 +207,7 @@ impl Scratch<'_> {
 
     fn set_data(&mut self, path: &str, data: Option<&Rc<[u8]>>, version: i32) -> Outcome {
         let node = self.permitted(perms::WRITE, valid(path)?)?;
+        self.check_size(data)?;
         let growth = quota::length(data) - quota::length(node.data.as_ref());
         self.check_quota(path, [0, growth])?;
         check_version(version, node.version)?;
@@ -307,6 +310,15 @@ impl Scratch<'_> {
             }
         }
         Ok((Change::Multi(changes), Answer::Multi(answers)))
+    }
+
+    fn check_size(&self, data: Option<&Rc<[u8]>>) -> Result<(), i32> {
+        match (data, self.writer.caller.policy.frame_bytes_max) {
+            (Some(data), Some(limit)) if data.len() + DATA_REPLY_BYTES > limit => {
+                Err(code::BAD_ARGUMENTS)
+            }
+            _ => Ok(()),
+        }
     }
 
     fn check_quota(&self, path: &str, change: Usage) -> Result<(), i32> {

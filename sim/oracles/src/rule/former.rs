@@ -4,6 +4,9 @@ use super::Rule;
 
 /// The text before the colon, for checks that had another id or none.
 pub(super) const FORMER_TITLES: &[(&str, Rule)] = &[
+    ("E6 served", Rule::CloseCause),
+    ("H1 source", Rule::FaithfulResult),
+    ("L4 answered", Rule::NoHang),
     ("S8 own zxid", Rule::ValidTransaction),
     ("S33 member", Rule::Abstention),
     ("S33 vote", Rule::Abstention),

@@ -344,8 +344,8 @@ rules! {
             "without faults, no session expires while its client keeps it alive"
             "every expiry that a client sees";
         ContainerDeleted G21 History "container deleted"
-            "a used, empty container is deleted"
-            "the end: every remaining container";
+            "an emptied container or an expired TTL znode is deleted at the leader's next scan"
+            "every such znode, between two idle moments";
         MembersLearned G22 History "members learned"
             "a client that follows the membership learns the latest one"
             "the end: every client that is served";
@@ -370,6 +370,9 @@ rules! {
         FaithfulResult G29 History "faithful result"
             "a client returns the server's answer to its caller"
             "every completion";
+        LossCause G30 History "loss cause"
+            "a client reports a lost connection only after a close, a change of its servers, or silence for two thirds of its timeout"
+            "every `ConnectionLoss`, and every established connection that a client drops";
     }
     Histories {
         IndependentSearch H0 History "independent search"
@@ -388,7 +391,7 @@ rules! {
             "a read matches the model at its reply's zxid"
             "every read, also of ACLs, many nodes, subtrees and pages";
         ReadCommitted H5 History "read committed"
-            "no reply carries an uncommitted zxid"
+            "a reply carries a committed zxid, unless it is about authentication or an unknown opcode"
             "every reply";
         SyncBarrier H6 History "sync barrier"
             "a read after a sync sees every write finished before"
@@ -413,7 +416,7 @@ rules! {
             "every write that changed something";
         LinearizableReads H16 History "linearizable reads"
             "with `vivarium.linearizableReads`, a read sees every state that any client was shown before it was sent"
-            "every read of such a run, except in a migration";
+            "every read of such a run";
     }
     Watches {
         EventBeforeReply W1 History "event before reply"
@@ -438,22 +441,22 @@ rules! {
             "a read and its watch registration are atomic"
             "every registration";
         WatchReplay W11 History "watch replay"
-            "a resumed persistent watch gets every missed event in order, or the latest ones and a gap"
+            "a resumed persistent watch gets every missed event in order, or the latest ones and a gap if they exceed the history"
             "every setWatches with a persistent watch";
     }
     Sessions {
         NoEarlyExpiry E3 History "no early expiry"
             "no session expires early"
-            "every expiry";
+            "every expiry, against the election and the requests to any server";
         SilentSession E4 History "silent session"
-            "a silent session expires"
-            "every session that is open at the end";
+            "a silent session expires within 1.5 ticks of its timeout"
+            "while all serving servers have an idle moment in every tick; local sessions by their connections";
         LocalSession E5 History "local session"
             "a local session stays on its server"
             "every session";
         MovedSession E6 History "moved session"
             "a session that moved is served only by its new server"
-            "every session that a misbehaving client moves; every connection that a serving server closes";
+            "every session that a misbehaving client moves";
         NoWriteAfterClose E7 History "no write after close"
             "nothing is written after a session's end"
             "every transaction";
@@ -468,19 +471,54 @@ rules! {
             "every resumed session; misbehaving clients change one byte";
         SessionResumed E11 History "session resumed"
             "a client can resume a session that is still open"
-            "every rejection once the last leader is stable";
+            "every handshake that resumes a global session";
         LastZxidReported E12 History "last zxid reported"
             "a client reports its last zxid when it reconnects"
             "every handshake that resumes a session";
         LeaderlessSilence E13 History "leaderless silence"
             "a server without a leader answers nothing, except to read-only sessions"
-            "everything sent to a client; not in `migration` runs";
+            "everything sent to a client";
         BoundedHold E14 History "bounded hold"
             "a connection is held for at most a third of its timeout, and two thirds after the leader's last confirmation"
-            "every step of a server without a leader";
+            "every step of a server without a leader; a handshake may wait for 0.5 s";
         ConnectionSurvives E15 History "connection survives"
             "a short election closes no connection whose outcome can be known"
-            "every connection closed since a leader was lost, where all servers hold connections; the server's own word counts for snapshots, stalled disks and confirmations";
+            "every held connection that is closed; the server's own report counts for snapshots, stalled disks and confirmations";
+        SessionError E16 History "session error"
+            "a reply says that a session has expired, closed or moved only if it has"
+            "every such reply";
+        ExpiryGrace E17 History "expiry grace"
+            "a new leader expires none of its predecessor's sessions for four failover timeouts"
+            "every expiry of a session with a shorter timeout";
+    }
+    Connections {
+        NoHang C1 Liveness "no hang"
+            "once a server, its leader and a quorum are idle, it has answered every request and handshake, or closed the connection"
+            "every idle moment; a read-only server has one tick";
+        CloseCause C2 History "close cause"
+            "a server closes a connection only for a documented reason, and not before its wait is over"
+            "every close";
+        ConnectionLimit C3 History "connection limit"
+            "connections beyond `maxClientCnxns` or `maxCnxns` are not served, and are closed after 100 ms"
+            "every connection over a limit";
+        HandshakeTimeout C4 History "handshake timeout"
+            "a connection without a handshake is closed on time"
+            "every step of a server with such a connection";
+        FrameLimit C5 History "frame limit"
+            "a request of `jute.maxbuffer` bytes is accepted, and no longer one"
+            "every frame at or over the limit; a missing close is reported as C1";
+        SessionRate C6 History "session rate"
+            "a server answers no more handshakes than its token bucket allows"
+            "every handshake while tokens are short";
+        RequestLimit C7 History "request limit"
+            "the writes in progress stay within the request throttle, `globalOutstandingLimit` and `largeRequestMaxBytes`"
+            "at the end: writes between their proposal and their reply";
+        MemoryShare C8 History "memory share"
+            "watches and incomplete requests stay within their shares of the memory limit, and small watches are not refused"
+            "runs in which misbehaving clients fill a share";
+        ReadOnlyMode C9 History "read-only mode"
+            "read-only mode begins after its delay, serves only clients that ask for it, and rejects writes and syncs"
+            "every read-only session, and each of its writes";
     }
     Access {
         Credentials A1 History "credentials"
@@ -496,7 +534,7 @@ rules! {
             "a server rejects a peer that has not authenticated"
             "every intruder on a peer port, where authentication is required";
         Throttle A5 History "throttle"
-            "a throttle drops only requests that a client can repeat, and only if configured"
+            "a throttle drops only requests that a client can repeat, and only after the configured wait"
             "every reply of a throttle";
         MemoryLimit A8 History "memory limit"
             "no write grows the data beyond the memory limit, nothing else is refused by it, and the leader applies the smallest voter's"
@@ -560,7 +598,7 @@ rules! {
             "every client that passes";
         DoubleBarrier R8 Safety "double barrier"
             "all enter a double barrier together, and leave together"
-            "every step, as R1, in runs in which no session has ended";
+            "every step, as R1";
         CountedOnce R9 Safety "counted once"
             "each addition to a counter counts once"
             "every sum: no two are equal, and none is above the number of additions";

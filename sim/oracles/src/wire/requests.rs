@@ -167,7 +167,7 @@ impl Request {
             Request::SetWatches(_) => "setWatches".to_owned(),
             Request::AddWatch { path, .. } => format!("addWatch {path}"),
             Request::CloseSession => "closeSession".to_owned(),
-            Request::SetAcl { path, acl, .. } => format!("setACL {path} to {acl:?}"),
+            Request::SetAcl { path, acl, .. } => format!("setACL {path} to {acl}"),
             Request::Keeper(write) => write.words(),
             Request::Login(login) => match &**login {
                 Login::Packet { scheme, .. } => format!("addauth {scheme}"),

@@ -16,6 +16,19 @@ impl Settings {
         self.memory_limits = (0..self.servers).map(limit).collect();
     }
 
+    /// The share of watches, and that of incomplete requests. Servers size both for a limit of at least 64 MiB.
+    pub fn memory_share(&self) -> Option<usize> {
+        usize::try_from(*self.memory_limits.iter().max()?.max(&(64 << 20)) / 16).ok()
+    }
+
+    pub fn reaper_interval(&self) -> u64 {
+        self.tick * 2
+    }
+
+    pub fn watch_history_bytes(&self) -> usize {
+        64 * self.snapshot_txns as usize
+    }
+
     /// The size to which a server lets the data grow.
     pub fn data_limit(&self, server: usize) -> Option<usize> {
         usize::try_from(self.memory_limits.get(server)? / 20 * 7).ok()

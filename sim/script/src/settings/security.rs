@@ -21,14 +21,14 @@ pub struct Throttles {
     pub drops_connects: bool,
     /// Connections from one address; 0 for no limit.
     pub per_ip_max: u32,
+    /// Connections in total; 0 for no limit.
+    pub connections_max: u32,
+    /// `None` for the default of ten seconds.
+    pub handshake_timeout: Option<Micros>,
 }
 
-impl Throttles {
-    /// Whether a server may close the connection of a live session.
-    pub fn close_connections(self) -> bool {
-        self.closes_stale || self.large_bytes_max > 0
-    }
-}
+/// The `largeRequestThreshold` of runs with a limit on large requests.
+pub const LARGE_REQUEST_BYTES: usize = 500;
 
 /// The chroot of some clients. The node always exists, so these clients can always work.
 const CHROOT: &str = "/zookeeper";
@@ -45,8 +45,13 @@ impl Settings {
             required: Some(required)
                 .filter(|_| self.demands_proof)
                 .unwrap_or_default(),
+            frame_bytes_max: Some(self.frame_bytes_max),
             ..self.policy
         }
+    }
+
+    pub fn handshake_timeout(&self) -> Micros {
+        self.throttles.handshake_timeout.unwrap_or(10_000_000)
     }
 
     /// The chroot of a client, or an empty string.
@@ -88,12 +93,20 @@ impl Settings {
             strips_realm: rng.percent(40),
             skips_acls: rng.percent(4),
             enforces_quotas: rng.percent(50),
+            frame_bytes_max: None,
         };
     }
 
     pub(super) fn add_throttles(&mut self, seed: u64) {
         let rng = &mut Apart::Throttles.rng(seed);
-        if !rng.percent(15) {
+        if !self.faults.is_empty() && rng.percent(40) {
+            self.throttles.handshake_timeout = Some(self.tick * rng.range(1, 4));
+        }
+        if rng.percent(40) {
+            // Above the ordinary clients' longest request, and cheap to reach.
+            self.frame_bytes_max = (16 << 10) + rng.index(4 << 10);
+        }
+        if !rng.percent(25) {
             return;
         }
         if rng.percent(70) {
@@ -106,10 +119,14 @@ impl Settings {
         }
         if rng.percent(40) {
             self.connects_max = rng.range(1, 4);
-            self.throttles.drops_connects = true;
+            self.throttles.drops_connects = rng.percent(50);
         }
         if rng.percent(50) {
             self.throttles.per_ip_max = rng.pick(&[2, 3, 8]);
+        }
+        if rng.percent(40) {
+            self.throttles.connections_max =
+                u32::try_from(self.clients + 1 + rng.index(4)).expect("few clients");
         }
     }
 }

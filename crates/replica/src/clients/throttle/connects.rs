@@ -43,7 +43,7 @@ impl Bucket {
         }
         match self.tokens.checked_sub(tokens) {
             Some(left) => {
-                self.tokens = left;
+                self.tokens = zk_types::mutant!("tokens-not-taken", left, self.tokens);
                 true
             }
             None => false,

@@ -18,7 +18,9 @@ impl Reads<'_, '_> {
         paths: impl Iterator<Item = &'p str> + Clone,
     ) -> Answer {
         let (used, max) = (self.watches.memory_bytes(), self.budget.watches());
-        if used + bytes_of(paths.clone()) <= max / 2 {
+        if used + bytes_of(paths.clone())
+            <= zk_types::mutant!("watches-use-the-reserve", max / 2, max)
+        {
             return Ok(());
         }
         let new = paths.filter(|path| !self.watches.contains(self.conn, path, RemoveKind::Any));

@@ -2,12 +2,12 @@
 
 use super::{ClientEvent, SimClient};
 use crate::host::Context;
-use client_core::{ClientError, ClientRequest, ConnectionState, End, Output, Response, Ticket};
-use sim_core::internal::{Domain, Port, Side};
+use client_core::{ClientError, ConnectionState, End, Loss, Output, Response, Ticket};
+use sim_core::internal::{Domain, Micros, Port, Side};
 use sim_oracles::clients::{Record, Watched};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
-use sim_oracles::wire::Tap;
+use sim_oracles::wire::{FrameKind, Tap};
 use sim_trace::trace::Kind;
 use zk_types::{ErrorCode, Zxid};
 
@@ -19,6 +19,7 @@ impl SimClient {
         cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
         let now = cx.queue.now();
+        let tap_before = self.tap;
         while let Some(output) = self.machine.poll_output() {
             match output {
                 Output::Connect { server } => {
@@ -35,6 +36,7 @@ impl SimClient {
                     cx.trace_hash.push(now, 41, self.entity(), &bytes);
                     let when = (cx.trace_hash.events(), now);
                     let tap = self.tap.expect("clients send over a connection that is up");
+                    Rule::ClientFrames.checked();
                     if taps[tap].up(when, &bytes).is_err() {
                         let seen = format!("{} sends bytes that are no frame", self.name());
                         return Err(Rule::ClientFrames.violated(seen).client(self.index));
@@ -67,13 +69,24 @@ impl SimClient {
                         let zxid = zxid.map(|zxid| zxid.0);
                         recorder.settled(self.node, ticket.0, zxid, &outcome(&result));
                     });
+                    Rule::SingleCompletion.checked();
+                    if let Err(ClientError::ConnectionLoss) = result {
+                        Rule::LossCause.checked();
+                        if self.is_up {
+                            let seen = format!(
+                                "{} reported ConnectionLoss, but is still connected",
+                                self.name()
+                            );
+                            return Err(Rule::LossCause.violated(seen).client(self.index));
+                        }
+                    }
                     let request = self.asked.remove(&ticket).ok_or_else(|| {
-                        let seen = format!("{} settles {ticket:?} again", self.name());
+                        let seen = format!("{} completed request {} twice", self.name(), ticket.0);
                         Rule::SingleCompletion.violated(seen).client(self.index)
                     })?;
                     self.answered += u64::from(zxid.is_some());
                     if let Some(zxid) = zxid {
-                        self.claim(zxid.0, &request, taps)?;
+                        self.claim(zxid.0, taps)?;
                     }
                     let record = Record {
                         order,
@@ -133,7 +146,10 @@ impl SimClient {
                 }
                 Output::State(state) => self.state(state, cx)?,
                 Output::ConnectionLost { server, loss } => {
-                    let words = format!("lost s{}: {loss:?}", server + 1);
+                    if let Some(tap) = tap_before {
+                        check_loss(&taps[tap], loss, now)?;
+                    }
+                    let words = format!("lost s{}: {}", server + 1, describe_loss(loss));
                     cx.notes.tell(Kind::Session, now, self.name(), words);
                 }
             }
@@ -143,13 +159,14 @@ impl SimClient {
     }
 
     /// An answer that a user is told is the next one that came over the wire.
-    fn claim(&self, zxid: u64, request: &ClientRequest, taps: &mut [Tap]) -> Result<(), Violation> {
+    fn claim(&self, zxid: u64, taps: &mut [Tap]) -> Result<(), Violation> {
+        Rule::FaithfulResult.checked();
         let came = self.tap.and_then(|tap| taps[tap].unclaimed.pop_front());
         if came.map(i64::cast_unsigned) == Some(zxid) {
             return Ok(());
         }
         let seen = format!(
-            "{} told of {request:?} at {zxid:#x}, {came:x?} came",
+            "{} returned a result at {zxid:#x} that is not the next reply",
             self.name()
         );
         Err(Rule::FaithfulResult.violated(seen).client(self.index))
@@ -159,7 +176,11 @@ impl SimClient {
     pub(super) fn nothing_is_withheld(&self, tap: Option<&Tap>) -> Result<(), Violation> {
         match tap {
             Some(tap) if !tap.unclaimed.is_empty() => {
-                let seen = format!("{} told nobody of {:x?}", self.name(), tap.unclaimed);
+                let seen = format!(
+                    "{} did not return {} replies to its caller",
+                    self.name(),
+                    tap.unclaimed.len()
+                );
                 Err(Rule::FaithfulResult.violated(seen).client(self.index))
             }
             Some(_) | None => Ok(()),
@@ -171,10 +192,15 @@ impl SimClient {
         let now = cx.queue.now();
         cx.trace_hash
             .push(now, 44, self.entity(), format!("{state:?}").as_bytes());
-        let words = format!("is {state:?}");
+        let words = describe_state(state).to_owned();
         cx.notes.tell(Kind::Session, now, self.name(), words);
         match state {
-            ConnectionState::Connected => self.watches.connected(),
+            ConnectionState::Connected => {
+                if cx.settings.is_calm() {
+                    Rule::SessionKept.checked();
+                }
+                self.watches.connected();
+            }
             ConnectionState::Connecting | ConnectionState::ConnectedReadOnly => {}
             ConnectionState::Over(end) => {
                 self.is_over = true;
@@ -183,9 +209,16 @@ impl SimClient {
                 }
                 let key = (self.entity(), self.generation);
                 self.think(Domain::Reconnect, key, ClientEvent::NewSession, cx);
-                // A program may have left its client only a server that has yet to start, and an operator may evict it.
-                let may_end = cx.settings.roaming > 0 || cx.settings.is_watched;
-                if end == End::Expired && cx.settings.is_calm() && !may_end {
+                if end != End::Expired || !cx.settings.is_calm() {
+                    return Ok(());
+                }
+                if self.has_roamed {
+                    Rule::SessionKept.excused(
+                        "because the client may have been left with servers that had yet to start",
+                    );
+                } else if cx.oracles.evicted.contains(&self.session().0) {
+                    Rule::SessionKept.excused("because an operator evicted the session");
+                } else {
                     let seen = format!("the session of {} expired", self.name());
                     return Err(Rule::SessionKept.violated(seen).client(self.index));
                 }
@@ -214,5 +247,53 @@ fn outcome(result: &Result<Response, ClientError>) -> String {
     match result {
         Ok(_) => "ok".to_owned(),
         Err(error) => error.to_string(),
+    }
+}
+
+/// A client has dropped a connection by its own decision.
+fn check_loss(tap: &Tap, loss: Loss, now: Micros) -> Result<(), Violation> {
+    let Some(FrameKind::Connected { timeout_ms, .. }) = tap.frames.get(1).map(|frame| &frame.what)
+    else {
+        return Ok(());
+    };
+    let last_received = tap
+        .frames
+        .iter()
+        .rfind(|frame| frame.what.request().is_none());
+    let silence_ms = last_received.map_or(0, |frame| now - frame.time) / 1_000;
+    Rule::LossCause.checked();
+    if loss == Loss::Closed
+        || loss != Loss::Protocol && silence_ms + 1 >= u64::from(timeout_ms.unsigned_abs()) * 2 / 3
+    {
+        return Ok(());
+    }
+    let seen = format!(
+        "a client with a timeout of {timeout_ms} ms disconnected {silence_ms} ms after a valid frame: {}",
+        describe_loss(loss)
+    );
+    Err(Rule::LossCause
+        .violated(seen)
+        .client(tap.client)
+        .server(tap.server))
+}
+
+fn describe_loss(loss: Loss) -> &'static str {
+    match loss {
+        Loss::ConnectFailed => "cannot connect",
+        Loss::HandshakeTimeout => "handshake timeout",
+        Loss::Closed => "connection closed",
+        Loss::ReadTimeout => "read timeout",
+        Loss::Protocol => "protocol error",
+    }
+}
+
+fn describe_state(state: ConnectionState) -> &'static str {
+    match state {
+        ConnectionState::Connecting => "is connecting",
+        ConnectionState::Connected => "is connected",
+        ConnectionState::ConnectedReadOnly => "is connected read-only",
+        ConnectionState::Over(End::Expired) => "has an expired session",
+        ConnectionState::Over(End::Closed) => "has closed its session",
+        ConnectionState::Over(_) => "was rejected",
     }
 }

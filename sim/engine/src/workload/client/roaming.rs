@@ -29,6 +29,7 @@ impl SimClient {
         let all = all_servers(cx);
         let chosen = cx.noise.range_or(Domain::Roster, key, 1, all, all);
         self.roams = true;
+        self.has_roamed = true;
         self.use_servers(chosen, taps, cx)
     }
 
@@ -74,6 +75,9 @@ impl SimClient {
 
     /// A client that follows the members, and is served at the quiet end of a world, has read the last ones.
     pub(crate) fn knows_the_members(&self, version: u64) -> Result<(), Violation> {
+        if self.members_read.is_some() && version > 0 {
+            Rule::MembersLearned.checked();
+        }
         match self.members_read {
             Some(read) if read < version => {
                 let (read, version) = (zxid_name(read), zxid_name(version));
@@ -101,6 +105,7 @@ impl SimClient {
             },
         )?;
         self.outputs(taps, cx)?;
+        Rule::ServerList.checked();
         match self.machine.server() {
             Some(server) if !names.contains(&server_name(server)) && !self.is_closing => {
                 let seen = format!("{} stays at {}", self.name(), server_name(server));

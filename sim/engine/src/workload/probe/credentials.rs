@@ -1,6 +1,6 @@
 //! How a probe authenticates, or fails to.
 
-use crate::workload::probe::message::Message;
+use crate::workload::raw::Message;
 use sim_core::internal::Rng;
 use sim_oracles::evidence::KEEPER_FLAGS;
 use sim_oracles::login::digest_md5::{FOR_CLIENTS, FOR_PEERS, Response};

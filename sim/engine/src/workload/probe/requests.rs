@@ -1,7 +1,7 @@
 //! The requests of a probe: every operation, on a few nodes whose ACLs keep changing.
 
 use crate::workload::probe::credentials::LOGINS;
-use crate::workload::probe::message::Message;
+use crate::workload::raw::Message;
 use sim_core::internal::Rng;
 use sim_oracles::acl::perms;
 use sim_oracles::login::digest_id;

@@ -4,6 +4,7 @@ use super::{Deed, Machine, Mood, Player};
 use crate::workload::recipe_client::errand::deletion;
 use client_core::{ClientRequest, Create, CreateMode, CreateReply};
 use recipes::Cache;
+use sim_oracles::rule::Rule;
 use zk_types::Acl;
 
 /// The nodes that the tree may have, with their depths, in the order of the paths. `a-b` stands between `a` and the
@@ -69,7 +70,10 @@ impl Player {
                 Some(shown) if zxid < *shown => {
                     self.deeds.push(Deed::WentBack(path.to_owned(), zxid));
                 }
-                Some(shown) => *shown = zxid,
+                Some(shown) => {
+                    Rule::MonotonicCache.checked();
+                    *shown = zxid;
+                }
                 None => drop(self.shown.insert(path.to_owned(), zxid)),
             }
         }

@@ -16,7 +16,7 @@ const SEMAPHORE: &str = "/recipes/semaphore";
 const QUEUE: &str = "/recipes/queue";
 pub(crate) const GROUP: &str = "/recipes/group";
 const BARRIER: &str = "/recipes/barrier";
-const MEETING: &str = "/recipes/meeting";
+pub(crate) const MEETING: &str = "/recipes/meeting";
 pub(crate) const COUNTER: &str = "/recipes/counter";
 
 /// The recipe that the clients of a world follow.

@@ -5,6 +5,7 @@ use crate::workload::recipe_client::errand::Errand;
 use crate::workload::recipe_client::plays::LOCK;
 use client_core::{ClientRequest, Response};
 use recipes::{Claim, REVOKE, Standing, contenders};
+use sim_oracles::rule::Rule;
 
 /// A holder learns of a deletion by reading its node again, and a few listings may overtake that read.
 const CONTRADICTIONS_MAX: u32 = 4;
@@ -51,6 +52,7 @@ impl Player {
                 let queue = contenders(Claim::Lock, &names);
                 let holder = queue.first().map(|name| format!("{LOCK}/{name}"));
                 if let Some(own) = self.held_node() {
+                    Rule::LossNoticed.checked();
                     let is_first = holder.as_deref() == Some(own);
                     self.contradictions = if is_first { 0 } else { self.contradictions + 1 };
                     if self.contradictions > CONTRADICTIONS_MAX {

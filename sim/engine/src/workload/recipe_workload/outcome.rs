@@ -5,12 +5,14 @@ use crate::host::Host;
 use crate::workload::Workload;
 use crate::workload::recipe_client::{COUNTER, Play, Player, TREE};
 use recipes::Form;
+use sim_oracles::rule::Rule;
+use sim_oracles::violation::Violation;
 use sim_script::names::client_name;
 use zk_types::Zxid;
 
 impl Workload {
     /// Where a cache or a counter differs from the tree. The servers agree on the tree.
-    pub(super) fn difference_from_the_tree(&self, ensemble: &Ensemble) -> Option<String> {
+    pub(super) fn difference_from_the_tree(&self, ensemble: &Ensemble) -> Option<Violation> {
         let play = self.clients.first()?.player.as_ref()?.play();
         if let Play::Mirror(depth) = play {
             self.stale_cache(depth, ensemble)
@@ -21,7 +23,7 @@ impl Workload {
         }
     }
 
-    fn stale_cache(&self, depth: usize, ensemble: &Ensemble) -> Option<String> {
+    fn stale_cache(&self, depth: usize, ensemble: &Ensemble) -> Option<Violation> {
         let paths = TREE.iter().filter(|(_, at)| *at <= depth);
         let expected = paths.filter_map(|(path, _)| Some((*path, self.stored(path, ensemble)?)));
         let expected: Vec<_> = expected.collect();
@@ -33,12 +35,19 @@ impl Workload {
             });
             let who = client_name(client.index);
             let is_stale = known.as_ref() != Some(&expected);
-            is_stale.then(|| format!("{who} sees {known:?} of the nodes {expected:?}"))
+            Rule::CacheContents.checked();
+            is_stale.then(|| {
+                Rule::CacheContents
+                    .violated(format!(
+                        "the cache of {who} is incomplete or differs from the tree"
+                    ))
+                    .client(client.index)
+            })
         })
     }
 
     /// Reads the counter as kazoo and Curator do, without the recipe's own reader.
-    fn wrong_counter(&self, form: Form, ensemble: &Ensemble) -> Option<String> {
+    fn wrong_counter(&self, form: Form, ensemble: &Ensemble) -> Option<Violation> {
         let highest = *self.recipe_workload.counted.last()?;
         let (_, data) = self.stored(COUNTER, ensemble).unwrap_or_default();
         let number = if form == Form::Int {
@@ -56,8 +65,8 @@ impl Workload {
         let started: u64 = players.map(Player::started).sum();
         let possible = highest..=started.cast_signed();
         let is_right = number.is_some_and(|number| possible.contains(&number));
-        (!is_right)
-            .then(|| format!("the counter has {data:?}, which is no {form:?} in {possible:?}"))
+        Rule::CounterValue.checked();
+        (!is_right).then(|| Rule::CounterValue.violated(format!("the counter holds \"{}\", which does not encode a number from {highest} to {started}", data.escape_ascii())))
     }
 
     /// The last change of a node, and its data.

@@ -2,25 +2,12 @@
 
 use crate::collections::SortedMap;
 use crate::rule::Rule;
-use crate::sessions::{Term, is_over};
-use crate::timeline::Timeline;
-use crate::txn::Change;
+use crate::sessions::Lifetimes;
 use crate::violation::Violation;
 use crate::wire::{FrameKind, Tap};
 use sim_core::internal::Micros;
 use sim_script::names::server_name;
-
-/// How long after a leader was established another one may still be followed somewhere, in ticks: as
-/// long as any world lets followers bear silence.
-const SETTLED_TICKS: u64 = 12;
-
-/// The session settings of a world.
-#[derive(Clone, Copy)]
-pub struct Timing {
-    /// The shortest and the longest timeout, in milliseconds.
-    pub timeout_ms: (i32, i32),
-    pub tick: Micros,
-}
+use std::ops::RangeInclusive;
 
 /// The first words of a client and the answer of its server.
 struct Handshake<'t> {
@@ -69,17 +56,24 @@ fn handshakes(taps: &[Tap]) -> impl Iterator<Item = Handshake<'_>> {
 
 /// A session has the timeout that was asked for, as near as is allowed, and is given to nobody who does
 /// not know its password.
-pub fn judge_grants(taps: &[Tap], timing: Timing) -> Result<(), Violation> {
+pub(crate) fn judge_grants(taps: &[Tap], bounds_ms: &RangeInclusive<i32>) -> Result<(), Violation> {
     let passwords = passwords(taps);
     for handshake in handshakes(taps) {
         let (session, timeout_ms) = handshake.granted;
+        if passwords
+            .get(&handshake.session)
+            .is_some_and(|right| handshake.session != 0 && *right != handshake.password)
+        {
+            Rule::SessionPassword.checked();
+        }
         if session == 0 {
             continue;
         }
         let name = server_name(handshake.tap.server);
         let right_ms = handshake
             .wanted_ms
-            .clamp(timing.timeout_ms.0, timing.timeout_ms.1);
+            .clamp(*bounds_ms.start(), *bounds_ms.end());
+        Rule::SessionTimeout.checked();
         if timeout_ms != right_ms {
             let seen = format!(
                 "{name} granted {timeout_ms} ms to who asked for {}",
@@ -95,33 +89,31 @@ pub fn judge_grants(taps: &[Tap], timing: Timing) -> Result<(), Violation> {
     Ok(())
 }
 
-/// A client that resumes an open session is given the session. Only answers under the last leader are judged, because
-/// proposals of earlier leaders may have been lost.
-pub fn judge_refusals(
-    timeline: &Timeline,
+/// A client with the right password can resume a global session until its end is in the log.
+pub(crate) fn judge_refusals(
+    lifetimes: &Lifetimes,
     taps: &[Tap],
-    terms: &SortedMap<u32, Term>,
-    timing: Timing,
-    proposed_at: impl Fn(u64) -> Option<Micros>,
+    applied_at: impl Fn(u64) -> Option<Micros>,
 ) -> Result<(), Violation> {
-    let Some((_, term)) = terms.last_key_value() else {
-        return Ok(());
-    };
     let passwords = passwords(taps);
-    let settled = term.since + timing.tick * SETTLED_TICKS;
     for handshake in handshakes(taps) {
         let session = handshake.session;
-        // Like Apache's, a read-only server refuses a session that it does not know, and says that it is read-only.
-        let is_refused = session != 0
-            && !handshake.tap.read_only
-            && handshake.granted.0 == 0
-            && passwords.get(&session) == Some(&handshake.password);
-        if !is_refused || handshake.asked_at < settled || !was_opened(timeline, session) {
+        let opened = lifetimes.opened_at(session).and_then(&applied_at);
+        if opened.is_none_or(|time| time > handshake.asked_at)
+            || passwords.get(&session) != Some(&handshake.password)
+        {
             continue;
         }
-        if !is_over(timeline, session, handshake.answered_at, &proposed_at) {
-            let name = server_name(handshake.tap.server);
-            let seen = format!("{name} refused session {session:#x}, which is open");
+        if handshake.tap.read_only {
+            Rule::SessionResumed.excused("because a read-only server may not know the session yet");
+            continue;
+        }
+        Rule::SessionResumed.checked();
+        if handshake.granted.0 == 0 && !lifetimes.has_ended_by(session, handshake.answered_at) {
+            let seen = format!(
+                "{} rejected session {session:#x}, which is open",
+                server_name(handshake.tap.server)
+            );
             return handshake.violation(Rule::SessionResumed, seen);
         }
     }
@@ -151,11 +143,4 @@ fn passwords(taps: &[Tap]) -> SortedMap<i64, u64> {
         }
     }
     passwords
-}
-
-fn was_opened(timeline: &Timeline, session: i64) -> bool {
-    let mut entries = timeline.moments.iter().filter_map(|at| at.entry.as_ref());
-    entries.any(|entry| {
-        entry.session == session && matches!(entry.change, Change::CreateSession { .. })
-    })
 }

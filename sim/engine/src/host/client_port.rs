@@ -1,0 +1,171 @@
+//! Shows a server's inputs and outputs to the oracle of the client ports.
+
+use super::{Context, Host};
+use replica::io::{Input, Output};
+use replica::{ConnId, HoldFailure, Notice, Reading};
+use sim_core::internal::{ConnNumber, Micros, Port, Side};
+use sim_oracles::service::{Process, RoleChange, Status, Traffic};
+use sim_oracles::violation::Violation;
+use zab_core::io::Note;
+use zk_types::Standing;
+
+impl Process for Host {
+    fn status(&self, now: Micros) -> Option<Status> {
+        let replica = self.replica()?;
+        let members = replica.members();
+        Some(Status {
+            applied: replica.applied().0,
+            wall_ms: self.clock.wall(now).0,
+            is_member: members.is_empty() || members.get(replica.config().me).is_some(),
+            is_migrating: replica.migration().is_some(),
+        })
+    }
+
+    fn has_empty_queues(&self) -> bool {
+        self.is_active() && self.queues() == (0, 0)
+    }
+
+    fn has_due_timer(&self, now: Micros) -> bool {
+        let deadline = self.replica().and_then(|replica| replica.next_deadline());
+        deadline.is_some_and(|deadline| deadline <= self.clock.local(now))
+    }
+
+    fn has_durable_log(&self) -> bool {
+        self.replica()
+            .map(|replica| replica.summary())
+            .is_some_and(|zab| zab.durable == zab.last)
+    }
+
+    fn has_its_data(&self) -> bool {
+        self.replica()
+            .is_some_and(|replica| replica.summary().standing == Standing::Member)
+    }
+
+    fn peer_conns(&self) -> impl Iterator<Item = ConnNumber> {
+        self.links.values().map(|(conn, _)| *conn)
+    }
+
+    fn sessions(&self) -> impl Iterator<Item = (i64, i32)> {
+        let sessions = self
+            .replica()
+            .into_iter()
+            .flat_map(|replica| replica.sessions().iter());
+        sessions.map(|(id, timeout_ms)| (id.0, timeout_ms))
+    }
+}
+
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "the others do not concern clients"
+)]
+impl Host {
+    pub(super) fn show_input(
+        &self,
+        input: &Input<'_>,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
+        match *input {
+            Input::ClientConnected { conn, ip, .. } => {
+                self.show_traffic(conn, Traffic::Accepted(ip), cx)
+            }
+            Input::ClientBytes { conn, bytes } => {
+                self.show_traffic(conn, Traffic::Received(bytes), cx)
+            }
+            Input::ClientSent { conn, bytes } => {
+                self.show_traffic(conn, Traffic::Flushed(bytes), cx)
+            }
+            Input::PeerBytes { link, bytes } => {
+                if let Some((conn, _)) = self.links.get(&link) {
+                    cx.oracles.service.peer_received(*conn, bytes.len());
+                }
+                Ok(())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn show_output(
+        &mut self,
+        output: &Output,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
+        match output {
+            Output::ClientSend { conn, bytes } => {
+                self.show_traffic(*conn, Traffic::Sent(bytes), cx)?
+            }
+            Output::ClientClose { conn } | Output::ClientCut { conn } => {
+                self.show_traffic(*conn, Traffic::ClosedByServer, cx)?
+            }
+            Output::ClientReading {
+                conn,
+                reading: Reading::Paused,
+            } => self.show_traffic(*conn, Traffic::Paused, cx)?,
+            Output::ClientReading { conn, .. } => self.show_traffic(*conn, Traffic::Resumed, cx)?,
+            Output::PeerSend { link, bytes } => {
+                if let Some(&(conn, side)) = self.links.get(link) {
+                    match cx.net.ends(conn) {
+                        Some((_, _, Port::Election | Port::Client)) => {}
+                        ends => {
+                            let dialled =
+                                ends.map(|(_, to, _)| to).filter(|_| side == Side::Dialler);
+                            cx.oracles
+                                .service
+                                .peer_sent(self.index, conn, dialled, bytes.len());
+                        }
+                    }
+                }
+            }
+            Output::Notice(Notice::Role(role)) => {
+                let now = cx.queue.now();
+                let replica = self
+                    .replica
+                    .as_mut()
+                    .expect("only a running server reports");
+                let unconfirmed = self
+                    .clock
+                    .local(now)
+                    .micros_since(replica.hooks().confirmed_at());
+                let change = RoleChange {
+                    role: *role,
+                    applied: replica.applied().0,
+                    unconfirmed: if replica.members().is_empty() {
+                        0
+                    } else {
+                        unconfirmed
+                    },
+                    voters: replica.members().voters().count(),
+                    sync_limit: replica.config().sync_limit,
+                    outstanding_max: replica.config().outstanding_max,
+                };
+                cx.oracles.service.role_changed(self.index, now, change);
+            }
+            Output::Notice(
+                Notice::Removed
+                | Notice::Admitted
+                | Notice::Diverged { .. }
+                | Notice::Note(Note::DiskStalled)
+                | Notice::ConnectionsClosed {
+                    why: HoldFailure::Snapshot | HoldFailure::NotServing,
+                    ..
+                },
+            ) => cx.oracles.service.dismisses_clients(self.index),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    pub(super) fn show_traffic(
+        &self,
+        conn: ConnId,
+        traffic: Traffic<'_>,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Violation> {
+        match self.conns.get(&conn) {
+            Some(conn) => cx
+                .oracles
+                .service
+                .traffic(self.index, *conn, cx.queue.now(), traffic),
+            None => Ok(()),
+        }
+    }
+}

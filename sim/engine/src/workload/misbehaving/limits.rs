@@ -1,0 +1,131 @@
+//! Requests that reach a documented limit, and then exceed it.
+
+use super::{PERSISTENT, create, exists};
+use crate::workload::raw::Message;
+use sim_core::internal::Rng;
+use sim_oracles::acl::perms;
+use sim_oracles::evidence::KEEPER_FLAGS;
+use sim_oracles::wire::opcode;
+use sim_script::policy::{ACL_ENTRIES_MAX, DATA_REPLY_BYTES, IDENTITIES_MAX};
+use sim_script::settings::Settings;
+use sim_script::settings::security::LARGE_REQUEST_BYTES;
+
+/// Five frames of this size exceed a memory share.
+const HUGE_BYTES: usize = 1_000_000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum LimitTest {
+    NoHandshake,
+    ManySessions,
+    LargeWrites,
+    ManyIdentities,
+    LongAcl,
+    LongData,
+    LongFrame,
+    /// The same from a client of ClickHouse Keeper, whose connection must stay open.
+    LongKeeperFrame,
+    HugeWatches,
+    IncompleteFrames,
+}
+
+impl LimitTest {
+    /// Prefers the limits that are low in this run.
+    pub(super) fn draw(rng: &mut Rng, settings: &Settings) -> LimitTest {
+        use LimitTest::*;
+        let throttles = settings.throttles;
+        let mut tests = vec![NoHandshake, NoHandshake, LargeWrites];
+        tests.extend(rng.percent(20).then_some(ManyIdentities));
+        if settings.connects_max > 0
+            || throttles.connections_max > 0
+            || (1..10).contains(&throttles.per_ip_max)
+        {
+            tests.extend([ManySessions; 2]);
+        }
+        if settings.frame_bytes_max < HUGE_BYTES {
+            tests.extend([LongData, LongFrame, LongKeeperFrame]);
+        } else if settings.memory_share().is_some() && settings.net.socket_bytes >= 16 << 10 {
+            tests.extend([HugeWatches, IncompleteFrames]);
+        } else if rng.percent(5) {
+            tests.push(LongAcl);
+        }
+        rng.pick(&tests)
+    }
+
+    pub(super) fn fills_memory(self) -> bool {
+        matches!(self, LimitTest::HugeWatches | LimitTest::IncompleteFrames)
+    }
+
+    pub(super) fn connections(self) -> usize {
+        if self == LimitTest::ManySessions {
+            12
+        } else if self == LimitTest::IncompleteFrames {
+            5
+        } else {
+            1
+        }
+    }
+
+    /// The requests after the handshake. No other client uses `path`.
+    pub(super) fn requests(self, path: &str, settings: &Settings) -> Vec<Message> {
+        let write = |bytes| {
+            [
+                create(path, &vec![b'x'; bytes], PERSISTENT),
+                Message::new(opcode::DELETE).text(path).int(-1),
+            ]
+        };
+        let data_max = settings.frame_bytes_max.saturating_sub(DATA_REPLY_BYTES);
+        match self {
+            LimitTest::NoHandshake | LimitTest::ManySessions => Vec::new(),
+            LimitTest::LargeWrites => [LARGE_REQUEST_BYTES * 2; 5].map(write).concat(),
+            LimitTest::ManyIdentities => (0..IDENTITIES_MAX)
+                .map(|user| {
+                    Message::new(opcode::AUTH)
+                        .int(0)
+                        .text("digest")
+                        .text(&format!("{user}:x"))
+                })
+                .collect(),
+            LimitTest::LongAcl => {
+                let acl: Vec<_> = (0..=ACL_ENTRIES_MAX)
+                    .map(|user| (perms::ALL, "digest", format!("{user}:x")))
+                    .collect();
+                vec![
+                    Message::new(opcode::CREATE)
+                        .text(path)
+                        .text("")
+                        .acl(&acl)
+                        .int(PERSISTENT),
+                ]
+            }
+            LimitTest::LongData => [data_max, data_max + 1].map(write).concat(),
+            LimitTest::LongFrame => vec![read_of_length(settings.frame_bytes_max, false)],
+            LimitTest::LongKeeperFrame => vec![
+                Message::new(opcode::GET_DATA)
+                    .text(KEEPER_FLAGS)
+                    .flag(false),
+            ],
+            LimitTest::HugeWatches => (0..5)
+                .map(|nth| read_of_length(HUGE_BYTES - nth, true))
+                .collect(),
+            LimitTest::IncompleteFrames => vec![Message::new(opcode::PING)],
+        }
+    }
+
+    /// The invalid input that follows once all requests are answered.
+    pub(super) fn last_bytes(self, settings: &Settings) -> Option<Vec<u8>> {
+        if self == LimitTest::IncompleteFrames {
+            let mut frame = read_of_length(HUGE_BYTES, false).into_frame(2);
+            frame.pop();
+            return Some(frame);
+        }
+        matches!(self, LimitTest::LongFrame | LimitTest::LongKeeperFrame)
+            .then(|| read_of_length(settings.frame_bytes_max + 1, false).into_frame(2))
+    }
+}
+
+/// An `exists` request whose frame has exactly this length.
+fn read_of_length(bytes: usize, watch: bool) -> Message {
+    // The xid, the opcode, the path's length, its slash and the flag.
+    const OVERHEAD: usize = 14;
+    exists(&format!("/{}", "x".repeat(bytes - OVERHEAD)), watch)
+}

@@ -1,0 +1,364 @@
+//! Watches the client ports from the servers' side. What a server read and wrote, and when, is exact there, so neither
+//! the network nor a client that reconnects can hide a hang or a violated limit.
+
+mod closes;
+mod connection;
+mod deadlines;
+mod expiry;
+mod idle;
+mod limits;
+mod reaping;
+
+use self::closes::Close;
+use self::connection::Connection;
+use self::expiry::Session;
+use self::idle::IdleMoment;
+use self::limits::Attempt;
+use crate::collections::SortedMap;
+use crate::rule::Rule;
+use crate::violation::Violation;
+use core::net::IpAddr;
+use sim_core::internal::{ConnNumber, Micros, SECOND};
+use sim_script::names::server_name;
+use sim_script::settings::Settings;
+use zab_core::Role;
+
+/// Tolerance for rounding between true time and a server's clock.
+const ROUNDING: Micros = 1_000;
+
+/// A server's process, as its shell sees it.
+pub trait Process {
+    /// `None` while the server is down.
+    fn status(&self, now: Micros) -> Option<Status>;
+    /// Whether the server runs, and has no input or disk operation waiting.
+    fn has_empty_queues(&self) -> bool;
+    /// Whether a timer is due that the server has not handled yet, as after a pause.
+    fn has_due_timer(&self, now: Micros) -> bool;
+    fn has_durable_log(&self) -> bool;
+    /// False after a lost disk, until the server has caught up.
+    fn has_its_data(&self) -> bool;
+    fn peer_conns(&self) -> impl Iterator<Item = ConnNumber>;
+    /// The global sessions, with their timeouts in milliseconds.
+    fn sessions(&self) -> impl Iterator<Item = (i64, i32)>;
+}
+
+#[derive(Clone, Copy, Default)]
+pub struct Status {
+    pub applied: u64,
+    pub wall_ms: i64,
+    pub is_member: bool,
+    pub is_migrating: bool,
+}
+
+/// An input or output of a server that concerns one client connection.
+#[derive(Clone, Copy)]
+pub enum Traffic<'b> {
+    Accepted(IpAddr),
+    Received(&'b [u8]),
+    Sent(&'b [u8]),
+    /// The socket took this many of the sent bytes.
+    Flushed(usize),
+    Paused,
+    Resumed,
+    ClosedByServer,
+    ClosedByClient,
+}
+
+#[derive(Clone, Copy)]
+pub struct RoleChange {
+    pub role: Role,
+    pub applied: u64,
+    /// The time since a quorum last confirmed the server's leader; 0 for a standalone server.
+    pub unconfirmed: Micros,
+    pub voters: usize,
+    pub sync_limit: u32,
+    pub outstanding_max: u32,
+}
+
+/// The client ports of all servers.
+#[derive(Clone)]
+pub struct Service {
+    pub(crate) settings: Settings,
+    ports: Vec<ClientPort>,
+    /// By server: the highest `globalOutstandingLimit` that it has run with.
+    outstanding_max: Vec<u32>,
+    /// The connections that are no longer open.
+    past: Vec<Connection>,
+    /// The closes that only the complete history can explain.
+    unexplained: Vec<Close>,
+    sessions: SortedMap<i64, Session>,
+    terms: SortedMap<u32, Term>,
+    /// By quorum connection: the bytes that one end has sent and the other has not read.
+    in_flight: SortedMap<ConnNumber, usize>,
+    idle_moments: Vec<IdleMoment>,
+    /// The last moment at which all serving servers were idle, unless a role has changed since.
+    all_idle_at: Option<Micros>,
+}
+
+/// The client port of one process.
+#[derive(Clone, Default)]
+struct ClientPort {
+    clock: Clock,
+    /// As of the end of the last step.
+    status: Status,
+    role: Option<Role>,
+    role_since: Micros,
+    /// When the server started or lost its leader.
+    leaderless_since: Micros,
+    /// Whether handshakes wait for the next leader, because the server served clients under the last one.
+    expects_leader: bool,
+    /// Since when the conditions for read-only mode have been met.
+    read_only_since: Option<Micros>,
+    must_serve_readers: bool,
+    /// The quorum connection that the server dialled last, and the server at its other end.
+    upstream: Option<(ConnNumber, usize)>,
+    open: SortedMap<ConnNumber, Connection>,
+    /// Connections closed in the current step. A server may report the reason afterwards.
+    closing: Vec<Connection>,
+    /// Whether the current step gave a reason to close all connections.
+    is_dismissing: bool,
+    attempts: Vec<Attempt>,
+    may_have_run_out_of_tokens: bool,
+    /// The lowest reading of the wall clock since the last idle moment.
+    wall_min_ms: i64,
+    /// The watch history begins at or before this zxid; `None` from a start or a snapshot until there is a leader.
+    history_start: Option<u64>,
+    snapshots_received: usize,
+}
+
+#[derive(Clone, Copy)]
+struct Term {
+    server: usize,
+    since: Micros,
+    /// For how long the leader must not expire the sessions of its predecessor.
+    grace: Micros,
+}
+
+/// A server's monotonic clock, as its microseconds per true second.
+#[derive(Clone, Copy, Default)]
+struct Clock(u64);
+
+impl Clock {
+    fn elapsed(self, from: Micros, to: Micros) -> Micros {
+        to.saturating_sub(from) * self.0 / SECOND
+    }
+
+    fn may_have_passed(self, duration: Micros, from: Micros, to: Micros) -> bool {
+        self.elapsed(from, to) + ROUNDING >= duration
+    }
+
+    fn has_passed(self, duration: Micros, from: Micros, to: Micros) -> bool {
+        self.elapsed(from, to) > duration + ROUNDING
+    }
+}
+
+impl ClientPort {
+    fn has_leader(&self) -> bool {
+        matches!(
+            self.role,
+            Some(Role::Leading { .. } | Role::Following { .. })
+        )
+    }
+}
+
+impl Service {
+    pub(crate) fn new(settings: &Settings) -> Service {
+        Service {
+            settings: settings.clone(),
+            ports: vec![ClientPort::default(); settings.servers],
+            outstanding_max: vec![0; settings.servers],
+            past: Vec::new(),
+            unexplained: Vec::new(),
+            sessions: SortedMap::new(),
+            terms: SortedMap::new(),
+            in_flight: SortedMap::new(),
+            idle_moments: Vec::new(),
+            all_idle_at: None,
+        }
+    }
+
+    /// A server's process starts or ends.
+    pub fn reset(&mut self, server: usize, now: Micros, clock_rate: u64) {
+        let fresh = ClientPort {
+            clock: Clock(clock_rate),
+            leaderless_since: now,
+            ..ClientPort::default()
+        };
+        let old = std::mem::replace(&mut self.ports[server], fresh);
+        self.past.extend(old.open.into_values().chain(old.closing));
+        self.all_idle_at = None;
+    }
+
+    pub fn role_changed(&mut self, server: usize, now: Micros, change: RoleChange) {
+        let port = &mut self.ports[server];
+        self.outstanding_max[server] = self.outstanding_max[server].max(change.outstanding_max);
+        let had_leader = port.has_leader();
+        let was_read_only = port.may_be_read_only(&self.settings, now);
+        port.role = Some(change.role);
+        port.role_since = now;
+        port.read_only_since = None;
+        port.must_serve_readers = false;
+        port.is_dismissing |= was_read_only;
+        self.all_idle_at = None;
+        if port.has_leader() {
+            port.history_start.get_or_insert(change.applied);
+        } else if had_leader {
+            port.lose_leader(now, change);
+            port.is_dismissing |= !self.settings.holding.is_on_at(server);
+        }
+        if let Role::Leading { epoch } = change.role {
+            let sync_timeout = self.settings.tick * u64::from(change.sync_limit);
+            let applies = |timeout: &Micros| *timeout < sync_timeout && change.voters > 1;
+            let grace = 4 * self.settings.failover_timeout.filter(applies).unwrap_or(0);
+            self.terms.insert(
+                epoch.0,
+                Term {
+                    server,
+                    since: now,
+                    grace,
+                },
+            );
+        }
+    }
+
+    /// A server reports that it was removed, has a stalled disk or a wrong tree, or installs a snapshot.
+    pub fn dismisses_clients(&mut self, server: usize) {
+        self.ports[server].is_dismissing = true;
+    }
+
+    pub fn traffic(
+        &mut self,
+        server: usize,
+        conn: ConnNumber,
+        now: Micros,
+        traffic: Traffic<'_>,
+    ) -> Result<(), Violation> {
+        let (port, settings) = (&mut self.ports[server], &self.settings);
+        if let Traffic::Accepted(ip) = traffic {
+            let mut connection = Connection::new(server, conn, ip, now);
+            connection.is_migrating = port.status.is_migrating;
+            port.accept(settings, connection);
+        }
+        if let Traffic::Resumed | Traffic::Sent(_) = traffic {
+            port.check_admission(settings, conn, now)?;
+        }
+        let has_leader = port.has_leader();
+        let Some(connection) = port.open.get_mut(&conn) else {
+            return Ok(());
+        };
+        let (answered, had_grant) = (connection.exchanges.len(), connection.grant.is_some());
+        match traffic {
+            Traffic::Accepted(_) | Traffic::ClosedByClient => {}
+            Traffic::Received(bytes) => {
+                connection.receive(settings, now, port.status.applied, bytes)
+            }
+            Traffic::Sent(bytes) => {
+                connection.send(now, bytes).map_err(|_| {
+                    connection.violation(Rule::ServerFrames, "sent bytes that are not a reply")
+                })?;
+                connection.check_silence(has_leader)?;
+                connection.check_replies(settings, port.clock, answered)?;
+                if connection.exchanges.len() > answered {
+                    connection.history_start = port.history_start;
+                }
+            }
+            Traffic::Flushed(bytes) => connection.unread = connection.unread.saturating_sub(bytes),
+            Traffic::Paused => connection.is_paused = true,
+            Traffic::Resumed => connection.is_paused = false,
+            Traffic::ClosedByServer => {
+                connection.closed_without_leader =
+                    !has_leader && !(port.must_serve_readers && connection.is_new_reader());
+            }
+        }
+        let is_granted = !had_grant && connection.grant.is_some();
+        let is_only_output = matches!(traffic, Traffic::Sent(_) | Traffic::Flushed(_))
+            && connection.exchanges.len() == answered;
+        if let Some(id) = connection
+            .session()
+            .filter(|_| is_granted || !is_only_output)
+        {
+            let timeout = connection.timeout();
+            self.sessions
+                .entry(id)
+                .or_insert(Session::new(timeout, now))
+                .on_activity(timeout, now);
+        }
+        match traffic {
+            Traffic::Received(_) => port.mark_overloads(settings),
+            Traffic::Sent(_) if is_granted => {
+                port.check_read_only(settings, conn, now)?;
+                port.check_session_rate(settings, conn, now)?;
+            }
+            Traffic::ClosedByServer => {
+                port.end_attempt(settings, conn, now);
+                port.closing.extend(port.open.remove(&conn));
+            }
+            Traffic::ClosedByClient => {
+                port.end_attempt(settings, conn, now);
+                self.past.extend(port.open.remove(&conn));
+            }
+            Traffic::Accepted(_)
+            | Traffic::Sent(_)
+            | Traffic::Flushed(_)
+            | Traffic::Paused
+            | Traffic::Resumed => {}
+        }
+        Ok(())
+    }
+
+    /// A server has completed a step. It has been sent `snapshots` snapshots in the whole run.
+    pub(crate) fn stepped(
+        &mut self,
+        server: usize,
+        now: Micros,
+        process: &impl Process,
+        snapshots: usize,
+    ) -> Result<(), Violation> {
+        let Some(status) = process.status(now) else {
+            return Ok(());
+        };
+        let port = &mut self.ports[server];
+        if !status.is_member || !port.status.is_member {
+            port.is_dismissing = true;
+            port.expects_leader = false;
+        }
+        if status.is_member != port.status.is_member {
+            port.role_since = now;
+            self.all_idle_at = None;
+        }
+        if std::mem::replace(&mut port.snapshots_received, snapshots) != snapshots {
+            port.history_start = None;
+        }
+        port.wall_min_ms = port.wall_min_ms.min(status.wall_ms);
+        port.status = status;
+        self.check_closes_of_step(server, now)?;
+        let port = &mut self.ports[server];
+        port.track_read_only(&self.settings, now, process);
+        port.is_dismissing = false;
+        port.check_input_share(&self.settings, server)?;
+        port.check_deadlines(&self.settings, now, process)
+    }
+
+    /// For each connection: a zxid since which its server has recorded changes for persistent watches.
+    pub(crate) fn history_starts(&self) -> SortedMap<ConnNumber, u64> {
+        self.connections()
+            .filter_map(|it| Some((it.number, it.history_start?)))
+            .collect()
+    }
+
+    pub(crate) fn open_connections(&self, server: usize) -> usize {
+        self.ports[server].open.len()
+    }
+
+    fn connections(&self) -> impl Iterator<Item = &Connection> {
+        self.past
+            .iter()
+            .chain(self.ports.iter().flat_map(|port| port.open.values()))
+    }
+}
+
+/// A violation whose text starts with the server's name.
+fn violation(rule: Rule, server: usize, what: &str) -> Violation {
+    rule.violated(format!("{} {what}", server_name(server)))
+        .server(server)
+}

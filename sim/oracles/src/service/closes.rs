@@ -1,0 +1,248 @@
+//! A server closes a connection only for one of the reasons in `docs/configuration.md` and `docs/zab.md` §14.1.
+
+use super::connection::{Connection, OtherInput};
+use super::deadlines::{LEADER_WAIT, MIGRATING, SLOT_WAIT};
+use super::{ClientPort, Service};
+use crate::collections::SortedSet;
+use crate::model::code;
+use crate::rule::Rule;
+use crate::sessions::{Lifetimes, home_of};
+use crate::timeline::Timeline;
+use crate::violation::Violation;
+use crate::wire::opcode;
+use sim_core::internal::Micros;
+use sim_script::settings::{Locality, Settings};
+
+/// A server closed a connection that had a session.
+#[derive(Clone, Copy)]
+pub(super) struct Close {
+    /// The index in [`Service::past`].
+    connection: usize,
+    time: Micros,
+    applied: u64,
+}
+
+impl Connection {
+    /// Whether the client's own input ends the connection.
+    fn has_provoked_close(&self) -> bool {
+        let was_final = self.exchanges.last().is_some_and(|last| {
+            last.request.opcode == opcode::CLOSE_SESSION
+                || matches!(
+                    last.error,
+                    code::UNIMPLEMENTED | code::AUTH_FAILED | code::AUTH_REQUIRED
+                )
+        });
+        was_final
+            || self.other_input.is_some()
+            || self.grant.is_some_and(|grant| grant.session == 0)
+            || self.pending.front().is_some_and(|next| next.names_ensemble)
+    }
+
+    /// Whether an unanswered write took no effect, although a later one did.
+    fn has_lost_refusal(&self, timeline: &Timeline) -> bool {
+        let own = timeline
+            .entries()
+            .filter(|entry| Some(entry.session) == self.session());
+        let applied: SortedSet<i32> = own.map(|entry| entry.cxid).collect();
+        let writes = self.pending.iter().filter(|it| opcode::is_write(it.opcode));
+        let outcomes = writes.map(|write| applied.contains(&write.xid));
+        outcomes
+            .skip_while(|is_applied| *is_applied)
+            .any(|is_applied| is_applied)
+    }
+}
+
+impl ClientPort {
+    /// Whether the server's own state explains a close.
+    fn explains_close(&self, settings: &Settings, connection: &Connection, now: Micros) -> bool {
+        let has_waited = |duration, since| self.clock.may_have_passed(duration, since, now);
+        let Some(admitted) = connection.admitted else {
+            return connection.may_be_rejected || has_waited(SLOT_WAIT, connection.accepted);
+        };
+        if connection.has_provoked_close() || connection.is_over_byte_limit {
+            return true;
+        }
+        if connection.grant.is_some() {
+            let oldest = connection.pending.front();
+            return settings.throttles.closes_stale
+                && oldest.is_some_and(|it| has_waited(connection.timeout(), it.arrived));
+        }
+        let is_timed_out = has_waited(settings.handshake_timeout(), admitted);
+        let Some(handshake) = connection.handshake else {
+            return is_timed_out;
+        };
+        if self.may_lack_tokens(settings, now) {
+            Rule::SessionRate.checked();
+            return true;
+        }
+        let has_given_up =
+            is_timed_out || !self.expects_leader || has_waited(LEADER_WAIT, self.leaderless_since);
+        // The timeout also runs while a handshake waits for a leader.
+        let was_delayed = is_timed_out && handshake.arrived <= self.role_since;
+        handshake.is_ahead || was_delayed || connection.closed_without_leader && has_given_up
+    }
+}
+
+impl Service {
+    pub(super) fn check_closes_of_step(
+        &mut self,
+        server: usize,
+        now: Micros,
+    ) -> Result<(), Violation> {
+        let port = &mut self.ports[server];
+        for connection in std::mem::take(&mut port.closing) {
+            if connection.other_input == Some(OtherInput::InvalidLength) {
+                Rule::FrameLimit.checked();
+            }
+            let may_be_upgrading = self.settings.locality == Locality::UntilEphemeral
+                && connection.session().and_then(home_of) == Some(server);
+            if port.explains_close(&self.settings, &connection, now) {
+                Rule::CloseCause.checked();
+            } else if connection.is_migrating {
+                Rule::CloseCause.excused(MIGRATING);
+            } else if port.is_dismissing {
+                Rule::CloseCause.excused("because the server stopped serving in that step, and could not hold connections");
+            } else if connection.grant.is_some() {
+                self.unexplained.push(Close {
+                    connection: self.past.len(),
+                    time: now,
+                    applied: port.status.applied,
+                });
+            } else if !connection.losses.is_empty() {
+                Rule::CloseCause.excused("because an election interrupted the handshake");
+            } else if may_be_upgrading {
+                Rule::CloseCause
+                    .excused("because the upgrade of the local session may be undecided");
+            } else {
+                return Err(connection.violation(
+                    Rule::CloseCause,
+                    "closed a connection before it had a session",
+                ));
+            }
+            self.past.push(connection);
+        }
+        Ok(())
+    }
+
+    /// Checks the closes whose cause must lie in the history of their session, or in an election.
+    pub(crate) fn check_closes(
+        &self,
+        timeline: &Timeline,
+        lifetimes: &Lifetimes,
+    ) -> Result<(), Violation> {
+        for close in &self.unexplained {
+            let connection = &self.past[close.connection];
+            let was_held = !connection.losses.is_empty();
+            let rule = if was_held {
+                Rule::ConnectionSurvives
+            } else {
+                Rule::CloseCause
+            };
+            if self.has_session_ended(close, lifetimes)
+                || self.has_session_moved(close)
+                || was_held && self.has_hold_run_out(close)
+            {
+                rule.checked();
+            } else if let Some(reason) = self.why_outcome_is_unknown(close, timeline) {
+                rule.excused(reason);
+            } else {
+                let what = format!(
+                    "closed the connection of a live session at {} ms",
+                    close.time / 1_000
+                );
+                return Err(connection.violation(rule, &what));
+            }
+        }
+        Ok(())
+    }
+
+    fn has_session_ended(&self, close: &Close, lifetimes: &Lifetimes) -> bool {
+        let connection = &self.past[close.connection];
+        let session = connection.session().expect("it was granted");
+        // A local session expires without a transaction.
+        let is_local = connection.is_read_only() || !lifetimes.is_global_at(session, close.applied);
+        let renewed = connection
+            .renewals()
+            .next()
+            .map_or(connection.accepted, |last| last.request.arrived);
+        lifetimes.has_ended_by(session, close.time)
+            || is_local
+                && self.ports[connection.server].clock.may_have_passed(
+                    connection.timeout(),
+                    renewed,
+                    close.time,
+                )
+    }
+
+    /// Whether a handshake on another connection, with the right password, may have reached the leader later.
+    fn has_session_moved(&self, close: &Close) -> bool {
+        let connection = &self.past[close.connection];
+        let (Some(own), Some(grant)) = (connection.handshake, connection.grant) else {
+            return false;
+        };
+        self.connections()
+            .filter(|other| other.number != connection.number)
+            .any(|other| {
+                other.handshake.is_some_and(|it| {
+                    (it.session, it.password) == (grant.session, grant.password)
+                        && it.arrived <= close.time
+                }) && other.grant.is_none_or(|it| it.time >= own.arrived)
+            })
+    }
+
+    /// Whether the election took too long, or the client had been silent for a whole timeout.
+    fn has_hold_run_out(&self, close: &Close) -> bool {
+        let connection = &self.past[close.connection];
+        let session = connection.session().and_then(|id| self.sessions.get(&id));
+        let timeout = session.expect("it was granted").shortest_timeout;
+        let has_waited = |duration, since| {
+            self.ports[connection.server]
+                .clock
+                .may_have_passed(duration, since, close.time)
+        };
+        let active = connection
+            .renewals()
+            .next()
+            .map_or(connection.accepted, |last| last.request.arrived);
+        has_waited(timeout, active)
+            || connection
+                .losses
+                .iter()
+                .any(|loss| has_waited(loss.hold_limit(timeout), loss.time))
+    }
+
+    fn why_outcome_is_unknown(&self, close: &Close, timeline: &Timeline) -> Option<&'static str> {
+        let connection = &self.past[close.connection];
+        let epoch = connection.losses.first()?.epoch;
+        let mut leaders = self
+            .terms
+            .range(epoch..)
+            .map(|(_, term)| term)
+            .filter(|term| term.since <= close.time);
+        let since = timeline.between(u64::from(epoch) << 32, close.applied);
+        let is_resumed = connection.handshake.is_some_and(|it| it.session != 0);
+        if leaders.any(|term| !self.settings.holding.is_on_at(term.server)) {
+            Some("because a leader during the hold does not log session moves")
+        } else if since
+            .iter()
+            .filter(|it| it.zxid.trailing_zeros() >= 32)
+            .count()
+            > 1
+        {
+            Some("because the server may have missed a leader during the hold")
+        } else if self.settings.masters
+            && connection
+                .pending
+                .iter()
+                .any(|it| opcode::is_write(it.opcode))
+        {
+            Some("because a former observer master may still relay the connection's writes")
+        } else if is_resumed && connection.renewals().all(|it| it.error == code::THROTTLED) {
+            Some("because the record that moved the session may have been lost")
+        } else {
+            connection
+                .has_lost_refusal(timeline)
+                .then_some("because the refusal of a write was lost")
+        }
+    }
+}

@@ -1,0 +1,343 @@
+//! One client connection at its server. Only the headers of frames are decoded, so any input is acceptable.
+
+use super::deadlines::Loss;
+use crate::bytes::{Bytes, Malformed};
+use crate::rule::Rule;
+use crate::violation::Violation;
+use crate::wire::{FrameKind, connect, connected, opcode};
+use core::net::IpAddr;
+use sim_core::internal::{ConnNumber, Micros};
+use sim_script::settings::Settings;
+use std::collections::VecDeque;
+
+/// How much of each frame is kept: enough for its length and a handshake.
+const HEAD_BYTES: usize = 64;
+/// The length of a handshake that ends with the read-only flag.
+const HANDSHAKE_BYTES: usize = 45;
+/// The xid of watch events.
+const EVENT_XID: i32 = -1;
+
+#[derive(Clone)]
+pub(super) struct Connection {
+    pub server: usize,
+    pub number: ConnNumber,
+    pub ip: IpAddr,
+    pub accepted: Micros,
+    /// `None` while it is over a connection limit.
+    pub admitted: Option<Micros>,
+    /// Whether too many others were already waiting for a free slot.
+    pub may_be_rejected: bool,
+    /// Whether it was accepted while the server followed an Apache ensemble.
+    pub is_migrating: bool,
+    pub handshake: Option<Handshake>,
+    /// The reply to the handshake; session 0 is a rejection.
+    pub grant: Option<Grant>,
+    pub pending: VecDeque<Request>,
+    pub exchanges: Vec<Exchange>,
+    /// The client sent something other than valid frames. The rest of its input is ignored.
+    pub other_input: Option<OtherInput>,
+    /// The bytes received of an incomplete frame.
+    pub partial: usize,
+    pub unread: usize,
+    pub is_paused: bool,
+    /// The leaders lost since the connection was last served.
+    pub losses: Vec<Loss>,
+    /// Whether its unanswered requests contributed to exceeding a limit on bytes.
+    pub is_over_byte_limit: bool,
+    /// Whether it was closed at a time when its server could not give it a session.
+    pub closed_without_leader: bool,
+    pub history_start: Option<u64>,
+    /// Whether the client has read ClickHouse Keeper's features, which allows longer frames.
+    knows_keeper: bool,
+    head: Vec<u8>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum OtherInput {
+    /// A four-letter word, or another first frame than a handshake.
+    Command,
+    InvalidLength,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Handshake {
+    pub arrived: Micros,
+    pub session: i64,
+    pub password: u64,
+    /// Clamped to the server's limits.
+    pub timeout: Micros,
+    pub accepts_read_only: bool,
+    /// Whether the client had seen a later state than the server had applied.
+    pub is_ahead: bool,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Grant {
+    pub time: Micros,
+    pub session: i64,
+    pub password: u64,
+    pub is_read_only: bool,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Request {
+    pub arrived: Micros,
+    pub xid: i32,
+    pub opcode: i32,
+    pub bytes: usize,
+    /// Whether it states the name of an ensemble. A wrong name closes the connection without a reply.
+    pub names_ensemble: bool,
+    reads_keeper_features: bool,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Exchange {
+    pub request: Request,
+    pub answered: Micros,
+    pub zxid: i64,
+    pub error: i32,
+    pub was_held: bool,
+}
+
+impl Request {
+    /// Credentials do not keep a session alive.
+    pub(super) fn renews_session(&self) -> bool {
+        !matches!(self.opcode, opcode::AUTH | opcode::SASL)
+    }
+}
+
+impl Connection {
+    pub(super) fn new(
+        server: usize,
+        number: ConnNumber,
+        ip: IpAddr,
+        accepted: Micros,
+    ) -> Connection {
+        Connection {
+            server,
+            number,
+            ip,
+            accepted,
+            admitted: None,
+            may_be_rejected: false,
+            is_migrating: false,
+            handshake: None,
+            grant: None,
+            pending: VecDeque::new(),
+            exchanges: Vec::new(),
+            other_input: None,
+            partial: 0,
+            unread: 0,
+            is_paused: false,
+            losses: Vec::new(),
+            is_over_byte_limit: false,
+            closed_without_leader: false,
+            history_start: None,
+            knows_keeper: false,
+            head: Vec::new(),
+        }
+    }
+
+    /// The session that it has, or asks to resume.
+    pub(super) fn session(&self) -> Option<i64> {
+        let session = self
+            .grant
+            .map_or(self.handshake?.session, |grant| grant.session);
+        (session != 0).then_some(session)
+    }
+
+    pub(super) fn timeout(&self) -> Micros {
+        self.handshake.map_or(0, |handshake| handshake.timeout)
+    }
+
+    /// The handshake, while it has no reply.
+    pub(super) fn pending_handshake(&self) -> Option<Handshake> {
+        self.handshake.filter(|_| self.grant.is_none())
+    }
+
+    pub(super) fn is_new_reader(&self) -> bool {
+        self.handshake
+            .is_some_and(|it| it.session == 0 && it.accepts_read_only)
+    }
+
+    pub(super) fn is_read_only(&self) -> bool {
+        self.grant.is_some_and(|grant| grant.is_read_only)
+    }
+
+    /// Whether the client is waiting for the server to reply, to read or to close.
+    pub(super) fn is_waiting(&self) -> bool {
+        self.admitted.is_some()
+            && (!self.pending.is_empty()
+                || self.is_paused
+                || self.pending_handshake().is_some()
+                || self.other_input == Some(OtherInput::InvalidLength))
+    }
+
+    /// What the client is waiting for.
+    pub(super) fn describe_wait(&self) -> String {
+        match (self.pending_handshake(), self.pending.front()) {
+            (Some(handshake), _) => format!(
+                "has not answered a handshake that arrived at {} ms",
+                handshake.arrived / 1_000
+            ),
+            (
+                None,
+                Some(Request {
+                    xid,
+                    opcode,
+                    arrived,
+                    ..
+                }),
+            ) => format!(
+                "has not answered request {xid} (opcode {opcode}) that arrived at {} ms",
+                arrived / 1_000
+            ),
+            (None, None) if self.is_paused => "has not resumed reading".to_owned(),
+            (None, None) => "has not rejected a frame with an invalid length".to_owned(),
+        }
+    }
+
+    /// The answered requests that keep a session alive, the latest first.
+    pub(super) fn renewals(&self) -> impl Iterator<Item = &Exchange> {
+        self.exchanges
+            .iter()
+            .rev()
+            .filter(|it| it.request.renews_session())
+    }
+
+    /// The length of the incomplete frame, once it is known.
+    pub(super) fn next_length(&self) -> Option<usize> {
+        Some(u32::from_be_bytes(*self.head.first_chunk()?) as usize)
+    }
+
+    pub(super) fn receive(
+        &mut self,
+        settings: &Settings,
+        now: Micros,
+        applied: u64,
+        mut bytes: &[u8],
+    ) {
+        while !bytes.is_empty() && self.other_input.is_none() {
+            let missing = 4 + self.next_length().unwrap_or(0) - self.partial;
+            let (part, rest) = bytes.split_at(missing.min(bytes.len()));
+            bytes = rest;
+            self.partial += part.len();
+            self.head
+                .extend_from_slice(&part[..part.len().min(HEAD_BYTES - self.head.len())]);
+            let Some(length) = self.next_length() else {
+                return;
+            };
+            if self.handshake.is_none() && self.head[0].is_ascii_lowercase() {
+                self.other_input = Some(OtherInput::Command);
+            } else if length > settings.frame_bytes_max && !self.knows_keeper {
+                self.other_input = Some(OtherInput::InvalidLength);
+            } else if self.partial == 4 + length {
+                if self.handshake.is_none() {
+                    self.read_handshake(settings, now, applied);
+                } else if self.read_request(now, length).is_err() {
+                    self.other_input = Some(OtherInput::InvalidLength);
+                }
+                self.head.clear();
+                self.partial = 0;
+            }
+        }
+    }
+
+    fn read_handshake(&mut self, settings: &Settings, arrived: Micros, applied: u64) {
+        let frame = &self.head[4..];
+        let Ok(FrameKind::Connect {
+            last_seen,
+            timeout_ms,
+            session,
+            password,
+        }) = connect(frame)
+        else {
+            self.other_input = Some(OtherInput::Command);
+            return;
+        };
+        let (shortest, longest) = settings.session_timeout;
+        let timeout = (u64::try_from(timeout_ms).unwrap_or(0) * 1_000).clamp(shortest, longest);
+        let accepts_read_only = frame.get(HANDSHAKE_BYTES - 1) == Some(&1);
+        self.handshake = Some(Handshake {
+            arrived,
+            session,
+            password,
+            timeout,
+            accepts_read_only,
+            is_ahead: last_seen > applied,
+        });
+    }
+
+    fn read_request(&mut self, arrived: Micros, bytes: usize) -> Result<(), Malformed> {
+        let mut head = Bytes(&self.head[4..]);
+        let (xid, opcode) = (head.int()?, head.int()?);
+        let reads_keeper_features = opcode == opcode::GET_DATA
+            && head.word().is_ok_and(|path| path.starts_with("/keeper/"));
+        let names_ensemble =
+            opcode == opcode::AUTH && head.int().is_ok() && head.word() == Ok("ensemble");
+        self.pending.push_back(Request {
+            arrived,
+            xid,
+            opcode,
+            bytes,
+            names_ensemble,
+            reads_keeper_features,
+        });
+        Ok(())
+    }
+
+    /// Servers send whole frames.
+    pub(super) fn send(&mut self, now: Micros, bytes: &[u8]) -> Result<(), Malformed> {
+        self.unread += bytes.len();
+        let mut frames = Bytes(bytes);
+        while !frames.is_empty() && self.other_input != Some(OtherInput::Command) {
+            let frame = frames.buffer()?.ok_or(Malformed)?;
+            Rule::ServerFrames.checked();
+            if self.grant.is_none()
+                && let FrameKind::Connected {
+                    session,
+                    password,
+                    read_only,
+                    ..
+                } = connected(frame)?
+            {
+                self.handshake.ok_or(Malformed)?;
+                self.grant = Some(Grant {
+                    time: now,
+                    session,
+                    password,
+                    is_read_only: read_only,
+                });
+                continue;
+            }
+            let mut header = Bytes(frame);
+            if header.int()? != EVENT_XID {
+                let request = self.pending.pop_front().ok_or(Malformed)?;
+                let (zxid, error) = (header.long()?, header.int()?);
+                self.knows_keeper |= request.reads_keeper_features && error == 0;
+                self.exchanges.push(Exchange {
+                    request,
+                    answered: now,
+                    zxid,
+                    error,
+                    was_held: !self.losses.is_empty(),
+                });
+            }
+        }
+        self.losses.clear();
+        self.is_over_byte_limit &= !self.pending.is_empty() || self.partial > 0;
+        Ok(())
+    }
+
+    pub(super) fn violation(&self, rule: Rule, what: &str) -> Violation {
+        let session = self
+            .session()
+            .map_or_else(String::new, |id| format!(", session {id:#x}"));
+        let what = format!(
+            "{what} (client {}, connected at {} ms{session})",
+            self.ip,
+            self.accepted / 1_000
+        );
+        super::violation(rule, self.server, &what)
+    }
+}

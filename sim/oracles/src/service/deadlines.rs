@@ -1,0 +1,177 @@
+//! What a server must do by the clock: handshake timeouts, held connections and read-only mode.
+
+use super::connection::Connection;
+use super::{ClientPort, Process, RoleChange};
+use crate::rule::Rule;
+use crate::violation::Violation;
+use sim_core::internal::{ConnNumber, Micros, SECOND};
+use sim_script::settings::{Minority, Settings};
+use zab_core::Role;
+
+/// How long a connection over a limit waits for a free slot.
+pub(super) const SLOT_WAIT: Micros = 100_000;
+/// How long after the loss of a leader handshakes wait for the next one.
+pub(super) const LEADER_WAIT: Micros = 500_000;
+pub(super) const MIGRATING: &str = "because the connection began while its server followed Apache";
+
+/// A server lost its leader.
+#[derive(Clone, Copy)]
+pub(super) struct Loss {
+    pub time: Micros,
+    pub epoch: u32,
+    unconfirmed: Micros,
+}
+
+impl Loss {
+    /// For how long a connection with this session timeout may be held.
+    pub(super) fn hold_limit(self, timeout: Micros) -> Micros {
+        (timeout / 3).min((timeout * 2 / 3).saturating_sub(self.unconfirmed))
+    }
+}
+
+fn read_only_delay(settings: &Settings) -> Micros {
+    settings.tick.max(2 * SECOND)
+}
+
+impl Connection {
+    /// The server has sent something.
+    pub(super) fn check_silence(&self, has_leader: bool) -> Result<(), Violation> {
+        if has_leader || self.grant.is_none() || self.is_read_only() {
+            return Ok(());
+        }
+        if self.is_migrating {
+            Rule::LeaderlessSilence.excused(MIGRATING);
+            return Ok(());
+        }
+        Err(self.violation(
+            Rule::LeaderlessSilence,
+            "sent a frame while it had no leader",
+        ))
+    }
+}
+
+impl ClientPort {
+    pub(super) fn lose_leader(&mut self, now: Micros, change: RoleChange) {
+        self.leaderless_since = now;
+        self.expects_leader = true;
+        let epoch = u32::try_from(change.applied >> 32).expect("an epoch has 32 bits");
+        let loss = Loss {
+            time: now,
+            epoch,
+            unconfirmed: change.unconfirmed,
+        };
+        for connection in self.open.values_mut().chain(&mut self.closing) {
+            if connection.handshake.is_some() {
+                connection.losses.push(loss);
+            }
+        }
+    }
+
+    pub(super) fn may_be_read_only(&self, settings: &Settings, now: Micros) -> bool {
+        settings.minority == Minority::Readable
+            && matches!(self.role, None | Some(Role::Looking))
+            && self
+                .clock
+                .may_have_passed(read_only_delay(settings), self.leaderless_since, now)
+    }
+
+    pub(super) fn track_read_only(
+        &mut self,
+        settings: &Settings,
+        now: Micros,
+        process: &impl Process,
+    ) {
+        let is_eligible = settings.minority == Minority::Readable
+            && self.role == Some(Role::Looking)
+            && !self.is_dismissing
+            && process.has_its_data();
+        self.read_only_since = is_eligible.then(|| self.read_only_since.unwrap_or(now));
+        let is_due = |since| {
+            self.clock.has_passed(read_only_delay(settings), since, now)
+                && !process.has_due_timer(now)
+        };
+        self.must_serve_readers = self.read_only_since.is_some_and(is_due);
+    }
+
+    /// The server has answered a handshake.
+    pub(super) fn check_read_only(
+        &self,
+        settings: &Settings,
+        conn: ConnNumber,
+        now: Micros,
+    ) -> Result<(), Violation> {
+        let Some(connection) = self.open.get(&conn).filter(|it| it.is_read_only()) else {
+            return Ok(());
+        };
+        Rule::ReadOnlyMode.checked();
+        let what = if !connection.handshake.is_some_and(|it| it.accepts_read_only) {
+            "gave read-only service to a client that did not ask for it"
+        } else if !self.may_be_read_only(settings, now) {
+            "entered read-only mode too early, or without the setting"
+        } else {
+            return Ok(());
+        };
+        Err(connection.violation(Rule::ReadOnlyMode, what))
+    }
+
+    pub(super) fn check_deadlines(
+        &self,
+        settings: &Settings,
+        now: Micros,
+        process: &impl Process,
+    ) -> Result<(), Violation> {
+        for connection in self.open.values() {
+            let Some((rule, since, limit)) = self.deadline(settings, connection) else {
+                continue;
+            };
+            rule.checked();
+            if self.clock.has_passed(limit, since, now) && !process.has_due_timer(now) {
+                let waited = self.clock.elapsed(since, now) / 1_000;
+                let what = format!(
+                    "has kept a connection waiting for {waited} ms; the limit is {} ms",
+                    limit / 1_000
+                );
+                return Err(connection.violation(rule, &what));
+            }
+        }
+        Ok(())
+    }
+
+    /// The rule that limits the connection's current state, the start of that state, and the limit.
+    fn deadline(
+        &self,
+        settings: &Settings,
+        connection: &Connection,
+    ) -> Option<(Rule, Micros, Micros)> {
+        let Some(admitted) = connection.admitted else {
+            return Some((Rule::ConnectionLimit, connection.accepted, SLOT_WAIT));
+        };
+        let Some(handshake) = connection.handshake else {
+            return Some((
+                Rule::HandshakeTimeout,
+                admitted,
+                settings.handshake_timeout(),
+            ));
+        };
+        if self.has_leader() || connection.is_migrating {
+            return None;
+        }
+        let loss = connection.losses.last();
+        let hold_limit = loss.map_or(0, |loss| loss.hold_limit(handshake.timeout));
+        if connection.grant.is_none() {
+            let since = self.leaderless_since.max(handshake.arrived).max(admitted);
+            return Some((Rule::BoundedHold, since, hold_limit.max(LEADER_WAIT)));
+        }
+        if connection.is_read_only() {
+            let request = connection
+                .pending
+                .front()
+                .filter(|_| self.backpressure(settings, connection).is_none())?;
+            return Some((Rule::NoHang, request.arrived, settings.tick));
+        }
+        if connection.is_waiting() {
+            Rule::LeaderlessSilence.checked();
+        }
+        Some((Rule::BoundedHold, loss?.time, hold_limit))
+    }
+}

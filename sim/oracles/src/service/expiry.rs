@@ -1,0 +1,171 @@
+//! Both bounds on a session's expiry. At an idle moment, everything that servers have reported has reached the leader.
+
+use super::idle::IdleMoment;
+use super::{Process, Service, violation};
+use crate::collections::SortedSet;
+use crate::quorum_model::bit;
+use crate::rule::Rule;
+use crate::sessions::Lifetimes;
+use crate::violation::Violation;
+use sim_core::internal::Micros;
+
+#[derive(Clone, Copy)]
+pub(super) struct Session {
+    /// A session can be resumed with another timeout, and leaders may go by either.
+    pub shortest_timeout: Micros,
+    longest_timeout: Micros,
+    /// The last time that anything may have renewed it.
+    active_at: Micros,
+    /// When that activity had reached the leader at the latest.
+    reported_at: Option<Micros>,
+    /// The epoch and arrival time of the last request that is known to have renewed it at the leader.
+    renewal: Option<(u32, Micros)>,
+}
+
+impl Session {
+    pub(super) fn new(timeout: Micros, now: Micros) -> Session {
+        Session {
+            shortest_timeout: timeout,
+            longest_timeout: timeout,
+            active_at: now,
+            reported_at: None,
+            renewal: None,
+        }
+    }
+
+    pub(super) fn on_activity(&mut self, timeout: Micros, now: Micros) {
+        self.shortest_timeout = self.shortest_timeout.min(timeout);
+        self.longest_timeout = self.longest_timeout.max(timeout);
+        self.active_at = now;
+        self.reported_at = None;
+    }
+}
+
+impl Service {
+    /// Servers report active sessions every half tick.
+    pub(super) fn record_renewals(&mut self, moment: IdleMoment, leader: &impl Process) {
+        let open: SortedSet<i64> = leader.sessions().map(|(id, _)| id).collect();
+        for port in &self.ports {
+            let is_reported = |answered| {
+                port.clock
+                    .has_passed(self.settings.tick / 2, answered, moment.time)
+            };
+            for connection in port
+                .open
+                .values()
+                .filter(|it| moment.servers & bit(it.server) != 0)
+            {
+                if let Some(exchange) = connection.renewals().find(|it| is_reported(it.answered))
+                    && exchange.request.arrived > port.role_since
+                    && let Some(id) = connection.session().filter(|id| open.contains(id))
+                    && let Some(session) = self.sessions.get_mut(&id)
+                {
+                    session.renewal = Some((moment.epoch, exchange.request.arrived));
+                }
+            }
+        }
+    }
+
+    /// Elections, pauses and delayed reports all extend sessions, so silence counts only while all serving servers are idle
+    /// at least once per tick.
+    pub(super) fn check_silent_sessions(
+        &mut self,
+        moment: IdleMoment,
+        processes: &[impl Process],
+    ) -> Result<(), Violation> {
+        let (now, tick) = (moment.time, self.settings.tick);
+        let is_settled = |server: usize| {
+            !self.ports[server].has_leader()
+                || moment.servers & bit(server) != 0
+                    && processes[server]
+                        .peer_conns()
+                        .all(|conn| self.is_drained(conn))
+        };
+        if !(0..processes.len()).all(is_settled) {
+            return Ok(());
+        }
+        let is_interrupted = self
+            .all_idle_at
+            .replace(now)
+            .is_none_or(|last| now > last + tick * 9 / 10);
+        let ports = self.ports.iter().filter(|port| port.has_leader());
+        let slowest = ports
+            .clone()
+            .map(|port| port.clock)
+            .min_by_key(|clock| clock.0)
+            .expect("the leader serves");
+        let term = self
+            .terms
+            .get(&moment.epoch)
+            .expect("the epoch has a leader");
+        let global = processes[moment.leader]
+            .sessions()
+            .map(|(id, ms)| (id, u64::from(ms.unsigned_abs()) * 1_000, false));
+        let connected = ports
+            .flat_map(|port| port.open.values())
+            .filter_map(|it| Some((it.session()?, it.timeout(), it.is_paused)));
+        for (id, timeout, is_paused) in connected.chain(global) {
+            let session = self
+                .sessions
+                .entry(id)
+                .or_insert(Session::new(timeout, now));
+            if is_interrupted || is_paused || timeout > session.longest_timeout {
+                session.on_activity(timeout, now);
+            }
+            if !slowest.has_passed(tick / 2, session.active_at, now) {
+                continue;
+            }
+            let reported_at = *session.reported_at.get_or_insert(now);
+            if slowest.has_passed(session.longest_timeout, session.active_at, now) {
+                Rule::SilentSession.checked();
+            }
+            if slowest.has_passed(session.longest_timeout + tick, reported_at, now)
+                && slowest.has_passed(term.grace, term.since, now)
+            {
+                let (timeout, silence) = (
+                    session.longest_timeout / 1_000,
+                    (now - session.active_at) / 1_000,
+                );
+                let what = format!(
+                    "leads, and session {id:#x} with a timeout of {timeout} ms is open after {silence} ms of silence"
+                );
+                return Err(violation(Rule::SilentSession, moment.leader, &what));
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that no session expired before a renewal ran out, or before its previous leader could have stepped down.
+    pub(crate) fn check_expiries(&self, lifetimes: &Lifetimes) -> Result<(), Violation> {
+        for expiry in lifetimes.expiries() {
+            let Some(term) = self.terms.get(&expiry.epoch) else {
+                continue;
+            };
+            let check = |rule: Rule, wait: Micros, since: Micros, event: &str| {
+                rule.checked();
+                let clock = self.ports[term.server].clock;
+                if clock.may_have_passed(wait, since, expiry.time) {
+                    return Ok(());
+                }
+                let (id, waited) = (expiry.session, clock.elapsed(since, expiry.time) / 1_000);
+                let what = format!(
+                    "expired session {id:#x} {waited} ms after {event}, but had to wait {} ms",
+                    wait / 1_000
+                );
+                Err(violation(rule, term.server, &what).at(expiry.zxid))
+            };
+            let Some(session) = self.sessions.get(&expiry.session) else {
+                continue;
+            };
+            if expiry.is_inherited && term.grace > session.shortest_timeout {
+                check(Rule::ExpiryGrace, term.grace, term.since, "its election")?;
+            }
+            if let Some((_, arrived)) = session.renewal.filter(|(epoch, _)| *epoch == expiry.epoch)
+            {
+                let timeout = session.shortest_timeout.min(expiry.timeout);
+                check(Rule::NoEarlyExpiry, timeout, arrived, "a request")?;
+            }
+        }
+        Ok(())
+    }
+}

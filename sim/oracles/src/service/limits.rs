@@ -1,0 +1,351 @@
+//! The limits of `docs/configuration.md` on connections, sessions and requests.
+
+use super::connection::{Connection, Request};
+use super::{ClientPort, Clock, Service, violation};
+use crate::collections::{self, SortedSet};
+use crate::model::code;
+use crate::rule::Rule;
+use crate::timeline::Timeline;
+use crate::violation::Violation;
+use crate::wire::opcode;
+use core::net::IpAddr;
+use sim_core::internal::{ConnNumber, Micros};
+use sim_script::settings::Settings;
+use sim_script::settings::security::LARGE_REQUEST_BYTES;
+
+/// How many connections may wait beyond `maxCnxns`.
+const WAITING_MAX: usize = 50;
+/// A server may stop answering a client that leaves this much unread.
+const UNREAD_BYTES: usize = 32 << 10;
+/// Frames of this size take turns while memory is short.
+const BULKY_BYTES: usize = 4 << 10;
+const HEADER_BYTES: usize = 8;
+
+/// A handshake that may have taken a token at some time between its arrival and its end.
+#[derive(Clone, Copy)]
+pub(super) struct Attempt {
+    arrived: Micros,
+    ended: Micros,
+    is_answered: bool,
+}
+
+/// A write between its proposal and its reply.
+struct Write {
+    conn: ConnNumber,
+    proposed: Micros,
+    answered: Micros,
+    large_bytes: usize,
+}
+
+/// Whether `count` has reached a limit, where 0 means no limit.
+fn is_reached(limit: u32, count: usize) -> bool {
+    limit > 0 && count >= limit as usize
+}
+
+impl Connection {
+    /// Checks the replies from index `from` on.
+    pub(super) fn check_replies(
+        &self,
+        settings: &Settings,
+        clock: Clock,
+        from: usize,
+    ) -> Result<(), Violation> {
+        for exchange in &self.exchanges[from..] {
+            let Request {
+                arrived,
+                bytes,
+                xid,
+                ..
+            } = exchange.request;
+            if exchange.error == code::THROTTLED {
+                let waited = clock.elapsed(arrived, exchange.answered);
+                if waited + 2 < settings.throttles.wait_max {
+                    return Err(self.violation(
+                        Rule::Throttle,
+                        &format!("throttled request {xid} after only {waited} µs"),
+                    ));
+                }
+            } else if bytes >= settings.frame_bytes_max
+                && exchange.request.opcode != opcode::MULTI_READ
+            {
+                Rule::FrameLimit.checked();
+                if bytes > settings.frame_bytes_max && exchange.error != code::BAD_ARGUMENTS {
+                    return Err(self.violation(
+                        Rule::FrameLimit,
+                        &format!("accepted a request of {bytes} bytes"),
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn large_bytes(&self) -> usize {
+        self.pending
+            .iter()
+            .map(|it| it.bytes)
+            .filter(|bytes| *bytes > LARGE_REQUEST_BYTES)
+            .sum()
+    }
+
+    /// The size of its unanswered requests, including an incomplete one.
+    fn input_bytes(&self) -> usize {
+        let next = self.next_length().filter(|_| self.other_input.is_none());
+        self.pending.iter().map(|it| 4 + it.bytes).sum::<usize>() + next.unwrap_or(0)
+    }
+}
+
+impl ClientPort {
+    fn is_full_for(&self, settings: &Settings, ip: IpAddr) -> bool {
+        let admitted = self.open.values().filter(|it| it.admitted.is_some());
+        is_reached(settings.throttles.connections_max, admitted.clone().count())
+            || is_reached(
+                settings.throttles.per_ip_max,
+                admitted.filter(|it| it.ip == ip).count(),
+            )
+    }
+
+    pub(super) fn accept(&mut self, settings: &Settings, mut connection: Connection) {
+        if self.is_full_for(settings, connection.ip) {
+            Rule::ConnectionLimit.checked();
+            let waiting = self
+                .open
+                .values()
+                .filter(|it| it.admitted.is_none() && it.ip == connection.ip);
+            connection.may_be_rejected = is_reached(settings.throttles.per_ip_max, waiting.count())
+                || is_reached(
+                    settings.throttles.connections_max,
+                    self.open.len().saturating_sub(WAITING_MAX),
+                );
+        } else {
+            connection.admitted = Some(connection.accepted);
+        }
+        self.open.insert(connection.number, connection);
+    }
+
+    /// The server reads from or writes to a connection, which therefore needs a slot.
+    pub(super) fn check_admission(
+        &mut self,
+        settings: &Settings,
+        conn: ConnNumber,
+        now: Micros,
+    ) -> Result<(), Violation> {
+        let Some(connection) = self.open.get(&conn).filter(|it| it.admitted.is_none()) else {
+            return Ok(());
+        };
+        if self.is_full_for(settings, connection.ip) {
+            return Err(
+                connection.violation(Rule::ConnectionLimit, "serves one connection too many")
+            );
+        }
+        self.open.get_mut(&conn).expect("it is open").admitted = Some(now);
+        Ok(())
+    }
+
+    /// The server has answered a handshake. Its bucket holds `connects_max` tokens, and is refilled once per tick.
+    pub(super) fn check_session_rate(
+        &mut self,
+        settings: &Settings,
+        conn: ConnNumber,
+        now: Micros,
+    ) -> Result<(), Violation> {
+        let Some(connection) = self.open.get(&conn).filter(|_| settings.connects_max > 0) else {
+            return Ok(());
+        };
+        let arrived = connection.handshake.map_or(now, |it| it.arrived);
+        self.attempts.push(Attempt {
+            arrived,
+            ended: now,
+            is_answered: true,
+        });
+        self.may_have_run_out_of_tokens |=
+            self.recent_attempts(settings, arrived) >= settings.connects_max;
+        let mut since = now;
+        for (count, attempt) in (1..).zip(self.attempts.iter().rev().filter(|it| it.is_answered)) {
+            since = since.min(attempt.arrived);
+            let refills = self.clock.elapsed(since, now) / settings.tick + 1;
+            if count > settings.connects_max * (1 + refills) {
+                let what = format!(
+                    "answered {count} handshakes in {} ms",
+                    (now - since) / 1_000
+                );
+                return Err(connection.violation(Rule::SessionRate, &what));
+            }
+        }
+        Ok(())
+    }
+
+    /// A connection ends, perhaps with an unanswered handshake.
+    pub(super) fn end_attempt(&mut self, settings: &Settings, conn: ConnNumber, now: Micros) {
+        if settings.connects_max > 0
+            && let Some(handshake) = self.open.get(&conn).and_then(Connection::pending_handshake)
+        {
+            self.attempts.push(Attempt {
+                arrived: handshake.arrived,
+                ended: now,
+                is_answered: false,
+            });
+            self.may_have_run_out_of_tokens |=
+                self.recent_attempts(settings, handshake.arrived) >= settings.connects_max;
+        }
+    }
+
+    /// Whether the token bucket may have rejected a handshake that has just ended.
+    pub(super) fn may_lack_tokens(&self, settings: &Settings, now: Micros) -> bool {
+        settings.connects_max > 0
+            && (self.recent_attempts(settings, now) > settings.connects_max
+                || settings.throttles.drops_connects && self.may_have_run_out_of_tokens)
+    }
+
+    /// The handshakes that may have taken a token in the tick before `time`, or later.
+    fn recent_attempts(&self, settings: &Settings, time: Micros) -> u64 {
+        let ended = self
+            .attempts
+            .iter()
+            .rev()
+            .take_while(|it| !self.clock.has_passed(settings.tick, it.ended, time));
+        (ended.count()
+            + self
+                .open
+                .values()
+                .filter_map(Connection::pending_handshake)
+                .count()) as u64
+    }
+
+    /// Marks the connections that a limit on bytes may close.
+    pub(super) fn mark_overloads(&mut self, settings: &Settings) {
+        let mut mark = |limit: usize, smallest: usize, bytes: fn(&Connection) -> usize| {
+            if self.open.values().map(bytes).sum::<usize>() > limit {
+                for connection in self.open.values_mut() {
+                    connection.is_over_byte_limit |= bytes(connection) >= smallest;
+                }
+            }
+        };
+        if settings.throttles.large_bytes_max > 0 {
+            mark(
+                settings.throttles.large_bytes_max,
+                LARGE_REQUEST_BYTES,
+                Connection::large_bytes,
+            );
+        }
+        if let Some(share) = settings.memory_share() {
+            mark(share, BULKY_BYTES, Connection::input_bytes);
+        }
+    }
+
+    pub(super) fn check_input_share(
+        &self,
+        settings: &Settings,
+        server: usize,
+    ) -> Result<(), Violation> {
+        let Some(share) = settings.memory_share() else {
+            return Ok(());
+        };
+        let admitted = self.open.values().filter(|it| it.admitted.is_some());
+        let bytes: usize = admitted.map(|it| it.partial.saturating_sub(4)).sum();
+        if bytes > share / 2 {
+            Rule::MemoryShare.checked();
+        }
+        if bytes > share {
+            return Err(violation(
+                Rule::MemoryShare,
+                server,
+                &format!("buffers {bytes} bytes of incomplete requests; their share is {share}"),
+            ));
+        }
+        Ok(())
+    }
+
+    /// The reason why a connection may have to wait although its server is idle.
+    pub(super) fn backpressure(
+        &self,
+        settings: &Settings,
+        connection: &Connection,
+    ) -> Option<&'static str> {
+        if connection.unread >= UNREAD_BYTES {
+            return Some("because the client has not read its replies");
+        }
+        (settings.memory_share().is_some()
+            && connection.is_paused
+            && connection.input_bytes() >= BULKY_BYTES)
+            .then_some("because large requests take turns under a memory limit")
+    }
+}
+
+impl Service {
+    /// Checks the limits on requests in progress against the writes that were proposed and unanswered at the same time.
+    pub(crate) fn check_requests_in_progress(
+        &self,
+        timeline: &Timeline,
+        proposed_at: impl Fn(u64) -> Option<Micros>,
+    ) -> Result<(), Violation> {
+        let mut by_server: Vec<Vec<Write>> = self.ports.iter().map(|_| Vec::new()).collect();
+        for connection in self.connections().filter(|it| !it.is_migrating) {
+            // The reply to a held write is sent long after the write has completed.
+            for exchange in connection
+                .exchanges
+                .iter()
+                .filter(|it| !it.was_held && opcode::is_write(it.request.opcode))
+            {
+                let zxid = exchange.zxid.cast_unsigned();
+                if timeline.is_transaction_of(zxid, connection.session(), exchange.request.xid)
+                    && let Some(proposed) =
+                        proposed_at(zxid).filter(|time| *time >= exchange.request.arrived)
+                {
+                    let body = exchange.request.bytes - HEADER_BYTES;
+                    let large_bytes = if body > LARGE_REQUEST_BYTES { body } else { 0 };
+                    by_server[connection.server].push(Write {
+                        conn: connection.number,
+                        proposed,
+                        answered: exchange.answered,
+                        large_bytes,
+                    });
+                }
+            }
+        }
+        for (server, mut writes) in by_server.into_iter().enumerate() {
+            collections::sort_by_key(&mut writes, |write| write.proposed);
+            let mut concurrent: Vec<&Write> = Vec::new();
+            for write in &writes {
+                concurrent.retain(|earlier| earlier.answered > write.proposed);
+                concurrent.push(write);
+                self.check_concurrent_writes(server, &concurrent)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn check_concurrent_writes(&self, server: usize, writes: &[&Write]) -> Result<(), Violation> {
+        let conns: SortedSet<ConnNumber> = writes.iter().map(|write| write.conn).collect();
+        let large_bytes = writes.iter().map(|write| write.large_bytes).sum();
+        for (used, limit, what) in [
+            (writes.len(), self.settings.requests_max, "writes"),
+            (
+                large_bytes,
+                self.settings.throttles.large_bytes_max,
+                "bytes of large writes",
+            ),
+            // Above `globalOutstandingLimit`, each connection may still send one request.
+            (
+                writes.len() - conns.len(),
+                self.outstanding_max[server] as usize + 1,
+                "pipelined writes",
+            ),
+        ] {
+            if limit > 0 && used * 2 > limit {
+                Rule::RequestLimit.checked();
+                if used > limit {
+                    let time = writes[writes.len() - 1].proposed / 1_000;
+                    return Err(violation(
+                        Rule::RequestLimit,
+                        server,
+                        &format!(
+                            "had {used} {what} in progress at {time} ms; the limit is {limit}"
+                        ),
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+}

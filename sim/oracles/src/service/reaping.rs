@@ -1,0 +1,66 @@
+//! The leader deletes emptied containers and expired TTL znodes at its next scan.
+
+use super::{Service, violation};
+use crate::collections::SortedSet;
+use crate::model::EffectKind;
+use crate::rule::Rule;
+use crate::timeline::Timeline;
+use crate::txn::Mortality;
+use crate::violation::Violation;
+use sim_core::internal::Micros;
+
+/// The default rate limit delays the next scan by this much for each deletion.
+const DELETION_TIME: Micros = 6_000;
+
+impl Service {
+    /// A znode that is due at one idle moment must be gone or changed at another, if a scan lies between them.
+    pub(crate) fn check_reaping(&self, timeline: &Timeline) -> Result<(), Violation> {
+        let mut paths = SortedSet::new();
+        for moment in &timeline.moments {
+            for effect in moment
+                .effects
+                .iter()
+                .filter(|it| it.kind == EffectKind::Created)
+            {
+                if timeline
+                    .node_at(&effect.path, moment.zxid)
+                    .is_some_and(|node| node.mortality != Mortality::Never)
+                {
+                    paths.insert(effect.path.as_str());
+                }
+            }
+        }
+        let interval = self
+            .settings
+            .reaper_interval()
+            .max(DELETION_TIME * paths.len() as u64);
+        for path in paths.iter() {
+            let mut first_due = None;
+            for moment in &self.idle_moments {
+                let node = timeline.node_at(path, moment.applied);
+                let due = node.filter(|node| node.children == 0 && node.is_due(moment.wall_min_ms));
+                let state = due.map(|node| (moment.epoch, node.mzxid, node.pzxid));
+                let Some((_, since)) = first_due.filter(|(first, _)| Some(*first) == state) else {
+                    if first_due.is_some() && node.is_none() {
+                        Rule::ContainerDeleted.checked();
+                    }
+                    first_due = state.map(|state| (state, moment.time));
+                    continue;
+                };
+                if self.ports[moment.leader]
+                    .clock
+                    .has_passed(interval, since, moment.time)
+                {
+                    let what = format!(
+                        "has not deleted {path}, which has been due for {} ms",
+                        (moment.time - since) / 1_000
+                    );
+                    return Err(
+                        violation(Rule::ContainerDeleted, moment.leader, &what).at(moment.applied)
+                    );
+                }
+            }
+        }
+        Ok(())
+    }
+}
