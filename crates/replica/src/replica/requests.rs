@@ -85,6 +85,10 @@ impl Replica {
                 self.resume(conn);
                 self.settle();
             }
+            // Requests may have completed or joined the queue meanwhile, and no further input need come.
+            if self.release_throttled() {
+                continue;
+            }
             let tag = || SyncTag(self.order.next_tag().0);
             let Some(tag) = self.clients.begin_read_round(tag) else {
                 return;
@@ -110,15 +114,18 @@ impl Replica {
         }
     }
 
-    fn release_throttled(&mut self) {
+    /// Returns whether any request was released.
+    fn release_throttled(&mut self) -> bool {
+        let mut has_released = false;
         self.clients.begin_release();
         let requests_max = self.config.limits.requests_max;
         while requests_max == 0 || self.order.awaited() < requests_max {
             let order = &mut self.order;
             let has_room = |conn, is_read| order.has_room_for_throttled(conn, is_read);
             let Some(throttled) = self.clients.release(has_room) else {
-                return;
+                break;
             };
+            has_released = true;
             if let Some(Frame::Request(request)) = self.clients.on_released(self.now, &throttled) {
                 let accepts_writes = self.leader.accepts_writes();
                 let mut view = self.state.view(self.now, accepts_writes);
@@ -126,6 +133,7 @@ impl Replica {
             }
             self.route_effects();
         }
+        has_released
     }
 
     fn on_frame(&mut self, conn: ConnId, frame: &[u8]) {

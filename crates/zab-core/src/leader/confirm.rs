@@ -75,7 +75,6 @@ impl Leader {
             upto: cx.store.log.last(),
             round,
         });
-        self.begin_round_for_syncs(cx);
         self.answer_syncs(cx);
     }
 
@@ -89,21 +88,30 @@ impl Leader {
         let may_send = self.learners.on_pong(now, link, round)?;
         self.begin_round_for_syncs(cx);
         self.readmit(cx);
+        self.answer_syncs(cx);
         if may_send {
             return Ok(self.catch_up(cx, now, link));
         }
-        self.answer_syncs(cx);
         Ok(Next::Stay)
     }
 
     /// Begins a round when a sync needs one and the last one was answered: syncs that come meanwhile
     /// share the next.
     fn begin_round_for_syncs(&mut self, cx: &mut Context) {
-        let needed = self
-            .syncs
-            .back()
-            .is_some_and(|sync| sync.round > self.learners.ping_round);
-        if needed && self.confirmed_round(cx) >= self.learners.ping_round {
+        let Some(sync) = self.syncs.back() else {
+            return;
+        };
+        let (round, confirmed) = (self.learners.ping_round, self.confirmed_round(cx));
+        let is_due = if confirmed >= round {
+            sync.round > round
+        } else {
+            // The round may never complete without a voter that joined after it began.
+            let mut learners = self.learners.by_link.values();
+            learners.any(|learner| {
+                learner.pinged < round && learner.is_synced() && is_counted(cx, learner)
+            })
+        };
+        if is_due {
             self.learners.begin_round(cx);
         }
     }
@@ -147,6 +155,7 @@ impl Leader {
         if self.syncs.is_empty() {
             return;
         }
+        self.begin_round_for_syncs(cx);
         let confirmed = mutant!("sync-without-quorum", self.confirmed_round(cx), u64::MAX);
         let learners = &self.learners.by_link;
         self.syncs.retain(|sync| {

@@ -26,6 +26,8 @@ pub(crate) struct Learner {
     pub(crate) progress_at: Instant,
     /// The last ping round it answered.
     pub(crate) pong: u64,
+    /// The last round in which it was pinged.
+    pub(crate) pinged: u64,
     /// The snapshot of which the learner has a part.
     pub(crate) staged: Option<SnapshotId>,
     /// Whether the learner waits until the snapshot transfers of other observers end.
@@ -123,6 +125,7 @@ impl Learner {
             reads_heartbeats: false,
             progress_at: now,
             pong: 0,
+            pinged: 0,
             staged: None,
             is_queued: false,
         }
@@ -305,6 +308,7 @@ impl Learner {
             stream.told = stream.told.max(cx.store.committed().min(stream.sent));
             committed = stream.told;
         }
+        self.pinged = round;
         cx.send(link, Message::Ping { round, committed });
     }
 
