@@ -1,4 +1,5 @@
-//! What clients ask for. Keys are few, so that clients meet; a value names its writer.
+//! The clients of a run, and their requests. There are few keys, so that clients conflict, and each value names its
+//! writer.
 
 mod actor;
 pub(crate) mod client;

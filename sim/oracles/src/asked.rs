@@ -5,7 +5,6 @@ use crate::keeper::{Guard, List};
 use crate::wire::{Request, parts, request};
 use smol_str::SmolStr;
 
-/// What is asked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Asked {
     Acl {

@@ -1,5 +1,5 @@
-//! What a client's user is told, held against the client's own wire and, later, the timeline:
-//! every answer is the server's, and every watch fires once for the first change after it was set.
+//! Checks what the client library returns to its caller: every result comes from a server, and every one-time watch
+//! fires once, for the first change after it was set.
 
 use crate::collections::{SortedMap, SortedSet};
 use crate::rule::Rule;
@@ -12,7 +12,7 @@ use zk_types::{ErrorCode, Zxid};
 const UNREADABLE: &str =
     "because an ACL may hide the change; the event was checked on the wire only";
 
-/// A request was settled.
+/// A completed request.
 pub struct Record<'r> {
     pub order: u64,
     pub ticket: Ticket,
@@ -21,14 +21,13 @@ pub struct Record<'r> {
     pub result: &'r Result<Response, ClientError>,
 }
 
-/// An own watch was told of an event.
+/// An event for the watch that a request has set.
 pub struct Watched<'r> {
     pub order: u64,
     pub ticket: Ticket,
     pub event: &'r WatchedEvent,
 }
 
-/// What a watch waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
     /// Any change of an existing node.
@@ -59,17 +58,16 @@ struct Fired {
     zxid: Option<Zxid>,
 }
 
-/// Everything one client's user was told.
+/// The watches and results of one client.
 #[derive(Clone, Debug)]
 pub struct Watches {
     client: usize,
-    /// What the client puts before its paths.
     chroot: &'static str,
     watches: SortedMap<Ticket, Watch>,
-    /// Answers: their place, and the zxid of the shown state.
+    /// Each result's position in the order of events, and its zxid.
     shown: Vec<(u64, u64)>,
     last_exists: bool,
-    /// Persistent watches, which may fire often; the oracles of the wires check them.
+    /// Persistent watches are checked on the wire only.
     persistent: SortedSet<Ticket>,
 }
 
@@ -90,7 +88,6 @@ impl Watches {
         self.last_exists
     }
 
-    /// Another connection is up.
     pub fn connected(&mut self) {
         for watch in self.watches.values_mut() {
             watch.moved |= watch.fired.is_none();
@@ -104,7 +101,6 @@ impl Watches {
         }
     }
 
-    /// A request was settled.
     pub fn reply(&mut self, record: &Record<'_>) -> Result<(), Violation> {
         if !self.chroot.is_empty() && matches!(record.result, Ok(Response::Created { .. })) {
             Rule::Chroot.checked();
@@ -191,7 +187,6 @@ impl Watches {
         Ok(())
     }
 
-    /// An own watch fired.
     pub fn fired(&mut self, watched: &Watched<'_>) -> Result<(), Violation> {
         let violation = |rule: Rule, seen| Err(rule.violated(seen).client(self.client));
         let event = watched.event;
@@ -231,7 +226,6 @@ impl Watches {
         Ok(())
     }
 
-    /// A watch fires no more.
     pub fn ended(&mut self, ticket: Ticket) {
         if let Some(watch) = self.watches.get_mut(&ticket) {
             watch.over = true;
@@ -327,7 +321,7 @@ impl Watches {
                     );
                     return Ok(());
                 }
-                // A client that comes back is told nothing of a node that it may not read by then; W5 judges that moment.
+                // A reconnected client gets no event for a znode that it may no longer read; W5 checks that.
                 let mut later = timeline.moments.iter().filter(|moment| moment.zxid > first);
                 if watch.moved && later.any(|moment| timeline.is_hidden(&watch.path, moment.zxid)) {
                     Rule::WatchFires.excused(UNREADABLE);
@@ -342,7 +336,7 @@ impl Watches {
         }
     }
 
-    /// A state at or above `change` that was shown between two places of the order.
+    /// A zxid at or after `change` that a result showed between two positions.
     fn shown_between(&self, from: u64, to: u64, change: u64) -> Option<u64> {
         let start = self.shown.partition_point(|(order, _)| *order <= from);
         self.shown[start..]
@@ -360,7 +354,6 @@ fn absolute(chroot: &str, path: &str) -> String {
     }
 }
 
-/// Whether its user is told that a watch was removed, as was asked.
 fn is_removal(kind: EventKind) -> bool {
     matches!(
         kind,

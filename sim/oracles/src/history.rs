@@ -1,6 +1,5 @@
-//! What clients saw, held against the ledger. ZooKeeper publishes its linearization: replies are
-//! stamped with a zxid, transactions with the session and request they serve. So nothing has to
-//! be searched, and the verdict is always yes or no.
+//! Compares the clients' replies with the ledger. Replies carry a zxid, and transactions name their session and
+//! request, so the linearization order is known and needs no search.
 
 mod answers;
 pub mod linearizable;
@@ -31,7 +30,7 @@ use sim_script::names::zxid_name;
 use sim_script::settings::Locality;
 use std::collections::VecDeque;
 
-/// Every write that clients put on a wire, by session and request number.
+/// Every write that clients sent, by session and xid.
 #[derive(Clone, Debug, Default)]
 pub struct Writes<'t> {
     sessions: SortedMap<i64, OfSession<'t>>,
@@ -43,9 +42,9 @@ pub type Sent<'t> = (i32, &'t Request, &'t Caller);
 /// The writes of one session.
 #[derive(Clone, Debug, Default)]
 struct OfSession<'t> {
-    /// In the order of their numbers.
+    /// Sorted by xid.
     requests: Vec<Sent<'t>>,
-    /// The index behind the last request that was looked up: mostly the next look-up is for that index.
+    /// The index after the last lookup, which is usually the next one needed.
     next: Cell<usize>,
 }
 
@@ -54,12 +53,10 @@ impl<'t> Writes<'t> {
     pub fn collect(taps: &'t [Tap]) -> Self {
         let mut sessions: SortedMap<i64, OfSession<'_>> = SortedMap::new();
         for tap in taps {
-            // A session may be granted while the grant never arrives, and requests that were
-            // sent behind it count.
             let Some(session) = tap.session else { continue };
             let requests = &mut sessions.entry(session).or_default().requests;
             for (frame, (xid, request)) in tap.requests() {
-                // No transaction may come of a write that authentication rejects.
+                // A write that authentication rejects must not become a transaction.
                 if request.is_write() && tap.logins.expected(frame).is_none() {
                     requests.push((xid, request, tap.logins.caller(frame)));
                 }
@@ -71,7 +68,7 @@ impl<'t> Writes<'t> {
         Writes { sessions }
     }
 
-    /// The writes of one name; more than one only when a client began to count again.
+    /// The writes with this xid. There are several only if a client restarted its numbering.
     pub fn of(&self, session: i64, cxid: i32) -> &[Sent<'t>] {
         let Some(OfSession { requests, next }) = self.sessions.get(&session) else {
             return &[];
@@ -111,8 +108,8 @@ pub fn judge(
     replies.map(|()| timeline)
 }
 
-/// What is wrong with the replies; fails where something is wrong with what was committed, which
-/// is told no further than replies have shown it: what is near in time is then near in memory.
+/// The outer error concerns the committed transactions, and the inner one the replies. Transactions are replayed only
+/// as far as replies refer to them, which keeps lookups local.
 fn judge_replies(
     telling: &mut Telling<'_>,
     taps: &[Tap],
@@ -157,7 +154,7 @@ struct Replies<'t> {
 }
 
 impl<'t> Replies<'t> {
-    /// Replies come in the order of requests, and say what is true at their stamp.
+    /// Checks the next frame. Replies must keep the order of requests, and match the state at their zxid.
     fn take(
         &mut self,
         timeline: &Timeline,

@@ -1,7 +1,5 @@
-//! The tree, as plainly as it can be said: paths, with their nodes by zxid.
-//!
-//! Written from the documentation (`client-protocol.md` §4.1 and §6); it knows the requests that
-//! the workloads make.
+//! A reference model of the tree, with its state at every zxid. It is written from `client-protocol.md` §4.1 and §6,
+//! and covers the requests that the workloads send.
 
 mod expect;
 mod paths;
@@ -48,10 +46,9 @@ const FIRST: [&str; 4] = ["/", "/zookeeper", CONFIG, "/zookeeper/quota"];
 /// The session of a restore, which sets versions and counters to those of a backup.
 const RESTORER: i64 = 0;
 
-/// Shows the members.
+/// The znode that lists the members.
 pub const CONFIG: &str = "/zookeeper/config";
 
-/// A node.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Node {
     pub data: Option<Rc<[u8]>>,
@@ -61,18 +58,16 @@ pub struct Node {
     pub ctime: i64,
     pub mtime: i64,
     pub version: i32,
-    /// Creations of children, ever.
+    /// How many children were ever created.
     pub creations: i32,
     pub aversion: i32,
     pub owner: i64,
     pub acl: Acl,
     pub mortality: Mortality,
-    /// How many there are.
     pub children: i32,
 }
 
 impl Node {
-    /// As a client is shown it.
     pub fn stat(&self) -> WireStat {
         let children = self.children;
         WireStat {
@@ -91,7 +86,6 @@ impl Node {
         }
     }
 
-    /// With other data.
     fn written(&self, data: Option<Rc<[u8]>>, zxid: u64, time: i64) -> Node {
         Node {
             data,
@@ -102,7 +96,6 @@ impl Node {
         }
     }
 
-    /// With a child more.
     fn with_another(&self, zxid: u64) -> Node {
         Node {
             creations: self.creations.wrapping_add(1),
@@ -112,7 +105,6 @@ impl Node {
         }
     }
 
-    /// With a child less.
     fn with_one_less(&self, zxid: u64) -> Node {
         Node {
             children: self.children - 1,
@@ -145,7 +137,7 @@ impl Node {
     }
 }
 
-/// What a write answers.
+/// The reply to a write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
     Created {
@@ -159,7 +151,6 @@ pub enum Answer {
     Error(i32),
 }
 
-/// What happened to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EffectKind {
     Created,
@@ -187,13 +178,12 @@ pub struct Model {
     pub sessions: SortedMap<i64, i32>,
     /// The zxids at which the number of open sessions changed, and that number.
     session_counts: Vec<(u64, usize)>,
-    /// Sessions that were closed.
     pub closed: SortedSet<i64>,
     /// The effects of the transaction that is being applied.
     effects: Vec<Effect>,
 }
 
-/// A transaction that no server may have made from the state before it.
+/// Why a transaction cannot follow from the previous state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Impossible(pub String);
 
@@ -225,7 +215,6 @@ impl Model {
         model
     }
 
-    /// The node at a path.
     pub fn node(&self, path: &str) -> Option<&Node> {
         self.paths.last(path)
     }
@@ -241,7 +230,6 @@ impl Model {
         self.paths.within(prefix, zxid)
     }
 
-    /// How many nodes there are.
     pub fn count(&self) -> usize {
         self.paths.count()
     }
@@ -256,7 +244,7 @@ impl Model {
         self.paths.changes_of(path)
     }
 
-    /// When the children of a path came or went, and it itself went, ascending.
+    /// The zxids at which a path's children changed or it was deleted, ascending.
     pub fn changes_below(&self, path: &str) -> &[u64] {
         self.paths.changes_below(path)
     }

@@ -1,4 +1,4 @@
-//! Sessions: a session does not end before its time, and a session that moved is not heard at its old server.
+//! Rules for sessions that can be checked from the clients' side: expiry, moves and local sessions.
 
 pub(crate) mod handshakes;
 mod lifetimes;
@@ -16,17 +16,17 @@ use sim_script::names::{server_name, zxid_name};
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
-/// A session that one server handed over to another, for good.
+/// A session that a client moved to another server, and never moved back.
 #[derive(Clone, Copy, Debug)]
 pub struct Move {
     pub session: i64,
     pub from: usize,
     pub to: usize,
-    /// Request number of a write on the new server that was answered.
+    /// The xid of the first write through the new server.
     pub shown: i32,
 }
 
-/// Who led an epoch, since when, and how many microseconds its clock shows in a second.
+/// The leader of an epoch. `clock_rate` is the microseconds on its clock per true second.
 #[derive(Clone, Copy, Debug)]
 pub struct Term {
     pub server: usize,
@@ -143,7 +143,7 @@ fn shortest_resumed(
             return None;
         }
         let Some(answered) = tap.frames.get(1) else {
-            // The leader may have been told, and the answer lost.
+            // The request may have reached the leader although its reply was lost.
             return Some(wanted_ms.clamp(*bounds_ms.start(), *bounds_ms.end()));
         };
         let FrameKind::Connected {
@@ -163,7 +163,7 @@ fn shortest_resumed(
 pub struct Homes<'h> {
     /// The times of the servers' starts: a start ends the server's local sessions.
     pub starts: &'h [Vec<Micros>],
-    /// Who took a snapshot of another server, and when.
+    /// Which servers received a snapshot, and when.
     pub snapshots: &'h [(usize, Micros)],
     /// How many microseconds the clock of each server shows in a second.
     pub clock_rates: Vec<u64>,
@@ -336,7 +336,7 @@ pub fn judge_silence(
         for frame in own.flat_map(|tap| &tap.frames) {
             last = last.max(frame.time);
             if let FrameKind::Connected { timeout_ms: ms, .. } = &frame.what {
-                // Another leader goes by what the session was opened with.
+                // A new leader uses the timeout with which the session was opened.
                 timeout_ms = timeout_ms.max(Some(*ms));
             }
         }

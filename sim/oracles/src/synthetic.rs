@@ -1,5 +1,4 @@
-//! True histories, made up: what a right ensemble would have committed and answered. Tests change one
-//! thing in them, and the check has to notice.
+//! Synthetic histories of a correct ensemble. Tests corrupt one detail, which the oracles must detect.
 
 #[cfg(test)]
 mod tests;
@@ -22,14 +21,12 @@ use zk_types::{Chain, Record, RecordBody, Zxid};
 /// The ids of sessions begin with this number; the client's number is added.
 const SESSION: i64 = 0x0100_0000_0000_0000;
 
-/// A history, and the settings for the oracles.
 #[derive(Clone, Debug)]
 pub(crate) struct History {
     pub entries: Vec<(u64, Made)>,
     pub taps: Vec<Tap>,
 }
 
-/// A transaction of a made-up history.
 #[derive(Clone, Debug)]
 pub(crate) struct Made {
     pub session: i64,
@@ -38,7 +35,6 @@ pub(crate) struct Made {
 }
 
 impl History {
-    /// What the ensemble would have committed.
     pub(crate) fn ledger(&self) -> Ledger {
         let record = |(zxid, made): &(u64, Made)| Record {
             zxid: Zxid(*zxid),
@@ -57,7 +53,7 @@ struct Pending {
     outcome: Option<(u64, i32, Vec<u8>)>,
 }
 
-/// Makes up what `clients` did at once, until they had asked for `operations` things.
+/// Generates a history of `operations` requests from concurrent clients.
 pub(crate) fn history(seed: u64, operations: usize, clients: usize) -> History {
     let mut maker = Maker {
         rng: Rng::new(seed, Stream::Workload, 0),

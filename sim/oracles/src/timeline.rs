@@ -23,21 +23,20 @@ use zk_types::{Record, RecordBody};
 #[derive(Clone, Debug)]
 pub struct Moment {
     pub zxid: u64,
-    /// `None` for epoch markers, and for configurations that are known.
+    /// `None` for epoch markers and repeated configurations.
     pub entry: Option<Entry>,
-    /// What its requester had to be answered, when a request of a client is behind it.
+    /// The correct reply, if a client requested the transaction.
     pub answer: Option<Answer>,
     pub effects: Vec<Effect>,
 }
 
-/// The whole history.
 #[derive(Clone, Debug)]
 pub struct Timeline {
     pub moments: Vec<Moment>,
-    /// By epoch: its first zxid, and where that stands; zxids of an epoch have no gaps.
+    /// The first zxid of each epoch, and its index. The zxids of an epoch have no gaps.
     epochs: Vec<(u64, usize)>,
     pub last: Model,
-    /// Where the counters of the root began.
+    /// The initial value of the root's counters.
     pub root_age: i32,
     pub locality: Locality,
     pub data_limits: Option<DataLimits>,
@@ -46,14 +45,13 @@ pub struct Timeline {
     quota_changes: Vec<RangeInclusive<u64>>,
 }
 
-/// Codes by which a request is turned away without looking at the tree: the session is closing,
-/// has moved, or the request waited too long.
+/// Errors that do not depend on the tree: expired, moved, throttled and unknown session.
 const REFUSALS: [i32; 4] = [-112, -118, -127, -12];
 
 pub(crate) const QUOTA_CHANGING: &str =
     "because a quota had just changed; all but the quota was checked";
 
-/// A history under construction: transactions are compared with the requests behind them.
+/// Builds a timeline, and compares each transaction with its request.
 pub struct Telling<'l> {
     pub timeline: Timeline,
     ledger: &'l Ledger,
@@ -62,7 +60,6 @@ pub struct Telling<'l> {
 }
 
 impl<'l> Telling<'l> {
-    /// A history of which nothing is told yet.
     pub fn new(ledger: &'l Ledger, writes: &'l Writes<'l>, locality: Locality) -> Self {
         Telling {
             timeline: Timeline {
@@ -80,7 +77,7 @@ impl<'l> Telling<'l> {
         }
     }
 
-    /// Tells everything through `zxid`.
+    /// Replays the records through `zxid`.
     pub fn reach(&mut self, zxid: u64) -> Result<(), Violation> {
         let is_next = |next: &Committed| next.record.zxid.0 <= zxid;
         while let Some(next) = self.rest.as_slice().first().filter(|next| is_next(next)) {
@@ -90,7 +87,7 @@ impl<'l> Telling<'l> {
         Ok(())
     }
 
-    /// Tells the rest.
+    /// Replays the remaining records.
     pub fn end(mut self) -> Result<Timeline, Violation> {
         for next in self.rest {
             self.timeline.add(&next.record, self.ledger, self.writes)?;
@@ -140,7 +137,7 @@ impl Timeline {
             self.quota_changes.push(zxid..=until);
         }
         if zxid == ledger.cutover {
-            // The new ensemble starts without the cutover znode, and tells no watcher.
+            // The new ensemble starts without the cutover znode, and fires no watch for it.
             let path = "/zookeeper/vivarium-migration".into();
             let deleted = self.last.apply(0, zxid, 0, &Change::Delete { path });
             deleted.expect("the cutover wrote the znode");
@@ -276,7 +273,7 @@ impl Timeline {
         let requests = writes.of(entry.session, entry.cxid);
         Rule::RequestedTransaction.checked();
         if requests.is_empty() {
-            // Only a server itself gives up closing a session that is closed already.
+            // Servers log errors of their own, such as the move of a session.
             if matches!(entry.change, Change::Error(_)) {
                 return Ok(None);
             }
@@ -365,7 +362,7 @@ fn failure(change: &Change) -> Option<i32> {
     }
 }
 
-/// Whether two transactions are one; a failed multi may be logged by its parts or as one failure.
+/// Whether two transactions are equal. A failed multi may be logged by its parts or as one error.
 fn is_same(one: &Change, other: &Change) -> bool {
     match (failure(one), failure(other)) {
         (None, None) => one == other,

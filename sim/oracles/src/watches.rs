@@ -25,7 +25,7 @@ const NO_WATCHER: i32 = -121;
 /// A server reports this znode as deleted if it cannot replay every event for persistent watches.
 const GAP_PATH: &str = "/zookeeper/vivarium-watch-gap";
 
-/// Whether a connection was still up, and quiet, when the world ended.
+/// Whether a connection was still open at the end of the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AtEnd {
     Open,
@@ -64,7 +64,7 @@ impl History {
     }
 }
 
-/// Checks the events of one connection; gives how many watches wait on it at last.
+/// Checks the events of one connection, and returns the number of watches that remain on it.
 pub fn judge(
     timeline: &Timeline,
     tap: &Tap,
@@ -121,7 +121,7 @@ pub fn none_is_left_over(
     Err(Rule::NoWatchLeak.violated(seen).server(server))
 }
 
-/// What waits on one path.
+/// The watches on one path.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Waits {
     data: bool,
@@ -131,7 +131,7 @@ struct Waits {
 }
 
 impl Waits {
-    /// As operators are told it: a recursive watch is one of data, a persistent one counts twice.
+    /// Counts as the server's metrics do: a recursive watch is a data watch, and a persistent one counts twice.
     fn count(&self) -> usize {
         let of_data = self.data || self.persistent || self.recursive;
         usize::from(of_data) + usize::from(self.child || self.persistent)
@@ -151,10 +151,10 @@ struct Connection<'t> {
     /// The sender of the last answered request. Clients authenticate before they set watches.
     caller: &'t Caller,
     watches: SortedMap<String, Waits>,
-    /// Changes through here have become events.
+    /// The last zxid whose changes have been turned into events.
     position: u64,
     owed: VecDeque<Owed>,
-    /// Events made up for watches that were set again.
+    /// Events without a zxid, which `setWatches` fires for one-time watches.
     caught_up: Vec<(i32, SmolStr)>,
     /// Past events that came before the reply to a `setWatches`.
     replayed: Vec<Owed>,
@@ -329,7 +329,7 @@ impl<'t> Connection<'t> {
         Err(self.violation(Rule::WatchReplay, seen, zxid))
     }
 
-    /// Watches set again fire for what changed since, or wait again.
+    /// Restored watches fire if their znode has changed, and are set otherwise.
     fn set_again(&mut self, set: &SetWatches, zxid: u64) -> Result<(), Violation> {
         let (replayed, is_complete) = self.check_replay(set, zxid)?;
         let has_fired = |path: &str, kinds: &[i32]| {
@@ -426,7 +426,7 @@ impl<'t> Connection<'t> {
         Ok(())
     }
 
-    /// Watches are known or not, and removed where that was asked.
+    /// Checks the reply to `checkWatches` or `removeWatches`.
     fn asked(
         &mut self,
         path: &str,
@@ -549,7 +549,7 @@ impl<'t> Connection<'t> {
         false
     }
 
-    /// A client that may not read a node is told nothing, but the watch is gone all the same.
+    /// A client that may not read the znode gets no event, but loses the watch all the same.
     fn owe(&mut self, path: &str, acl: &Acl, kind: i32, zxid: u64) {
         if !acl.allows(perms::READ, self.caller) {
             return;

@@ -1,4 +1,4 @@
-//! What travels between a client and a server, read off the wire by the oracles' own reader.
+//! The oracles' own decoder of the client protocol.
 
 pub mod opcode;
 mod requests;
@@ -20,24 +20,22 @@ pub struct Frame {
     pub what: FrameKind,
 }
 
-/// What a frame is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FrameKind {
-    /// The client's first.
+    /// The client's handshake.
     Connect {
         last_seen: u64,
         timeout_ms: i32,
         session: i64,
-        /// A hash of it.
+        /// A hash of the password.
         password: u64,
     },
-    /// The server's first; session 0 is a refusal.
+    /// The reply to the handshake; session 0 is a rejection.
     Connected {
         session: i64,
         timeout_ms: i32,
-        /// A hash of it.
+        /// A hash of the password.
         password: u64,
-        /// The server has no quorum and says so.
         read_only: bool,
     },
     Request {
@@ -71,11 +69,9 @@ impl FrameKind {
 /// The frames of one connection.
 #[derive(Clone, Debug, Default)]
 pub struct Tap {
-    /// The connection's number on the network; `None` for clients without manners.
+    /// The connection's number on the network; `None` for hand-written clients.
     pub conn: Option<ConnNumber>,
-    /// Which client.
     pub client: usize,
-    /// Which server.
     pub server: usize,
     /// Whether the client uses one connection at a time, as it should.
     pub is_well_behaved: bool,
@@ -83,9 +79,8 @@ pub struct Tap {
     pub frames: Vec<Frame>,
     /// The session, once granted.
     pub session: Option<i64>,
-    /// Whether the server had no quorum, and said so.
     pub read_only: bool,
-    /// Stamps of received answers that the client's user has not seen yet.
+    /// The zxids of replies that the client has not yet returned to its caller.
     pub unclaimed: VecDeque<i64>,
     pub logins: Logins,
     /// The frames of the requests without a reply.
@@ -232,7 +227,7 @@ impl Tap {
 }
 
 impl Stream {
-    /// Hands on the frames that are complete now, with their numbers.
+    /// Calls `each` with the index and the bytes of every frame that is now complete.
     fn each_frame(
         &mut self,
         fresh: &[u8],

@@ -1,4 +1,4 @@
-//! One client: the real machine, the workload that drives the machine, and the answers and events so far.
+//! An ordinary client: the real `client-core` state machine, driven by the workload.
 
 mod outputs;
 mod proof;
@@ -34,30 +34,28 @@ use sim_trace::trace::ClientState;
 use std::time::Duration;
 use zk_types::{Instant, SessionId};
 
-/// How many times faster a client thinks when it is late.
+/// How many times faster a client sends when it is behind its schedule.
 const HURRY: u64 = 6;
-/// How many times more requests it then has under way at most.
+/// How many times more requests it may then have in flight.
 const HURRY_DEPTH: usize = 4;
 
-/// What clients are after.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Aim {
-    /// Whatever the workload draws.
+    /// Send the requests that the workload draws.
     Work,
-    /// Writes, reads and a watched change, to show that servers serve the client.
+    /// Check that the service has recovered.
     Proof,
-    /// Nothing more.
+    /// Send nothing.
     Rest,
 }
 
-/// One client.
 #[derive(Clone, Debug)]
 pub(crate) struct SimClient {
     pub(crate) index: usize,
     node: usize,
     tick: Micros,
     machine: Client,
-    /// Counts machines: a session that is over is followed by another.
+    /// The number of earlier sessions.
     generation: u64,
     conn: Option<ConnNumber>,
     is_up: bool,
@@ -81,10 +79,10 @@ pub(crate) struct SimClient {
     pub(crate) aim: Aim,
     proof: Proof,
     pub(crate) proofs: u32,
-    /// The wire of the current connection, as an index of the world's taps.
+    /// The index of the current connection's tap.
     tap: Option<usize>,
     pub(crate) watches: Watches,
-    /// What requests were settled with, where a test wants to know.
+    /// The results of requests, if a test needs them.
     answers: Option<SortedMap<Ticket, Result<Response, ClientError>>>,
     /// Requests that were answered by a server.
     pub(crate) answered: u64,
@@ -138,29 +136,25 @@ impl SimClient {
         self.machine.session_id()
     }
 
-    /// Until when its session lives for certain.
+    /// The end of its session lease.
     pub(crate) fn certain_until(&self) -> Option<Instant> {
         self.machine.certain_until()
     }
 
-    /// The client's connection, if there is one.
     pub(crate) fn conn(&self) -> Option<ConnNumber> {
         self.conn
     }
 
-    /// From now on a test wants to know what requests are settled with.
     pub(crate) fn keep_answers(&mut self) {
         self.answers = Some(SortedMap::new());
     }
 
-    /// Whether a request of a test was settled.
     pub(crate) fn has_answer(&self, ticket: Ticket) -> bool {
         self.answers
             .as_ref()
             .is_some_and(|answers| answers.contains_key(&ticket))
     }
 
-    /// What a request of a test was settled with.
     pub(crate) fn take_answer(&mut self, ticket: Ticket) -> Option<Result<Response, ClientError>> {
         self.answers
             .as_mut()
@@ -172,7 +166,7 @@ impl SimClient {
         Ticket(self.next_ticket)
     }
 
-    /// Whether it has a session, or will have one, and does not stand still.
+    /// Whether it is running, and has or will get a session.
     pub(crate) fn can_ask(&self) -> bool {
         !self.paused && !self.is_over
     }
@@ -194,7 +188,7 @@ impl SimClient {
         }
     }
 
-    /// Whether it was answered less often than it wanted to ask.
+    /// Whether it has had fewer replies than its schedule allows.
     fn is_late(&self, now: Micros, think: Micros) -> bool {
         self.answered < now / think
     }
@@ -227,7 +221,7 @@ impl SimClient {
         workload::next(rng, &settings.work, known, self.index, self.count)
     }
 
-    /// Does what was drawn or written down.
+    /// Sends a drawn or scripted request.
     pub(crate) fn obey(
         &mut self,
         ask: &Ask,
@@ -248,23 +242,20 @@ impl SimClient {
         self.tap.filter(|_| self.is_up && !self.is_over)
     }
 
-    /// Whether everything it asked for is settled.
     pub(crate) fn is_idle(&self) -> bool {
         self.asked.is_empty()
     }
 
-    /// Whether the client has proved that servers serve it.
+    /// Whether the client has completed its health check.
     pub(crate) fn is_satisfied(&self) -> bool {
         // Clients that follow a recipe finish the recipe instead.
         self.player.is_some() || self.proofs >= PROOF_ROUNDS
     }
 
-    /// The client stands still until it is resumed.
     pub(crate) fn pause(&mut self) {
         self.paused = true;
     }
 
-    /// Begins.
     pub(crate) fn start(
         &mut self,
         taps: &mut [Tap],
@@ -273,7 +264,7 @@ impl SimClient {
         self.handle(Input::Timeout, taps, cx)
     }
 
-    /// Plans the next step of the client's proof.
+    /// Schedules the next step of the health check.
     pub(crate) fn prove_soon(&mut self, cx: &mut Context<'_>) {
         let key = (self.entity(), self.steps_of_proof);
         self.steps_of_proof += 1;
@@ -286,7 +277,6 @@ impl SimClient {
         cx.queue.after(pause, Event::Client(self.index, event));
     }
 
-    /// Something is due.
     pub(crate) fn event(
         &mut self,
         event: ClientEvent,
@@ -330,7 +320,6 @@ impl SimClient {
         }
     }
 
-    /// Something came from the network.
     pub(crate) fn told(
         &mut self,
         told: SocketEvent,
@@ -411,8 +400,6 @@ impl SimClient {
         self.known.disconnected();
     }
 
-    // Work.
-
     fn ask(
         &mut self,
         request: ClientRequest,
@@ -434,7 +421,6 @@ impl SimClient {
         Ok(ticket)
     }
 
-    /// The session is over: a new one begins.
     fn begin_new_session(
         &mut self,
         taps: &mut [Tap],
@@ -463,8 +449,6 @@ impl SimClient {
             self.known.learn(request, response);
         }
     }
-
-    // Helpers.
 
     fn set_timer(&mut self, cx: &mut Context<'_>) {
         let Some(deadline) = self.machine.next_deadline() else {
@@ -513,7 +497,7 @@ fn machine(noise: &Noise, index: usize, generation: u64, settings: &Settings) ->
             Minority::Silent => ReadOnlyServers::Refused,
             Minority::Readable => ReadOnlyServers::Accepted,
         },
-        // Whoever never gives up may come back after the end of the session, and learns of it only then.
+        // A client that keeps trying may reconnect after its session has expired.
         unreachable: match index % 2 {
             0 => Unreachable::GiveUp,
             _ => Unreachable::KeepTrying,
@@ -529,7 +513,7 @@ fn machine(noise: &Noise, index: usize, generation: u64, settings: &Settings) ->
     }
 }
 
-/// Clients take turns among the schemes that are of use.
+/// Different clients use different schemes.
 fn credentials(index: usize, settings: &Settings) -> Vec<Auth> {
     let policy = settings.policy();
     let mut choices = Vec::new();

@@ -1,4 +1,4 @@
-//! A hostile machine that dials all ports and sends bytes that no proper program would send.
+//! Sends malformed traffic to all ports of the simulated servers.
 
 mod intruder;
 mod pretender;
@@ -13,7 +13,6 @@ use sim_script::draws::Stream;
 use sim_script::settings::Settings;
 use sim_script::settings::security::PeerAuth;
 
-/// A machine that sends nonsense.
 #[derive(Clone, Debug)]
 pub(crate) struct Hostile {
     node: Node,
@@ -45,8 +44,7 @@ impl Hostile {
         }
     }
 
-    /// Dials somebody, to send nonsense once the connection is up. `is_founded` says whether any
-    /// server is a member yet.
+    /// Connects to a random port, and sends malformed bytes. `is_founded` says whether the ensemble has bootstrapped.
     pub(crate) fn strike(&mut self, key: u64, is_founded: bool, net: &mut Net) {
         let mut draw = Draw {
             rng: Rng::new(key, Stream::Action, 0),
@@ -83,14 +81,13 @@ impl Hostile {
         }
     }
 
-    /// Hangs up everywhere.
+    /// Closes all connections.
     pub(crate) fn stop(&mut self, net: &mut Net) {
         for conn in std::mem::take(&mut self.plans).into_keys() {
             net.close(conn, Side::Dialler);
         }
     }
 
-    /// Something came from the network.
     pub(crate) fn told(&mut self, told: &SocketEvent, net: &mut Net) -> Result<(), Violation> {
         match &told.io {
             SocketIo::Connected => {
@@ -125,7 +122,7 @@ impl Hostile {
     }
 }
 
-/// The words of operators, and an unknown word.
+/// The four-letter words, and an unknown one.
 const WORDS: [&[u8]; 19] = [
     b"conf", b"cons", b"crst", b"dirs", b"dump", b"envi", b"gtmk", b"hash", b"isro", b"mntr",
     b"ruok", b"srst", b"srvr", b"stat", b"stmk", b"wchc", b"wchp", b"wchs", b"zzzz",
@@ -139,7 +136,7 @@ impl Draw {
     fn nonsense(&mut self, port: Port, who: (usize, usize), is_founded: bool) -> Vec<u8> {
         let mut bytes = Vec::new();
         match self.rng.below(12) {
-            // Nothing at all: a connection that says nothing.
+            // A silent connection.
             0 => {}
             1 => {
                 bytes.resize(self.rng.index(400) + 1, 0);

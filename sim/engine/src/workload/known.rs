@@ -5,13 +5,12 @@ use sim_oracles::collections;
 use sim_oracles::collections::SortedMap;
 use sim_oracles::evidence::FEATURES;
 
-/// Names of children that are kept.
+/// How many child names are kept per znode.
 const CHILDREN_MAX: usize = 32;
 
-/// Own nodes that are kept.
+/// How many of the client's own sequential znodes are kept.
 const MADE_MAX: usize = 16;
 
-/// What a client knows of the tree.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Known {
     versions: SortedMap<String, i32>,
@@ -50,13 +49,12 @@ impl Known {
         self.speaks_pages = false;
     }
 
-    /// An own numbered node below `path`.
+    /// One of the client's own sequential znodes below `path`.
     pub(super) fn made_below(&self, path: &str) -> Option<&str> {
         let is_below = |made: &&String| made.starts_with(path);
         self.made.iter().find(is_below).map(String::as_str)
     }
 
-    /// A request was answered.
     pub(crate) fn learn(&mut self, request: &ClientRequest, response: &Response) {
         match (request, response) {
             (ClientRequest::GetData { path, .. }, Response::Data { data, .. })

@@ -55,11 +55,10 @@ impl Machine {
     }
 }
 
-/// One of the machines that a client runs at once: two of recipes, and an errand.
+/// The index of one of a client's concurrent machines: two recipes and a single request.
 type Slot = usize;
 const ERRAND: Slot = 2;
 
-/// What a client did.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Deed {
     /// The queue has an item with this data for certain.
@@ -74,7 +73,7 @@ pub(crate) enum Deed {
     Counted(i64),
     /// The client asks the contender with this node for the lock.
     Revokes(String),
-    /// The holder with this node was told that another client asks for the lock.
+    /// The holder with this node was notified of a revocation.
     WasRevoked(String),
     /// The client takes the lock by force: it deletes this node of the holder.
     Breaks(String),
@@ -84,7 +83,7 @@ pub(crate) enum Deed {
     WentBack(String, Zxid),
 }
 
-/// What a client with a certain session believes.
+/// What a client believes during its session lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Belief {
     /// The client has held the lock since a transaction with this number.
@@ -100,11 +99,11 @@ pub(crate) enum Belief {
 /// What decides a client's beliefs, apart from its machines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Condition {
-    /// The client stands still, or its session is over.
+    /// The client is paused, or its session is over.
     Absent,
     /// The session may be over.
     Uncertain,
-    /// The session lives for certain.
+    /// The session lease is valid.
     Certain,
 }
 
@@ -132,7 +131,7 @@ pub(crate) struct Player {
     contradictions: u32,
     /// The latest change of each node that the client's cache has shown.
     shown: SortedMap<String, Zxid>,
-    /// The client's condition when it was judged last; `None` if a machine has moved since.
+    /// The client's condition at the last check; `None` if a machine has changed since.
     judged: Option<Condition>,
     /// How often the client did its part since everything healed.
     finished: u64,
@@ -168,7 +167,6 @@ impl Player {
         }
     }
 
-    /// What the client asks for next.
     pub(crate) fn next_order(&mut self, ticket: Ticket) -> Option<ClientRequest> {
         let (slot, ask, request) = self.orders.pop_front()?;
         self.asked.insert(ticket, (slot, ask));
@@ -226,7 +224,7 @@ impl Player {
         self.sessions += 1;
     }
 
-    /// Whether the client's deeds or beliefs may have changed since the last call.
+    /// Whether anything may have changed since the last check.
     pub(crate) fn has_changed(&mut self, condition: Condition) -> bool {
         self.judged.replace(condition) != Some(condition)
     }
@@ -371,7 +369,7 @@ impl Player {
         }
     }
 
-    /// A name that is unique among the machines of the world.
+    /// A name that is unique within the run.
     fn token(&self) -> String {
         format!("{}x{}", self.index, self.started)
     }

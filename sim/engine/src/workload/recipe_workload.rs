@@ -1,4 +1,4 @@
-//! Worlds whose clients follow recipes, and the rules for recipes.
+//! The rules for clients that run recipes.
 
 mod outcome;
 
@@ -21,7 +21,6 @@ use sim_script::names::client_name;
 use sim_script::script::Ask;
 use zk_types::{Instant, RecordBody, Zxid};
 
-/// What all clients together did.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RecipeWorkload {
     /// The highest fencing number of a holder so far, and the highest number of a holder with an exclusive lock.
@@ -57,7 +56,7 @@ impl Workload {
         }
     }
 
-    /// Lets a client go on with its recipe. Returns false where clients follow none.
+    /// Advances a client's recipe. Returns false if it has none.
     pub(crate) fn play_on(&mut self, index: usize, phase: Phase) -> bool {
         let mut players = self.clients.iter().flat_map(|client| &client.player);
         let is_awaited = players.any(|player| !player.has_finished());
@@ -87,7 +86,7 @@ impl Workload {
         player.next_order(ticket).map(Ask::Request)
     }
 
-    /// Compares the clients' deeds and beliefs. A client that stands still believes nothing.
+    /// Checks the outcomes and beliefs of all clients that are not paused.
     pub(crate) fn judge_recipes(
         &mut self,
         now: Micros,
@@ -151,7 +150,7 @@ impl Workload {
         }
     }
 
-    /// Compares each newly committed expiry with what its client believes, also if the client stands still.
+    /// Compares each newly committed expiry with its client's lease, even if the client is paused.
     fn judge_certainty(&mut self, now: Instant, ensemble: &Ensemble) -> Result<(), Violation> {
         let entries = ensemble.oracles.ledger.entries();
         let seen = std::mem::replace(&mut self.recipe_workload.records_seen, entries.len());
@@ -183,7 +182,7 @@ impl Workload {
         Ok(())
     }
 
-    /// Whether there is anything new to judge. Most events are the servers' own.
+    /// Whether there is anything new to check. Most events concern only servers.
     fn has_a_player_changed(&mut self, now: Instant) -> bool {
         let mut has_changed = false;
         for client in &mut self.clients {
@@ -212,7 +211,7 @@ impl Workload {
             Some((client.index, (attempt, was_up && is_up)))
         });
         let waiting = waiting.collect();
-        // A client that has just gone on is judged by its next deed.
+        // A client that has just passed is checked when it reports that.
         let before = std::mem::replace(&mut self.recipe_workload.barred, waiting);
         for (client, state) in before {
             self.recipe_workload.barred.entry(client).or_insert(state);

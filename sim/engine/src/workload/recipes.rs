@@ -1,4 +1,4 @@
-//! Typical uses of a coordination service: a recipe is a sequence of requests for one purpose.
+//! Request patterns that imitate typical uses of ZooKeeper.
 
 use super::Draw;
 use client_core::{
@@ -49,7 +49,7 @@ impl Draw<'_> {
         }
     }
 
-    /// Half from few that are fought over, half from thousands.
+    /// Half of the keys are contended, and the others come from thousands.
     fn key(&mut self, kind: &str) -> String {
         let number = if self.rng.percent(50) {
             self.rng.below(4)
@@ -123,7 +123,7 @@ impl Draw<'_> {
             watch: Some(Watcher::Own),
         };
         match self.rng.below(10) {
-            // Resigns, or is resigned.
+            // Removes whichever client leads.
             0 => vec![delete(path, None)],
             _ => vec![
                 ClientRequest::Create(node(path, CreateMode::Ephemeral, data)),
@@ -173,7 +173,7 @@ impl Draw<'_> {
                 path: format!("/deep{}", self.rng.below(2)),
             }],
             2 => vec![ClientRequest::Multi(ways)],
-            // As far as there is something already.
+            // Succeeds only if the parent exists.
             _ => vec![persistent(path)],
         }
     }
@@ -250,7 +250,7 @@ impl Draw<'_> {
                 version: None,
             }],
             4 | 5 => {
-                // Changing the list stays open to all.
+                // Everybody keeps the right to change the ACL.
                 let base = Perms::READ | Perms::ADMIN;
                 let perms = self.rng.pick(&[
                     Perms::ALL,

@@ -1,4 +1,4 @@
-//! The verdict at the end of a world: on the whole history, and on the final trees.
+//! The checks at the end of a run: of the whole history, and of the final trees.
 
 use super::Oracles;
 use crate::acl::Id;
@@ -182,7 +182,7 @@ impl Oracles {
         Ok(())
     }
 
-    /// Whether the world is in the sample, one in a hundred, whose history is also searched.
+    /// Whether this is the one run in a hundred whose history is also searched.
     fn is_sampled(&self) -> bool {
         let last = self.ledger.entries().last();
         let chance = last.map_or(1, |entry| entry.record.chain.0);

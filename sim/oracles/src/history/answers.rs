@@ -1,4 +1,4 @@
-//! Whether the bytes of an answer say what the model says.
+//! Compares the bytes of a reply with the model's prediction.
 
 use crate::acl::{Caller, perms};
 use crate::bytes::{Bytes, Malformed};
@@ -6,7 +6,7 @@ use crate::model::{Answer, Node};
 use crate::reads::announcement;
 use crate::wire::{Request, WireStat, stat};
 
-/// Whether what only the place in the history tells is compared too.
+/// Whether the zxids and times in a `Stat` are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stamps {
     Compared,
@@ -142,7 +142,7 @@ fn kind_of(part: &Request) -> i32 {
     }
 }
 
-/// Whether a read shows this node, whatever its place in the history.
+/// Whether a read returns this node, ignoring zxids and times.
 pub(super) fn read_matches(
     node: Option<&Node>,
     (request, caller): (&Request, &Caller),

@@ -1,4 +1,4 @@
-//! What came before what: the order of all frames, of writes, and of what a session was shown.
+//! Ordering rules: for writes, and for the states that a session sees.
 
 use super::Writes;
 use crate::collections;
@@ -15,7 +15,7 @@ use std::cmp::Reverse;
 use std::collections::binary_heap::{BinaryHeap, PeekMut};
 use std::iter;
 
-/// Where every frame is, as connection and place, in the order of all events.
+/// All frames in the order of events, as the index of the connection and of the frame.
 pub(super) fn in_order(taps: &[Tap]) -> impl Iterator<Item = (usize, usize)> {
     // The frames of a connection are in order, so the next frame of all is the next frame of one connection.
     let order = |tap: usize, place: usize| taps[tap].frames.get(place).map(|frame| frame.order);
@@ -42,7 +42,7 @@ pub(super) fn at_most_once(timeline: &Timeline, writes: &Writes<'_>) -> Result<(
         names.push((entry.cxid, entry.zxid));
     }
     for (session, names) in &mut sessions {
-        // Sorted already, unless somebody began to count again.
+        // Already sorted, unless a client restarted its numbering.
         collections::sort(names);
         for same in names.chunk_by(|one, other| one.0 == other.0) {
             if same[0].0 != 0 {
@@ -155,7 +155,7 @@ pub(super) fn own_writes_are_seen(timeline: &Timeline, taps: &[Tap]) -> Result<(
     collections::sort_by_key(&mut ordered, |tap| {
         tap.frames.first().map(|frame| frame.order)
     });
-    // The last effect of what each session asked for over the connections before.
+    // By session: the zxid of the last write that it sent on an earlier connection.
     let mut asked: SortedMap<i64, u64> = SortedMap::new();
     for tap in ordered {
         let Some(session) = tap.session.filter(|_| !tap.read_only) else {
@@ -214,7 +214,7 @@ fn first_read(tap: &Tap) -> Option<(i32, u64)> {
     })
 }
 
-/// What was answered so far.
+/// The zxids of the replies so far.
 #[derive(Debug, Default)]
 pub(super) struct Past {
     now: u64,
@@ -229,7 +229,7 @@ pub(super) struct Past {
 }
 
 impl Past {
-    /// Time goes on to a place in the order of all events.
+    /// Advances to a position in the order of events.
     pub(super) fn reach(&mut self, order: u64) {
         if order != self.now {
             self.now = order;
@@ -237,7 +237,7 @@ impl Past {
         }
     }
 
-    /// A client remembers the zxids of replies to its requests: not those of pings, events and proofs.
+    /// A client remembers the zxids of ordinary replies, but not those of pings, events or authentication.
     pub(super) fn remember(&mut self, tap: &Tap, xid: i32, stamp: i64) {
         if let Some(session) = tap.session.filter(|_| tap.is_well_behaved)
             && xid > 0
@@ -248,7 +248,7 @@ impl Past {
         }
     }
 
-    /// Only a client that says what it has seen is turned away by a server that is behind it.
+    /// A client must report its last zxid, or a stale server could not reject it.
     pub(super) fn comes_back(
         &self,
         tap: &Tap,

@@ -1,8 +1,6 @@
-//! The check of the check: whether some order of the first operations explains their answers,
-//! found by searching (Wing and Gong, with Lowe's memory of where it was), without any zxid.
-//!
-//! Writes take effect between their sending and their answer; requests of one connection take
-//! effect in their order; a write that was not answered may have taken effect at any time.
+//! Cross-checks the zxid-based oracle with a linearizability search (Wing and Gong, with Lowe's memoisation) over the
+//! first operations. A write takes effect between its request and its reply, or at any later time if it has no reply.
+//! The requests of one connection take effect in order.
 
 use crate::acl::Caller;
 use crate::collections;
@@ -21,7 +19,7 @@ use std::collections::VecDeque;
 const OPERATIONS_MAX: usize = 120;
 /// States after which the search gives up.
 const STATES_MAX: usize = 20_000;
-/// Answers of whoever did nothing: closing, moved, throttled, timed out, without a quorum.
+/// Errors of requests that had no effect: expired, moved, throttled, unknown session and read-only.
 const REFUSALS: [i32; 5] = [-112, -118, -127, -12, -119];
 
 #[derive(Clone, Copy, Debug)]
@@ -31,11 +29,10 @@ struct Operation<'t> {
     request: &'t Request,
     caller: &'t Caller,
     sent: u64,
-    /// When it was answered, how, and with which stamp, which orders the attempts and no more.
+    /// The reply's position, error, body and zxid. The zxid only decides which order is tried first.
     answer: Option<(u64, i32, &'t [u8], i64)>,
 }
 
-/// What a search came to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Found {
     AnOrder,
@@ -200,7 +197,7 @@ fn operations<'t>(
     all
 }
 
-/// Whether nothing that is not done has to come before it.
+/// Whether all operations that must precede this one are done.
 fn may_be_next(operations: &[Operation<'_>], index: usize, done: u128) -> bool {
     let own = &operations[index];
     if done >> index & 1 == 1 {

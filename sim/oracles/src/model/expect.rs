@@ -11,7 +11,7 @@ use sim_script::policy::DATA_REPLY_BYTES;
 use smol_str::{SmolStr, format_smolstr};
 use std::rc::Rc;
 
-/// Who writes, under which rules, and the zxid and the time of the transaction.
+/// The sender of a write, and the zxid and time of its transaction.
 #[derive(Clone, Copy, Debug)]
 pub struct Writer<'c> {
     pub session: i64,

@@ -10,13 +10,12 @@ use std::cell::Cell;
 #[derive(Clone, Debug)]
 struct Life {
     path: SmolStr,
-    /// What it is.
     last: Option<Node>,
-    /// Since which zxid.
+    /// The zxid of the last change.
     changed: u64,
     /// The zxids of changes, ascending, with the index in `past` of the node before the change.
     since: Vec<(u64, usize)>,
-    /// Where the last one that was asked for stands in `since`: mostly the next one is near.
+    /// The index in `since` of the last lookup. The next one is usually close to it.
     asked: Cell<usize>,
     /// When it was created, deleted or changed.
     changes: Vec<u64>,
@@ -60,19 +59,17 @@ impl Life {
     }
 }
 
-/// Whom of a path a change is noted for.
+/// The kind of watch that a change triggers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Touched {
-    /// Who waits for the node itself.
     Itself,
-    /// Who waits for its children.
     Below,
 }
 
 /// All paths that ever existed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Paths {
-    /// Where each path stands in `lives`.
+    /// Indices into `lives`, by path.
     places: HashTable<u32>,
     lives: Vec<Life>,
     /// Former nodes, in the order in which they were replaced; `None` for a node that did not exist.
@@ -104,7 +101,7 @@ impl Paths {
         })
     }
 
-    /// A node becomes another one from a zxid on, unless it cannot.
+    /// Replaces the node at a path from `zxid` on, unless `change` fails.
     pub(super) fn change<E>(
         &mut self,
         path: &str,
@@ -128,7 +125,7 @@ impl Paths {
         let node = change(life.last.as_ref())?;
         self.count = self.count + usize::from(node.is_some()) - usize::from(life.last.is_some());
         let last = std::mem::replace(&mut life.last, node);
-        // What it was for a part of a transaction was never seen.
+        // Intermediate states of a multi are never visible.
         if life.since.is_empty() || life.changed != zxid {
             life.changed = zxid;
             life.since.push((zxid, self.past.len()));
@@ -171,7 +168,7 @@ fn push_once(zxids: &mut Vec<u64>, zxid: u64) {
     }
 }
 
-/// A quick hash for paths that nobody chooses to be slow.
+/// A fast hash. The paths are not adversarial.
 fn hash(path: &str) -> u64 {
     let mut hash = 0_u64;
     let mut take = |word: [u8; 8]| {

@@ -9,7 +9,7 @@ use sim_core::internal::Micros;
 use sim_script::names::server_name;
 use std::ops::RangeInclusive;
 
-/// The first words of a client and the answer of its server.
+/// A connect request and its reply.
 struct Handshake<'t> {
     tap: &'t Tap,
     asked_at: Micros,
@@ -54,8 +54,7 @@ fn handshakes(taps: &[Tap]) -> impl Iterator<Item = Handshake<'_>> {
     })
 }
 
-/// A session has the timeout that was asked for, as near as is allowed, and is given to nobody who does
-/// not know its password.
+/// A session gets the requested timeout, clamped to the limits, and can be resumed only with its password.
 pub(crate) fn judge_grants(taps: &[Tap], bounds_ms: &RangeInclusive<i32>) -> Result<(), Violation> {
     let passwords = passwords(taps);
     for handshake in handshakes(taps) {
@@ -129,7 +128,7 @@ impl Handshake<'_> {
     }
 }
 
-/// The passwords of sessions, as told to the clients that opened them.
+/// The password of each session, from the reply that opened it.
 fn passwords(taps: &[Tap]) -> SortedMap<i64, u64> {
     let mut passwords = SortedMap::new();
     for tap in taps {

@@ -13,10 +13,10 @@ fn timeline(history: &History) -> Timeline {
     history::judge(&history.ledger(), &history.taps, &writes, Locality::Global).unwrap()
 }
 
-/// A way to make a history untrue; says whether it could.
+/// Corrupts a history, and returns whether that was possible.
 type Damage = fn(&mut History, &mut Rng) -> bool;
 
-/// The places of replies on a wire that `wanted` says yes to, by stamp, error and request.
+/// The positions of the replies that `wanted` selects by zxid, error and request.
 fn replies(
     history: &History,
     wanted: impl Fn(u64, i32, &Request) -> bool,
@@ -396,8 +396,7 @@ fn a_read_after_a_sync_that_misses_a_finished_write_is_noticed() {
     assert_eq!(judge(&made).unwrap_err().short(), "H6 sync barrier");
 }
 
-/// A client that sees what another one wrote, and comes back to a server that does not know it yet. `said` is what the
-/// client says that it has seen.
+/// A client reads another's write, and reconnects to a server that lacks it. `said` gives the zxid that it reports.
 fn moved_to_a_server_behind(said: impl Fn(u64) -> u64) -> History {
     let exists = Request::Exists {
         path: "/a".into(),

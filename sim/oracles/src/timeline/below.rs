@@ -1,4 +1,4 @@
-//! Whole subtrees, as they were.
+//! Subtrees at a given zxid.
 
 use super::Timeline;
 use crate::model::{Node, split};

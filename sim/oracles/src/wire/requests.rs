@@ -20,7 +20,7 @@ pub enum Request {
         with_stat: bool,
         /// Whether an existing node is a success, as ClickHouse Keeper offers.
         may_exist: bool,
-        /// Of a node that goes by itself.
+        /// −1 unless it is a TTL znode.
         ttl_ms: i64,
     },
     Delete {
@@ -66,11 +66,11 @@ pub enum Request {
     CloseSession,
     Asked(Box<Asked>),
     Login(Box<Login>),
-    /// Something the oracles do not judge.
+    /// An opcode that the model does not cover.
     Other(i32),
 }
 
-/// Watches set again on a new connection.
+/// The watches that a client restores on a new connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SetWatches {
     pub relative: u64,
@@ -122,7 +122,7 @@ impl Request {
         }
     }
 
-    /// Whether a user asked for it, and not the client's own machinery.
+    /// Whether the application sent it, rather than the client library.
     pub fn is_of_user(&self) -> bool {
         match self {
             Request::Ping | Request::SetWatches(_) | Request::CloseSession | Request::Login(_) => {

@@ -3,38 +3,37 @@
 use serde::{Deserialize, Serialize};
 use sim_core::internal::Rng;
 
-/// A purpose.
+/// A request pattern. To add one, add it here and to `ALL`, and implement it in the engine's `workload/patterns.rs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Recipe {
-    /// Read a register, and write it where nobody else has meanwhile.
+    /// Read a znode, and write it with the version that was read.
     Register,
-    /// Take a number, look who has the lowest, and give an own one back.
+    /// Create a sequential ephemeral, list its siblings, and delete it.
     Lock,
-    /// Put something at the end of a queue, or take what stands first.
+    /// Append an item, or remove the first.
     Queue,
     /// Become the leader, or watch the present leader.
     Election,
-    /// Count two counters up together.
+    /// Update two znodes in one multi.
     Counter,
-    /// Go deep.
+    /// Create long chains of descendants.
     Deep,
     /// Have many children, and list them in pages.
     Wide,
-    /// Say who may do what.
+    /// Set ACLs, and run into them.
     Access,
-    /// Say how much there may be.
+    /// Set and remove quotas.
     Quota,
-    /// Have nodes that go by themselves.
+    /// Create containers and TTL znodes.
     Mortal,
-    /// Watch for long, and stop watching.
+    /// Add, check and remove watches.
     Watching,
-    /// Ask about oneself and about whole subtrees.
+    /// Read identities, ephemerals, ACLs and several znodes at once.
     Inspection,
 }
 
 impl Recipe {
-    /// Every recipe.
     pub const ALL: [Recipe; 12] = [
         Recipe::Register,
         Recipe::Lock,
@@ -51,16 +50,15 @@ impl Recipe {
     ];
 }
 
-/// Which recipes a world knows, and how often clients follow one.
+/// The patterns of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Recipes {
-    /// Of a hundred operations.
+    /// The share of operations that follow a pattern.
     pub percent: u32,
     pub known: Vec<Recipe>,
 }
 
 impl Recipes {
-    /// Draws them for a world.
     pub fn draw(rng: &mut Rng) -> Self {
         let percent = rng.pick(&[0, 10, 30, 60]);
         let share = u32::try_from(rng.range(10, 90)).expect("small");

@@ -1,4 +1,4 @@
-//! What a client's machine asks for, and what the machine says.
+//! Carries out and checks the outputs of a client's state machine.
 
 use super::{ClientEvent, SimClient};
 use crate::host::Context;
@@ -12,7 +12,6 @@ use sim_trace::trace::Kind;
 use zk_types::{ErrorCode, Zxid};
 
 impl SimClient {
-    /// Does what the machine asks for.
     pub(super) fn outputs(
         &mut self,
         taps: &mut [Tap],
@@ -158,7 +157,7 @@ impl SimClient {
         Ok(())
     }
 
-    /// An answer that a user is told is the next one that came over the wire.
+    /// A result must be the next reply that the client received.
     fn claim(&self, zxid: u64, taps: &mut [Tap]) -> Result<(), Violation> {
         Rule::FaithfulResult.checked();
         let came = self.tap.and_then(|tap| taps[tap].unclaimed.pop_front());
@@ -172,7 +171,7 @@ impl SimClient {
         Err(Rule::FaithfulResult.violated(seen).client(self.index))
     }
 
-    /// Every answer that came was told to the client's user.
+    /// Every reply that the client received must reach its caller.
     pub(super) fn nothing_is_withheld(&self, tap: Option<&Tap>) -> Result<(), Violation> {
         match tap {
             Some(tap) if !tap.unclaimed.is_empty() => {
@@ -228,8 +227,7 @@ impl SimClient {
     }
 }
 
-/// A settled request, in the bytes that are hashed: the ticket, the zxid of the answer, and whether the request
-/// succeeded.
+/// The bytes that a completed request adds to the trace hash.
 fn settlement(
     ticket: Ticket,
     zxid: Option<Zxid>,
@@ -242,7 +240,6 @@ fn settlement(
     bytes
 }
 
-/// What came of a request, in a few words.
 fn outcome(result: &Result<Response, ClientError>) -> String {
     match result {
         Ok(_) => "ok".to_owned(),

@@ -1,4 +1,4 @@
-//! A client's proof that servers serve it: the client writes, reads, and sees a watched change.
+//! The health check after the faults: each client reads, writes, and receives the event for its write.
 
 use super::{Aim, SimClient};
 use crate::host::Context;
@@ -7,12 +7,11 @@ use sim_oracles::violation::Violation;
 use sim_oracles::wire::Tap;
 use zk_types::{Acl, Perms};
 
-/// How far a client has come in showing that it is served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Proof {
-    /// Ask whether the own node exists, watching it.
+    /// The next step is `exists` with a watch.
     Ask,
-    /// That was asked.
+    /// `exists` is in flight.
     Asked(Ticket),
     /// The node was created or deleted; both the answer and the event are awaited.
     Changed {
@@ -23,7 +22,7 @@ pub(super) enum Proof {
     },
 }
 
-/// Rounds of a proof: each is a read, a write and a watched change.
+/// One round creates the znode, and one deletes it.
 pub(super) const PROOF_ROUNDS: u32 = 2;
 
 impl SimClient {
@@ -76,7 +75,7 @@ impl SimClient {
         self.watches.last_exists()
     }
 
-    /// A request was settled: does that take the proof further?
+    /// Advances the health check after a request has completed.
     pub(super) fn prove(&mut self, ticket: Ticket, answered: bool, request: &ClientRequest) {
         if self.aim != Aim::Proof {
             return;

@@ -1,4 +1,4 @@
-//! A client whose servers change while requests are under way: by its program, or by the members of the ensemble.
+//! Changes of a client's server list, by its application or by a reconfiguration.
 
 use super::{Aim, SimClient};
 use crate::host::Context;
@@ -15,7 +15,7 @@ use sim_trace::trace::Kind;
 use zk_types::Instant;
 
 impl SimClient {
-    /// By chance, leaves the client some of the servers.
+    /// Occasionally restricts the client to a subset of the servers.
     pub(super) fn roam(
         &mut self,
         after: Ticket,
@@ -33,7 +33,7 @@ impl SimClient {
         self.use_servers(chosen, taps, cx)
     }
 
-    /// Gives the client all servers again: the chosen ones may be no members any more.
+    /// Restores the full list, because the chosen servers may have been removed.
     pub(super) fn use_all_servers(
         &mut self,
         taps: &mut [Tap],
@@ -73,7 +73,7 @@ impl SimClient {
         Ok(())
     }
 
-    /// A client that follows the members, and is served at the quiet end of a world, has read the last ones.
+    /// At the end of a run, a connected client that follows the membership must know the latest version.
     pub(crate) fn knows_the_members(&self, version: u64) -> Result<(), Violation> {
         if self.members_read.is_some() && version > 0 {
             Rule::MembersLearned.checked();
@@ -125,7 +125,7 @@ pub(super) fn whole_roster(settings: &Settings) -> Roster {
     Roster::new(&(0..settings.servers).map(place).collect::<Vec<_>>())
 }
 
-/// Where a server takes clients, as its line among the members says.
+/// A server's client address, as the member list has it.
 fn place(server: usize) -> String {
     format!("{}:2181", address(server))
 }

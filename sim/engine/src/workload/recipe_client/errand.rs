@@ -1,4 +1,4 @@
-//! A single request beside the recipes: what other programs do to the nodes of a recipe.
+//! A single request that interferes with a recipe's znodes, as another program might.
 
 use client_core::{ClientError, ClientRequest, Response};
 use recipes::{Ask, Input, Output, Recipe};

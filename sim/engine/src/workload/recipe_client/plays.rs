@@ -1,4 +1,4 @@
-//! The clients' use of recipes, with a function per play.
+//! How clients use each recipe.
 
 use super::{ERRAND, Machine, Player};
 use crate::workload::recipe_client::errand::deletion;
@@ -19,7 +19,7 @@ const BARRIER: &str = "/recipes/barrier";
 pub(crate) const MEETING: &str = "/recipes/meeting";
 pub(crate) const COUNTER: &str = "/recipes/counter";
 
-/// The recipe that the clients of a world follow.
+/// The recipe that all clients of a run use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Play {
     /// The clients take turns with a lock, or with a leadership.
@@ -45,7 +45,7 @@ pub(crate) enum Play {
     Counter(Form),
 }
 
-/// Whose nodes a semaphore has.
+/// The library whose znode layout a semaphore uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Layout {
     Kazoo,
@@ -73,15 +73,14 @@ impl Play {
     }
 }
 
-/// What a client is up to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mood {
     /// The client begins new work.
     Busy,
-    /// The client finishes its work. The client begins new work only if its own part, or the part of a client that needs
-    /// company, has not been done since the faults were healed.
+    /// The client finishes its work. It starts again only if it, or a client that depends on it, has not completed a
+    /// round since the faults ended.
     Finishing {
-        /// Whether some client has not.
+        /// Whether any client has yet to complete a round.
         is_awaited: bool,
     },
 }
