@@ -88,10 +88,10 @@ impl Leader {
         let may_send = self.learners.on_pong(now, link, round)?;
         self.begin_round_for_syncs(cx);
         self.readmit(cx);
-        self.answer_syncs(cx);
         if may_send {
             return Ok(self.catch_up(cx, now, link));
         }
+        self.answer_syncs(cx);
         Ok(Next::Stay)
     }
 

@@ -67,7 +67,8 @@ impl Lifetimes {
                 );
                 return Err(Rule::ValidTransaction.violated(seen).at(zxid));
             };
-            if writes.of(session, entry.cxid).is_empty() {
+            // A client that closes its session gives the request an xid.
+            if entry.cxid == 0 && writes.of(session, 0).is_empty() {
                 let epoch = u32::try_from(zxid >> 32).expect("an epoch has 32 bits");
                 all.expiries.push(Expiry {
                     session,
