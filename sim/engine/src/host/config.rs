@@ -43,7 +43,7 @@ pub(super) fn config(index: usize, settings: &Settings) -> Config {
             },
         },
         reaper: ReaperRules {
-            interval: Duration::from_micros(settings.tick * 2),
+            interval: Duration::from_micros(settings.reaper_interval()),
             ..ReaperRules::default()
         },
         reconfig: if settings.reconfigures {
@@ -94,7 +94,7 @@ pub(super) fn configure(server: &mut replica::Settings, index: usize, settings: 
     if !settings.has_defaults {
         // Runs have few observers, which reach no higher limit.
         server.observer_snapshots_max = core::num::NonZeroUsize::MIN;
-        server.watch_history_bytes = 64 * usize::try_from(settings.snapshot_txns).unwrap_or(0);
+        server.watch_history_bytes = settings.watch_history_bytes();
         server.scrub_interval = settings.scrub_interval.map(Duration::from_micros);
         server.config.fetch_nodes_min = 0;
     }

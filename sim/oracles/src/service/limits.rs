@@ -265,7 +265,8 @@ impl ClientPort {
         if connection.unread >= UNREAD_BYTES {
             return Some("because the client has not read its replies");
         }
-        (settings.memory_share().is_some()
+        let input: usize = self.open.values().map(Connection::input_bytes).sum();
+        (input >= settings.memory_share()? / 8
             && connection.is_paused
             && connection.input_bytes() >= BULKY_BYTES)
             .then_some("because large requests take turns under a memory limit")

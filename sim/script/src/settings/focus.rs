@@ -4,7 +4,7 @@ use super::apart::Apart;
 use super::deployment::Layout;
 use super::recipes::Recipe;
 use super::security::PeerAuth;
-use super::{Locality, Minority, Rollout, Settings, Throttles};
+use super::{Locality, Minority, Rollout, Settings};
 use crate::fault::FaultKind::{self, *};
 use crate::options::Profile;
 use sim_core::internal::Rng;
@@ -147,7 +147,7 @@ const MECHANISMS: &[Mechanism] = &[
         name: "limits",
         defaults_percent: 0,
         faults: &[Pipeline, SlowDisk, BackPressure, ReconnectHerd, SessionStorm, WatchAvalanche, ProcessCrash],
-        applies: |it| it.throttles != Throttles::default() || !it.memory_limits.is_empty(),
+        applies: |it| it.probes.is_some() && (it.throttles.wait_max > 0 || it.connects_max > 0 || !it.memory_limits.is_empty()),
         patterns: &[],
     },
     Mechanism {

@@ -22,11 +22,19 @@ impl Settings {
     }
 
     pub fn reaper_interval(&self) -> u64 {
-        self.tick * 2
+        if self.has_defaults {
+            60_000_000
+        } else {
+            self.tick * 2
+        }
     }
 
     pub fn watch_history_bytes(&self) -> usize {
-        64 * self.snapshot_txns as usize
+        if self.has_defaults {
+            4 << 20
+        } else {
+            64 * self.snapshot_txns as usize
+        }
     }
 
     /// The size to which a server lets the data grow.

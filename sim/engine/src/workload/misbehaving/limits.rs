@@ -43,7 +43,11 @@ impl LimitTest {
         }
         if settings.frame_bytes_max < HUGE_BYTES {
             tests.extend([LongData, LongFrame, LongKeeperFrame]);
-        } else if settings.memory_share().is_some() && settings.net.socket_bytes >= 16 << 10 {
+        } else if settings
+            .memory_share()
+            .is_some_and(|share| share < 5 * HUGE_BYTES)
+            && settings.net.socket_bytes >= 16 << 10
+        {
             tests.extend([HugeWatches, IncompleteFrames]);
         } else if rng.percent(5) {
             tests.push(LongAcl);
