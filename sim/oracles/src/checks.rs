@@ -60,8 +60,6 @@ pub struct Oracles {
     /// The leaders of epochs, past and present.
     leaders: SortedMap<u32, Term>,
     roles: Vec<Option<Role>>,
-    tick: Micros,
-    failover_timeout: Option<Micros>,
     /// `None` if peers need not authenticate.
     unauthenticated: Option<Unauthenticated>,
     /// When each server started.
@@ -95,8 +93,6 @@ impl Oracles {
             scrubs: vec![Scrub::default(); servers],
             leaders: SortedMap::new(),
             roles: vec![None; servers],
-            tick: settings.tick,
-            failover_timeout: settings.failover_timeout,
             unauthenticated: (settings.peer_proofs != PeerAuth::Nothing)
                 .then(Unauthenticated::default),
             starts: vec![Vec::new(); servers],

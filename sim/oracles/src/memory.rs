@@ -8,6 +8,8 @@ use crate::wire::{Request, Tap};
 use sim_script::names::zxid_name;
 use sim_script::settings::Settings;
 
+/// No run has this much data. A higher limit must refuse nothing, and needs no costly count per transaction.
+const REACHABLE_BYTES: usize = 64 << 20;
 const NODE_BYTES: usize = 192;
 const ACL_BYTES: usize = 256;
 const ACL_ENTRY_BYTES: usize = 128;
@@ -27,7 +29,11 @@ pub struct DataLimits {
 
 impl DataLimits {
     pub fn of(settings: &Settings) -> Option<DataLimits> {
-        let limits = || (0..settings.servers).filter_map(|server| settings.data_limit(server));
+        let limits = || {
+            (0..settings.servers)
+                .filter_map(|server| settings.data_limit(server))
+                .filter(|limit| *limit < REACHABLE_BYTES)
+        };
         Some(DataLimits {
             smallest: limits().min()?,
             largest: limits().max()?,

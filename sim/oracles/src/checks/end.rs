@@ -13,7 +13,7 @@ use crate::timeline::Timeline;
 use crate::violation::Violation;
 use crate::watches::{AtEnd, History};
 use crate::wire::Tap;
-use crate::{history, memory, sessions, syncs, watches};
+use crate::{history, memory, sessions, watches};
 use sim_core::internal::Micros;
 use sim_script::names::server_name;
 use zk_types::{ErrorCode, Identity, Zxid};
@@ -64,12 +64,7 @@ impl Oracles {
         if self.is_sampled() {
             both_agree(&timeline, taps)?;
         }
-        syncs::judge(
-            &self.peers.rounds,
-            taps,
-            &self.durability.quorums,
-            self.ledger.cutover,
-        )?;
+        self.confirmations.check_syncs(taps, self.ledger.cutover)?;
         sessions::judge_moves(&timeline, end.moves)?;
         self.check_sessions(&timeline, taps, &writes, hosts)?;
         self.service.check_reaping(&timeline)?;
