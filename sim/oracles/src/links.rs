@@ -24,7 +24,7 @@ use sim_core::internal::{Clock, ConnNumber, Micros, Port, Side};
 use sim_script::names::server_name;
 use zab_core::io::Note;
 use zab_core::{Phase, Role, Summary};
-use zk_types::{Instant, Standing};
+use zk_types::{Instant, ServerId, Standing};
 
 /// The links of one process. All times are on its clock.
 #[derive(Clone)]
@@ -39,8 +39,8 @@ pub(crate) struct Links {
     role: Role,
     role_since: Micros,
     looking_since: Micros,
-    /// The server that this one followed last, if any.
-    last_leader: Servers,
+    /// The server that this one followed last. In a migration that can be an Apache server.
+    last_leader: Option<ServerId>,
     /// Servers in whose name a FOLLOWERINFO may have arrived.
     informed: Servers,
     /// Learners that this leader rejected because they promised a later epoch.
@@ -88,7 +88,7 @@ impl Links {
             role: Role::Looking,
             role_since: 0,
             looking_since: 0,
-            last_leader: 0,
+            last_leader: None,
             informed: bit(server),
             locked_out: SortedSet::new(),
             no_quorum_since: None,
@@ -203,9 +203,9 @@ impl Links {
                     Role::LeadingPrepare { epoch: Some(_) } => {
                         self.check_bootstrap_wait(zab, quorums)?
                     }
-                    Role::Leading { .. } => self.last_leader = 0,
+                    Role::Leading { .. } => self.last_leader = None,
                     Role::FollowingPrepare { leader } | Role::Following { leader, .. } => {
-                        self.last_leader = bit(index_of(leader))
+                        self.last_leader = Some(leader);
                     }
                 }
                 if self.leads() {

@@ -6,6 +6,7 @@ use crate::quorum_model::{Known, QuorumModel, Servers, bit, names};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::Micros;
+use sim_script::members::id;
 use sim_script::names::zxid_name;
 use zab_core::Summary;
 use zk_types::Standing;
@@ -165,10 +166,10 @@ impl Links {
         agreeing: Servers,
         quorums: &QuorumModel,
     ) -> Result<(), Violation> {
-        let missing = quorums.rule(quorums.known(self.server).current).weighted()
-            & !agreeing
-            & !self.last_leader;
-        if missing == 0 || quorums.has_changed_in_step(self.server) {
+        let missing = quorums.rule(quorums.known(self.server).current).weighted() & !agreeing;
+        let is_last_leader =
+            missing.is_power_of_two() && self.last_leader == Some(id(missing.ilog2() as usize));
+        if missing == 0 || is_last_leader || quorums.has_changed_in_step(self.server) {
             return Ok(());
         }
         let waited = self.now - self.looking_since;

@@ -45,10 +45,14 @@ impl Links {
             }
             (Role::LeadingPrepare { .. }, Some(since)) => (since, init),
             // The timer restarts when the epoch is chosen, and for each learner that turns out to be ahead.
-            (Role::LeadingPrepare { .. }, None) => {
+            (Role::LeadingPrepare { epoch }, None) => {
                 let progress = self.learners().map(|link| link.progress_at);
                 self.discovery_at = progress.fold(self.discovery_at, Micros::max);
-                (self.role_since.max(self.discovery_at), 2 * init)
+                let is_promising = epoch.is_none() && !zab.settled;
+                (
+                    self.role_since.max(self.discovery_at),
+                    if is_promising { 2 * init } else { init },
+                )
             }
             (Role::Looking | Role::FollowingPrepare { .. } | Role::Following { .. }, _) => {
                 return Ok(());
