@@ -13,7 +13,7 @@ pub(crate) enum Event {
     /// Of a client.
     Client(usize, ClientEvent),
     /// Of a client without manners.
-    Rude(ConnNumber),
+    Misbehaving(ConnNumber),
     /// A probe's pause is over.
     Probe(ConnNumber),
     /// New probes connect.
@@ -70,13 +70,13 @@ impl Named for Event {
             Event::Client(index, event) => {
                 let event = match event {
                     ClientEvent::Timer => 0,
-                    ClientEvent::Prove => 1,
+                    ClientEvent::HealthCheck => 1,
                     ClientEvent::NewSession => 2,
                     ClientEvent::Resume => 3,
                 };
                 2 << 60 | number(index) << 8 | event
             }
-            Event::Rude(conn) | Event::Probe(conn) => 3 << 60 | number(conn),
+            Event::Misbehaving(conn) | Event::Probe(conn) => 3 << 60 | number(conn),
             Event::Net(_, name) => 4 << 60 | name,
             Event::Migration(_) => 7 << 60,
         }
@@ -104,7 +104,7 @@ pub(crate) enum ClientEvent {
     /// Its deadline may have come.
     Timer,
     /// The client's next step to prove that servers serve it.
-    Prove,
+    HealthCheck,
     /// The client opens a new session, since the last session is over.
     NewSession,
     /// It goes on after a pause.

@@ -3,7 +3,7 @@
 use crate::ensemble::Ensemble;
 use crate::report::Report;
 use crate::run;
-use crate::workload::client::Aim;
+use crate::workload::client::ClientMode;
 use crate::world::World;
 use client_core::{ClientError, ClientRequest, Response};
 use sim_core::internal::{Micros, Volume};
@@ -139,7 +139,7 @@ impl Stage {
         settings.by_hand = true;
         let mut world = World::with(seed, settings, Tracing::Off);
         for client in &mut world.workload.clients {
-            client.aim = Aim::Rest;
+            client.mode = ClientMode::Rest;
             client.keep_answers();
         }
         let options = Options::seed(seed);
@@ -179,9 +179,9 @@ impl Stage {
     /// # Panics
     /// As every method.
     pub fn work_ms(&mut self, ms: u64) {
-        self.aim(Aim::Work);
+        self.aim(ClientMode::Work);
         self.pass_ms(ms);
-        self.aim(Aim::Rest);
+        self.aim(ClientMode::Rest);
     }
 
     /// The server that leads.
@@ -409,9 +409,9 @@ impl Stage {
         run::report(&self.options, &mut self.world, &Ok(()))
     }
 
-    fn aim(&mut self, aim: Aim) {
+    fn aim(&mut self, aim: ClientMode) {
         for client in &mut self.world.workload.clients {
-            client.aim = aim;
+            client.mode = aim;
         }
     }
 

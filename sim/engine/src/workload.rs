@@ -6,11 +6,11 @@ pub(crate) mod client;
 pub(crate) mod hostile;
 mod known;
 pub(crate) mod misbehaving;
+mod patterns;
 pub(crate) mod probe;
 mod raw;
 pub(crate) mod recipe_client;
 pub(crate) mod recipe_workload;
-mod recipes;
 
 pub(crate) use self::actor::Workload;
 pub(crate) use self::known::Known;
@@ -35,7 +35,7 @@ pub(crate) fn next(
         tag: format!("c{}.{count}", client + 1),
     };
     if draw.rng.percent(weights.recipes.percent) {
-        return draw.recipe().into_iter().map(Ask::Request).collect();
+        return draw.pattern().into_iter().map(Ask::Request).collect();
     }
     let table = [
         weights.create,
@@ -101,7 +101,7 @@ impl Draw<'_> {
     }
 
     /// Whether the next write raises a counter of the root that is about to overflow.
-    fn wears_root(&mut self) -> bool {
+    fn targets_root(&mut self) -> bool {
         self.weights.root_age != 0 && self.rng.percent(50)
     }
 
@@ -145,7 +145,7 @@ impl Draw<'_> {
     }
 
     fn sequential(&mut self) -> Create {
-        let path = if self.wears_root() {
+        let path = if self.targets_root() {
             "/q-".to_owned()
         } else {
             format!("{}/q-", self.top())
@@ -172,7 +172,7 @@ impl Draw<'_> {
     }
 
     fn set(&mut self) -> ClientRequest {
-        let path = if self.wears_root() {
+        let path = if self.targets_root() {
             "/".to_owned()
         } else {
             self.path()

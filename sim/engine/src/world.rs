@@ -74,7 +74,7 @@ impl World {
         let noise = Noise::new(options.seed, &NoiseRules::default());
         let mut world = World::build(noise, options.profile, settings, options.trace);
         if options.profile == Profile::Recipes {
-            world.workload.cast(options.seed);
+            world.workload.assign_recipes(options.seed);
         }
         world
     }
@@ -142,7 +142,7 @@ impl World {
     }
 
     pub(crate) fn verdict(&self) -> Result<(), Violation> {
-        let moves = &self.workload.rude.moves;
+        let moves = &self.workload.misbehaving.moves;
         let is_healthy = self.recovery.is_some() || !self.env.settings.beyond;
 
         self.ensemble.oracles.verdict(
@@ -202,10 +202,11 @@ impl World {
             Event::Client(index, event) => {
                 self.workload.clients[index].event(event, &mut self.env.taps, context!(self))?;
             }
-            Event::Rude(conn) => self
-                .workload
-                .rude
-                .due(conn, &mut self.env.taps, context!(self)),
+            Event::Misbehaving(conn) => {
+                self.workload
+                    .misbehaving
+                    .due(conn, &mut self.env.taps, context!(self))
+            }
             Event::Probe(conn) => {
                 self.workload
                     .probes
@@ -241,7 +242,7 @@ impl World {
         self.ensemble.oracles.look_at_disks(&self.ensemble.hosts)?;
         self.flush()?;
         if self.profile == Profile::Recipes {
-            self.workload.judge_recipes(now, &self.ensemble)?;
+            self.workload.check_recipes(now, &self.ensemble)?;
         }
         if self.profile == Profile::Operator {
             self.operate()?;

@@ -234,14 +234,14 @@ impl Watches {
 
     /// Compares the watches with the committed changes. `settled` says that the client is connected and has received
     /// all events.
-    pub fn judge(&self, timeline: &Timeline, settled: bool) -> Result<(), Violation> {
+    pub fn check(&self, timeline: &Timeline, settled: bool) -> Result<(), Violation> {
         for watch in self.watches.values() {
-            self.judge_watch(timeline, watch, settled)?;
+            self.check_watch(timeline, watch, settled)?;
         }
         Ok(())
     }
 
-    fn judge_watch(
+    fn check_watch(
         &self,
         timeline: &Timeline,
         watch: &Watch,
@@ -274,7 +274,7 @@ impl Watches {
             Err(first.map_or(violation.clone(), |zxid| violation.at(zxid)))
         };
         // While its client was away, a node that did not exist may have come and gone unseen.
-        let forgiving = watch.kind == Kind::Missing && watch.moved;
+        let may_miss_changes = watch.kind == Kind::Missing && watch.moved;
         match (watch.fired, first) {
             (Some(_), None) => violation(
                 Rule::NoSpuriousEvent,
@@ -297,7 +297,7 @@ impl Watches {
                     );
                     return violation(Rule::EventOrder, seen);
                 }
-                let change = if forgiving {
+                let change = if may_miss_changes {
                     stated.unwrap_or(u64::MAX)
                 } else {
                     first
@@ -315,7 +315,7 @@ impl Watches {
                 }
             }
             (None, Some(first)) if settled && !watch.over => {
-                if forgiving && timeline.node_at(&watch.path, last).is_none() {
+                if may_miss_changes && timeline.node_at(&watch.path, last).is_none() {
                     Rule::WatchFires.excused(
                         "because the znode came and went while the client was disconnected",
                     );

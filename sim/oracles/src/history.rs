@@ -13,15 +13,15 @@ use self::past::{
     writes_keep_their_order,
 };
 use crate::acl::Caller;
-use crate::asked::Asked;
 use crate::collections;
 use crate::collections::SortedMap;
 use crate::evidence::FEATURES;
 use crate::ledger::Ledger;
 use crate::model::{Writer, code};
+use crate::query::Query;
 use crate::reads::Reader;
 use crate::rule::Rule;
-use crate::timeline::{QUOTA_CHANGING, Telling, Timeline};
+use crate::timeline::{QUOTA_CHANGING, Replay, Timeline};
 use crate::txn::Change;
 use crate::violation::Violation;
 use crate::wire::{FrameKind, Request, Tap};
@@ -33,7 +33,7 @@ use std::collections::VecDeque;
 /// Every write that clients sent, by session and xid.
 #[derive(Clone, Debug, Default)]
 pub struct Writes<'t> {
-    sessions: SortedMap<i64, OfSession<'t>>,
+    sessions: SortedMap<i64, SessionWrites<'t>>,
 }
 
 /// A write with its xid and its sender.
@@ -41,7 +41,7 @@ pub type Sent<'t> = (i32, &'t Request, &'t Caller);
 
 /// The writes of one session.
 #[derive(Clone, Debug, Default)]
-struct OfSession<'t> {
+struct SessionWrites<'t> {
     /// Sorted by xid.
     requests: Vec<Sent<'t>>,
     /// The index after the last lookup, which is usually the next one needed.
@@ -51,7 +51,7 @@ struct OfSession<'t> {
 impl<'t> Writes<'t> {
     /// Collects the writes from the frames of all taps.
     pub fn collect(taps: &'t [Tap]) -> Self {
-        let mut sessions: SortedMap<i64, OfSession<'_>> = SortedMap::new();
+        let mut sessions: SortedMap<i64, SessionWrites<'_>> = SortedMap::new();
         for tap in taps {
             let Some(session) = tap.session else { continue };
             let requests = &mut sessions.entry(session).or_default().requests;
@@ -70,7 +70,7 @@ impl<'t> Writes<'t> {
 
     /// The writes with this xid. There are several only if a client restarted its numbering.
     pub fn of(&self, session: i64, cxid: i32) -> &[Sent<'t>] {
-        let Some(OfSession { requests, next }) = self.sessions.get(&session) else {
+        let Some(SessionWrites { requests, next }) = self.sessions.get(&session) else {
             return &[];
         };
         let guess = next.get();
@@ -92,15 +92,15 @@ impl<'t> Writes<'t> {
 }
 
 /// Replays the committed records, and compares the replies with them, in the order of arrival.
-pub fn judge(
+pub fn check(
     ledger: &Ledger,
     taps: &[Tap],
     writes: &Writes<'_>,
     locality: Locality,
 ) -> Result<Timeline, Violation> {
-    let mut telling = Telling::new(ledger, writes, locality);
-    let replies = judge_replies(&mut telling, taps)?;
-    let timeline = telling.end()?;
+    let mut replay = Replay::new(ledger, writes, locality);
+    let replies = check_replies(&mut replay, taps)?;
+    let timeline = replay.end()?;
     at_most_once(&timeline, writes)?;
     writes_keep_their_order(&timeline, taps, writes)?;
     failed_writes_change_nothing(&timeline, taps, writes)?;
@@ -110,8 +110,8 @@ pub fn judge(
 
 /// The outer error concerns the committed transactions, and the inner one the replies. Transactions are replayed only
 /// as far as replies refer to them, which keeps lookups local.
-fn judge_replies(
-    telling: &mut Telling<'_>,
+fn check_replies(
+    replay: &mut Replay<'_>,
     taps: &[Tap],
 ) -> Result<Result<(), Violation>, Violation> {
     let mut past = Past::default();
@@ -124,10 +124,10 @@ fn judge_replies(
     for (tap, place) in in_order(taps) {
         let frame = &taps[tap].frames[place];
         if let FrameKind::Reply { zxid, .. } = frame.what {
-            telling.reach(zxid.max(0).cast_unsigned())?;
+            replay.reach(zxid.max(0).cast_unsigned())?;
         }
         past.reach(frame.order);
-        if let Err(violation) = all[tap].take(&telling.timeline, place, &mut past) {
+        if let Err(violation) = all[tap].take(&replay.timeline, place, &mut past) {
             return Ok(Err(violation));
         }
     }
@@ -179,7 +179,7 @@ impl<'t> Replies<'t> {
                 body,
             } => {
                 let Some(front) = self.waiting.pop_front() else {
-                    let seen = format!("a reply to request {xid}, which is none");
+                    let seen = format!("a reply to request {xid}, which was never sent");
                     return Err(self.violation(Rule::WriteResult, seen));
                 };
                 Rule::SessionOrder.checked();
@@ -194,7 +194,7 @@ impl<'t> Replies<'t> {
             }
             FrameKind::Connect {
                 last_seen, session, ..
-            } => past.comes_back(self.tap, *session, *last_seen),
+            } => past.check_last_zxid(self.tap, *session, *last_seen),
             FrameKind::Connected { .. } | FrameKind::Event { .. } => Ok(()),
         }
     }
@@ -281,7 +281,7 @@ impl<'t> Replies<'t> {
             );
             return Err(self.violation(Rule::ReadCommitted, seen).at(stamp));
         }
-        self.nothing_older_is_served(waiting, stamp)?;
+        self.check_not_stale(waiting, stamp)?;
         // Other rules demand the causes of these errors.
         let is_checked_elsewhere = match failure(request, error, body) {
             code::THROTTLED => true,
@@ -335,7 +335,7 @@ impl<'t> Replies<'t> {
             .take_while(|it| it.frame < waiting.frame);
         // A page that is sent before the reply about the features has arrived may overtake that read.
         let sent = self.tap.frames[waiting.frame].time;
-        let is_page = matches!(waiting.request, Request::Asked(asked) if matches!(**asked, Asked::Page { .. }));
+        let is_page = matches!(waiting.request, Request::Query(query) if matches!(**query, Query::Page { .. }));
         let is_unknown = matches!(waiting.request, Request::Other(_))
             || is_page
                 && !earlier.any(|it| reads_features(it.request) && it.error == 0 && it.time < sent);
@@ -344,7 +344,7 @@ impl<'t> Replies<'t> {
     }
 
     /// A server refuses a client that has seen a later state.
-    fn nothing_older_is_served(&self, waiting: &Waiting<'_>, stamp: u64) -> Result<(), Violation> {
+    fn check_not_stale(&self, waiting: &Waiting<'_>, stamp: u64) -> Result<(), Violation> {
         let first = self.tap.frames.first().map(|frame| &frame.what);
         let Some(FrameKind::Connect { last_seen, .. }) = first else {
             return Ok(());
@@ -413,7 +413,7 @@ impl<'t> Replies<'t> {
         Err(self.violation(Rule::WriteResult, seen).at(moment.zxid))
     }
 
-    /// A write that was refused without a transaction: a state between the sending of the write and the stamp of its
+    /// A write that was refused without a transaction: a state between the sending of the write and the zxid of its
     /// answer must refuse the write. Older states do not count.
     fn refusal(
         &self,
@@ -476,5 +476,5 @@ impl<'t> Replies<'t> {
 fn needs_a_quorum(request: &Request) -> bool {
     request.is_write() && *request != Request::CloseSession
         || *request == Request::Sync
-        || matches!(request, Request::Asked(asked) if matches!(**asked, Asked::Guard(_)))
+        || matches!(request, Request::Query(query) if matches!(**query, Query::Guard(_)))
 }

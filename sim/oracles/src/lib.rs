@@ -4,7 +4,6 @@
 
 pub mod acl;
 pub mod admission;
-pub mod asked;
 pub mod bytes;
 pub mod chains;
 pub mod checks;
@@ -26,6 +25,7 @@ pub mod observation;
 pub mod peer_auth;
 pub mod peer_frames;
 pub mod peers;
+pub mod query;
 pub mod quorum_model;
 pub mod reads;
 pub mod reconfig;

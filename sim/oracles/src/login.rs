@@ -112,7 +112,7 @@ impl Logins {
             }
         } else if required.peek().is_some() && !required.any(|it| self.caller.has_scheme(it)) {
             Expected::Rejected(code::AUTH_REQUIRED)
-        } else if request.is_of_keeper() && !self.caller.knows_keeper {
+        } else if request.is_keeper_only() && !self.caller.knows_keeper {
             Expected::Rejected(code::UNIMPLEMENTED)
         } else {
             return;

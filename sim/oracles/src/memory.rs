@@ -45,7 +45,8 @@ impl DataLimits {
         self,
         model: &Model,
         zxid: u64,
-        (before, after): (usize, usize),
+        before: usize,
+        after: usize,
     ) -> Result<(), Violation> {
         let used = after + SESSION_BYTES * model.sessions.len();
         if after > before {

@@ -96,7 +96,7 @@ impl Node {
         }
     }
 
-    fn with_another(&self, zxid: u64) -> Node {
+    fn with_child_added(&self, zxid: u64) -> Node {
         Node {
             creations: self.creations.wrapping_add(1),
             children: self.children + 1,
@@ -105,7 +105,7 @@ impl Node {
         }
     }
 
-    fn with_one_less(&self, zxid: u64) -> Node {
+    fn with_child_removed(&self, zxid: u64) -> Node {
         Node {
             children: self.children - 1,
             pzxid: zxid,
@@ -299,7 +299,7 @@ impl Model {
                 }
             }
             Change::CloseSession { paths } => self.close(session, zxid, paths)?,
-            Change::Create(created) => self.create(session, (zxid, time), created)?,
+            Change::Create(created) => self.create(session, zxid, time, created)?,
             Change::Delete { path } => self.delete(zxid, path)?,
             Change::SetData {
                 path,
@@ -354,7 +354,8 @@ impl Model {
     fn create(
         &mut self,
         session: i64,
-        (zxid, time): (u64, i64),
+        zxid: u64,
+        time: i64,
         created: &Created,
     ) -> Result<(), Impossible> {
         let path = &created.path;
@@ -366,7 +367,7 @@ impl Model {
         let (parent, _) = split(path).ok_or_else(|| Impossible("creates /".to_owned()))?;
         self.paths
             .change(parent, zxid, &[Touched::Below], |above| {
-                let mut above = existing(above, parent)?.with_another(zxid);
+                let mut above = existing(above, parent)?.with_child_added(zxid);
                 if above.owner != 0 {
                     return Err(Impossible(format!(
                         "{path} is created below an ephemeral node"
@@ -421,7 +422,7 @@ impl Model {
             owned.remove(path);
         }
         self.paths.change(parent, zxid, &[Touched::Below], |above| {
-            Ok(Some(existing(above, parent)?.with_one_less(zxid)))
+            Ok(Some(existing(above, parent)?.with_child_removed(zxid)))
         })
     }
 

@@ -115,7 +115,7 @@ pub trait Client {
     fn watches(&self) -> &Watches;
 
     /// Checks that a client which follows the membership knows this version.
-    fn knows_the_members(&self, version: u64) -> Result<(), Violation>;
+    fn check_members(&self, version: u64) -> Result<(), Violation>;
 }
 
 /// Hashes session ids and timeouts, given in the order of the ids.

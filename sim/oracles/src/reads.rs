@@ -3,11 +3,11 @@
 mod lists;
 
 use crate::acl::{Acl, Caller, perms};
-use crate::asked::Asked;
 use crate::bytes::{Bytes, Malformed};
 use crate::collections;
 use crate::evidence::{FEATURES, KEEPER_FLAGS};
 use crate::model::{CONFIG, Node, code, is_valid_path};
+use crate::query::Query;
 use crate::timeline::Timeline;
 use crate::wire::{Request, stat};
 
@@ -40,7 +40,7 @@ impl<'t> Reader<'t> {
             return Ok(error == 0 && bytes.buffer()? == Some(data));
         }
         let is_checked_elsewhere = matches!(request, Request::Other(_))
-            || matches!(request, Request::Asked(asked) if matches!(**asked, Asked::Watches { .. }));
+            || matches!(request, Request::Query(query) if matches!(**query, Query::Watches { .. }));
         match self.outcome(request) {
             _ if is_checked_elsewhere => Ok(true),
             Err(code) => Ok(error == code),
@@ -56,14 +56,14 @@ impl<'t> Reader<'t> {
             | Request::GetData { path, .. }
             | Request::GetChildren { path, .. } => self.may(perms::READ, path),
             Request::AddWatch { path, .. } if !is_valid_path(path) => Err(code::BAD_ARGUMENTS),
-            Request::Asked(asked) => match &**asked {
-                Asked::Acl { path } => self.may(perms::READ | perms::ADMIN, path),
-                Asked::Descendants { path }
-                | Asked::Page { path, .. }
-                | Asked::Subtree { path, .. } => self.may(perms::READ, path),
-                Asked::Guard(guard) => guard.check(self.node(&guard.path), self.caller),
-                Asked::List(list) => self.may_list(list),
-                Asked::Many(parts)
+            Request::Query(query) => match &**query {
+                Query::Acl { path } => self.may(perms::READ | perms::ADMIN, path),
+                Query::Descendants { path }
+                | Query::Page { path, .. }
+                | Query::Subtree { path, .. } => self.may(perms::READ, path),
+                Query::Guard(guard) => guard.check(self.node(&guard.path), self.caller),
+                Query::List(list) => self.may_list(list),
+                Query::Many(parts)
                     if !self.caller.knows_keeper && !parts.iter().all(is_apaches) =>
                 {
                     Err(code::MARSHALLING)
@@ -104,29 +104,29 @@ impl<'t> Reader<'t> {
                 self.names_are_right(path, bytes)?
                     && (!with_stat || stat(bytes)? == self.existing(path).stat())
             }
-            Request::Asked(asked) => self.shows_asked(asked, bytes)?,
+            Request::Query(query) => self.shows_query(query, bytes)?,
             _ => true,
         })
     }
 
-    fn shows_asked(&self, asked: &Asked, bytes: &mut Bytes<'_>) -> Result<bool, Malformed> {
-        Ok(match asked {
-            Asked::Acl { path } => {
+    fn shows_query(&self, query: &Query, bytes: &mut Bytes<'_>) -> Result<bool, Malformed> {
+        Ok(match query {
+            Query::Acl { path } => {
                 let node = self.existing(path);
                 Acl::read(bytes)?.entries() == node.acl.shown_to(self.caller)
                     && stat(bytes)? == node.stat()
             }
-            Asked::Ephemerals { prefix } => {
+            Query::Ephemerals { prefix } => {
                 let all = self.timeline.below("/", self.stamp);
                 let owned = all.filter(|(path, node)| {
                     node.owner == self.session && path.starts_with(prefix.as_str())
                 });
                 is_same_set(bytes.words()?, owned.map(|(path, _)| path).collect())
             }
-            Asked::Descendants { path } => {
+            Query::Descendants { path } => {
                 usize::try_from(bytes.int()?) == Ok(self.timeline.below(path, self.stamp).count())
             }
-            Asked::WhoAmI => {
+            Query::WhoAmI => {
                 let shown = bytes.list(|info| Ok((info.word()?, info.word()?)))?;
                 let own = self.caller.ids.iter();
                 is_same_set(
@@ -134,15 +134,15 @@ impl<'t> Reader<'t> {
                     own.map(|id| (id.scheme.as_str(), id.user())).collect(),
                 )
             }
-            Asked::Many(parts) => self.many_are_right(parts, bytes)?,
-            Asked::Page {
+            Query::Many(parts) => self.many_are_right(parts, bytes)?,
+            Query::Page {
                 path,
                 names_max,
                 before,
-            } => self.page_is_right(path, (*names_max, *before), bytes)?,
-            Asked::List(list) => self.list_is_right(list, bytes)?,
-            Asked::Subtree { path, paths_max } => self.subtree_is_right(path, *paths_max, bytes)?,
-            Asked::Guard(_) | Asked::Watches { .. } => true,
+            } => self.page_is_right(path, *names_max, *before, bytes)?,
+            Query::List(list) => self.list_is_right(list, bytes)?,
+            Query::Subtree { path, paths_max } => self.subtree_is_right(path, *paths_max, bytes)?,
+            Query::Guard(_) | Query::Watches { .. } => true,
         })
     }
 
@@ -153,7 +153,7 @@ impl<'t> Reader<'t> {
             let is_right = match self.outcome(part) {
                 Ok(()) => header == (opcode, 0, 0) && self.shows(part, bytes)?,
                 Err(code) if self.caller.knows_keeper => {
-                    let is_recursive = opcode == 8 && part.is_of_keeper();
+                    let is_recursive = opcode == 8 && part.is_keeper_only();
                     header == (if is_recursive { 507 } else { opcode }, 0, code)
                 }
                 Err(code) => header == (-1, 0, code) && bytes.int()? == code,
@@ -178,7 +178,7 @@ impl<'t> Reader<'t> {
 
 /// Whether Apache accepts this part in a multi-read.
 fn is_apaches(part: &Request) -> bool {
-    matches!(result_opcode(part), 4 | 8) && !part.is_of_keeper()
+    matches!(result_opcode(part), 4 | 8) && !part.is_keeper_only()
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "others are no parts")]
@@ -187,8 +187,8 @@ fn result_opcode(part: &Request) -> i32 {
         Request::Exists { .. } => 3,
         Request::GetData { .. } => 4,
         Request::GetChildren { with_stat, .. } if *with_stat => 12,
-        Request::Asked(asked) => match &**asked {
-            Asked::List(list) => list.details.map_or(12, |_| 506),
+        Request::Query(query) => match &**query {
+            Query::List(list) => list.details.map_or(12, |_| 506),
             _ => 8,
         },
         _ => 8,

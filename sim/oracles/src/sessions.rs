@@ -35,7 +35,7 @@ pub struct Term {
 }
 
 /// A session that moved cannot write through its old server.
-pub fn judge_moves(timeline: &Timeline, moves: &[Move]) -> Result<(), Violation> {
+pub fn check_moves(timeline: &Timeline, moves: &[Move]) -> Result<(), Violation> {
     for moved in moves {
         let id = |server: usize| u64::try_from(server + 1).expect("few servers");
         let mut arrived = false;
@@ -73,7 +73,7 @@ pub fn judge_moves(timeline: &Timeline, moves: &[Move]) -> Result<(), Violation>
 
 /// A session expires no earlier than a timeout after the leader's election, or after a request that the leader itself
 /// answered. `bounds_ms` are the limits of session timeouts.
-pub fn judge_expiry(
+pub fn check_expiry(
     lifetimes: &Lifetimes,
     taps: &[Tap],
     terms: &SortedMap<u32, Term>,
@@ -92,7 +92,7 @@ pub fn judge_expiry(
             .iter()
             .filter(|tap| tap.session == Some(expiry.session));
         for (renewed, timeout_ms) in own
-            .filter_map(|tap| last_heard(tap, term, expiry.time))
+            .filter_map(|tap| last_renewal(tap, term, expiry.time))
             .chain(elected)
         {
             Rule::NoEarlyExpiry.checked();
@@ -160,7 +160,7 @@ fn shortest_resumed(
 }
 
 /// The servers of local sessions.
-pub struct Homes<'h> {
+pub struct LocalServers<'h> {
     /// The times of the servers' starts: a start ends the server's local sessions.
     pub starts: &'h [Vec<Micros>],
     /// Which servers received a snapshot, and when.
@@ -169,7 +169,7 @@ pub struct Homes<'h> {
     pub clock_rates: Vec<u64>,
 }
 
-impl Homes<'_> {
+impl LocalServers<'_> {
     fn took_snapshot(&self, server: usize, during: RangeInclusive<Micros>) -> bool {
         let mut own = self.snapshots.iter().filter(|(taker, _)| *taker == server);
         own.any(|(_, time)| during.contains(time))
@@ -179,12 +179,16 @@ impl Homes<'_> {
 /// A local session is resumed only at its own server. The server must resume the session unless the client closed it,
 /// it expired, or the server restarted. A server that asked the leader to make a session global and then took a
 /// snapshot cannot know whether the session became global and ended before the snapshot, and must refuse it.
-pub fn judge_homes(timeline: &Timeline, taps: &[Tap], homes: &Homes<'_>) -> Result<(), Violation> {
+pub fn check_local_sessions(
+    timeline: &Timeline,
+    taps: &[Tap],
+    homes: &LocalServers<'_>,
+) -> Result<(), Violation> {
     let is_global = |session: i64| {
         let moments = timeline.moments.iter();
         moments
             .filter_map(|moment| moment.entry.as_ref())
-            .any(|entry| entry.session == session && known_to_all(&entry.change))
+            .any(|entry| entry.session == session && opens_or_closes(&entry.change))
     };
     for tap in taps {
         let mut frames = tap.frames.iter();
@@ -200,13 +204,13 @@ pub fn judge_homes(timeline: &Timeline, taps: &[Tap], homes: &Homes<'_>) -> Resu
         else {
             continue;
         };
-        let was_thrown_away = taps
+        let was_read_only = taps
             .iter()
             .any(|tap| tap.read_only && tap.session == Some(*session));
         if *session == 0 || is_global(*session) {
             continue;
         }
-        if was_thrown_away {
+        if was_read_only {
             Rule::LocalSession
                 .excused("because the session was served in read-only mode, and may end with it");
             continue;
@@ -218,13 +222,13 @@ pub fn judge_homes(timeline: &Timeline, taps: &[Tap], homes: &Homes<'_>) -> Resu
             Err(violation.client(tap.client).server(tap.server))
         };
         let is_at_home = home_of(*session) == Some(tap.server);
-        let announced_at = last_announced(*session, asked.order, taps);
-        if *granted != 0 && !is_at_home && announced_at.is_none() {
+        let upgraded_at = last_upgrade(*session, asked.order, taps);
+        if *granted != 0 && !is_at_home && upgraded_at.is_none() {
             let seen = format!("{name} resumed session {session:#x}, which it cannot know");
             return violation(Rule::LocalSession, seen);
         }
         let may_have_ended =
-            announced_at.is_some_and(|at| homes.took_snapshot(tap.server, at..=answered.time));
+            upgraded_at.is_some_and(|at| homes.took_snapshot(tap.server, at..=answered.time));
         if *granted == 0 && is_at_home && may_have_ended {
             Rule::NoEarlyExpiry
                 .excused("because a snapshot hid the outcome of the local session's upgrade");
@@ -232,7 +236,7 @@ pub fn judge_homes(timeline: &Timeline, taps: &[Tap], homes: &Homes<'_>) -> Resu
         if *granted == 0
             && is_at_home
             && !may_have_ended
-            && let Some(left_ms) = left_of(*session, answered.time, taps, homes)
+            && let Some(left_ms) = remaining_ms(*session, answered.time, taps, homes)
         {
             let seen = format!("{name} refused session {session:#x} {left_ms} ms too early");
             return violation(Rule::NoEarlyExpiry, seen);
@@ -243,7 +247,7 @@ pub fn judge_homes(timeline: &Timeline, taps: &[Tap], homes: &Homes<'_>) -> Resu
 
 /// When a session last asked for an ephemeral node. Such a session becomes global, and the leader resumes the session
 /// from then on, even before the change is committed.
-fn last_announced(session: i64, before: u64, taps: &[Tap]) -> Option<Micros> {
+fn last_upgrade(session: i64, before: u64, taps: &[Tap]) -> Option<Micros> {
     let own = taps.iter().filter(|tap| tap.session == Some(session));
     let asked = own.flat_map(|tap| &tap.frames).filter(|frame| {
         let request = frame.what.request();
@@ -268,14 +272,14 @@ fn wants_ephemeral(request: &Request) -> bool {
         | Request::SetWatches(_)
         | Request::AddWatch { .. }
         | Request::CloseSession
-        | Request::Asked(_)
+        | Request::Query(_)
         | Request::Keeper(_)
         | Request::Login(_)
         | Request::Other(_) => false,
     }
 }
 
-fn known_to_all(change: &Change) -> bool {
+fn opens_or_closes(change: &Change) -> bool {
     matches!(
         change,
         Change::CreateSession { .. } | Change::CloseSession { .. }
@@ -283,7 +287,7 @@ fn known_to_all(change: &Change) -> bool {
 }
 
 /// How many milliseconds of its timeout a session has left at `now`, if it should still be there.
-fn left_of(session: i64, now: Micros, taps: &[Tap], homes: &Homes<'_>) -> Option<u64> {
+fn remaining_ms(session: i64, now: Micros, taps: &[Tap], homes: &LocalServers<'_>) -> Option<u64> {
     let own: Vec<&Tap> = taps
         .iter()
         .filter(|tap| tap.session == Some(session))
@@ -305,21 +309,21 @@ fn left_of(session: i64, now: Micros, taps: &[Tap], homes: &Homes<'_>) -> Option
             since: 0,
             clock_rate: homes.clock_rates[tap.server],
         };
-        last_heard(tap, &always, now).map(|heard| (always, heard))
+        last_renewal(tap, &always, now).map(|renewed| (always, renewed))
     });
-    let (home, (heard, timeout_ms)) = last?;
+    let (home, (renewed, timeout_ms)) = last?;
     let opened = own.first()?.frames.first()?.time;
     let is_new = |start: &Micros| (opened..=now).contains(start);
     if homes.starts[home.server].iter().any(is_new) {
         return None;
     }
-    let passed = now.saturating_sub(heard) * home.clock_rate / 1_000_000;
+    let passed = now.saturating_sub(renewed) * home.clock_rate / 1_000_000;
     let timeout = u64::try_from(timeout_ms).unwrap_or(0) * 1_000;
     (passed < timeout).then(|| (timeout - passed) / 1_000)
 }
 
 /// A generous bound on expiry for real servers, checked at the end of a run. Simulated runs have an exact one.
-pub fn judge_silence(
+pub fn check_silence(
     timeline: &Timeline,
     taps: &[Tap],
     terms: &SortedMap<u32, Term>,
@@ -344,10 +348,10 @@ pub fn judge_silence(
             continue;
         };
         Rule::SilentSession.checked();
-        let patience = timeout * 2_000 + tick * 6 + 2_000_000;
-        if now.saturating_sub(last) > patience {
+        let limit = timeout * 2_000 + tick * 6 + 2_000_000;
+        if now.saturating_sub(last) > limit {
             let seen = format!(
-                "session {session:#x} of {timeout} ms is open {} ms after it was heard last",
+                "session {session:#x} of {timeout} ms is open {} ms after its last frame",
                 (now - last) / 1_000
             );
             return Err(Rule::SilentSession.violated(seen).server(term.server));
@@ -357,13 +361,13 @@ pub fn judge_silence(
 }
 
 /// When the last request was sent that the leader itself answered during its term.
-fn last_heard(tap: &Tap, term: &Term, end: Micros) -> Option<(Micros, i32)> {
+fn last_renewal(tap: &Tap, term: &Term, end: Micros) -> Option<(Micros, i32)> {
     if tap.server != term.server {
         return None;
     }
     let mut timeout = None;
     let mut waiting = VecDeque::new();
-    let mut heard = None;
+    let mut renewed = None;
     for frame in &tap.frames {
         match &frame.what {
             FrameKind::Connected { timeout_ms, .. } => timeout = Some(*timeout_ms),
@@ -374,10 +378,12 @@ fn last_heard(tap: &Tap, term: &Term, end: Micros) -> Option<(Micros, i32)> {
             FrameKind::Reply { error, .. } => {
                 let sent = waiting.pop_front().flatten();
                 let counts = *error != code::SESSION_EXPIRED && frame.time <= end;
-                heard = sent.filter(|sent| counts && *sent >= term.since).or(heard);
+                renewed = sent
+                    .filter(|sent| counts && *sent >= term.since)
+                    .or(renewed);
             }
             FrameKind::Connect { .. } | FrameKind::Event { .. } => {}
         }
     }
-    Some((heard?, timeout?))
+    Some((renewed?, timeout?))
 }

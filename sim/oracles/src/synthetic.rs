@@ -23,12 +23,12 @@ const SESSION: i64 = 0x0100_0000_0000_0000;
 
 #[derive(Clone, Debug)]
 pub(crate) struct History {
-    pub entries: Vec<(u64, Made)>,
+    pub entries: Vec<(u64, Transaction)>,
     pub taps: Vec<Tap>,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Made {
+pub(crate) struct Transaction {
     pub session: i64,
     pub cxid: i32,
     pub change: Change,
@@ -36,7 +36,7 @@ pub(crate) struct Made {
 
 impl History {
     pub(crate) fn ledger(&self) -> Ledger {
-        let record = |(zxid, made): &(u64, Made)| Record {
+        let record = |(zxid, made): &(u64, Transaction)| Record {
             zxid: Zxid(*zxid),
             committed_upto: Zxid(0),
             body: RecordBody::Txn(payload(*zxid, made).into()),
@@ -55,7 +55,7 @@ struct Pending {
 
 /// Generates a history of `operations` requests from concurrent clients.
 pub(crate) fn history(seed: u64, operations: usize, clients: usize) -> History {
-    let mut maker = Maker {
+    let mut generator = Generator {
         rng: Rng::new(seed, Stream::Workload, 0),
         model: Model::new(0),
         zxid: 0x1_0000_0000,
@@ -66,7 +66,7 @@ pub(crate) fn history(seed: u64, operations: usize, clients: usize) -> History {
     let mut waiting: Vec<VecDeque<Pending>> = Vec::new();
     for client in 0..clients {
         let session = SESSION + i64::try_from(client).expect("few clients");
-        maker.commit(session, 0, Change::CreateSession { timeout_ms: 9_000 });
+        generator.commit(session, 0, Change::CreateSession { timeout_ms: 9_000 });
         let mut tap = Tap::new(client, 0);
         tap.session = Some(session);
         taps.push(tap);
@@ -74,17 +74,17 @@ pub(crate) fn history(seed: u64, operations: usize, clients: usize) -> History {
     }
     let mut asked = 0;
     while asked < operations {
-        let client = maker.rng.index(clients);
-        match maker.rng.below(3) {
+        let client = generator.rng.index(clients);
+        match generator.rng.below(3) {
             0 if waiting[client].len() < 8 => {
                 asked += 1;
                 let xid = i32::try_from(asked).expect("few operations");
-                let request = maker.request(xid);
+                let request = generator.request(xid);
                 let what = FrameKind::Request {
                     xid,
                     request: request.clone(),
                 };
-                taps[client].frames.push(maker.frame(what));
+                taps[client].frames.push(generator.frame(what));
                 waiting[client].push_back(Pending {
                     xid,
                     request,
@@ -95,7 +95,8 @@ pub(crate) fn history(seed: u64, operations: usize, clients: usize) -> History {
                 let session = taps[client].session.expect("it was granted");
                 let next = waiting[client].iter_mut().find(|p| p.outcome.is_none());
                 if let Some(pending) = next {
-                    pending.outcome = Some(maker.happen(session, pending.xid, &pending.request));
+                    pending.outcome =
+                        Some(generator.happen(session, pending.xid, &pending.request));
                 }
             }
             _ => {
@@ -110,25 +111,25 @@ pub(crate) fn history(seed: u64, operations: usize, clients: usize) -> History {
                     error,
                     body: Rc::from(body),
                 };
-                taps[client].frames.push(maker.frame(what));
+                taps[client].frames.push(generator.frame(what));
             }
         }
     }
     History {
-        entries: maker.entries,
+        entries: generator.entries,
         taps,
     }
 }
 
-struct Maker {
+struct Generator {
     rng: Rng,
     model: Model,
     zxid: u64,
     order: u64,
-    entries: Vec<(u64, Made)>,
+    entries: Vec<(u64, Transaction)>,
 }
 
-impl Maker {
+impl Generator {
     fn frame(&mut self, what: FrameKind) -> Frame {
         self.order += 1;
         Frame {
@@ -214,7 +215,7 @@ impl Maker {
         self.model
             .apply(session, self.zxid, 0, &change)
             .expect("it follows from the state before it");
-        let made = Made {
+        let made = Transaction {
             session,
             cxid,
             change,
@@ -364,7 +365,7 @@ fn kind_of(part: &Request) -> i32 {
     }
 }
 
-fn payload(zxid: u64, made: &Made) -> Vec<u8> {
+fn payload(zxid: u64, made: &Transaction) -> Vec<u8> {
     let mut out = vec![0; 16];
     out[7] = 1;
     put_long(&mut out, made.session);

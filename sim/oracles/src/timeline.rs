@@ -52,16 +52,16 @@ pub(crate) const QUOTA_CHANGING: &str =
     "because a quota had just changed; all but the quota was checked";
 
 /// Builds a timeline, and compares each transaction with its request.
-pub struct Telling<'l> {
+pub struct Replay<'l> {
     pub timeline: Timeline,
     ledger: &'l Ledger,
     rest: slice::Iter<'l, Committed>,
     writes: &'l Writes<'l>,
 }
 
-impl<'l> Telling<'l> {
+impl<'l> Replay<'l> {
     pub fn new(ledger: &'l Ledger, writes: &'l Writes<'l>, locality: Locality) -> Self {
-        Telling {
+        Replay {
             timeline: Timeline {
                 moments: Vec::with_capacity(ledger.entries().len()),
                 epochs: Vec::new(),
@@ -224,7 +224,7 @@ impl Timeline {
             let seen = format!("{} says it is {}", zxid_name(zxid), zxid_name(entry.zxid));
             return Err(violation(Rule::ValidTransaction, seen));
         }
-        let answer = self.judge(&entry, writes)?;
+        let answer = self.check(&entry, writes)?;
         // The eviction of a local session ends a session that the log never opened. `Lifetimes` demands the eviction.
         let evicts_local = self.locality != Locality::Global
             && matches!(&entry.change, Change::CloseSession { paths } if paths.is_empty())
@@ -243,7 +243,7 @@ impl Timeline {
             })?;
         if let Some(limits) = self.data_limits {
             let bytes = |state| memory::bytes_at(&self.last, state);
-            limits.check_growth(&self.last, zxid, (bytes(zxid - 1), bytes(zxid)))?;
+            limits.check_growth(&self.last, zxid, bytes(zxid - 1), bytes(zxid))?;
         }
         Ok(Moment {
             zxid,
@@ -254,7 +254,7 @@ impl Timeline {
     }
 
     /// Compares a transaction with the request behind it, and returns the correct answer to the request.
-    fn judge(&self, entry: &Entry, writes: &Writes<'_>) -> Result<Option<Answer>, Violation> {
+    fn check(&self, entry: &Entry, writes: &Writes<'_>) -> Result<Option<Answer>, Violation> {
         match &entry.change {
             _ if entry.is_restore() => return Ok(None),
             Change::CreateSession { .. } | Change::Reap { .. } | Change::Members { .. } => {
@@ -266,7 +266,7 @@ impl Timeline {
             | Change::SetData { .. }
             | Change::SetAcl { .. }
             | Change::Check
-            | Change::Multi(_) => self.judge_session(entry)?,
+            | Change::Multi(_) => self.check_session(entry)?,
             Change::Error(_) => {}
         }
         let zxid = entry.zxid;
@@ -314,7 +314,7 @@ impl Timeline {
         Err(Rule::WriteResult.violated(seen).at(zxid))
     }
 
-    fn judge_session(&self, entry: &Entry) -> Result<(), Violation> {
+    fn check_session(&self, entry: &Entry) -> Result<(), Violation> {
         if !self.last.closed.is_empty() {
             Rule::NoWriteAfterClose.checked();
         }

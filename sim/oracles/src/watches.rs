@@ -2,9 +2,9 @@
 //! change.
 
 use crate::acl::{Acl, Caller, perms};
-use crate::asked::Asked;
 use crate::collections::SortedMap;
 use crate::model::{Effect, EffectKind, code, split};
+use crate::query::Query;
 use crate::reads::Reader;
 use crate::rule::Rule;
 use crate::timeline::Timeline;
@@ -65,7 +65,7 @@ impl History {
 }
 
 /// Checks the events of one connection, and returns the number of watches that remain on it.
-pub fn judge(
+pub fn check(
     timeline: &Timeline,
     tap: &Tap,
     at_end: AtEnd,
@@ -96,13 +96,13 @@ pub fn judge(
     if at_end == AtEnd::Open {
         let last = timeline.moments.last().map_or(0, |moment| moment.zxid);
         connection.advance(last);
-        connection.nothing_is_owed("the end")?;
+        connection.check_no_event_is_missing("the end")?;
     }
-    Ok(connection.watches.values().map(Waits::count).sum())
+    Ok(connection.watches.values().map(WatchKinds::count).sum())
 }
 
 /// A server has exactly the watches that wait on its open connections: the watches of a closed connection are gone.
-pub fn none_is_left_over(
+pub fn check_no_leak(
     server: usize,
     counts: (usize, usize),
     waiting: &[usize],
@@ -123,14 +123,14 @@ pub fn none_is_left_over(
 
 /// The watches on one path.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Waits {
+struct WatchKinds {
     data: bool,
     child: bool,
     persistent: bool,
     recursive: bool,
 }
 
-impl Waits {
+impl WatchKinds {
     /// Counts as the server's metrics do: a recursive watch is a data watch, and a persistent one counts twice.
     fn count(&self) -> usize {
         let of_data = self.data || self.persistent || self.recursive;
@@ -139,7 +139,7 @@ impl Waits {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Owed {
+struct ExpectedEvent {
     kind: i32,
     path: String,
     zxid: u64,
@@ -150,14 +150,14 @@ struct Connection<'t> {
     tap: &'t Tap,
     /// The sender of the last answered request. Clients authenticate before they set watches.
     caller: &'t Caller,
-    watches: SortedMap<String, Waits>,
+    watches: SortedMap<String, WatchKinds>,
     /// The last zxid whose changes have been turned into events.
     position: u64,
-    owed: VecDeque<Owed>,
+    owed: VecDeque<ExpectedEvent>,
     /// Events without a zxid, which `setWatches` fires for one-time watches.
     caught_up: Vec<(i32, SmolStr)>,
     /// Past events that came before the reply to a `setWatches`.
-    replayed: Vec<Owed>,
+    replayed: Vec<ExpectedEvent>,
     history: Option<History>,
 }
 
@@ -189,7 +189,7 @@ impl<'t> Connection<'t> {
         }
         let zxid = zxid.cast_unsigned();
         self.advance(zxid);
-        let event = Owed {
+        let event = ExpectedEvent {
             kind,
             path: path.to_owned(),
             zxid,
@@ -204,7 +204,7 @@ impl<'t> Connection<'t> {
             owed => {
                 let seen = match owed {
                     Some(owed) => format!("{} came before {}", words(&event), words(&owed)),
-                    None => format!("{} was not owed", words(&event)),
+                    None => format!("{} matches no watch", words(&event)),
                 };
                 Err(self.violation(Rule::WatchFires, seen, zxid))
             }
@@ -217,10 +217,10 @@ impl<'t> Connection<'t> {
             Rule::EventBeforeReply.checked();
         }
         if !self.owed.is_empty() {
-            self.nothing_is_owed(&format!("the reply to {}", request.words()))?;
+            self.check_no_event_is_missing(&format!("the reply to {}", request.words()))?;
         }
         if let Request::SetWatches(set) = request {
-            return self.set_again(set, zxid);
+            return self.restore(set, zxid);
         }
         if error != code::THROTTLED {
             self.register(request, zxid, error)?;
@@ -248,20 +248,20 @@ impl<'t> Connection<'t> {
                 self.wait(path, zxid)?.child = true;
             }
             Request::AddWatch { path, recursive } if error == 0 => {
-                let waits = self.wait(path, zxid)?;
-                waits.recursive |= recursive;
-                waits.persistent |= !recursive;
+                let kinds_set = self.wait(path, zxid)?;
+                kinds_set.recursive |= recursive;
+                kinds_set.persistent |= !recursive;
             }
-            Request::Asked(asked) => match &**asked {
-                Asked::Watches {
+            Request::Query(query) => match &**query {
+                Query::Watches {
                     path,
                     kind,
                     is_removal,
-                } => self.asked(path, *kind, *is_removal, error, zxid)?,
-                Asked::List(list) if list.watch && error == 0 => {
+                } => self.check_or_remove(path, *kind, *is_removal, error, zxid)?,
+                Query::List(list) if list.watch && error == 0 => {
                     self.wait(&list.path, zxid)?.child = true;
                 }
-                Asked::Many(parts) if self.caller.knows_keeper && error == 0 => {
+                Query::Many(parts) if self.caller.knows_keeper && error == 0 => {
                     let reader = Reader {
                         timeline: self.timeline,
                         session: self.tap.session.unwrap_or_default(),
@@ -285,7 +285,7 @@ impl<'t> Connection<'t> {
         &mut self,
         set: &SetWatches,
         zxid: u64,
-    ) -> Result<(Vec<Owed>, bool), Violation> {
+    ) -> Result<(Vec<ExpectedEvent>, bool), Violation> {
         let mut stayed = Connection::new(self.timeline, self.tap, self.caller);
         stayed.position = set.relative;
         for path in &set.persistent {
@@ -319,7 +319,8 @@ impl<'t> Connection<'t> {
         {
             return Ok((replayed, is_complete));
         }
-        let list = |events: &[Owed]| events.iter().map(words).collect::<Vec<_>>().join(", ");
+        let list =
+            |events: &[ExpectedEvent]| events.iter().map(words).collect::<Vec<_>>().join(", ");
         let seen = format!(
             "setWatches since {} replayed [{}] of [{}]",
             zxid_name(set.relative),
@@ -330,10 +331,10 @@ impl<'t> Connection<'t> {
     }
 
     /// Restored watches fire if their znode has changed, and are set otherwise.
-    fn set_again(&mut self, set: &SetWatches, zxid: u64) -> Result<(), Violation> {
+    fn restore(&mut self, set: &SetWatches, zxid: u64) -> Result<(), Violation> {
         let (replayed, is_complete) = self.check_replay(set, zxid)?;
         let has_fired = |path: &str, kinds: &[i32]| {
-            let fires = |event: &Owed| event.path == path && kinds.contains(&event.kind);
+            let fires = |event: &ExpectedEvent| event.path == path && kinds.contains(&event.kind);
             replayed.iter().any(fires) || (is_complete && path == GAP_PATH)
         };
         let data_waits = |path: &&SmolStr| !has_fired(path, &[CREATED, DELETED, CHANGED]);
@@ -348,9 +349,9 @@ impl<'t> Connection<'t> {
                 }
                 Some(_) => waiting.push((
                     path,
-                    Waits {
+                    WatchKinds {
                         data: true,
-                        ..Waits::default()
+                        ..WatchKinds::default()
                     },
                 )),
             }
@@ -360,9 +361,9 @@ impl<'t> Connection<'t> {
                 Some(_) => expected.push((CREATED, path.clone())),
                 None => waiting.push((
                     path,
-                    Waits {
+                    WatchKinds {
                         data: true,
-                        ..Waits::default()
+                        ..WatchKinds::default()
                     },
                 )),
             }
@@ -375,20 +376,20 @@ impl<'t> Connection<'t> {
                 }
                 Some(_) => waiting.push((
                     path,
-                    Waits {
+                    WatchKinds {
                         child: true,
-                        ..Waits::default()
+                        ..WatchKinds::default()
                     },
                 )),
             }
         }
-        let persistent = Waits {
+        let persistent = WatchKinds {
             persistent: true,
-            ..Waits::default()
+            ..WatchKinds::default()
         };
-        let recursive = Waits {
+        let recursive = WatchKinds {
             recursive: true,
-            ..Waits::default()
+            ..WatchKinds::default()
         };
         waiting.extend(set.persistent.iter().map(|path| (path, persistent)));
         waiting.extend(set.recursive.iter().map(|path| (path, recursive)));
@@ -417,17 +418,17 @@ impl<'t> Connection<'t> {
         }
         self.caught_up.clear();
         for (path, added) in waiting {
-            let waits = self.wait(path, zxid)?;
-            waits.data |= added.data;
-            waits.child |= added.child;
-            waits.persistent |= added.persistent;
-            waits.recursive |= added.recursive;
+            let kinds_set = self.wait(path, zxid)?;
+            kinds_set.data |= added.data;
+            kinds_set.child |= added.child;
+            kinds_set.persistent |= added.persistent;
+            kinds_set.recursive |= added.recursive;
         }
         Ok(())
     }
 
     /// Checks the reply to `checkWatches` or `removeWatches`.
-    fn asked(
+    fn check_or_remove(
         &mut self,
         path: &str,
         kind: i32,
@@ -435,16 +436,16 @@ impl<'t> Connection<'t> {
         error: i32,
         zxid: u64,
     ) -> Result<(), Violation> {
-        let mut waits = self.watches.get(path).copied().unwrap_or_default();
-        let before = waits;
+        let mut kinds_set = self.watches.get(path).copied().unwrap_or_default();
+        let before = kinds_set;
         match kind {
-            1 => waits.child = false,
-            2 => waits.data = false,
-            4 => waits.persistent = false,
-            5 => waits.recursive = false,
-            _ => waits = Waits::default(),
+            1 => kinds_set.child = false,
+            2 => kinds_set.data = false,
+            4 => kinds_set.persistent = false,
+            5 => kinds_set.recursive = false,
+            _ => kinds_set = WatchKinds::default(),
         }
-        let expected = if waits == before { NO_WATCHER } else { 0 };
+        let expected = if kinds_set == before { NO_WATCHER } else { 0 };
         Rule::NoSpuriousEvent.checked();
         if error != expected {
             let seen = format!(
@@ -453,12 +454,12 @@ impl<'t> Connection<'t> {
             return Err(self.violation(Rule::NoSpuriousEvent, seen, zxid));
         }
         if is_removal {
-            self.watches.insert(path.to_owned(), waits);
+            self.watches.insert(path.to_owned(), kinds_set);
         }
         Ok(())
     }
 
-    fn wait(&mut self, path: &str, zxid: u64) -> Result<&mut Waits, Violation> {
+    fn wait(&mut self, path: &str, zxid: u64) -> Result<&mut WatchKinds, Violation> {
         Rule::AtomicWatch.checked();
         if zxid < self.position {
             let seen = format!(
@@ -471,7 +472,7 @@ impl<'t> Connection<'t> {
         Ok(self.watches.entry(path.to_owned()).or_default())
     }
 
-    fn nothing_is_owed(&self, before: &str) -> Result<(), Violation> {
+    fn check_no_event_is_missing(&self, before: &str) -> Result<(), Violation> {
         match self.owed.front() {
             None => Ok(()),
             Some(owed) => {
@@ -504,11 +505,11 @@ impl<'t> Connection<'t> {
             EffectKind::Created => CREATED,
             EffectKind::Deleted => DELETED,
         };
-        let mut is_told = self.data_trigger(path);
+        let mut is_notified = self.data_trigger(path);
         if kind == DELETED {
-            is_told |= self.child_trigger(path);
+            is_notified |= self.child_trigger(path);
         }
-        if is_told {
+        if is_notified {
             self.owe(path, acl, kind, zxid);
         }
         if let (Some((parent, _)), Some(acl)) = (split(path), &effect.parent_acl)
@@ -521,17 +522,18 @@ impl<'t> Connection<'t> {
     /// Uses up the data watch on a path, and says whether any watch fires.
     fn data_trigger(&mut self, path: &str) -> bool {
         let here = self.watches.get(path).copied().unwrap_or_default();
-        let told = here.data || here.persistent || here.recursive || self.is_watched_above(path);
-        if let Some(waits) = self.watches.get_mut(path) {
-            waits.data = false;
+        let fires = here.data || here.persistent || here.recursive || self.is_watched_above(path);
+        if let Some(kinds_set) = self.watches.get_mut(path) {
+            kinds_set.data = false;
         }
-        told
+        fires
     }
 
     /// The same for the child watch.
     fn child_trigger(&mut self, path: &str) -> bool {
-        let waits = self.watches.get_mut(path);
-        waits.is_some_and(|waits| std::mem::take(&mut waits.child) || waits.persistent)
+        let kinds_set = self.watches.get_mut(path);
+        kinds_set
+            .is_some_and(|kinds_set| std::mem::take(&mut kinds_set.child) || kinds_set.persistent)
     }
 
     fn is_watched_above(&self, path: &str) -> bool {
@@ -540,7 +542,7 @@ impl<'t> Connection<'t> {
             if self
                 .watches
                 .get(parent)
-                .is_some_and(|waits| waits.recursive)
+                .is_some_and(|kinds_set| kinds_set.recursive)
             {
                 return true;
             }
@@ -554,7 +556,7 @@ impl<'t> Connection<'t> {
         if !acl.allows(perms::READ, self.caller) {
             return;
         }
-        self.owed.push_back(Owed {
+        self.owed.push_back(ExpectedEvent {
             kind,
             path: path.to_owned(),
             zxid,
@@ -579,7 +581,7 @@ fn event_name(kind: i32) -> &'static str {
     }
 }
 
-fn words(owed: &Owed) -> String {
+fn words(owed: &ExpectedEvent) -> String {
     let kind = event_name(owed.kind);
     format!("{kind} on {} of {}", owed.path, zxid_name(owed.zxid))
 }

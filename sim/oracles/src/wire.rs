@@ -84,7 +84,7 @@ pub struct Tap {
     pub unclaimed: VecDeque<i64>,
     pub logins: Logins,
     /// The frames of the requests without a reply.
-    under_way: VecDeque<usize>,
+    in_flight: VecDeque<usize>,
     up: Stream,
     down: Stream,
 }
@@ -119,7 +119,7 @@ impl Tap {
         }
     }
 
-    pub fn without_manners(client: usize, server: usize) -> Self {
+    pub fn hand_written(client: usize, server: usize) -> Self {
         Tap {
             client,
             server,
@@ -129,7 +129,7 @@ impl Tap {
 
     /// Whether every request has its reply.
     pub fn is_idle(&self) -> bool {
-        self.under_way.is_empty()
+        self.in_flight.is_empty()
     }
 
     /// The requests, each with its index among the frames and its xid.
@@ -172,7 +172,7 @@ impl Tap {
                 request_frame(frame)?
             };
             if let FrameKind::Request { request, .. } = &what {
-                self.under_way.push_back(self.frames.len());
+                self.in_flight.push_back(self.frames.len());
                 self.logins.sent(self.frames.len(), request);
             }
             self.frames.push(Frame { order, time, what });
@@ -203,11 +203,11 @@ impl Tap {
                 } => {
                     // A trace's tap does not keep its frames.
                     let sent = self
-                        .under_way
+                        .in_flight
                         .pop_front()
                         .and_then(|at| self.frames.get(at));
                     if let Some((_, request)) = sent.and_then(|frame| frame.what.request()) {
-                        if request.is_of_user() {
+                        if request.is_from_application() {
                             self.unclaimed.push_back(*zxid);
                         }
                         if *error == 0 {

@@ -12,7 +12,7 @@ mod memory;
 pub mod migration;
 mod mishaps;
 pub mod operator;
-pub mod recipes;
+pub mod patterns;
 pub mod security;
 mod words;
 
@@ -23,7 +23,7 @@ use self::apart::{
 use self::deployment::Deployment;
 
 use self::migration::Setup;
-use self::recipes::Recipes;
+use self::patterns::Patterns;
 use self::security::PeerAuth;
 pub use self::security::Throttles;
 use crate::draws::Stream;
@@ -227,7 +227,7 @@ pub struct WorkWeights {
     pub paths: usize,
     /// Of twenty values, how many are long.
     pub long: u64,
-    pub recipes: Recipes,
+    pub recipes: Patterns,
     /// Where the counters of the root begin. If not at zero, they overflow soon, and clients write the root.
     #[serde(default)]
     pub root_age: i32,
@@ -542,7 +542,7 @@ fn work(rng: &mut Rng, seed: u64) -> WorkWeights {
         close: weight(2),
         paths: 2 + usize::try_from(weight(10)).expect("small"),
         long: 1 + u64::from(weight(12).saturating_sub(6)),
-        recipes: Recipes::draw(&mut Apart::Recipes.rng(seed)),
+        recipes: Patterns::draw(&mut Apart::Recipes.rng(seed)),
         root_age: root_age(seed),
     }
 }

@@ -5,7 +5,7 @@ use crate::real::logs::committed;
 use sim_core::internal::Micros;
 use sim_oracles::collections::{SortedMap, SortedSet};
 use sim_oracles::history::Writes;
-use sim_oracles::history::search::both_agree;
+use sim_oracles::history::search::cross_check;
 use sim_oracles::ledger::Ledger;
 use sim_oracles::rule::Rule;
 use sim_oracles::sessions::{Lifetimes, Term};
@@ -64,8 +64,8 @@ fn run_oracles(evidence: &Evidence, finding: &mut Finding) -> Result<(), Violati
     let ledger = Ledger::of(committed(evidence.target, &evidence.logs)?);
     finding.txns = ledger.entries().len() as u64;
     let writes = Writes::collect(&taps);
-    let timeline = history::judge(&ledger, &taps, &writes, Locality::Global)?;
-    both_agree(&timeline, &taps)?;
+    let timeline = history::check(&ledger, &taps, &writes, Locality::Global)?;
+    cross_check(&timeline, &taps)?;
     let terms = terms(evidence);
     let lifetimes = Lifetimes::new(&timeline, &writes, &SortedSet::new(), |zxid| {
         let index = timeline.find(zxid)?;
@@ -75,15 +75,15 @@ fn run_oracles(evidence: &Evidence, finding: &mut Finding) -> Result<(), Violati
         Some(Micros::try_from(since).unwrap_or(0) * 1_000)
     })?;
     lifetimes.check_replies(&taps)?;
-    sessions::judge_expiry(&lifetimes, &taps, &terms, &(0..=i32::MAX))?;
-    sessions::judge_silence(&timeline, &taps, &terms, evidence.ended, evidence.tick)?;
+    sessions::check_expiry(&lifetimes, &taps, &terms, &(0..=i32::MAX))?;
+    sessions::check_silence(&timeline, &taps, &terms, evidence.ended, evidence.tick)?;
     for (conversation, tap) in evidence.conversations.iter().zip(&taps) {
         let at_end = if conversation.is_open {
             AtEnd::Open
         } else {
             AtEnd::Gone
         };
-        watches::judge(&timeline, tap, at_end, None)?;
+        watches::check(&timeline, tap, at_end, None)?;
     }
     Ok(())
 }

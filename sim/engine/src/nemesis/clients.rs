@@ -78,17 +78,19 @@ pub(super) fn apply(fault: &Fault, workload: &mut Workload, cx: &mut Handle<'_>)
             kind,
             server,
             count,
-        } => workload.rude.storm(kind, server, count, net),
-        Fault::MisbehavingClient { key } => workload.rude.strike(key, net),
+        } => workload.misbehaving.storm(kind, server, count, net),
+        Fault::MisbehavingClient { key } => workload.misbehaving.launch(key, net),
         Fault::Probes { key } => {
             workload.probes.launch(key, &cx.env.settings, net);
             workload.hostile.intrude(key, net);
-            workload.rude.test_a_limit(key, &cx.env.settings, net);
+            workload
+                .misbehaving
+                .test_a_limit(key, &cx.env.settings, net);
         }
         Fault::MalformedTraffic { key } => {
             workload
                 .hostile
-                .strike(key, cx.ensemble.oracles.is_founded_for_good(), net)
+                .launch(key, cx.ensemble.oracles.is_founded_for_good(), net)
         }
         _ => unreachable!("no arm applies `{fault}`"),
     }

@@ -2,7 +2,7 @@
 
 use super::client::SimClient;
 use super::hostile::Hostile;
-use super::misbehaving::Rude;
+use super::misbehaving::MisbehavingClients;
 use super::probe::Probes;
 use super::recipe_workload::RecipeWorkload;
 use crate::environment::Environment;
@@ -17,7 +17,7 @@ use sim_script::names::Machine;
 pub(crate) struct Workload {
     pub(crate) clients: Vec<SimClient>,
     pub(crate) hostile: Hostile,
-    pub(crate) rude: Rude,
+    pub(crate) misbehaving: MisbehavingClients,
     pub(crate) probes: Probes,
     pub(super) recipe_workload: RecipeWorkload,
 }
@@ -35,7 +35,7 @@ impl Workload {
                 .map(|index| SimClient::new(seed, &env.noise, index, settings))
                 .collect(),
             hostile: Hostile::new(hostile, settings),
-            rude: Rude::new(misbehaving, settings),
+            misbehaving: MisbehavingClients::new(misbehaving, settings),
             probes: Probes::new(seed, misbehaving),
             recipe_workload: RecipeWorkload::default(),
         }
@@ -49,20 +49,20 @@ impl Workload {
         let machine = cx.env.net.machines()[event.node];
         let taps = &mut cx.env.taps;
         if let Machine::Client(client) = machine {
-            self.clients[client].told(event, taps, context!(cx))
+            self.clients[client].receive(event, taps, context!(cx))
         } else if machine == Machine::Hostile {
-            self.hostile.told(&event, &mut cx.env.net)
+            self.hostile.receive(&event, &mut cx.env.net)
         } else if self.probes.owns(event.conn) {
-            self.probes.told(event, taps, context!(cx))
+            self.probes.receive(event, taps, context!(cx))
         } else {
-            self.rude.told(event, taps, context!(cx))
+            self.misbehaving.receive(event, taps, context!(cx))
         }
     }
 
     /// Disconnects all but the ordinary clients, and resumes those.
     pub(crate) fn heal(&mut self, env: &mut Environment) {
         self.hostile.stop(&mut env.net);
-        self.rude.stop(&mut env.net);
+        self.misbehaving.stop(&mut env.net);
         self.probes.stop(&mut env.net);
         for client in 0..self.clients.len() {
             env.queue

@@ -1,15 +1,15 @@
 //! An ordinary client: the real `client-core` state machine, driven by the workload.
 
+mod health_check;
 mod outputs;
-mod proof;
 mod roaming;
 
-use self::proof::{PROOF_ROUNDS, Proof};
+use self::health_check::{HEALTH_CHECK_ROUNDS, HealthCheck};
 use super::Known;
 use crate::event::ClientEvent;
 use crate::event::Event;
 use crate::host::Context;
-use crate::workload::recipe_client::Player;
+use crate::workload::recipe_client::RecipeClient;
 use crate::{panics, workload};
 use client_core::{
     Auth, Client, ClientConfig, ClientError, ClientRequest, Input, ReadOnlyServers, Response,
@@ -35,16 +35,16 @@ use std::time::Duration;
 use zk_types::{Instant, SessionId};
 
 /// How many times faster a client sends when it is behind its schedule.
-const HURRY: u64 = 6;
+const CATCH_UP_SPEED: u64 = 6;
 /// How many times more requests it may then have in flight.
-const HURRY_DEPTH: usize = 4;
+const CATCH_UP_DEPTH: usize = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Aim {
+pub(crate) enum ClientMode {
     /// Send the requests that the workload draws.
     Work,
     /// Check that the service has recovered.
-    Proof,
+    HealthCheck,
     /// Send nothing.
     Rest,
 }
@@ -73,12 +73,12 @@ pub(crate) struct SimClient {
     paused: bool,
     held: Vec<SocketEvent>,
     next_ticket: u64,
-    asked: SortedMap<Ticket, ClientRequest>,
+    pending: SortedMap<Ticket, ClientRequest>,
     known: Known,
     count: u64,
-    pub(crate) aim: Aim,
-    proof: Proof,
-    pub(crate) proofs: u32,
+    pub(crate) mode: ClientMode,
+    health_check: HealthCheck,
+    pub(crate) healthy_rounds: u32,
     /// The index of the current connection's tap.
     tap: Option<usize>,
     pub(crate) watches: Watches,
@@ -86,11 +86,11 @@ pub(crate) struct SimClient {
     answers: Option<SortedMap<Ticket, Result<Response, ClientError>>>,
     /// Requests that were answered by a server.
     pub(crate) answered: u64,
-    steps_of_proof: u64,
+    health_check_steps: u64,
     /// Draws the client's requests, unless a script lists them.
     rng: Rng,
     /// The recipe in use, in place of drawn requests.
-    pub(crate) player: Option<Player>,
+    pub(crate) recipe: Option<RecipeClient>,
 }
 
 impl SimClient {
@@ -115,19 +115,19 @@ impl SimClient {
             paused: false,
             held: Vec::new(),
             next_ticket: 0,
-            asked: SortedMap::new(),
+            pending: SortedMap::new(),
             known: Known::default(),
             count: 0,
-            aim: Aim::Work,
-            proof: Proof::Ask,
-            proofs: 0,
+            mode: ClientMode::Work,
+            health_check: HealthCheck::Ready,
+            healthy_rounds: 0,
             tap: None,
             watches: Watches::new(index, settings.chroot(index)),
             answers: None,
             answered: 0,
-            steps_of_proof: 0,
+            health_check_steps: 0,
             rng: Rng::new(seed, Stream::Workload, entity),
-            player: None,
+            recipe: None,
         }
     }
 
@@ -176,12 +176,16 @@ impl SimClient {
         let think = self.think_time(think);
         let pause = 1 + self.rng.below(think * 2);
         let is_late = self.is_late(now, think);
-        if is_late { pause / HURRY + 1 } else { pause }
+        if is_late {
+            pause / CATCH_UP_SPEED + 1
+        } else {
+            pause
+        }
     }
 
     /// After the faults, waiting would only add pings to the run.
     fn think_time(&self, usual: Micros) -> Micros {
-        if self.aim == Aim::Proof {
+        if self.mode == ClientMode::HealthCheck {
             usual.min(self.tick / 8)
         } else {
             usual
@@ -197,7 +201,7 @@ impl SimClient {
     pub(crate) fn draw(&mut self, now: Micros, settings: &Settings) -> Vec<Ask> {
         let hurry = self.is_late(now, settings.think) && self.is_up;
         let depth = if hurry {
-            settings.depth * HURRY_DEPTH
+            settings.depth * CATCH_UP_DEPTH
         } else {
             settings.depth
         };
@@ -212,8 +216,8 @@ impl SimClient {
 
     /// Draws requests, unless `depth` of them are under way.
     fn draw_below(&mut self, depth: usize, settings: &Settings) -> Vec<Ask> {
-        let is_busy = self.asked.len() >= depth;
-        if !self.can_ask() || self.aim != Aim::Work || is_busy {
+        let is_busy = self.pending.len() >= depth;
+        if !self.can_ask() || self.mode != ClientMode::Work || is_busy {
             return Vec::new();
         }
         self.count += 1;
@@ -243,13 +247,13 @@ impl SimClient {
     }
 
     pub(crate) fn is_idle(&self) -> bool {
-        self.asked.is_empty()
+        self.pending.is_empty()
     }
 
     /// Whether the client has completed its health check.
     pub(crate) fn is_satisfied(&self) -> bool {
         // Clients that follow a recipe finish the recipe instead.
-        self.player.is_some() || self.proofs >= PROOF_ROUNDS
+        self.recipe.is_some() || self.healthy_rounds >= HEALTH_CHECK_ROUNDS
     }
 
     pub(crate) fn pause(&mut self) {
@@ -265,10 +269,10 @@ impl SimClient {
     }
 
     /// Schedules the next step of the health check.
-    pub(crate) fn prove_soon(&mut self, cx: &mut Context<'_>) {
-        let key = (self.entity(), self.steps_of_proof);
-        self.steps_of_proof += 1;
-        self.think(Domain::Probe, key, ClientEvent::Prove, cx);
+    pub(crate) fn schedule_health_check(&mut self, cx: &mut Context<'_>) {
+        let key = (self.entity(), self.health_check_steps);
+        self.health_check_steps += 1;
+        self.think(Domain::Probe, key, ClientEvent::HealthCheck, cx);
     }
 
     fn think(&self, domain: Domain, key: Key, event: ClientEvent, cx: &mut Context<'_>) {
@@ -294,12 +298,12 @@ impl SimClient {
                 }
                 Ok(())
             }
-            ClientEvent::Prove => {
-                if self.aim == Aim::Proof {
-                    self.prove_soon(cx);
+            ClientEvent::HealthCheck => {
+                if self.mode == ClientMode::HealthCheck {
+                    self.schedule_health_check(cx);
                     if self.can_ask() {
                         self.use_all_servers(taps, cx)?;
-                        return self.act_for_proof(taps, cx);
+                        return self.step_health_check(taps, cx);
                     }
                 }
                 Ok(())
@@ -312,35 +316,35 @@ impl SimClient {
             ClientEvent::NewSession => self.begin_new_session(taps, cx),
             ClientEvent::Resume => {
                 self.paused = false;
-                for told in std::mem::take(&mut self.held) {
-                    self.told(told, taps, cx)?;
+                for socket_event in std::mem::take(&mut self.held) {
+                    self.receive(socket_event, taps, cx)?;
                 }
                 self.handle(Input::Timeout, taps, cx)
             }
         }
     }
 
-    pub(crate) fn told(
+    pub(crate) fn receive(
         &mut self,
-        told: SocketEvent,
+        socket_event: SocketEvent,
         taps: &mut Vec<Tap>,
         cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
         if self.paused {
-            self.held.push(told);
+            self.held.push(socket_event);
             return Ok(());
         }
-        if self.conn != Some(told.conn) {
+        if self.conn != Some(socket_event.conn) {
             return Ok(());
         }
-        match told.io {
+        match socket_event.io {
             SocketIo::Connected => {
                 self.is_up = true;
-                let server = cx.net.ends(told.conn).map_or(0, |(_, to, _)| to);
+                let server = cx.net.ends(socket_event.conn).map_or(0, |(_, to, _)| to);
                 self.tap = Some(taps.len());
                 let mut tap = Tap::new(self.index, server);
-                tap.conn = Some(told.conn);
-                tap.logins = crate::host::logins(cx.settings, cx.net, told.conn);
+                tap.conn = Some(socket_event.conn);
+                tap.logins = crate::host::logins(cx.settings, cx.net, socket_event.conn);
                 taps.push(tap);
                 self.handle(Input::Connected, taps, cx)
             }
@@ -348,7 +352,7 @@ impl SimClient {
                 let when = (cx.trace_hash.events(), cx.queue.now());
                 let tap = &mut taps[self.tap.expect("bytes come over a tapped connection")];
                 if tap.down(when, &bytes).is_err() {
-                    let seen = format!("{} was sent bytes that are no frame", self.name());
+                    let seen = format!("{} was sent a malformed frame", self.name());
                     return Err(Rule::ServerFrames
                         .violated(seen)
                         .client(self.index)
@@ -356,14 +360,14 @@ impl SimClient {
                 }
                 let tap = self.tap;
                 cx.notes.record(|recorder| {
-                    recorder.received(self.node, told.conn, Side::Accepter, bytes.len());
+                    recorder.received(self.node, socket_event.conn, Side::Accepter, bytes.len());
                 });
                 self.handle(Input::Bytes(&bytes), taps, cx)?;
                 self.nothing_is_withheld(tap.map(|tap| &taps[tap]))
             }
             SocketIo::Closed => {
                 let was_up = self.is_up;
-                cx.notes.record(|r| r.lost(self.node, told.conn));
+                cx.notes.record(|r| r.lost(self.node, socket_event.conn));
                 self.disconnected();
                 let input = if was_up {
                     Input::Closed
@@ -408,7 +412,7 @@ impl SimClient {
     ) -> Result<Ticket, Violation> {
         let ticket = Ticket(self.next_ticket);
         self.next_ticket += 1;
-        self.asked.insert(ticket, request.clone());
+        self.pending.insert(ticket, request.clone());
         // The request is hashed when the client sends it.
         let name = ticket.0.to_be_bytes();
         cx.trace_hash.push(cx.queue.now(), 45, self.entity(), &name);
@@ -438,9 +442,9 @@ impl SimClient {
         self.is_over = false;
         self.is_closing = false;
         self.timer_due = None;
-        self.asked.clear();
+        self.pending.clear();
         self.watches.session_over();
-        self.proof = Proof::Ask;
+        self.health_check = HealthCheck::Ready;
         self.handle(Input::Timeout, taps, cx)
     }
 
@@ -468,7 +472,7 @@ impl SimClient {
             connection: format!("{:?}", self.machine.state()).to_lowercase(),
             server: self.machine.server(),
             session: self.machine.session_id().0,
-            pending: self.asked.len(),
+            pending: self.pending.len(),
             is_paused: self.paused,
         }
     }

@@ -1,7 +1,7 @@
 //! Sends malformed traffic to all ports of the simulated servers.
 
+mod impostor;
 mod intruder;
-mod pretender;
 
 use self::intruder::Attempt;
 use crate::net::Net;
@@ -18,7 +18,7 @@ pub(crate) struct Hostile {
     node: Node,
     servers: usize,
     /// Whether servers require authentication of each other.
-    is_locked_out: bool,
+    requires_authentication: bool,
     /// Whether a server has answered an intruder.
     pub(crate) has_intruded: bool,
     plans: SortedMap<ConnNumber, Plan>,
@@ -38,21 +38,21 @@ impl Hostile {
         Hostile {
             node,
             servers: settings.servers,
-            is_locked_out: settings.peer_proofs != PeerAuth::Nothing,
+            requires_authentication: settings.peer_proofs != PeerAuth::Nothing,
             has_intruded: false,
             plans: SortedMap::new(),
         }
     }
 
-    /// Connects to a random port, and sends malformed bytes. `is_founded` says whether the ensemble has bootstrapped.
-    pub(crate) fn strike(&mut self, key: u64, is_founded: bool, net: &mut Net) {
+    /// Connects to a random port, and sends malformed bytes. `is_bootstrapped` says whether the ensemble has bootstrapped.
+    pub(crate) fn launch(&mut self, key: u64, is_bootstrapped: bool, net: &mut Net) {
         let mut draw = Draw {
             rng: Rng::new(key, Stream::Action, 0),
         };
         let to = draw.rng.index(self.servers);
         let port = draw.rng.pick(&Port::ALL);
         let plan = Plan {
-            bytes: draw.nonsense(port, (to, self.servers), is_founded),
+            bytes: draw.malformed_bytes(port, (to, self.servers), is_bootstrapped),
             hangs_up: draw.rng.percent(50),
             attempt: None,
             received: Vec::new(),
@@ -66,11 +66,11 @@ impl Hostile {
         let rng = &mut Rng::new(key, Stream::Action, 4);
         for port in [Port::Election, Port::Quorum]
             .into_iter()
-            .filter(|_| self.is_locked_out)
+            .filter(|_| self.requires_authentication)
         {
             let to = rng.index(self.servers);
             let attempt = rng.percent(80).then(|| Attempt::draw(rng, to));
-            let handshake = || pretender::handshake(rng, port, (to, self.servers));
+            let handshake = || impostor::handshake(rng, port, (to, self.servers));
             let plan = Plan {
                 bytes: attempt.as_ref().map_or_else(handshake, Attempt::first),
                 hangs_up: false,
@@ -88,31 +88,36 @@ impl Hostile {
         }
     }
 
-    pub(crate) fn told(&mut self, told: &SocketEvent, net: &mut Net) -> Result<(), Violation> {
-        match &told.io {
+    pub(crate) fn receive(
+        &mut self,
+        socket_event: &SocketEvent,
+        net: &mut Net,
+    ) -> Result<(), Violation> {
+        match &socket_event.io {
             SocketIo::Connected => {
-                let Some(plan) = self.plans.get(&told.conn) else {
+                let Some(plan) = self.plans.get(&socket_event.conn) else {
                     return Ok(());
                 };
-                net.send(told.conn, Side::Dialler, plan.bytes.clone());
+                net.send(socket_event.conn, Side::Dialler, plan.bytes.clone());
                 if plan.hangs_up {
-                    net.close(told.conn, Side::Dialler);
-                    self.plans.remove(&told.conn);
+                    net.close(socket_event.conn, Side::Dialler);
+                    self.plans.remove(&socket_event.conn);
                 }
             }
             SocketIo::Closed => {
-                self.plans.remove(&told.conn);
+                self.plans.remove(&socket_event.conn);
             }
-            SocketIo::Bytes(bytes) if self.is_locked_out => {
-                if let Some((_, server, Port::Election | Port::Quorum)) = net.ends(told.conn)
-                    && let Some(plan) = self.plans.get_mut(&told.conn)
+            SocketIo::Bytes(bytes) if self.requires_authentication => {
+                if let Some((_, server, Port::Election | Port::Quorum)) =
+                    net.ends(socket_event.conn)
+                    && let Some(plan) = self.plans.get_mut(&socket_event.conn)
                 {
                     self.has_intruded = true;
                     plan.received.extend_from_slice(bytes);
                     if let Some(token) = check_intrusion(server, &plan.received)?
                         && let Some(attempt) = plan.attempt.take()
                     {
-                        net.send(told.conn, Side::Dialler, attempt.second(token));
+                        net.send(socket_event.conn, Side::Dialler, attempt.second(token));
                     }
                 }
             }
@@ -133,7 +138,12 @@ struct Draw {
 }
 
 impl Draw {
-    fn nonsense(&mut self, port: Port, who: (usize, usize), is_founded: bool) -> Vec<u8> {
+    fn malformed_bytes(
+        &mut self,
+        port: Port,
+        who: (usize, usize),
+        is_bootstrapped: bool,
+    ) -> Vec<u8> {
         let mut bytes = Vec::new();
         match self.rng.below(12) {
             // A silent connection.
@@ -160,7 +170,7 @@ impl Draw {
                 Port::Client if common < 10 => bytes.extend_from_slice(self.rng.pick(&WORDS)),
                 Port::Client => self.odd_client(&mut bytes),
                 Port::Election | Port::Quorum if common < 10 => {
-                    bytes = pretender::speech(&mut self.rng, port, who, is_founded);
+                    bytes = impostor::misplaced_messages(&mut self.rng, port, who, is_bootstrapped);
                 }
                 Port::Election | Port::Quorum => {
                     for _ in 0..self.rng.range(1, 5) {

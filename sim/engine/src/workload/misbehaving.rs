@@ -58,7 +58,7 @@ struct Client {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Rude {
+pub(crate) struct MisbehavingClients {
     node: Node,
     servers: usize,
     clients: SortedMap<ConnNumber, Client>,
@@ -67,9 +67,9 @@ pub(crate) struct Rude {
     pub(crate) moves: Vec<Move>,
 }
 
-impl Rude {
+impl MisbehavingClients {
     pub(crate) fn new(node: Node, settings: &Settings) -> Self {
-        Rude {
+        MisbehavingClients {
             node,
             servers: settings.servers,
             clients: SortedMap::new(),
@@ -80,7 +80,7 @@ impl Rude {
     }
 
     /// Connects one client that misuses its session.
-    pub(crate) fn strike(&mut self, key: u64, net: &mut Net) {
+    pub(crate) fn launch(&mut self, key: u64, net: &mut Net) {
         let mut rng = Rng::new(key, Stream::Action, 1);
         let server = rng.index(self.servers);
         let behaviour = match rng.below(4) {
@@ -144,7 +144,7 @@ impl Rude {
         }
     }
 
-    pub(crate) fn told(
+    pub(crate) fn receive(
         &mut self,
         event: SocketEvent,
         taps: &mut Vec<Tap>,
@@ -245,13 +245,13 @@ impl Rude {
         );
         match client.behaviour {
             Behaviour::Watcher { is_last: true, .. } => {
-                cx.queue.after(cx.settings.tick, Event::Rude(conn))
+                cx.queue.after(cx.settings.tick, Event::Misbehaving(conn))
             }
             Behaviour::LateWriter => {
                 let timeout = u64::from(session.timeout_ms.unsigned_abs()) * 1_000;
                 cx.queue.after(
                     timeout + rng.below(cx.settings.tick * 5 / 2),
-                    Event::Rude(conn),
+                    Event::Misbehaving(conn),
                 );
             }
             Behaviour::OldOwner => {
@@ -271,7 +271,7 @@ impl Rude {
                         shown: MOVED_XID,
                     });
                     for _ in 0..4 {
-                        cx.queue.after(rng.below(4_000), Event::Rude(old));
+                        cx.queue.after(rng.below(4_000), Event::Misbehaving(old));
                     }
                 }
             }

@@ -119,15 +119,15 @@ impl Probes {
     }
 
     /// Something came from the network, for a connection that a probe owns.
-    pub(crate) fn told(
+    pub(crate) fn receive(
         &mut self,
-        told: SocketEvent,
+        socket_event: SocketEvent,
         taps: &mut Vec<Tap>,
         cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
-        let conn = told.conn;
+        let conn = socket_event.conn;
         let probe = self.open.get_mut(&conn).expect("the caller checked");
-        match told.io {
+        match socket_event.io {
             SocketIo::Connected => {
                 probe.connection = Some(RawConnection::open(conn, probe.session.clone(), taps, cx))
             }

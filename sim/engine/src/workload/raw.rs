@@ -41,7 +41,7 @@ impl RawConnection {
         cx: &mut Context<'_>,
     ) -> RawConnection {
         let server = cx.net.ends(conn).map_or(0, |(_, to, _)| to);
-        let mut tap = Tap::without_manners(cx.settings.clients, server);
+        let mut tap = Tap::hand_written(cx.settings.clients, server);
         tap.logins = logins(cx.settings, cx.net, conn);
         let mut handshake = Message::handshake(session.last_seen)
             .int(session.timeout_ms)

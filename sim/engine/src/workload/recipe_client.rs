@@ -1,15 +1,15 @@
 //! A client that follows a recipe: it drives the machines of the crate `recipes`, and reports their outcomes.
 
-mod errand;
 mod last_item;
 mod mirror;
-mod plays;
 mod revocation;
+mod single_request;
+mod usage;
 
-use self::errand::Errand;
 use self::last_item::LastItem;
 pub(crate) use self::mirror::TREE;
-pub(crate) use self::plays::{COUNTER, GROUP, MEETING, Mood, Play};
+use self::single_request::SingleRequest;
+pub(crate) use self::usage::{COUNTER, DOUBLE_BARRIER, GROUP, RecipeKind, WorkPhase};
 use client_core::{ClientError, ClientRequest, EventKind, Response, Ticket, WatchedEvent};
 use recipes::{
     Addition, Ask, Attendance, Cache, Claim, Consumer, Contender, Delivery, Gate, Input, Lease,
@@ -35,7 +35,7 @@ enum Machine {
     Gate(Gate),
     Participant(Participant),
     Addition(Addition),
-    Errand(Errand),
+    SingleRequest(SingleRequest),
 }
 
 impl Machine {
@@ -50,17 +50,17 @@ impl Machine {
             Machine::Gate(machine) => machine,
             Machine::Participant(machine) => machine,
             Machine::Addition(machine) => machine,
-            Machine::Errand(machine) => machine,
+            Machine::SingleRequest(machine) => machine,
         }
     }
 }
 
 /// The index of one of a client's concurrent machines: two recipes and a single request.
 type Slot = usize;
-const ERRAND: Slot = 2;
+const SINGLE_REQUEST: Slot = 2;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Deed {
+pub(crate) enum Outcome {
     /// The queue has an item with this data for certain.
     Put(String),
     /// The item is gone, as its consumer wanted.
@@ -109,13 +109,13 @@ pub(crate) enum Condition {
 
 /// The recipes of one client.
 #[derive(Clone, Debug)]
-pub(crate) struct Player {
-    play: Play,
+pub(crate) struct RecipeClient {
+    kind: RecipeKind,
     index: usize,
     rng: Rng,
     machines: [Option<Machine>; 3],
-    asked: SortedMap<Ticket, (Slot, Ask)>,
-    orders: VecDeque<(Slot, Ask, ClientRequest)>,
+    pending: SortedMap<Ticket, (Slot, Ask)>,
+    outgoing: VecDeque<(Slot, Ask, ClientRequest)>,
     /// The number of machines so far, which is part of the machines' names.
     started: u64,
     /// Free items behind the last consumer's item.
@@ -132,25 +132,25 @@ pub(crate) struct Player {
     /// The latest change of each node that the client's cache has shown.
     shown: SortedMap<String, Zxid>,
     /// The client's condition at the last check; `None` if a machine has changed since.
-    judged: Option<Condition>,
+    last_checked: Option<Condition>,
     /// How often the client did its part since everything healed.
     finished: u64,
     /// How many sessions ended.
     sessions: u64,
-    pub(crate) deeds: Vec<Deed>,
+    pub(crate) outcomes: Vec<Outcome>,
     /// An event that should not have woken a contender.
-    pub(crate) disturbance: Option<String>,
+    pub(crate) needless_wakeup: Option<String>,
 }
 
-impl Player {
-    pub(crate) fn new(play: Play, index: usize, rng: Rng) -> Player {
-        Player {
-            play,
+impl RecipeClient {
+    pub(crate) fn new(kind: RecipeKind, index: usize, rng: Rng) -> RecipeClient {
+        RecipeClient {
+            kind,
             index,
             rng,
             machines: [None, None, None],
-            asked: SortedMap::new(),
-            orders: VecDeque::new(),
+            pending: SortedMap::new(),
+            outgoing: VecDeque::new(),
             started: 0,
             free: VecDeque::new(),
             acknowledging: None,
@@ -159,23 +159,23 @@ impl Player {
             revoked: None,
             contradictions: 0,
             shown: SortedMap::new(),
-            judged: None,
+            last_checked: None,
             finished: 0,
             sessions: 0,
-            deeds: Vec::new(),
-            disturbance: None,
+            outcomes: Vec::new(),
+            needless_wakeup: None,
         }
     }
 
-    pub(crate) fn next_order(&mut self, ticket: Ticket) -> Option<ClientRequest> {
-        let (slot, ask, request) = self.orders.pop_front()?;
-        self.asked.insert(ticket, (slot, ask));
+    pub(crate) fn next_request(&mut self, ticket: Ticket) -> Option<ClientRequest> {
+        let (slot, ask, request) = self.outgoing.pop_front()?;
+        self.pending.insert(ticket, (slot, ask));
         Some(request)
     }
 
     pub(crate) fn answered(&mut self, ticket: Ticket, result: &Result<Response, ClientError>) {
         let result = result.clone();
-        self.tell(ticket, |ask| Input::Answer { ask, result });
+        self.deliver(ticket, |ask| Input::Answer { ask, result });
     }
 
     pub(crate) fn woken(&mut self, ticket: Ticket, event: &WatchedEvent) {
@@ -184,29 +184,29 @@ impl Player {
         }
         // Once a holder's first node is deleted, a revocation goes to its second node, which the next contender watches.
         let is_revocation =
-            self.play == Play::Revocation && event.kind == EventKind::NodeDataChanged;
+            self.kind == RecipeKind::Revocation && event.kind == EventKind::NodeDataChanged;
         if let Some(Machine::Contender(contender, _)) = &self.machines[0]
             && !is_revocation
             && event.kind != EventKind::NodeDeleted
             && contender.node() != Some(&event.path)
-            && self.asked.contains_key(&ticket)
+            && self.pending.contains_key(&ticket)
         {
-            self.disturbance = Some(format!("an event on {}", event.path));
+            self.needless_wakeup = Some(format!("an event on {}", event.path));
         }
-        self.tell(ticket, |ask| Input::Event { ask, event });
+        self.deliver(ticket, |ask| Input::Event { ask, event });
     }
 
     pub(crate) fn unwatched(&mut self, ticket: Ticket) {
-        self.tell(ticket, |ask| Input::WatchEnded { ask });
+        self.deliver(ticket, |ask| Input::WatchEnded { ask });
     }
 
-    fn tell<'a>(&mut self, ticket: Ticket, input: impl FnOnce(Ask) -> Input<'a>) {
-        self.judged = None;
-        if let Some((slot, ask)) = self.asked.get(&ticket).copied()
+    fn deliver<'a>(&mut self, ticket: Ticket, input: impl FnOnce(Ask) -> Input<'a>) {
+        self.last_checked = None;
+        if let Some((slot, ask)) = self.pending.get(&ticket).copied()
             && let Some(machine) = &mut self.machines[slot]
         {
             machine.recipe().handle(input(ask));
-            self.take_orders(slot);
+            self.collect_requests(slot);
         }
     }
 
@@ -214,19 +214,19 @@ impl Player {
     pub(crate) fn session_over(&mut self) {
         self.settle();
         if let Some(data) = self.acknowledging.take() {
-            self.deeds.push(Deed::MaybeAcknowledged(data));
+            self.outcomes.push(Outcome::MaybeAcknowledged(data));
         }
         self.machines = [None, None, None];
         self.shown.clear();
-        self.judged = None;
-        self.asked.clear();
-        self.orders.clear();
+        self.last_checked = None;
+        self.pending.clear();
+        self.outgoing.clear();
         self.sessions += 1;
     }
 
     /// Whether anything may have changed since the last check.
     pub(crate) fn has_changed(&mut self, condition: Condition) -> bool {
-        self.judged.replace(condition) != Some(condition)
+        self.last_checked.replace(condition) != Some(condition)
     }
 
     /// What the client believes at `now`, if its session lives for certain.
@@ -261,7 +261,7 @@ impl Player {
             | Machine::Cache(_)
             | Machine::Gate(_)
             | Machine::Addition(_)
-            | Machine::Errand(_) => None,
+            | Machine::SingleRequest(_) => None,
         })
     }
 
@@ -291,8 +291,8 @@ impl Player {
         self.sessions
     }
 
-    pub(crate) fn play(&self) -> Play {
-        self.play
+    pub(crate) fn kind(&self) -> RecipeKind {
+        self.kind
     }
 
     /// The faults are healed: work that is finished from now on counts.
@@ -310,8 +310,8 @@ impl Player {
         for slot in 0..self.machines.len() {
             let is_over = |machine: &mut Machine| machine.recipe().is_over();
             if let Some(machine) = self.machines[slot].take_if(is_over) {
-                self.asked.retain(|_, (of, _)| *of != slot);
-                self.orders.retain(|(of, _, _)| *of != slot);
+                self.pending.retain(|_, (of, _)| *of != slot);
+                self.outgoing.retain(|(of, _, _)| *of != slot);
                 self.note(machine);
             }
         }
@@ -321,32 +321,34 @@ impl Player {
     fn note(&mut self, machine: Machine) {
         match machine {
             Machine::Producer(producer, data) if matches!(producer.outcome(), Some(Ok(_))) => {
-                self.deeds.push(Deed::Put(data));
+                self.outcomes.push(Outcome::Put(data));
             }
             Machine::Consumer(consumer) => {
                 self.free = consumer.free().take(3).map(str::to_owned).collect();
                 if let Some(data) = self.acknowledging.take() {
-                    let deed = if consumer.delivery() == Delivery::Acknowledged {
-                        Deed::Acknowledged(data)
+                    let outcome = if consumer.delivery() == Delivery::Acknowledged {
+                        Outcome::Acknowledged(data)
                     } else {
-                        Deed::MaybeAcknowledged(data)
+                        Outcome::MaybeAcknowledged(data)
                     };
-                    self.deeds.push(deed);
+                    self.outcomes.push(outcome);
                 }
             }
             Machine::Gate(gate) if gate.outcome() == Some(Ok(())) => {
                 self.finished += 1;
-                self.deeds.push(Deed::Passed);
+                self.outcomes.push(Outcome::Passed);
             }
             Machine::Addition(addition) => {
                 if let Some(Sum::Is(number)) = addition.sum() {
                     self.finished += 1;
-                    self.deeds.push(Deed::Counted(number));
+                    self.outcomes.push(Outcome::Counted(number));
                 }
             }
-            Machine::Errand(errand) if self.play == Play::Revocation => self.go_on_revoking(errand),
+            Machine::SingleRequest(single_request) if self.kind == RecipeKind::Revocation => {
+                self.continue_revocation(single_request)
+            }
             Machine::Contender(..)
-            | Machine::Errand(_)
+            | Machine::SingleRequest(_)
             | Machine::Lease(_)
             | Machine::Producer(..)
             | Machine::Presence(_)
@@ -364,8 +366,11 @@ impl Player {
 
     /// Sends a single request, unless one is on its way.
     fn send(&mut self, request: ClientRequest) {
-        if self.machines[ERRAND].is_none() {
-            self.start(ERRAND, Machine::Errand(Errand::new(request)));
+        if self.machines[SINGLE_REQUEST].is_none() {
+            self.start(
+                SINGLE_REQUEST,
+                Machine::SingleRequest(SingleRequest::new(request)),
+            );
         }
     }
 
@@ -374,16 +379,16 @@ impl Player {
         format!("{}x{}", self.index, self.started)
     }
 
-    fn take_orders(&mut self, slot: Slot) {
+    fn collect_requests(&mut self, slot: Slot) {
         let Some(machine) = &mut self.machines[slot] else {
             return;
         };
         while let Some(output) = machine.recipe().poll_output() {
             match output {
-                Output::Request { ask, request } => self.orders.push_back((slot, ask, request)),
+                Output::Request { ask, request } => self.outgoing.push_back((slot, ask, request)),
                 Output::Unwatch { ask } => {
-                    self.asked.retain(|_, asked| *asked != (slot, ask));
-                    self.orders
+                    self.pending.retain(|_, pending| *pending != (slot, ask));
+                    self.outgoing
                         .retain(|(of, order, _)| (*of, *order) != (slot, ask));
                 }
             }

@@ -6,7 +6,9 @@ use crate::ensemble::Ensemble;
 use crate::environment::Phase;
 use crate::host::Host;
 use crate::workload::Workload;
-use crate::workload::recipe_client::{Belief, Condition, Deed, GROUP, MEETING, Mood, Play, Player};
+use crate::workload::recipe_client::{
+    Belief, Condition, DOUBLE_BARRIER, GROUP, Outcome, RecipeClient, RecipeKind, WorkPhase,
+};
 use recipes::Claim;
 use replica::Replica;
 use sim_core::internal::Micros;
@@ -47,33 +49,33 @@ pub(crate) struct RecipeWorkload {
 
 impl Workload {
     /// Gives each client its part in the recipe of a seed.
-    pub(crate) fn cast(&mut self, seed: u64) {
-        let rng = |entity| Rng::new(seed, Stream::Workload, PLAYERS + entity);
-        let play = Play::draw(&mut rng(0));
+    pub(crate) fn assign_recipes(&mut self, seed: u64) {
+        let rng = |entity| Rng::new(seed, Stream::Workload, RECIPE_ENTITIES + entity);
+        let kind = RecipeKind::draw(&mut rng(0));
         for client in &mut self.clients {
             let entity = u64::try_from(client.index).expect("few clients");
-            client.player = Some(Player::new(play, client.index, rng(entity + 1)));
+            client.recipe = Some(RecipeClient::new(kind, client.index, rng(entity + 1)));
         }
     }
 
     /// Advances a client's recipe. Returns false if it has none.
-    pub(crate) fn play_on(&mut self, index: usize, phase: Phase) -> bool {
-        let mut players = self.clients.iter().flat_map(|client| &client.player);
-        let is_awaited = players.any(|player| !player.has_finished());
-        let mood = match phase {
-            Phase::Faults => Mood::Busy,
+    pub(crate) fn advance_recipe(&mut self, index: usize, phase: Phase) -> bool {
+        let mut recipe_clients = self.clients.iter().flat_map(|client| &client.recipe);
+        let is_awaited = recipe_clients.any(|recipe| !recipe.has_finished());
+        let work_phase = match phase {
+            Phase::Faults => WorkPhase::Busy,
             // A session that was lost before everything healed may end only now.
-            Phase::Healed { .. } | Phase::Quiet { .. } => Mood::Finishing { is_awaited },
-            Phase::Over => return self.clients[index].player.is_some(),
+            Phase::Healed { .. } | Phase::Quiet { .. } => WorkPhase::Finishing { is_awaited },
+            Phase::Over => return self.clients[index].recipe.is_some(),
         };
         let clients = self.clients.len();
         let client = &mut self.clients[index];
         let (can_ask, session) = (client.can_ask(), client.session());
-        let Some(player) = &mut client.player else {
+        let Some(recipe) = &mut client.recipe else {
             return false;
         };
         if can_ask {
-            player.act(mood, session, clients);
+            recipe.act(work_phase, session, clients);
         }
         true
     }
@@ -82,53 +84,53 @@ impl Workload {
     pub(crate) fn next_recipe_request(&mut self, index: usize) -> Option<Ask> {
         let client = &mut self.clients[index];
         let (can_ask, ticket) = (client.can_ask(), client.next_ticket());
-        let player = client.player.as_mut().filter(|_| can_ask)?;
-        player.next_order(ticket).map(Ask::Request)
+        let recipe = client.recipe.as_mut().filter(|_| can_ask)?;
+        recipe.next_request(ticket).map(Ask::Request)
     }
 
     /// Checks the outcomes and beliefs of all clients that are not paused.
-    pub(crate) fn judge_recipes(
+    pub(crate) fn check_recipes(
         &mut self,
         now: Micros,
         ensemble: &Ensemble,
     ) -> Result<(), Violation> {
         let now = Instant::from_micros(now);
-        self.judge_certainty(now, ensemble)?;
-        if !self.has_a_player_changed(now) {
+        self.check_session_leases(now, ensemble)?;
+        if !self.has_any_client_changed(now) {
             return Ok(());
         }
-        let mut players = self.clients.iter().flat_map(|client| &client.player);
-        let Some(play) = players.next().map(Player::play) else {
+        let mut recipe_clients = self.clients.iter().flat_map(|client| &client.recipe);
+        let Some(kind) = recipe_clients.next().map(RecipeClient::kind) else {
             return Ok(());
         };
-        let started = self.clients.iter().flat_map(|client| &client.player);
-        let started = started.map(Player::started).sum();
+        let started = self.clients.iter().flat_map(|client| &client.recipe);
+        let started = started.map(RecipeClient::started).sum();
         let mut beliefs = Vec::new();
         for client in self.clients.iter_mut().filter(|client| client.can_ask()) {
             let certain_until = client.certain_until();
             let index = client.index;
-            let Some(player) = &mut client.player else {
+            let Some(recipe) = &mut client.recipe else {
                 continue;
             };
-            if let Some(event) = player.disturbance.take() {
+            if let Some(event) = recipe.needless_wakeup.take() {
                 let seen = format!("{} was woken by {event}", client_name(index));
                 return Err(Rule::NoHerdEffect.violated(seen).client(index));
             }
-            for deed in player.deeds.drain(..) {
-                self.recipe_workload.judge(index, deed, started)?;
+            for outcome in recipe.outcomes.drain(..) {
+                self.recipe_workload.check(index, outcome, started)?;
             }
             beliefs.extend(
-                player
+                recipe
                     .belief(now, certain_until)
                     .map(|belief| (index, belief)),
             );
         }
-        match play {
-            Play::Lock(_) | Play::Revocation | Play::ReadWrite => {
+        match kind {
+            RecipeKind::Lock(_) | RecipeKind::Revocation | RecipeKind::ReadWrite => {
                 // A holder cannot know at once that its node was deleted.
                 beliefs.retain(|(index, _)| {
-                    let player = self.clients[*index].player.as_ref();
-                    let node = player.and_then(Player::held_node);
+                    let recipe = self.clients[*index].recipe.as_ref();
+                    let node = recipe.and_then(RecipeClient::held_node);
                     let is_deleted =
                         node.is_some_and(|node| self.recipe_workload.deleted.contains(node));
                     if is_deleted {
@@ -137,21 +139,21 @@ impl Workload {
                     }
                     !is_deleted
                 });
-                self.recipe_workload.judge_holders(&beliefs)
+                self.recipe_workload.check_holders(&beliefs)
             }
-            Play::Semaphore(size, _) => judge_leases(&beliefs, size),
-            Play::Queue => judge_items(&beliefs),
-            Play::Barrier => {
+            RecipeKind::Semaphore(size, _) => check_leases(&beliefs, size),
+            RecipeKind::Queue => check_items(&beliefs),
+            RecipeKind::Barrier => {
                 self.watch_barrier(!beliefs.is_empty());
                 Ok(())
             }
-            Play::Meeting => self.judge_meeting(&beliefs, ensemble),
-            Play::Group | Play::Mirror(_) | Play::Counter(_) => Ok(()),
+            RecipeKind::DoubleBarrier => self.check_double_barrier(&beliefs, ensemble),
+            RecipeKind::Group | RecipeKind::Mirror(_) | RecipeKind::Counter(_) => Ok(()),
         }
     }
 
     /// Compares each newly committed expiry with its client's lease, even if the client is paused.
-    fn judge_certainty(&mut self, now: Instant, ensemble: &Ensemble) -> Result<(), Violation> {
+    fn check_session_leases(&mut self, now: Instant, ensemble: &Ensemble) -> Result<(), Violation> {
         let entries = ensemble.oracles.ledger.entries();
         let seen = std::mem::replace(&mut self.recipe_workload.records_seen, entries.len());
         for committed in entries.iter().skip(seen) {
@@ -183,7 +185,7 @@ impl Workload {
     }
 
     /// Whether there is anything new to check. Most events concern only servers.
-    fn has_a_player_changed(&mut self, now: Instant) -> bool {
+    fn has_any_client_changed(&mut self, now: Instant) -> bool {
         let mut has_changed = false;
         for client in &mut self.clients {
             let condition = if !client.can_ask() {
@@ -193,8 +195,8 @@ impl Workload {
             } else {
                 Condition::Uncertain
             };
-            if let Some(player) = &mut client.player {
-                has_changed |= player.has_changed(condition);
+            if let Some(recipe) = &mut client.recipe {
+                has_changed |= recipe.has_changed(condition);
             }
         }
         has_changed
@@ -203,7 +205,7 @@ impl Workload {
     /// Notes for each client at the barrier whether the barrier was up for certain since the client came.
     fn watch_barrier(&mut self, is_up: bool) {
         let waiting = self.clients.iter().filter_map(|client| {
-            let attempt = client.player.as_ref()?.waits_at_gate()?;
+            let attempt = client.recipe.as_ref()?.waits_at_gate()?;
             let was_up = match self.recipe_workload.barred.get(&client.index) {
                 Some((before, was_up)) if *before == attempt => *was_up,
                 _ => true,
@@ -220,18 +222,18 @@ impl Workload {
 
     /// The znode of an ended session may be counted along with that of its client's next session. The rule applies again once
     /// those sessions and their znodes are gone.
-    fn judge_meeting(
+    fn check_double_barrier(
         &mut self,
         beliefs: &[(usize, Belief)],
         ensemble: &Ensemble,
     ) -> Result<(), Violation> {
-        let players = || self.clients.iter().flat_map(|client| &client.player);
-        let ended = players().map(Player::sessions).sum();
+        let recipe_clients = || self.clients.iter().flat_map(|client| &client.recipe);
+        let ended = recipe_clients().map(RecipeClient::sessions).sum();
         let is_cleared = |replica: &Replica| {
             replica.applied() == ensemble.oracles.ledger.last()
                 && replica
                     .tree()
-                    .stat(MEETING)
+                    .stat(DOUBLE_BARRIER)
                     .is_none_or(|stat| stat.num_children == 0)
                 && replica.sessions().iter().all(|(id, _)| {
                     self.clients
@@ -239,7 +241,7 @@ impl Workload {
                         .any(|client| client.can_ask() && client.session() == id)
                 })
         };
-        if players().all(Player::is_outside)
+        if recipe_clients().all(RecipeClient::is_outside)
             && ensemble
                 .hosts
                 .iter()
@@ -258,7 +260,7 @@ impl Workload {
             return Ok(());
         }
         Rule::DoubleBarrier.checked();
-        let Some(outside) = players().position(Player::is_outside) else {
+        let Some(outside) = recipe_clients().position(RecipeClient::is_outside) else {
             return Ok(());
         };
         let seen = format!(
@@ -272,22 +274,22 @@ impl Workload {
     /// What clients still wait for after everything has healed.
     pub(crate) fn recipes_missing(&self, ensemble: &Ensemble) -> Option<Violation> {
         for client in &self.clients {
-            let player = client.player.as_ref()?;
+            let recipe = client.recipe.as_ref()?;
             Rule::RecipeProgress.checked();
-            if let Some(what) = player.missing() {
+            if let Some(what) = recipe.missing() {
                 return Some(
                     Rule::RecipeProgress.violated(format!("{} {what}", client_name(client.index))),
                 );
             }
-            if player.play() == Play::Group {
+            if recipe.kind() == RecipeKind::Group {
                 let expected = self.clients.iter().filter_map(|member| {
                     let path = format!("{GROUP}/member-{}", member.index);
-                    let news = member.player.as_ref()?.news().to_owned();
+                    let news = member.recipe.as_ref()?.news().to_owned();
                     Some((path, member.session(), news))
                 });
                 let mut expected: Vec<_> = expected.collect();
                 collections::sort(&mut expected);
-                let known = player.members();
+                let known = recipe.members();
                 if known.as_ref() != Some(&expected) {
                     let who = client_name(client.index);
                     return Some(Rule::RecipeProgress.violated(format!(
@@ -310,41 +312,41 @@ impl Workload {
 
 impl RecipeWorkload {
     /// Checks what a client did. All clients together have begun `started` additions.
-    fn judge(&mut self, client: usize, deed: Deed, started: u64) -> Result<(), Violation> {
+    fn check(&mut self, client: usize, outcome: Outcome, started: u64) -> Result<(), Violation> {
         let violation = |rule: Rule, seen| Err(rule.violated(seen).client(client));
         let who = client_name(client);
-        match deed {
-            Deed::Put(data) => drop(self.put.insert(data)),
-            Deed::Acknowledged(data) | Deed::MaybeAcknowledged(data) => {
+        match outcome {
+            Outcome::Put(data) => drop(self.put.insert(data)),
+            Outcome::Acknowledged(data) | Outcome::MaybeAcknowledged(data) => {
                 self.gone.insert(data);
             }
-            Deed::Passed => {
+            Outcome::Passed => {
                 Rule::Barrier.checked();
                 if let Some((_, true)) = self.barred.remove(&client) {
                     return violation(Rule::Barrier, format!("{who} passed"));
                 }
             }
-            Deed::Revokes(node) => drop(self.revoked.insert(node)),
-            Deed::Breaks(node) => drop(self.deleted.insert(node)),
-            Deed::MissedTheLoss => {
+            Outcome::Revokes(node) => drop(self.revoked.insert(node)),
+            Outcome::Breaks(node) => drop(self.deleted.insert(node)),
+            Outcome::MissedTheLoss => {
                 return violation(
                     Rule::LossNoticed,
                     format!("{who} holds a lock that another client has"),
                 );
             }
-            Deed::WasRevoked(node) => {
+            Outcome::WasRevoked(node) => {
                 Rule::Revocation.checked();
                 if !self.revoked.contains(&node) {
                     return violation(Rule::Revocation, format!("nobody asked {who} for {node}"));
                 }
             }
-            Deed::WentBack(path, zxid) => {
+            Outcome::WentBack(path, zxid) => {
                 return violation(
                     Rule::MonotonicCache,
                     format!("{who} sees {path} of {:#x} again", zxid.0),
                 );
             }
-            Deed::Counted(number) => {
+            Outcome::Counted(number) => {
                 Rule::CountedOnce.checked();
                 if !self.counted.insert(number) {
                     return violation(Rule::CountedOnce, format!("two additions made {number}"));
@@ -360,7 +362,7 @@ impl RecipeWorkload {
         Ok(())
     }
 
-    fn judge_holders(&mut self, beliefs: &[(usize, Belief)]) -> Result<(), Violation> {
+    fn check_holders(&mut self, beliefs: &[(usize, Belief)]) -> Result<(), Violation> {
         let holders = beliefs.iter().filter_map(|(client, belief)| {
             let Belief::Holds(claim, fence) = belief else {
                 return None;
@@ -399,7 +401,7 @@ impl RecipeWorkload {
     }
 }
 
-fn judge_leases(beliefs: &[(usize, Belief)], size: usize) -> Result<(), Violation> {
+fn check_leases(beliefs: &[(usize, Belief)], size: usize) -> Result<(), Violation> {
     if beliefs.len() >= size {
         Rule::SemaphoreLimit.checked();
     }
@@ -410,7 +412,7 @@ fn judge_leases(beliefs: &[(usize, Belief)], size: usize) -> Result<(), Violatio
     Ok(())
 }
 
-fn judge_items(beliefs: &[(usize, Belief)]) -> Result<(), Violation> {
+fn check_items(beliefs: &[(usize, Belief)]) -> Result<(), Violation> {
     let mut items = SortedMap::new();
     for (client, belief) in beliefs {
         Rule::SingleConsumer.checked();
@@ -426,4 +428,4 @@ fn judge_items(beliefs: &[(usize, Belief)]) -> Result<(), Violation> {
 }
 
 /// The first entity of the draws for recipes. Lower entities are the clients' other work.
-const PLAYERS: u64 = 1 << 32;
+const RECIPE_ENTITIES: u64 = 1 << 32;

@@ -82,7 +82,7 @@ impl World {
     /// A client thinks of something to ask for.
     pub(crate) fn think(&mut self, index: usize) -> Result<(), Violation> {
         let now = self.env.queue.now();
-        if self.workload.play_on(index, self.env.phase) {
+        if self.workload.advance_recipe(index, self.env.phase) {
             while let Some(ask) = self.workload.next_recipe_request(index) {
                 self.submit(index, ask)?;
             }

@@ -2,7 +2,7 @@
 
 use super::{Event, Phase, World, idle};
 use crate::host::{Host, context};
-use crate::workload::client::Aim;
+use crate::workload::client::ClientMode;
 use replica::Replica;
 use sim_core::internal::{Micros, SECOND};
 use sim_oracles::liveness::{Activity, Seen};
@@ -52,10 +52,10 @@ impl World {
             until: now + self.recovery_timeout(),
         };
         for client in &mut self.workload.clients {
-            client.aim = Aim::Proof;
-            client.prove_soon(context!(self));
-            if let Some(player) = &mut client.player {
-                player.heal();
+            client.mode = ClientMode::HealthCheck;
+            client.schedule_health_check(context!(self));
+            if let Some(recipe) = &mut client.recipe {
+                recipe.heal();
             }
         }
         self.env
@@ -84,7 +84,7 @@ impl World {
                     until: now + self.recovery_timeout(),
                 };
                 for client in &mut self.workload.clients {
-                    client.aim = Aim::Rest;
+                    client.mode = ClientMode::Rest;
                 }
             }
             Err(violation) if self.env.settings.beyond => {
@@ -161,7 +161,11 @@ impl World {
                 .oracles
                 .ledger
                 .all_reached(self.ending.committed_before),
-            first_write: self.workload.clients.iter().any(|client| client.proofs > 0),
+            first_write: self
+                .workload
+                .clients
+                .iter()
+                .any(|client| client.healthy_rounds > 0),
             complete: is_healthy,
         };
         self.stages.note(seen, elapsed, self.env.settings.tick);
@@ -209,7 +213,7 @@ impl World {
             let seen = format!(
                 "{} still waits, after {} rounds of requests",
                 client_name(client.index),
-                client.proofs
+                client.healthy_rounds
             );
             return Err(Rule::RequestsAnswered.violated(seen).client(client.index));
         }

@@ -4,11 +4,11 @@ use super::Oracles;
 use crate::acl::Id;
 use crate::admission::check_admission;
 use crate::history::Writes;
-use crate::history::search::both_agree;
+use crate::history::search::cross_check;
 use crate::model::{CONFIG, QUOTAS};
 use crate::observation::{Client, Server};
 use crate::rule::Rule;
-use crate::sessions::{Homes, Lifetimes, Move, handshakes};
+use crate::sessions::{Lifetimes, LocalServers, Move, handshakes};
 use crate::timeline::Timeline;
 use crate::violation::Violation;
 use crate::watches::{AtEnd, History};
@@ -37,7 +37,9 @@ impl Oracles {
             if applied != self.ledger.last() {
                 let last = self.ledger.last();
                 let name = server_name(server);
-                return Some(format!("{name} stands at {applied:?}, others at {last:?}"));
+                return Some(format!(
+                    "{name} has applied {applied:?}, others at {last:?}"
+                ));
             }
         }
         None
@@ -52,7 +54,7 @@ impl Oracles {
         let (taps, settings) = (end.taps, &self.service.settings);
         check_admission(taps, settings.throttles.wait_max > 0)?;
         let writes = Writes::collect(taps);
-        let timeline = history::judge(&self.ledger, taps, &writes, settings.locality)?;
+        let timeline = history::check(&self.ledger, taps, &writes, settings.locality)?;
         if settings.linearizable_reads {
             let first = if settings.migration.is_some() {
                 self.ledger.cutover + 1
@@ -62,10 +64,10 @@ impl Oracles {
             history::linearizable::reads_are_linearizable(taps, first)?;
         }
         if self.is_sampled() {
-            both_agree(&timeline, taps)?;
+            cross_check(&timeline, taps)?;
         }
         self.confirmations.check_syncs(taps, self.ledger.cutover)?;
-        sessions::judge_moves(&timeline, end.moves)?;
+        sessions::check_moves(&timeline, end.moves)?;
         self.check_sessions(&timeline, taps, &writes, hosts)?;
         self.service.check_reaping(&timeline)?;
         self.service
@@ -113,17 +115,17 @@ impl Oracles {
             self.first_proposed_at(zxid)
         })?;
         lifetimes.check_replies(taps)?;
-        handshakes::judge_grants(taps, &bounds_ms)?;
-        handshakes::judge_refusals(&lifetimes, taps, |zxid| self.first_applied_at(zxid))?;
-        sessions::judge_expiry(&lifetimes, taps, &self.leaders, &bounds_ms)?;
+        handshakes::check_grants(taps, &bounds_ms)?;
+        handshakes::check_rejections(&lifetimes, taps, |zxid| self.first_applied_at(zxid))?;
+        sessions::check_expiry(&lifetimes, taps, &self.leaders, &bounds_ms)?;
         self.service.check_expiries(&lifetimes)?;
         self.service.check_closes(timeline, &lifetimes)?;
-        let homes = Homes {
+        let homes = LocalServers {
             starts: &self.starts,
             snapshots: &self.peers.snapshots,
             clock_rates: hosts.iter().map(Server::clock_rate).collect(),
         };
-        sessions::judge_homes(timeline, taps, &homes)
+        sessions::check_local_sessions(timeline, taps, &homes)
     }
 
     fn check_watches<C: Client>(
@@ -146,7 +148,7 @@ impl Oracles {
                 AtEnd::Gone
             };
             let start = tap.conn.and_then(|conn| starts.get(&conn));
-            let count = watches::judge(
+            let count = watches::check(
                 timeline,
                 tap,
                 at_end,
@@ -159,9 +161,9 @@ impl Oracles {
         for client in end.clients {
             client
                 .watches()
-                .judge(timeline, open_tap(client).is_some())?;
+                .check(timeline, open_tap(client).is_some())?;
             if let (Some(_), Some(members)) = (open_tap(client), timeline.last.node(CONFIG)) {
-                client.knows_the_members(members.mzxid)?;
+                client.check_members(members.mzxid)?;
             }
         }
         for (server, host) in hosts.iter().enumerate() {
@@ -171,7 +173,7 @@ impl Oracles {
                 Rule::NoWatchLeak
                     .excused("because the server has not noticed that a connection is gone");
             } else if let Some(observed) = host.observe() {
-                watches::none_is_left_over(server, observed.watches, &counts[server])?;
+                watches::check_no_leak(server, observed.watches, &counts[server])?;
             }
         }
         Ok(())
@@ -233,7 +235,7 @@ fn same_tree(server: usize, host: &impl Server, timeline: &Timeline) -> Result<(
             Err(error) => return violation(format!("answers {error} for {path}")),
         };
         if !shown {
-            return violation(format!("shows another {path}"));
+            return violation(format!("differs from the model at {path}"));
         }
     }
     if timeline.data_limits.is_some() {

@@ -135,7 +135,7 @@ fn kind_of(part: &Request) -> i32 {
         | Request::SetWatches(_)
         | Request::AddWatch { .. }
         | Request::SetAcl { .. }
-        | Request::Asked(_)
+        | Request::Query(_)
         | Request::CloseSession
         | Request::Login(_)
         | Request::Other(_) => 0,
@@ -145,7 +145,8 @@ fn kind_of(part: &Request) -> i32 {
 /// Whether a read returns this node, ignoring zxids and times.
 pub(super) fn read_matches(
     node: Option<&Node>,
-    (request, caller): (&Request, &Caller),
+    request: &Request,
+    caller: &Caller,
     error: i32,
     body: &[u8],
 ) -> Result<bool, Malformed> {

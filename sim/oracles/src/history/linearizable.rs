@@ -54,9 +54,9 @@ pub fn reads_are_linearizable(taps: &[Tap], first: u64) -> Result<(), Violation>
 }
 
 fn is_read(request: &Request) -> bool {
-    use Request::{Asked, Exists, GetChildren, GetData, SetWatches};
+    use Request::{Exists, GetChildren, GetData, Query, SetWatches};
     matches!(
         request,
-        Exists { .. } | GetData { .. } | GetChildren { .. } | SetWatches(_) | Asked(_)
+        Exists { .. } | GetData { .. } | GetChildren { .. } | SetWatches(_) | Query(_)
     )
 }

@@ -249,7 +249,7 @@ impl Past {
     }
 
     /// A client must report its last zxid, or a stale server could not reject it.
-    pub(super) fn comes_back(
+    pub(super) fn check_last_zxid(
         &self,
         tap: &Tap,
         session: i64,

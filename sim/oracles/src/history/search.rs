@@ -57,7 +57,7 @@ fn is_searchable(timeline: &Timeline, taps: &[Tap]) -> bool {
 }
 
 /// Confirms by a search that a history which passed the zxid-based check is linearizable.
-pub fn both_agree(timeline: &Timeline, taps: &[Tap]) -> Result<(), Violation> {
+pub fn cross_check(timeline: &Timeline, taps: &[Tap]) -> Result<(), Violation> {
     let rule = Rule::IndependentSearch;
     match is_searchable(timeline, taps).then(|| search(timeline, taps)) {
         None => rule
@@ -165,7 +165,7 @@ fn operations<'t>(
             Request::Exists { .. } | Request::GetData { .. } | Request::GetChildren { .. }
         );
         // The operator changes the members, and no client's write explains them.
-        let is_read = is_read && each.request.is_of_user();
+        let is_read = is_read && each.request.is_from_application();
         // Servers write the usage of quotas by themselves.
         let is_usage =
             matches!(each.request, Request::GetData { path, .. } if path.starts_with(QUOTAS));
@@ -225,7 +225,7 @@ fn take(model: &Model, operation: &Operation<'_>, serial: u32) -> Option<Model> 
             return None;
         };
         let node = model.node(path);
-        let explains = read_matches(node, (request, operation.caller), error, body) == Ok(true);
+        let explains = read_matches(node, request, operation.caller, error, body) == Ok(true);
         return explains.then(|| model.clone());
     }
     let writer = Writer::new(operation.session, operation.caller, u64::from(serial), 0);

@@ -138,7 +138,7 @@ impl Scratch<'_> {
             | Request::Ping
             | Request::SetWatches(_)
             | Request::AddWatch { .. }
-            | Request::Asked(_)
+            | Request::Query(_)
             | Request::Login(_)
             | Request::Other(_) => unreachable!("only writes are expected to change anything"),
         }
@@ -189,7 +189,7 @@ impl Scratch<'_> {
             None => self.check_size(data.as_ref())?,
         }
         self.check_quota(&path, [1, quota::length(data.as_ref())])?;
-        let above = above.with_another(zxid);
+        let above = above.with_child_added(zxid);
         let created = Created {
             path: path.clone(),
             data: data.clone(),
@@ -233,7 +233,7 @@ impl Scratch<'_> {
         if node.children != 0 {
             return Err(code::NOT_EMPTY);
         }
-        self.put(parent, Some(above.with_one_less(self.writer.zxid)));
+        self.put(parent, Some(above.with_child_removed(self.writer.zxid)));
         self.put(path, None);
         Ok((Change::Delete { path: path.into() }, Answer::Void))
     }
@@ -290,7 +290,7 @@ impl Scratch<'_> {
     }
 
     fn multi(&mut self, parts: &[Request]) -> Outcome {
-        if !self.writer.caller.knows_keeper && parts.iter().any(Request::is_of_keeper) {
+        if !self.writer.caller.knows_keeper && parts.iter().any(Request::is_keeper_only) {
             return Err(code::MARSHALLING);
         }
         let mut changes = Vec::new();

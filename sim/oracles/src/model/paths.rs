@@ -8,7 +8,7 @@ use std::cell::Cell;
 
 /// The history of one path.
 #[derive(Clone, Debug)]
-struct Life {
+struct PathHistory {
     path: SmolStr,
     last: Option<Node>,
     /// The zxid of the last change.
@@ -23,9 +23,9 @@ struct Life {
     below: Vec<u64>,
 }
 
-impl Life {
+impl PathHistory {
     fn of(path: &str) -> Self {
-        Life {
+        PathHistory {
             path: path.into(),
             last: None,
             changed: 0,
@@ -69,35 +69,35 @@ pub(super) enum Touched {
 /// All paths that ever existed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Paths {
-    /// Indices into `lives`, by path.
+    /// Indices into `histories`, by path.
     places: HashTable<u32>,
-    lives: Vec<Life>,
+    histories: Vec<PathHistory>,
     /// Former nodes, in the order in which they were replaced; `None` for a node that did not exist.
     past: Vec<Option<Node>>,
     count: usize,
 }
 
 impl Paths {
-    fn life(&self, path: &str) -> Option<&Life> {
-        let is_it = |place: &u32| self.lives[*place as usize].path == path;
+    fn history(&self, path: &str) -> Option<&PathHistory> {
+        let is_it = |place: &u32| self.histories[*place as usize].path == path;
         let place = self.places.find(hash(path), is_it)?;
-        Some(&self.lives[*place as usize])
+        Some(&self.histories[*place as usize])
     }
 
     pub(super) fn last(&self, path: &str) -> Option<&Node> {
-        self.life(path)?.last.as_ref()
+        self.history(path)?.last.as_ref()
     }
 
     pub(super) fn at(&self, path: &str, zxid: u64) -> Option<&Node> {
-        self.life(path)?.at(&self.past, zxid)
+        self.history(path)?.at(&self.past, zxid)
     }
 
     /// The nodes whose path is longer than `prefix` and begins with `prefix`, in no order.
     pub(super) fn within(&self, prefix: String, zxid: u64) -> impl Iterator<Item = (&str, &Node)> {
-        self.lives.iter().filter_map(move |life| {
-            let is_within = life.path.len() > prefix.len() && life.path.starts_with(&prefix);
-            let node = is_within.then(|| life.at(&self.past, zxid))??;
-            Some((life.path.as_str(), node))
+        self.histories.iter().filter_map(move |history| {
+            let is_within = history.path.len() > prefix.len() && history.path.starts_with(&prefix);
+            let node = is_within.then(|| history.at(&self.past, zxid))??;
+            Some((history.path.as_str(), node))
         })
     }
 
@@ -109,43 +109,43 @@ impl Paths {
         to: &[Touched],
         change: impl FnOnce(Option<&Node>) -> Result<Option<Node>, E>,
     ) -> Result<(), E> {
-        let lives = &mut self.lives;
-        let is_it = |place: &u32| lives[*place as usize].path == path;
-        let hash_of = |place: &u32| hash(&lives[*place as usize].path);
-        let fresh = u32::try_from(lives.len()).expect("a run is not so long");
+        let histories = &mut self.histories;
+        let is_it = |place: &u32| histories[*place as usize].path == path;
+        let hash_of = |place: &u32| hash(&histories[*place as usize].path);
+        let fresh = u32::try_from(histories.len()).expect("a run is not so long");
         let place = *self
             .places
             .entry(hash(path), is_it, hash_of)
             .or_insert(fresh)
             .get();
         if place == fresh {
-            lives.push(Life::of(path));
+            histories.push(PathHistory::of(path));
         }
-        let life = &mut lives[place as usize];
-        let node = change(life.last.as_ref())?;
-        self.count = self.count + usize::from(node.is_some()) - usize::from(life.last.is_some());
-        let last = std::mem::replace(&mut life.last, node);
+        let history = &mut histories[place as usize];
+        let node = change(history.last.as_ref())?;
+        self.count = self.count + usize::from(node.is_some()) - usize::from(history.last.is_some());
+        let last = std::mem::replace(&mut history.last, node);
         // Intermediate states of a multi are never visible.
-        if life.since.is_empty() || life.changed != zxid {
-            life.changed = zxid;
-            life.since.push((zxid, self.past.len()));
+        if history.since.is_empty() || history.changed != zxid {
+            history.changed = zxid;
+            history.since.push((zxid, self.past.len()));
             self.past.push(last);
         }
         for touched in to {
             match touched {
-                Touched::Itself => push_once(&mut life.changes, zxid),
-                Touched::Below => push_once(&mut life.below, zxid),
+                Touched::Itself => push_once(&mut history.changes, zxid),
+                Touched::Below => push_once(&mut history.below, zxid),
             }
         }
         Ok(())
     }
 
     pub(super) fn changes_of(&self, path: &str) -> &[u64] {
-        self.life(path).map_or(&[], |life| &life.changes)
+        self.history(path).map_or(&[], |history| &history.changes)
     }
 
     pub(super) fn changes_below(&self, path: &str) -> &[u64] {
-        self.life(path).map_or(&[], |life| &life.below)
+        self.history(path).map_or(&[], |history| &history.below)
     }
 
     pub(super) fn count(&self) -> usize {
@@ -153,9 +153,9 @@ impl Paths {
     }
 
     pub(super) fn nodes(&self) -> Vec<(&str, &Node)> {
-        let lives = self.lives.iter();
-        let mut nodes: Vec<(&str, &Node)> = lives
-            .filter_map(|life| Some((life.path.as_str(), life.last.as_ref()?)))
+        let histories = self.histories.iter();
+        let mut nodes: Vec<(&str, &Node)> = histories
+            .filter_map(|history| Some((history.path.as_str(), history.last.as_ref()?)))
             .collect();
         collections::sort_by_key(&mut nodes, |(path, _)| *path);
         nodes

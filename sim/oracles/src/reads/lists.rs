@@ -34,7 +34,8 @@ impl<'t> Reader<'t> {
     pub(super) fn page_is_right(
         &self,
         path: &str,
-        (names_max, before): (i32, i64),
+        names_max: i32,
+        before: i64,
         bytes: &mut Bytes<'_>,
     ) -> Result<bool, Malformed> {
         let children = self.timeline.children(path, self.stamp);

@@ -55,7 +55,7 @@ fn handshakes(taps: &[Tap]) -> impl Iterator<Item = Handshake<'_>> {
 }
 
 /// A session gets the requested timeout, clamped to the limits, and can be resumed only with its password.
-pub(crate) fn judge_grants(taps: &[Tap], bounds_ms: &RangeInclusive<i32>) -> Result<(), Violation> {
+pub(crate) fn check_grants(taps: &[Tap], bounds_ms: &RangeInclusive<i32>) -> Result<(), Violation> {
     let passwords = passwords(taps);
     for handshake in handshakes(taps) {
         let (session, timeout_ms) = handshake.granted;
@@ -75,13 +75,14 @@ pub(crate) fn judge_grants(taps: &[Tap], bounds_ms: &RangeInclusive<i32>) -> Res
         Rule::SessionTimeout.checked();
         if timeout_ms != right_ms {
             let seen = format!(
-                "{name} granted {timeout_ms} ms to who asked for {}",
+                "{name} granted {timeout_ms} ms to a client that asked for {}",
                 handshake.wanted_ms
             );
             return handshake.violation(Rule::SessionTimeout, seen);
         }
         if handshake.session == session && passwords.get(&session) != Some(&handshake.password) {
-            let seen = format!("{name} gave session {session:#x} to who has not its password");
+            let seen =
+                format!("{name} gave session {session:#x} to a client with a wrong password");
             return handshake.violation(Rule::SessionPassword, seen);
         }
     }
@@ -89,7 +90,7 @@ pub(crate) fn judge_grants(taps: &[Tap], bounds_ms: &RangeInclusive<i32>) -> Res
 }
 
 /// A client with the right password can resume a global session until its end is in the log.
-pub(crate) fn judge_refusals(
+pub(crate) fn check_rejections(
     lifetimes: &Lifetimes,
     taps: &[Tap],
     applied_at: impl Fn(u64) -> Option<Micros>,

@@ -3,14 +3,14 @@ use crate::history::search::{Found, search};
 use crate::timeline::Timeline;
 use crate::violation::Violation;
 
-fn judge(history: &History) -> Result<(), Violation> {
+fn check(history: &History) -> Result<(), Violation> {
     let writes = Writes::collect(&history.taps);
-    history::judge(&history.ledger(), &history.taps, &writes, Locality::Global).map(|_| ())
+    history::check(&history.ledger(), &history.taps, &writes, Locality::Global).map(|_| ())
 }
 
 fn timeline(history: &History) -> Timeline {
     let writes = Writes::collect(&history.taps);
-    history::judge(&history.ledger(), &history.taps, &writes, Locality::Global).unwrap()
+    history::check(&history.ledger(), &history.taps, &writes, Locality::Global).unwrap()
 }
 
 /// Corrupts a history, and returns whether that was possible.
@@ -90,7 +90,7 @@ fn invent_a_write(history: &mut History, _: &mut Rng) -> bool {
     let change = Change::Error(-101);
     history.entries.push((
         last + 1,
-        Made {
+        Transaction {
             session: SESSION,
             cxid: 1_000_000,
             change: Change::Multi(vec![change]),
@@ -122,7 +122,7 @@ fn show_an_old_value(history: &mut History, rng: &mut Rng) -> bool {
     false
 }
 
-/// Shows a value with its correct stamp, but older than the last state that the session has seen.
+/// Shows a value with its correct zxid, but older than the last state that the session has seen.
 fn go_back_in_time(history: &mut History, rng: &mut Rng) -> bool {
     let reads = replies(history, |_, error, request| {
         error == 0 && matches!(request, Request::GetData { .. })
@@ -282,7 +282,7 @@ const DAMAGES: [(&str, Damage); 13] = [
 fn true_histories_pass() {
     for seed in 0..20 {
         let made = history(seed, 600, 4);
-        if let Err(violation) = judge(&made) {
+        if let Err(violation) = check(&made) {
             panic!("seed {seed}: {violation:?}");
         }
     }
@@ -296,7 +296,7 @@ fn every_kind_of_damage_is_noticed() {
             let mut made = history(seed, 2_000, 4);
             if damage(&mut made, &mut Rng::new(seed, Stream::Crash, 0)) {
                 done += 1;
-                assert!(judge(&made).is_err(), "{name} passed, seed {seed}");
+                assert!(check(&made).is_err(), "{name} passed, seed {seed}");
             }
         }
         assert!(done >= 1, "{name} was possible {done} times only");
@@ -304,8 +304,11 @@ fn every_kind_of_damage_is_noticed() {
 }
 
 /// Two clients with one request after the other.
-fn one_after_the_other(first: Request, second: Vec<Request>) -> (Maker, Vec<Tap>, Vec<Request>) {
-    let mut maker = Maker {
+fn one_after_the_other(
+    first: Request,
+    second: Vec<Request>,
+) -> (Generator, Vec<Tap>, Vec<Request>) {
+    let mut generator = Generator {
         rng: Rng::new(0, Stream::Workload, 0),
         model: Model::new(0),
         zxid: 0x1_0000_0000,
@@ -320,10 +323,10 @@ fn one_after_the_other(first: Request, second: Vec<Request>) -> (Maker, Vec<Tap>
     let taps: Vec<Tap> = taps.collect();
     for tap in &taps {
         let begins = Change::CreateSession { timeout_ms: 9_000 };
-        maker.commit(tap.session.unwrap(), 0, begins);
+        generator.commit(tap.session.unwrap(), 0, begins);
     }
     let all = std::iter::once(first).chain(second).collect();
-    (maker, taps, all)
+    (generator, taps, all)
 }
 
 fn create(path: &str) -> Request {
@@ -339,7 +342,7 @@ fn create(path: &str) -> Request {
 }
 
 fn exchange(
-    maker: &mut Maker,
+    generator: &mut Generator,
     tap: &mut Tap,
     xid: i32,
     request: &Request,
@@ -349,29 +352,29 @@ fn exchange(
         xid,
         request: request.clone(),
     };
-    tap.frames.push(maker.frame(asked));
+    tap.frames.push(generator.frame(asked));
     let answered = FrameKind::Reply {
         xid,
         zxid: outcome.0.cast_signed(),
         error: outcome.1,
         body: Rc::from(outcome.2),
     };
-    tap.frames.push(maker.frame(answered));
+    tap.frames.push(generator.frame(answered));
 }
 
 #[test]
 fn a_write_that_takes_effect_before_one_that_was_over_is_noticed() {
-    let (mut maker, mut taps, requests) = one_after_the_other(create("/a"), vec![create("/b")]);
+    let (mut generator, mut taps, requests) = one_after_the_other(create("/a"), vec![create("/b")]);
     // The second write takes effect first, and both answers are right for that.
-    let second = maker.happen(SESSION + 1, 1, &requests[1]);
-    let first = maker.happen(SESSION, 1, &requests[0]);
-    exchange(&mut maker, &mut taps[0], 1, &requests[0], first);
-    exchange(&mut maker, &mut taps[1], 1, &requests[1], second);
+    let second = generator.happen(SESSION + 1, 1, &requests[1]);
+    let first = generator.happen(SESSION, 1, &requests[0]);
+    exchange(&mut generator, &mut taps[0], 1, &requests[0], first);
+    exchange(&mut generator, &mut taps[1], 1, &requests[1], second);
     let made = History {
-        entries: maker.entries,
+        entries: generator.entries,
         taps,
     };
-    assert_eq!(judge(&made).unwrap_err().short(), "H2 real-time order");
+    assert_eq!(check(&made).unwrap_err().short(), "H2 real-time order");
 }
 
 #[test]
@@ -380,48 +383,48 @@ fn a_read_after_a_sync_that_misses_a_finished_write_is_noticed() {
         path: "/a".into(),
         watch: false,
     };
-    let (mut maker, mut taps, requests) =
+    let (mut generator, mut taps, requests) =
         one_after_the_other(create("/a"), vec![Request::Sync, exists]);
-    let before = maker.happen(SESSION + 1, 2, &requests[2]);
-    let write = maker.happen(SESSION, 1, &requests[0]);
-    exchange(&mut maker, &mut taps[0], 1, &requests[0], write);
-    let synced = maker.happen(SESSION + 1, 1, &requests[1]);
+    let before = generator.happen(SESSION + 1, 2, &requests[2]);
+    let write = generator.happen(SESSION, 1, &requests[0]);
+    exchange(&mut generator, &mut taps[0], 1, &requests[0], write);
+    let synced = generator.happen(SESSION + 1, 1, &requests[1]);
     let early = (before.0, synced.1, synced.2);
-    exchange(&mut maker, &mut taps[1], 1, &requests[1], early);
-    exchange(&mut maker, &mut taps[1], 2, &requests[2], before);
+    exchange(&mut generator, &mut taps[1], 1, &requests[1], early);
+    exchange(&mut generator, &mut taps[1], 2, &requests[2], before);
     let made = History {
-        entries: maker.entries,
+        entries: generator.entries,
         taps,
     };
-    assert_eq!(judge(&made).unwrap_err().short(), "H6 sync barrier");
+    assert_eq!(check(&made).unwrap_err().short(), "H6 sync barrier");
 }
 
-/// A client reads another's write, and reconnects to a server that lacks it. `said` gives the zxid that it reports.
-fn moved_to_a_server_behind(said: impl Fn(u64) -> u64) -> History {
+/// A client reads another's write, and reconnects to a server that lacks it. `reported` gives the zxid that it reports.
+fn moved_to_a_server_behind(reported: impl Fn(u64) -> u64) -> History {
     let exists = Request::Exists {
         path: "/a".into(),
         watch: false,
     };
-    let (mut maker, mut taps, requests) = one_after_the_other(create("/a"), vec![exists]);
-    let early = maker.happen(SESSION, 2, &requests[1]);
-    let write = maker.happen(SESSION + 1, 1, &requests[0]);
-    let late = maker.happen(SESSION, 1, &requests[1]);
+    let (mut generator, mut taps, requests) = one_after_the_other(create("/a"), vec![exists]);
+    let early = generator.happen(SESSION, 2, &requests[1]);
+    let write = generator.happen(SESSION + 1, 1, &requests[0]);
+    let late = generator.happen(SESSION, 1, &requests[1]);
     let seen = late.0;
-    exchange(&mut maker, &mut taps[1], 1, &requests[0], write);
-    exchange(&mut maker, &mut taps[0], 1, &requests[1], late);
+    exchange(&mut generator, &mut taps[1], 1, &requests[0], write);
+    exchange(&mut generator, &mut taps[0], 1, &requests[1], late);
     let mut back = Tap::new(0, 1);
     back.session = Some(SESSION);
     let connect = FrameKind::Connect {
-        last_seen: said(seen),
+        last_seen: reported(seen),
         timeout_ms: 9_000,
         session: SESSION,
         password: 0,
     };
-    back.frames.push(maker.frame(connect));
-    exchange(&mut maker, &mut back, 2, &requests[1], early);
+    back.frames.push(generator.frame(connect));
+    exchange(&mut generator, &mut back, 2, &requests[1], early);
     taps.push(back);
     History {
-        entries: maker.entries,
+        entries: generator.entries,
         taps,
     }
 }
@@ -429,10 +432,10 @@ fn moved_to_a_server_behind(said: impl Fn(u64) -> u64) -> History {
 #[test]
 fn a_client_that_moves_to_a_server_behind_it_is_noticed() {
     let honest = moved_to_a_server_behind(|seen| seen);
-    assert_eq!(judge(&honest).unwrap_err().short(), "E8 no stale server");
+    assert_eq!(check(&honest).unwrap_err().short(), "E8 no stale server");
     let forgetful = moved_to_a_server_behind(|_| 0);
     assert_eq!(
-        judge(&forgetful).unwrap_err().short(),
+        check(&forgetful).unwrap_err().short(),
         "E12 last zxid reported"
     );
 }
@@ -457,6 +460,6 @@ fn a_search_without_stamps_agrees_on_true_histories_and_on_wrong_answers() {
             Found::None,
             "seed {seed}"
         );
-        assert!(judge(&made).is_err());
+        assert!(check(&made).is_err());
     }
 }

@@ -1,11 +1,11 @@
 //! The requests of clients, decoded from their frames.
 
 use crate::acl::Acl;
-use crate::asked::Asked;
 use crate::bytes::{Bytes, Malformed};
 use crate::keeper::KeeperWrite;
 use crate::login::Login;
 use crate::model::CONFIG;
+use crate::query::Query;
 use smol_str::SmolStr;
 use std::rc::Rc;
 
@@ -64,7 +64,7 @@ pub enum Request {
         recursive: bool,
     },
     CloseSession,
-    Asked(Box<Asked>),
+    Query(Box<Query>),
     Login(Box<Login>),
     /// An opcode that the model does not cover.
     Other(i32),
@@ -100,7 +100,7 @@ impl Request {
             | Request::Ping
             | Request::SetWatches(_)
             | Request::AddWatch { .. }
-            | Request::Asked(_)
+            | Request::Query(_)
             | Request::Login(_)
             | Request::Other(_) => false,
         }
@@ -108,14 +108,14 @@ impl Request {
 
     /// Whether only ClickHouse Keeper has the request's opcode.
     #[expect(clippy::wildcard_enum_match_arm, reason = "Apache has all others")]
-    pub fn is_of_keeper(&self) -> bool {
+    pub fn is_keeper_only(&self) -> bool {
         match self {
             Request::Create { may_exist, .. } => *may_exist,
             Request::Keeper(_) => true,
-            Request::Asked(asked) => {
+            Request::Query(query) => {
                 matches!(
-                    **asked,
-                    Asked::Guard(_) | Asked::List(_) | Asked::Subtree { .. }
+                    **query,
+                    Query::Guard(_) | Query::List(_) | Query::Subtree { .. }
                 )
             }
             _ => false,
@@ -123,7 +123,7 @@ impl Request {
     }
 
     /// Whether the application sent it, rather than the client library.
-    pub fn is_of_user(&self) -> bool {
+    pub fn is_from_application(&self) -> bool {
         match self {
             Request::Ping | Request::SetWatches(_) | Request::CloseSession | Request::Login(_) => {
                 false
@@ -140,7 +140,7 @@ impl Request {
             | Request::Sync
             | Request::AddWatch { .. }
             | Request::SetAcl { .. }
-            | Request::Asked(_)
+            | Request::Query(_)
             | Request::Keeper(_)
             | Request::Other(_) => true,
         }
@@ -173,7 +173,7 @@ impl Request {
                 Login::Packet { scheme, .. } => format!("addauth {scheme}"),
                 Login::Sasl(token) => format!("SASL token \"{}\"", token.escape_ascii()),
             },
-            Request::Asked(asked) => asked.words(),
+            Request::Query(query) => query.words(),
             Request::Other(code) => format!("opcode {code}"),
         }
     }
@@ -263,8 +263,8 @@ pub fn request(code: i32, bytes: &mut Bytes<'_>) -> Result<Request, Malformed> {
             recursive: bytes.int()? == 1,
         },
         -11 => Request::CloseSession,
-        _ => match Asked::read(code, bytes)? {
-            Some(asked) => Request::Asked(Box::new(asked)),
+        _ => match Query::read(code, bytes)? {
+            Some(query) => Request::Query(Box::new(query)),
             None => Request::Other(code),
         },
     })

@@ -2,7 +2,7 @@
 
 use super::{DiskKnobs, Locality, Minority, Settings, Throttles, WorkWeights};
 use crate::policy::Policy;
-use crate::settings::recipes::Recipes;
+use crate::settings::patterns::Patterns;
 use crate::settings::security::PeerAuth;
 use sim_core::internal::{NetKnobs, Volume};
 
@@ -83,7 +83,7 @@ impl Default for Settings {
                 close: 0,
                 paths: 4,
                 long: 1,
-                recipes: Recipes::default(),
+                recipes: Patterns::default(),
                 root_age: 0,
             },
             demands_proof: false,

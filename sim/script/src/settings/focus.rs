@@ -2,7 +2,7 @@
 
 use super::apart::Apart;
 use super::deployment::Layout;
-use super::recipes::Recipe;
+use super::patterns::Pattern;
 use super::security::PeerAuth;
 use super::{Locality, Minority, Rollout, Settings};
 use crate::fault::FaultKind::{self, *};
@@ -19,7 +19,7 @@ pub(super) struct Mechanism {
     /// Settings are drawn until this holds, so a focused run is consistent in the same ways as any other.
     applies: fn(&Settings) -> bool,
     /// The request patterns that reach the mechanism; empty for any.
-    patterns: &'static [Recipe],
+    patterns: &'static [Pattern],
 }
 
 #[rustfmt::skip]
@@ -99,14 +99,14 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 60,
         faults: &[ClientReset, ReconnectHerd, IsolateClients, ProcessCrash, BackPressure, SlowPeer, WatchAvalanche],
         applies: |it| it.servers <= 3 && it.work.watch >= 12 && it.work.paths <= 5,
-        patterns: &[Recipe::Watching, Recipe::Election, Recipe::Access],
+        patterns: &[Pattern::Watching, Pattern::Election, Pattern::Access],
     },
     Mechanism {
         name: "sessions",
         defaults_percent: 60,
         faults: &[ClientPause, MisbehavingClients, ClientReset, IsolateClients, IsolateLeader, PauseOfAll, SlowPeer, SessionStorm],
         applies: |it| it.work.ephemeral >= 6,
-        patterns: &[Recipe::Lock, Recipe::Election, Recipe::Mortal],
+        patterns: &[Pattern::Lock, Pattern::Election, Pattern::Mortal],
     },
     Mechanism {
         name: "local and read-only sessions",
@@ -120,7 +120,7 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 60,
         faults: &[IsolateLeader, SlowPeer, Clog, Partition, LeaderPause, Reset, Reconfig],
         applies: |it| it.servers >= 3 && it.linearizable_reads && it.work.read >= 10,
-        patterns: &[Recipe::Register, Recipe::Inspection],
+        patterns: &[Pattern::Register, Pattern::Inspection],
     },
     Mechanism {
         name: "digests",
@@ -141,7 +141,7 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 60,
         faults: &[ClientReset, ProcessCrash, MalformedTraffic, Reset],
         applies: |it| it.probes.is_some() && (it.servers == 1 || it.peer_proofs != PeerAuth::Nothing),
-        patterns: &[Recipe::Access, Recipe::Quota],
+        patterns: &[Pattern::Access, Pattern::Quota],
     },
     Mechanism {
         name: "limits",
@@ -162,7 +162,7 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 30,
         faults: &[SlowDisk, ProcessCrash, ClientPause, WallJump],
         applies: |it| it.servers == 1 && it.work.paths <= 6,
-        patterns: &Recipe::ALL,
+        patterns: &Pattern::ALL,
     },
 ];
 

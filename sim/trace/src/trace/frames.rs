@@ -208,7 +208,7 @@ fn path_of(request: &Request) -> Option<String> {
         | Request::Ping
         | Request::SetWatches(_)
         | Request::CloseSession
-        | Request::Asked(_)
+        | Request::Query(_)
         | Request::Keeper(_)
         | Request::Login(_)
         | Request::Other(_) => None,

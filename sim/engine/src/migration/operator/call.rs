@@ -49,7 +49,7 @@ impl Call {
                 self.tap = Some(cx.env.taps.len());
                 cx.env
                     .taps
-                    .push(Tap::without_manners(cx.env.settings.clients, server));
+                    .push(Tap::hand_written(cx.env.settings.clients, server));
                 ConnectRequest {
                     last_zxid_seen: Zxid::ZERO,
                     timeout_ms: 1_000,

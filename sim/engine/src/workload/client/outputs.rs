@@ -37,7 +37,7 @@ impl SimClient {
                     let tap = self.tap.expect("clients send over a connection that is up");
                     Rule::ClientFrames.checked();
                     if taps[tap].up(when, &bytes).is_err() {
-                        let seen = format!("{} sends bytes that are no frame", self.name());
+                        let seen = format!("{} sends a malformed frame", self.name());
                         return Err(Rule::ClientFrames.violated(seen).client(self.index));
                     }
                     let conn = self
@@ -79,7 +79,7 @@ impl SimClient {
                             return Err(Rule::LossCause.violated(seen).client(self.index));
                         }
                     }
-                    let request = self.asked.remove(&ticket).ok_or_else(|| {
+                    let request = self.pending.remove(&ticket).ok_or_else(|| {
                         let seen = format!("{} completed request {} twice", self.name(), ticket.0);
                         Rule::SingleCompletion.violated(seen).client(self.index)
                     })?;
@@ -99,8 +99,8 @@ impl SimClient {
                         answers.insert(ticket, result.clone());
                     }
                     self.learn(&request, &result);
-                    if let Some(player) = &mut self.player {
-                        player.answered(ticket, &result);
+                    if let Some(recipe) = &mut self.recipe {
+                        recipe.answered(ticket, &result);
                     }
                     let is_refused = matches!(
                         result,
@@ -112,7 +112,7 @@ impl SimClient {
                     if let Err(ClientError::Server(ErrorCode::QuotaExceeded)) = result {
                         self.excuse_event(ticket);
                     }
-                    self.prove(ticket, is_served, &request);
+                    self.advance_health_check(ticket, is_served, &request);
                 }
                 Output::Event { event, watchers } => {
                     cx.trace_hash
@@ -122,9 +122,9 @@ impl SimClient {
                         let zxid = event.zxid.map(|zxid| zxid.0);
                         recorder.fired(self.node, &event.path, zxid, &format!("{:?}", event.kind));
                     });
-                    if let Some(player) = &mut self.player {
+                    if let Some(recipe) = &mut self.recipe {
                         for ticket in &watchers {
-                            player.woken(*ticket, &event);
+                            recipe.woken(*ticket, &event);
                         }
                     }
                     let is_of_a_node = event.kind != client_core::EventKind::None;
@@ -139,8 +139,8 @@ impl SimClient {
                 }
                 Output::WatchEnded { ticket } => {
                     self.watches.ended(ticket);
-                    if let Some(player) = &mut self.player {
-                        player.unwatched(ticket);
+                    if let Some(recipe) = &mut self.recipe {
+                        recipe.unwatched(ticket);
                     }
                 }
                 Output::State(state) => self.state(state, cx)?,
@@ -203,8 +203,8 @@ impl SimClient {
             ConnectionState::Connecting | ConnectionState::ConnectedReadOnly => {}
             ConnectionState::Over(end) => {
                 self.is_over = true;
-                if let Some(player) = &mut self.player {
-                    player.session_over();
+                if let Some(recipe) = &mut self.recipe {
+                    recipe.session_over();
                 }
                 let key = (self.entity(), self.generation);
                 self.think(Domain::Reconnect, key, ClientEvent::NewSession, cx);

@@ -1,6 +1,6 @@
 //! Changes of a client's server list, by its application or by a reconfiguration.
 
-use super::{Aim, SimClient};
+use super::{ClientMode, SimClient};
 use crate::host::Context;
 use crate::panics;
 use client_core::{Roster, Ticket, Transport};
@@ -23,7 +23,8 @@ impl SimClient {
         cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
         let key = (self.entity(), after.0);
-        if self.aim != Aim::Work || !cx.noise.chance(Domain::Roam, key, cx.settings.roaming) {
+        if self.mode != ClientMode::Work || !cx.noise.chance(Domain::Roam, key, cx.settings.roaming)
+        {
             return Ok(());
         }
         let all = all_servers(cx);
@@ -74,7 +75,7 @@ impl SimClient {
     }
 
     /// At the end of a run, a connected client that follows the membership must know the latest version.
-    pub(crate) fn knows_the_members(&self, version: u64) -> Result<(), Violation> {
+    pub(crate) fn check_members(&self, version: u64) -> Result<(), Violation> {
         if self.members_read.is_some() && version > 0 {
             Rule::MembersLearned.checked();
         }
@@ -139,7 +140,7 @@ impl sim_oracles::observation::Client for SimClient {
         &self.watches
     }
 
-    fn knows_the_members(&self, version: u64) -> Result<(), Violation> {
-        SimClient::knows_the_members(self, version)
+    fn check_members(&self, version: u64) -> Result<(), Violation> {
+        SimClient::check_members(self, version)
     }
 }

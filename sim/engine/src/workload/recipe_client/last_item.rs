@@ -3,7 +3,7 @@
 //! A busy queue hides a lost watch, because consumers list the items again and again. So the first client puts one more
 //! item when the consumers wait. If it gets the item itself, it returns the item when the others wait again, and retires.
 
-use super::{Machine, Player};
+use super::{Machine, RecipeClient};
 use recipes::Delivery;
 
 /// How the first client stands with the last item.
@@ -16,7 +16,7 @@ pub(super) enum LastItem {
     Returned,
 }
 
-impl Player {
+impl RecipeClient {
     /// Goes on with the last item. Returns whether the client's consumer is to be left alone.
     pub(super) fn is_busy_with_the_last_item(&mut self) -> bool {
         let can_put = self.machines[0].is_none();

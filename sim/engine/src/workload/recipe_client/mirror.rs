@@ -1,7 +1,7 @@
 //! A small tree that all clients change, and that each client follows with a cache.
 
-use super::{Deed, Machine, Mood, Player};
-use crate::workload::recipe_client::errand::deletion;
+use super::{Machine, Outcome, RecipeClient, WorkPhase};
+use crate::workload::recipe_client::single_request::deletion;
 use client_core::{ClientRequest, Create, CreateMode, CreateReply};
 use recipes::Cache;
 use sim_oracles::rule::Rule;
@@ -19,14 +19,14 @@ pub(crate) const TREE: [(&str, usize); 7] = [
     ("/tree/a/y", 2),
 ];
 
-impl Player {
+impl RecipeClient {
     /// Follows the tree down to `depth`, and changes a node now and then.
-    pub(super) fn mirror(&mut self, depth: usize, mood: Mood) {
+    pub(super) fn mirror(&mut self, depth: usize, work_phase: WorkPhase) {
         if self.machines[1].is_none() {
             self.start(1, Machine::Cache(Cache::new(TREE[0].0, depth)));
         }
-        self.look_at_the_cache();
-        if mood != Mood::Busy || !self.rng.percent(30) {
+        self.check_cache();
+        if work_phase != WorkPhase::Busy || !self.rng.percent(30) {
             return;
         }
         // A root with many descendants is hardly ever deleted.
@@ -60,7 +60,7 @@ impl Player {
     }
 
     /// Compares the nodes of the cache with what it has shown before.
-    fn look_at_the_cache(&mut self) {
+    fn check_cache(&mut self) {
         let Some(Machine::Cache(cache)) = &self.machines[1] else {
             return;
         };
@@ -68,7 +68,7 @@ impl Player {
             let zxid = node.stat.mzxid;
             match self.shown.get_mut(path) {
                 Some(shown) if zxid < *shown => {
-                    self.deeds.push(Deed::WentBack(path.to_owned(), zxid));
+                    self.outcomes.push(Outcome::WentBack(path.to_owned(), zxid));
                 }
                 Some(shown) => {
                     Rule::MonotonicCache.checked();

@@ -1,8 +1,8 @@
 //! A lock that a holder releases only after a revocation, unless another client deletes its node.
 
-use super::{Deed, Machine, Mood, Player};
-use crate::workload::recipe_client::errand::Errand;
-use crate::workload::recipe_client::plays::LOCK;
+use super::{Machine, Outcome, RecipeClient, WorkPhase};
+use crate::workload::recipe_client::single_request::SingleRequest;
+use crate::workload::recipe_client::usage::LOCK;
 use client_core::{ClientRequest, Response};
 use recipes::{Claim, REVOKE, Standing, contenders};
 use sim_oracles::rule::Rule;
@@ -10,7 +10,7 @@ use sim_oracles::rule::Rule;
 /// A holder learns of a deletion by reading its node again, and a few listings may overtake that read.
 const CONTRADICTIONS_MAX: u32 = 4;
 
-impl Player {
+impl RecipeClient {
     /// The node of the lock that this client holds.
     pub(crate) fn held_node(&self) -> Option<&str> {
         let Some(Machine::Contender(contender, _)) = &self.machines[0] else {
@@ -21,23 +21,23 @@ impl Player {
     }
 
     /// Holds the lock until another client asks for it, or asks the holder.
-    pub(super) fn hold_until_revoked(&mut self, mood: Mood) {
+    pub(super) fn hold_until_revoked(&mut self, work_phase: WorkPhase) {
         let Some(Machine::Contender(contender, _)) = &mut self.machines[0] else {
-            return self.contend(Claim::Lock, mood);
+            return self.contend(Claim::Lock, work_phase);
         };
         let standing = contender.standing();
         if let Standing::Held { is_revoked, .. } = standing {
             self.finished += 1;
             if is_revoked {
                 let node = contender.node().expect("it holds the lock");
-                self.deeds.push(Deed::WasRevoked(node.to_owned()));
+                self.outcomes.push(Outcome::WasRevoked(node.to_owned()));
             }
-            if is_revoked || mood == (Mood::Finishing { is_awaited: false }) {
+            if is_revoked || work_phase == (WorkPhase::Finishing { is_awaited: false }) {
                 contender.release();
                 return;
             }
         }
-        let is_holder = matches!(standing, Standing::Held { .. }) && mood == Mood::Busy;
+        let is_holder = matches!(standing, Standing::Held { .. }) && work_phase == WorkPhase::Busy;
         if (is_holder || standing == Standing::Waiting) && self.rng.percent(15) {
             let (path, watch) = (LOCK.to_owned(), None);
             self.send(ClientRequest::GetChildren { path, watch });
@@ -46,8 +46,8 @@ impl Player {
 
     /// Asks the first contender of a list for the lock. A client asks each holder once, so a holder that misses the
     /// request keeps the lock.
-    pub(super) fn go_on_revoking(&mut self, errand: Errand) {
-        match (errand.request, errand.answer) {
+    pub(super) fn continue_revocation(&mut self, single_request: SingleRequest) {
+        match (single_request.request, single_request.answer) {
             (_, Some(Ok(Response::Children { names, .. }))) => {
                 let queue = contenders(Claim::Lock, &names);
                 let holder = queue.first().map(|name| format!("{LOCK}/{name}"));
@@ -56,19 +56,19 @@ impl Player {
                     let is_first = holder.as_deref() == Some(own);
                     self.contradictions = if is_first { 0 } else { self.contradictions + 1 };
                     if self.contradictions > CONTRADICTIONS_MAX {
-                        self.deeds.push(Deed::MissedTheLoss);
+                        self.outcomes.push(Outcome::MissedTheLoss);
                     }
                     return;
                 }
                 self.contradictions = 0;
                 if let Some(path) = holder.filter(|path| self.revoked.as_ref() != Some(path)) {
                     if self.rng.percent(20) {
-                        self.deeds.push(Deed::Breaks(path.clone()));
+                        self.outcomes.push(Outcome::Breaks(path.clone()));
                         let version = None;
                         self.send(ClientRequest::Delete { path, version });
                         return;
                     }
-                    self.deeds.push(Deed::Revokes(path.clone()));
+                    self.outcomes.push(Outcome::Revokes(path.clone()));
                     self.send(ClientRequest::SetData {
                         path,
                         data: Some(REVOKE.to_vec()),

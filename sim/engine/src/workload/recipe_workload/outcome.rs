@@ -3,7 +3,7 @@
 use crate::ensemble::Ensemble;
 use crate::host::Host;
 use crate::workload::Workload;
-use crate::workload::recipe_client::{COUNTER, Play, Player, TREE};
+use crate::workload::recipe_client::{COUNTER, RecipeClient, RecipeKind, TREE};
 use recipes::Form;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
@@ -13,10 +13,10 @@ use zk_types::Zxid;
 impl Workload {
     /// Where a cache or a counter differs from the tree. The servers agree on the tree.
     pub(super) fn difference_from_the_tree(&self, ensemble: &Ensemble) -> Option<Violation> {
-        let play = self.clients.first()?.player.as_ref()?.play();
-        if let Play::Mirror(depth) = play {
+        let kind = self.clients.first()?.recipe.as_ref()?.kind();
+        if let RecipeKind::Mirror(depth) = kind {
             self.stale_cache(depth, ensemble)
-        } else if let Play::Counter(form) = play {
+        } else if let RecipeKind::Counter(form) = kind {
             self.wrong_counter(form, ensemble)
         } else {
             None
@@ -28,7 +28,7 @@ impl Workload {
         let expected = paths.filter_map(|(path, _)| Some((*path, self.stored(path, ensemble)?)));
         let expected: Vec<_> = expected.collect();
         self.clients.iter().find_map(|client| {
-            let known = client.player.as_ref()?.complete_cache().map(|cache| {
+            let known = client.recipe.as_ref()?.complete_cache().map(|cache| {
                 let nodes = cache.nodes();
                 let nodes = nodes.map(|(path, node)| (path, (node.stat.mzxid, node.data.clone())));
                 nodes.collect::<Vec<_>>()
@@ -61,8 +61,8 @@ impl Workload {
         } else {
             String::from_utf8_lossy(&data).parse().ok()
         };
-        let players = self.clients.iter().flat_map(|client| &client.player);
-        let started: u64 = players.map(Player::started).sum();
+        let recipe_clients = self.clients.iter().flat_map(|client| &client.recipe);
+        let started: u64 = recipe_clients.map(RecipeClient::started).sum();
         let possible = highest..=started.cast_signed();
         let is_right = number.is_some_and(|number| possible.contains(&number));
         Rule::CounterValue.checked();

@@ -7,7 +7,7 @@ use client_core::{
 };
 use sim_oracles::evidence::FEATURES;
 
-use sim_script::settings::recipes::Recipe;
+use sim_script::settings::patterns::Pattern;
 use zk_types::{Acl, Perms};
 
 fn persistent(path: impl Into<String>) -> ClientRequest {
@@ -32,20 +32,20 @@ fn delete(path: impl Into<String>, version: Option<i32>) -> ClientRequest {
 }
 
 impl Draw<'_> {
-    pub(super) fn recipe(&mut self) -> Vec<ClientRequest> {
+    pub(super) fn pattern(&mut self) -> Vec<ClientRequest> {
         match self.rng.pick(&self.weights.recipes.known) {
-            Recipe::Register => self.register(),
-            Recipe::Lock => self.lock(),
-            Recipe::Queue => self.queue(),
-            Recipe::Election => self.election(),
-            Recipe::Counter => self.counter(),
-            Recipe::Deep => self.deep(),
-            Recipe::Wide => self.wide(),
-            Recipe::Access => self.access(),
-            Recipe::Quota => self.quota(),
-            Recipe::Mortal => self.mortal(),
-            Recipe::Watching => self.watching(),
-            Recipe::Inspection => self.inspection(),
+            Pattern::Register => self.register(),
+            Pattern::Lock => self.lock(),
+            Pattern::Queue => self.queue(),
+            Pattern::Election => self.election(),
+            Pattern::Counter => self.counter(),
+            Pattern::Deep => self.deep(),
+            Pattern::Wide => self.wide(),
+            Pattern::Access => self.access(),
+            Pattern::Quota => self.quota(),
+            Pattern::Mortal => self.mortal(),
+            Pattern::Watching => self.watching(),
+            Pattern::Inspection => self.inspection(),
         }
     }
 
@@ -62,16 +62,16 @@ impl Draw<'_> {
     fn register(&mut self) -> Vec<ClientRequest> {
         let path = self.key("r");
         let Some(version) = self.known.version(&path) else {
-            let mut asked = vec![ClientRequest::GetData {
+            let mut requests = vec![ClientRequest::GetData {
                 path: path.clone(),
                 watch: None,
             }];
             if self.rng.percent(60) {
                 let data = self.data();
                 let create = node(path, CreateMode::Persistent, data);
-                asked.push(ClientRequest::Create(create));
+                requests.push(ClientRequest::Create(create));
             }
-            return asked;
+            return requests;
         };
         let set = ClientRequest::SetData {
             path: path.clone(),
@@ -140,9 +140,9 @@ impl Draw<'_> {
                 path: path.to_owned(),
                 watch: None,
             };
-            let mut asked: Vec<_> = paths.map(persistent).into();
-            asked.extend(paths.map(read));
-            return asked;
+            let mut requests: Vec<_> = paths.map(persistent).into();
+            requests.extend(paths.map(read));
+            return requests;
         };
         let mut ops = vec![MultiOp::Check {
             path: paths[0].to_owned(),
@@ -408,9 +408,9 @@ mod tests {
     use sim_oracles::collections::SortedSet;
     use sim_script::draws::Stream;
     use sim_script::script::Ask;
-    use sim_script::settings::recipes::Recipes;
+    use sim_script::settings::patterns::Recipes;
 
-    fn weights(known: Vec<Recipe>) -> sim_script::settings::WorkWeights {
+    fn weights(known: Vec<Pattern>) -> sim_script::settings::WorkWeights {
         sim_script::settings::WorkWeights {
             recipes: Recipes {
                 percent: 100,
@@ -420,27 +420,27 @@ mod tests {
         }
     }
 
-    fn asked(recipe: Recipe) -> Vec<ClientRequest> {
+    fn requests(pattern: Pattern) -> Vec<ClientRequest> {
         let rng = &mut Rng::new(1, Stream::Workload, 0);
-        let weights = weights(vec![recipe]);
-        let mut asked = Vec::new();
+        let weights = weights(vec![pattern]);
+        let mut requests = Vec::new();
         for count in 0..500 {
             for ask in next(rng, &weights, &Known::default(), 3, count) {
                 match ask {
-                    Ask::Request(request) => asked.push(request),
+                    Ask::Request(request) => requests.push(request),
                     Ask::Close => panic!("no recipe closes a session"),
                 }
             }
         }
-        asked
+        requests
     }
 
     #[test]
     fn every_recipe_asks_for_something_and_data_names_its_writer() {
-        for recipe in Recipe::ALL {
-            let asked = asked(recipe);
-            assert!(asked.len() >= 500, "{recipe:?}");
-            let data = asked.iter().filter_map(|request| {
+        for pattern in Pattern::ALL {
+            let requests = requests(pattern);
+            assert!(requests.len() >= 500, "{pattern:?}");
+            let data = requests.iter().filter_map(|request| {
                 if let ClientRequest::Create(create) = request {
                     return create.data.as_deref();
                 }
@@ -450,14 +450,14 @@ mod tests {
                 None
             });
             for data in data.filter(|data| !data.is_empty()) {
-                assert!(data.starts_with(b"c4."), "{recipe:?}: {data:?}");
+                assert!(data.starts_with(b"c4."), "{pattern:?}: {data:?}");
             }
         }
     }
 
     #[test]
     fn keys_are_half_hot_and_half_one_of_thousands() {
-        let paths = asked(Recipe::Register);
+        let paths = requests(Pattern::Register);
         let paths: Vec<&str> = paths
             .iter()
             .filter_map(|request| {

@@ -6,7 +6,7 @@ use sim_core::internal::Rng;
 /// A request pattern. To add one, add it here and to `ALL`, and implement it in the engine's `workload/patterns.rs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Recipe {
+pub enum Pattern {
     /// Read a znode, and write it with the version that was read.
     Register,
     /// Create a sequential ephemeral, list its siblings, and delete it.
@@ -33,40 +33,40 @@ pub enum Recipe {
     Inspection,
 }
 
-impl Recipe {
-    pub const ALL: [Recipe; 12] = [
-        Recipe::Register,
-        Recipe::Lock,
-        Recipe::Queue,
-        Recipe::Election,
-        Recipe::Counter,
-        Recipe::Deep,
-        Recipe::Wide,
-        Recipe::Access,
-        Recipe::Quota,
-        Recipe::Mortal,
-        Recipe::Watching,
-        Recipe::Inspection,
+impl Pattern {
+    pub const ALL: [Pattern; 12] = [
+        Pattern::Register,
+        Pattern::Lock,
+        Pattern::Queue,
+        Pattern::Election,
+        Pattern::Counter,
+        Pattern::Deep,
+        Pattern::Wide,
+        Pattern::Access,
+        Pattern::Quota,
+        Pattern::Mortal,
+        Pattern::Watching,
+        Pattern::Inspection,
     ];
 }
 
 /// The patterns of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Recipes {
+pub struct Patterns {
     /// The share of operations that follow a pattern.
     pub percent: u32,
-    pub known: Vec<Recipe>,
+    pub known: Vec<Pattern>,
 }
 
-impl Recipes {
+impl Patterns {
     pub fn draw(rng: &mut Rng) -> Self {
         let percent = rng.pick(&[0, 10, 30, 60]);
         let share = u32::try_from(rng.range(10, 90)).expect("small");
-        let mut known: Vec<Recipe> = Recipe::ALL.to_vec();
+        let mut known: Vec<Pattern> = Pattern::ALL.to_vec();
         known.retain(|_| rng.percent(share));
         if known.is_empty() {
-            known.push(rng.pick(&Recipe::ALL));
+            known.push(rng.pick(&Pattern::ALL));
         }
-        Recipes { percent, known }
+        Patterns { percent, known }
     }
 }

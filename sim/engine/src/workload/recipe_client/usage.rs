@@ -1,8 +1,8 @@
 //! How clients use each recipe.
 
-use super::{ERRAND, Machine, Player};
-use crate::workload::recipe_client::errand::deletion;
+use super::{Machine, RecipeClient, SINGLE_REQUEST};
 use crate::workload::recipe_client::last_item::LastItem;
+use crate::workload::recipe_client::single_request::deletion;
 use recipes::{
     Addition, Attendance, Cache, Claim, Consumer, Contender, Delivery, Form, Gate, Lease,
     Participant, Place, Pool, Presence, Producer, Seat, Standing, Tenure,
@@ -16,12 +16,12 @@ const SEMAPHORE: &str = "/recipes/semaphore";
 const QUEUE: &str = "/recipes/queue";
 pub(crate) const GROUP: &str = "/recipes/group";
 const BARRIER: &str = "/recipes/barrier";
-pub(crate) const MEETING: &str = "/recipes/meeting";
+pub(crate) const DOUBLE_BARRIER: &str = "/recipes/meeting";
 pub(crate) const COUNTER: &str = "/recipes/counter";
 
 /// The recipe that all clients of a run use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Play {
+pub(crate) enum RecipeKind {
     /// The clients take turns with a lock, or with a leadership.
     Lock(Claim),
     /// The clients keep a lock until another client asks for it.
@@ -40,7 +40,7 @@ pub(crate) enum Play {
     /// The first client keeps a barrier up for a while, and the remaining clients wait at the barrier.
     Barrier,
     /// The clients enter and leave a double barrier together.
-    Meeting,
+    DoubleBarrier,
     /// The clients add to a counter.
     Counter(Form),
 }
@@ -52,29 +52,29 @@ pub(crate) enum Layout {
     Curator,
 }
 
-impl Play {
-    pub(crate) fn draw(rng: &mut Rng) -> Play {
+impl RecipeKind {
+    pub(crate) fn draw(rng: &mut Rng) -> RecipeKind {
         let layouts = [Layout::Kazoo, Layout::Curator];
         match rng.below(16) {
-            0 => Play::Lock(Claim::Lock),
-            1 => Play::Revocation,
-            2 => Play::Lock(Claim::Latch),
-            3 | 4 => Play::ReadWrite,
-            5 => Play::Semaphore(1, rng.pick(&layouts)),
-            6 => Play::Semaphore(2, rng.pick(&layouts)),
-            7 | 8 => Play::Queue,
-            9 => Play::Group,
-            10 => Play::Mirror(rng.pick(&[2, usize::MAX])),
-            14 => Play::Mirror(0),
-            11 => Play::Barrier,
-            12 | 13 => Play::Meeting,
-            _ => Play::Counter(rng.pick(&[Form::Text, Form::Int, Form::Long])),
+            0 => RecipeKind::Lock(Claim::Lock),
+            1 => RecipeKind::Revocation,
+            2 => RecipeKind::Lock(Claim::Latch),
+            3 | 4 => RecipeKind::ReadWrite,
+            5 => RecipeKind::Semaphore(1, rng.pick(&layouts)),
+            6 => RecipeKind::Semaphore(2, rng.pick(&layouts)),
+            7 | 8 => RecipeKind::Queue,
+            9 => RecipeKind::Group,
+            10 => RecipeKind::Mirror(rng.pick(&[2, usize::MAX])),
+            14 => RecipeKind::Mirror(0),
+            11 => RecipeKind::Barrier,
+            12 | 13 => RecipeKind::DoubleBarrier,
+            _ => RecipeKind::Counter(rng.pick(&[Form::Text, Form::Int, Form::Long])),
         }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mood {
+pub(crate) enum WorkPhase {
     /// The client begins new work.
     Busy,
     /// The client finishes its work. It starts again only if it, or a client that depends on it, has not completed a
@@ -85,63 +85,67 @@ pub(crate) enum Mood {
     },
 }
 
-impl Player {
+impl RecipeClient {
     /// Decides what to do next. `clients` follow the same recipe.
-    pub(crate) fn act(&mut self, mood: Mood, session: SessionId, clients: usize) {
-        self.judged = None;
+    pub(crate) fn act(&mut self, work_phase: WorkPhase, session: SessionId, clients: usize) {
+        self.last_checked = None;
         self.settle();
-        match self.play {
-            Play::Lock(claim) => self.take_turns(claim, mood),
-            Play::ReadWrite => {
+        match self.kind {
+            RecipeKind::Lock(claim) => self.take_turns(claim, work_phase),
+            RecipeKind::ReadWrite => {
                 let claim = self.rng.pick(&[Claim::Read, Claim::Read, Claim::Write]);
-                self.take_turns(claim, mood);
+                self.take_turns(claim, work_phase);
             }
-            Play::Revocation => self.hold_until_revoked(mood),
-            Play::Semaphore(size, layout) => self.share(size, layout, mood),
-            Play::Queue => self.work(mood),
-            Play::Group => self.belong(mood, session, clients),
-            Play::Mirror(depth) => self.mirror(depth, mood),
-            Play::Barrier if self.index == 0 => self.bar(mood, session),
-            Play::Barrier => self.pass(mood),
-            Play::Meeting => self.meet(mood, clients),
-            Play::Counter(form) => self.count(form, mood),
+            RecipeKind::Revocation => self.hold_until_revoked(work_phase),
+            RecipeKind::Semaphore(size, layout) => self.share(size, layout, work_phase),
+            RecipeKind::Queue => self.work(work_phase),
+            RecipeKind::Group => self.belong(work_phase, session, clients),
+            RecipeKind::Mirror(depth) => self.mirror(depth, work_phase),
+            RecipeKind::Barrier if self.index == 0 => self.bar(work_phase, session),
+            RecipeKind::Barrier => self.pass(work_phase),
+            RecipeKind::DoubleBarrier => self.meet(work_phase, clients),
+            RecipeKind::Counter(form) => self.count(form, work_phase),
         }
         for slot in 0..self.machines.len() {
-            self.take_orders(slot);
+            self.collect_requests(slot);
         }
     }
 
     /// What the client waits for after everything has healed, apart from items and members.
     pub(crate) fn missing(&self) -> Option<&'static str> {
         let is_busy = self.machines[0].is_some();
-        match self.play {
-            _ if self.machines[ERRAND].is_some() => Some("waits for an answer"),
-            Play::Lock(_) | Play::Revocation | Play::ReadWrite if self.finished == 0 => {
+        match self.kind {
+            _ if self.machines[SINGLE_REQUEST].is_some() => Some("waits for an answer"),
+            RecipeKind::Lock(_) | RecipeKind::Revocation | RecipeKind::ReadWrite
+                if self.finished == 0 =>
+            {
                 Some("never had the lock")
             }
-            Play::Lock(_) | Play::Revocation | Play::ReadWrite if is_busy => {
+            RecipeKind::Lock(_) | RecipeKind::Revocation | RecipeKind::ReadWrite if is_busy => {
                 Some("has not given the lock back")
             }
-            Play::Semaphore(..) if self.finished == 0 => Some("never had a lease"),
-            Play::Semaphore(..) if is_busy => Some("has not returned the lease"),
-            Play::Queue if is_busy => Some("still puts an item"),
-            Play::Queue if self.index == 0 && matches!(self.last_item, LastItem::Due(_)) => {
+            RecipeKind::Semaphore(..) if self.finished == 0 => Some("never had a lease"),
+            RecipeKind::Semaphore(..) if is_busy => Some("has not returned the lease"),
+            RecipeKind::Queue if is_busy => Some("still puts an item"),
+            RecipeKind::Queue if self.index == 0 && matches!(self.last_item, LastItem::Due(_)) => {
                 Some("has not put the last item")
             }
-            Play::Barrier if self.index > 0 && self.finished == 0 => Some("waits at the barrier"),
-            Play::Meeting if self.finished == 0 => Some("waits for the others"),
-            Play::Meeting if self.is_leaving() => Some("waits for others to leave"),
-            Play::Counter(_) if self.finished == 0 => Some("has not counted"),
-            Play::Lock(_)
-            | Play::ReadWrite
-            | Play::Revocation
-            | Play::Semaphore(..)
-            | Play::Queue
-            | Play::Group
-            | Play::Barrier
-            | Play::Meeting
-            | Play::Mirror(_)
-            | Play::Counter(_) => None,
+            RecipeKind::Barrier if self.index > 0 && self.finished == 0 => {
+                Some("waits at the barrier")
+            }
+            RecipeKind::DoubleBarrier if self.finished == 0 => Some("waits for the others"),
+            RecipeKind::DoubleBarrier if self.is_leaving() => Some("waits for others to leave"),
+            RecipeKind::Counter(_) if self.finished == 0 => Some("has not counted"),
+            RecipeKind::Lock(_)
+            | RecipeKind::ReadWrite
+            | RecipeKind::Revocation
+            | RecipeKind::Semaphore(..)
+            | RecipeKind::Queue
+            | RecipeKind::Group
+            | RecipeKind::Barrier
+            | RecipeKind::DoubleBarrier
+            | RecipeKind::Mirror(_)
+            | RecipeKind::Counter(_) => None,
         }
     }
 
@@ -170,13 +174,13 @@ impl Player {
     }
 
     /// Whether the client begins its part once more.
-    fn is_willing(&self, mood: Mood) -> bool {
-        mood == Mood::Busy || self.finished == 0
+    fn is_willing(&self, work_phase: WorkPhase) -> bool {
+        work_phase == WorkPhase::Busy || self.finished == 0
     }
 
     /// Queues for the lock, sooner or later.
-    pub(super) fn contend(&mut self, claim: Claim, mood: Mood) {
-        if self.is_willing(mood) && self.rng.percent(50) {
+    pub(super) fn contend(&mut self, claim: Claim, work_phase: WorkPhase) {
+        if self.is_willing(work_phase) && self.rng.percent(50) {
             let place = Place {
                 directory: LOCK.to_owned(),
                 claim,
@@ -188,26 +192,29 @@ impl Player {
         }
     }
 
-    fn take_turns(&mut self, claim: Claim, mood: Mood) {
+    fn take_turns(&mut self, claim: Claim, work_phase: WorkPhase) {
         let Some(Machine::Contender(contender, _)) = &mut self.machines[0] else {
-            return self.contend(claim, mood);
+            return self.contend(claim, work_phase);
         };
         let standing = contender.standing();
         if matches!(standing, Standing::Held { .. }) && self.rng.percent(30) {
             contender.release();
             self.finished += 1;
-        } else if standing == Standing::Waiting && mood == Mood::Busy && self.rng.percent(2) {
+        } else if standing == Standing::Waiting
+            && work_phase == WorkPhase::Busy
+            && self.rng.percent(2)
+        {
             contender.release();
         }
     }
 
-    fn share(&mut self, size: usize, layout: Layout, mood: Mood) {
+    fn share(&mut self, size: usize, layout: Layout, work_phase: WorkPhase) {
         // Curator's directories are containers, which go when they are empty.
-        if layout == Layout::Curator && mood == Mood::Busy && self.rng.percent(4) {
+        if layout == Layout::Curator && work_phase == WorkPhase::Busy && self.rng.percent(4) {
             let directory = self.rng.pick(&["leases", "locks"]);
             self.send(deletion(&format!("{SEMAPHORE}/{directory}")));
         }
-        let is_willing = self.is_willing(mood);
+        let is_willing = self.is_willing(work_phase);
         let Some(Machine::Lease(lease)) = &mut self.machines[0] else {
             if is_willing && self.rng.percent(50) {
                 let pool = match layout {
@@ -223,7 +230,8 @@ impl Player {
         if tenure == Tenure::Held && self.rng.percent(30) {
             lease.give_back();
             self.finished += 1;
-        } else if tenure == Tenure::Waiting && mood == Mood::Busy && self.rng.percent(5) {
+        } else if tenure == Tenure::Waiting && work_phase == WorkPhase::Busy && self.rng.percent(5)
+        {
             lease.give_back();
         }
     }
@@ -235,12 +243,12 @@ impl Player {
         self.start(0, Machine::Producer(producer, data));
     }
 
-    fn work(&mut self, mood: Mood) {
+    fn work(&mut self, work_phase: WorkPhase) {
         // Items come about as fast as they are taken, so that the queue is empty at times.
-        if self.machines[0].is_none() && mood == Mood::Busy && self.rng.percent(15) {
+        if self.machines[0].is_none() && work_phase == WorkPhase::Busy && self.rng.percent(15) {
             self.put(self.token());
         }
-        if self.index == 0 && mood != Mood::Busy && self.is_busy_with_the_last_item() {
+        if self.index == 0 && work_phase != WorkPhase::Busy && self.is_busy_with_the_last_item() {
             return;
         }
         let Some(Machine::Consumer(consumer)) = &mut self.machines[1] else {
@@ -248,19 +256,19 @@ impl Player {
             let consumer = Consumer::with_free(QUEUE, &self.token(), acl, free);
             return self.start(1, Machine::Consumer(consumer));
         };
-        let is_ready = mood != Mood::Busy || self.rng.percent(40);
+        let is_ready = work_phase != WorkPhase::Busy || self.rng.percent(40);
         if let Delivery::Taken(item) = consumer.delivery()
             && is_ready
             && self.acknowledging.is_none()
         {
             self.acknowledging = Some(String::from_utf8_lossy(&item.data).into_owned());
             consumer.acknowledge();
-        } else if mood == Mood::Busy && self.rng.percent(3) {
+        } else if work_phase == WorkPhase::Busy && self.rng.percent(3) {
             consumer.give_back();
         }
     }
 
-    fn belong(&mut self, mood: Mood, session: SessionId, clients: usize) {
+    fn belong(&mut self, work_phase: WorkPhase, session: SessionId, clients: usize) {
         if self.machines[1].is_none() {
             self.start(1, Machine::Cache(Cache::new(GROUP, 1)));
         }
@@ -274,7 +282,7 @@ impl Player {
             }
             return;
         };
-        if mood != Mood::Busy || presence.seat() != Seat::Present {
+        if work_phase != WorkPhase::Busy || presence.seat() != Seat::Present {
             return;
         }
         match self.rng.below(20) {
@@ -292,32 +300,35 @@ impl Player {
     }
 
     /// Sets up a barrier, or removes it.
-    fn bar(&mut self, mood: Mood, session: SessionId) {
+    fn bar(&mut self, work_phase: WorkPhase, session: SessionId) {
         let Some(Machine::Bar(presence, is_wanted)) = &mut self.machines[0] else {
-            if mood == Mood::Busy && session != SessionId::NONE && self.rng.percent(50) {
+            if work_phase == WorkPhase::Busy && session != SessionId::NONE && self.rng.percent(50) {
                 let presence = Presence::new(BARRIER, Vec::new(), Acl::open().to_vec(), session);
                 self.start(0, Machine::Bar(presence, true));
             }
             return;
         };
-        if mood != Mood::Busy || (presence.seat() == Seat::Present && self.rng.percent(20)) {
+        if work_phase != WorkPhase::Busy
+            || (presence.seat() == Seat::Present && self.rng.percent(20))
+        {
             *is_wanted = false;
             presence.leave();
         }
     }
 
-    fn pass(&mut self, mood: Mood) {
-        if self.machines[0].is_none() && self.is_willing(mood) {
+    fn pass(&mut self, work_phase: WorkPhase) {
+        if self.machines[0].is_none() && self.is_willing(work_phase) {
             self.start(0, Machine::Gate(Gate::new(BARRIER)));
         }
     }
 
-    fn meet(&mut self, mood: Mood, clients: usize) {
-        let is_willing = mood != (Mood::Finishing { is_awaited: false });
+    fn meet(&mut self, work_phase: WorkPhase, clients: usize) {
+        let is_willing = work_phase != (WorkPhase::Finishing { is_awaited: false });
         let Some(Machine::Participant(participant)) = &mut self.machines[0] else {
             if is_willing && self.rng.percent(50) {
                 let (token, acl) = (self.token(), Acl::open().to_vec());
-                let participant = Participant::new(MEETING, clients, &token, Vec::new(), acl);
+                let participant =
+                    Participant::new(DOUBLE_BARRIER, clients, &token, Vec::new(), acl);
                 self.start(0, Machine::Participant(participant));
             }
             return;
@@ -328,8 +339,8 @@ impl Player {
         }
     }
 
-    fn count(&mut self, form: Form, mood: Mood) {
-        if self.machines[0].is_none() && self.is_willing(mood) {
+    fn count(&mut self, form: Form, work_phase: WorkPhase) {
+        if self.machines[0].is_none() && self.is_willing(work_phase) {
             let (token, acl) = (self.token(), Acl::open().to_vec());
             let addition = Addition::new(COUNTER, form, 1, &token, acl);
             self.start(0, Machine::Addition(addition));

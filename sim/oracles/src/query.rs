@@ -6,7 +6,7 @@ use crate::wire::{Request, parts, request};
 use smol_str::SmolStr;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Asked {
+pub enum Query {
     Acl {
         path: SmolStr,
     },
@@ -36,36 +36,36 @@ pub enum Asked {
     },
 }
 
-impl Asked {
+impl Query {
     /// Reads the body of a request, if it is one of these.
     pub fn read(code: i32, bytes: &mut Bytes<'_>) -> Result<Option<Self>, Malformed> {
         Ok(Some(match code {
-            6 => Asked::Acl {
+            6 => Query::Acl {
                 path: bytes.text()?,
             },
-            17 | 18 => Asked::Watches {
+            17 | 18 => Query::Watches {
                 path: bytes.text()?,
                 kind: bytes.int()?,
                 is_removal: code == 18,
             },
-            22 => Asked::Many(parts(bytes, request)?),
-            103 => Asked::Ephemerals {
+            22 => Query::Many(parts(bytes, request)?),
+            103 => Query::Ephemerals {
                 prefix: bytes.text()?,
             },
-            104 => Asked::Descendants {
+            104 => Query::Descendants {
                 path: bytes.text()?,
             },
-            107 => Asked::WhoAmI,
-            500 | 506 => Asked::List(List::read(code, bytes)?),
-            501 | 504 => Asked::Guard(Guard::read(code, bytes)?),
-            507 => Asked::Subtree {
+            107 => Query::WhoAmI,
+            500 | 506 => Query::List(List::read(code, bytes)?),
+            501 | 504 => Query::Guard(Guard::read(code, bytes)?),
+            507 => Query::Subtree {
                 path: bytes.text()?,
                 paths_max: bytes.int()?,
             },
             2260 => {
                 let path = bytes.text()?;
                 bytes.byte()?;
-                Asked::Page {
+                Query::Page {
                     path,
                     names_max: bytes.int()?,
                     before: bytes.long()?,
@@ -78,28 +78,28 @@ impl Asked {
     /// The kind of the request and its path, for a failure report.
     pub fn words(&self) -> String {
         match self {
-            Asked::Acl { path } => format!("getACL {path}"),
-            Asked::Ephemerals { prefix } => format!("getEphemerals {prefix}"),
-            Asked::Descendants { path } => format!("getAllChildrenNumber {path}"),
-            Asked::WhoAmI => "whoAmI".to_owned(),
-            Asked::Many(parts) => {
+            Query::Acl { path } => format!("getACL {path}"),
+            Query::Ephemerals { prefix } => format!("getEphemerals {prefix}"),
+            Query::Descendants { path } => format!("getAllChildrenNumber {path}"),
+            Query::WhoAmI => "whoAmI".to_owned(),
+            Query::Many(parts) => {
                 let parts: Vec<String> = parts.iter().map(Request::words).collect();
                 format!("multiRead [{}]", parts.join(", "))
             }
-            Asked::Page {
+            Query::Page {
                 path,
                 names_max,
                 before,
             } => format!("getChildrenPage {path} {names_max} before {before:#x}"),
-            Asked::Watches {
+            Query::Watches {
                 path,
                 kind,
                 is_removal: true,
             } => format!("removeWatches {path} {kind}"),
-            Asked::Watches { path, kind, .. } => format!("checkWatches {path} {kind}"),
-            Asked::Guard(guard) => guard.words(),
-            Asked::List(list) => format!("filteredList {} filter {}", list.path, list.filter),
-            Asked::Subtree { path, paths_max } => format!("listRecursive {path} limit {paths_max}"),
+            Query::Watches { path, kind, .. } => format!("checkWatches {path} {kind}"),
+            Query::Guard(guard) => guard.words(),
+            Query::List(list) => format!("filteredList {} filter {}", list.path, list.filter),
+            Query::Subtree { path, paths_max } => format!("listRecursive {path} limit {paths_max}"),
         }
     }
 }

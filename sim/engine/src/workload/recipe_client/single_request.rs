@@ -5,15 +5,15 @@ use recipes::{Ask, Input, Output, Recipe};
 
 /// A request that is sent once, whatever the answer.
 #[derive(Clone, Debug)]
-pub(super) struct Errand {
+pub(super) struct SingleRequest {
     pub(super) request: ClientRequest,
     pub(super) answer: Option<Result<Response, ClientError>>,
     is_sent: bool,
 }
 
-impl Errand {
-    pub(super) fn new(request: ClientRequest) -> Errand {
-        Errand {
+impl SingleRequest {
+    pub(super) fn new(request: ClientRequest) -> SingleRequest {
+        SingleRequest {
             request,
             answer: None,
             is_sent: false,
@@ -21,7 +21,7 @@ impl Errand {
     }
 }
 
-impl Recipe for Errand {
+impl Recipe for SingleRequest {
     fn handle(&mut self, input: Input<'_>) {
         if let Input::Answer { result, .. } = input {
             self.answer = Some(result);

@@ -1,6 +1,6 @@
 //! The health check after the faults: each client reads, writes, and receives the event for its write.
 
-use super::{Aim, SimClient};
+use super::{ClientMode, SimClient};
 use crate::host::Context;
 use client_core::{ClientRequest, Create, CreateMode, CreateReply, Ticket, Watcher};
 use sim_oracles::violation::Violation;
@@ -8,11 +8,11 @@ use sim_oracles::wire::Tap;
 use zk_types::{Acl, Perms};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Proof {
+pub(super) enum HealthCheck {
     /// The next step is `exists` with a watch.
-    Ask,
+    Ready,
     /// `exists` is in flight.
-    Asked(Ticket),
+    Reading(Ticket),
     /// The node was created or deleted; both the answer and the event are awaited.
     Changed {
         change: Ticket,
@@ -23,37 +23,40 @@ pub(super) enum Proof {
 }
 
 /// One round creates the znode, and one deletes it.
-pub(super) const PROOF_ROUNDS: u32 = 2;
+pub(super) const HEALTH_CHECK_ROUNDS: u32 = 2;
 
 impl SimClient {
     fn own_path(&self) -> String {
         format!("/proof-{}", self.index)
     }
 
-    pub(super) fn act_for_proof(
+    pub(super) fn step_health_check(
         &mut self,
         taps: &mut [Tap],
         cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
-        if self.proof == Proof::Ask && !self.is_satisfied() && self.asked.is_empty() {
+        if self.health_check == HealthCheck::Ready
+            && !self.is_satisfied()
+            && self.pending.is_empty()
+        {
             let request = ClientRequest::Exists {
                 path: self.own_path(),
                 watch: Some(Watcher::Own),
             };
             let ticket = Ticket(self.next_ticket);
-            self.proof = Proof::Asked(ticket);
+            self.health_check = HealthCheck::Reading(ticket);
             self.ask(request, taps, cx)?;
         }
-        if let Proof::Changed { change, .. } = self.proof
+        if let HealthCheck::Changed { change, .. } = self.health_check
             && change.0 == self.next_ticket
         {
-            let request = self.proof_change();
+            let request = self.health_check_write();
             self.ask(request, taps, cx)?;
         }
         Ok(())
     }
 
-    fn proof_change(&self) -> ClientRequest {
+    fn health_check_write(&self) -> ClientRequest {
         let path = self.own_path();
         if self.known_to_exist() {
             ClientRequest::Delete {
@@ -76,49 +79,54 @@ impl SimClient {
     }
 
     /// Advances the health check after a request has completed.
-    pub(super) fn prove(&mut self, ticket: Ticket, answered: bool, request: &ClientRequest) {
-        if self.aim != Aim::Proof {
+    pub(super) fn advance_health_check(
+        &mut self,
+        ticket: Ticket,
+        answered: bool,
+        request: &ClientRequest,
+    ) {
+        if self.mode != ClientMode::HealthCheck {
             return;
         }
-        match self.proof {
-            Proof::Asked(asked) if asked == ticket => {
-                self.proof = if answered && matches!(request, ClientRequest::Exists { .. }) {
+        match self.health_check {
+            HealthCheck::Reading(pending) if pending == ticket => {
+                self.health_check = if answered && matches!(request, ClientRequest::Exists { .. }) {
                     let change = Ticket(self.next_ticket);
-                    Proof::Changed {
+                    HealthCheck::Changed {
                         change,
                         watch: ticket,
                         answered: false,
                         fired: false,
                     }
                 } else {
-                    Proof::Ask
+                    HealthCheck::Ready
                 };
             }
-            Proof::Changed {
+            HealthCheck::Changed {
                 change,
                 watch,
                 fired,
                 ..
             } if change == ticket => {
-                self.proof = if answered {
-                    Proof::Changed {
+                self.health_check = if answered {
+                    HealthCheck::Changed {
                         change,
                         watch,
                         answered: true,
                         fired,
                     }
                 } else {
-                    Proof::Ask
+                    HealthCheck::Ready
                 };
             }
-            Proof::Ask | Proof::Asked(_) | Proof::Changed { .. } => {}
+            HealthCheck::Ready | HealthCheck::Reading(_) | HealthCheck::Changed { .. } => {}
         }
         self.conclude();
     }
 
     /// The memory is full, so that this write changes nothing and fires no watch.
     pub(super) fn excuse_event(&mut self, ticket: Ticket) {
-        if let Proof::Changed { change, fired, .. } = &mut self.proof
+        if let HealthCheck::Changed { change, fired, .. } = &mut self.health_check
             && *change == ticket
         {
             *fired = true;
@@ -126,7 +134,7 @@ impl SimClient {
     }
 
     pub(super) fn watched(&mut self, ticket: Ticket) {
-        if let Proof::Changed { watch, fired, .. } = &mut self.proof
+        if let HealthCheck::Changed { watch, fired, .. } = &mut self.health_check
             && *watch == ticket
         {
             *fired = true;
@@ -135,14 +143,14 @@ impl SimClient {
     }
 
     fn conclude(&mut self) {
-        if let Proof::Changed {
+        if let HealthCheck::Changed {
             answered: true,
             fired: true,
             ..
-        } = self.proof
+        } = self.health_check
         {
-            self.proofs += 1;
-            self.proof = Proof::Ask;
+            self.healthy_rounds += 1;
+            self.health_check = HealthCheck::Ready;
         }
     }
 }

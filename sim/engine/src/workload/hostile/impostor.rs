@@ -30,14 +30,14 @@ const MISPLACED: [&[u64]; 15] = [
 ];
 
 /// Sends a handshake in the name of another server than `to`, and something that is out of place.
-pub(super) fn speech(
+pub(super) fn misplaced_messages(
     rng: &mut Rng,
     port: Port,
     (to, servers): (usize, usize),
-    is_founded: bool,
+    is_bootstrapped: bool,
 ) -> Vec<u8> {
     // Fresh, or a member.
-    let standing = u64::from(is_founded);
+    let standing = u64::from(is_bootstrapped);
     let mut bytes = handshake(rng, port, (to, servers));
     match rng.below(5) {
         0 => push_message(&mut bytes, rng.pick(&MISPLACED)),
