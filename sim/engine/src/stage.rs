@@ -122,6 +122,7 @@ impl Stage {
         settings.requests_max = 0;
         settings.connects_max = 0;
         settings.demands_proof = false;
+        settings.has_defaults = false;
         settings.tick = 200_000;
         settings.failover_timeout = sizes.failover_ms.map(|ms| ms * 1_000);
         settings.sync_limit = sizes.sync_limit.unwrap_or(settings.sync_limit);

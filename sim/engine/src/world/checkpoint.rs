@@ -3,6 +3,7 @@
 use super::{Phase, World};
 use crate::report::Report;
 use crate::run;
+use sim_oracles::rule::Tally;
 use sim_oracles::violation::Violation;
 use sim_script::options::Options;
 
@@ -11,6 +12,7 @@ use sim_script::options::Options;
 #[derive(Clone)]
 pub struct Snapshot {
     options: Options,
+    rules: Tally,
     world: World,
     /// The rule that was broken on the way.
     violation: Option<Violation>,
@@ -21,12 +23,14 @@ impl Snapshot {
     pub fn of(options: &Options, events: u64) -> Self {
         let mut snapshot = Snapshot {
             options: options.clone(),
+            rules: Tally::default(),
             world: World::new(options),
             violation: None,
         };
         let begun = snapshot.world.begin();
         snapshot.violation = begun.err();
         snapshot.go_to(events);
+        snapshot.rules = Tally::take();
         snapshot
     }
 
@@ -43,6 +47,7 @@ impl Snapshot {
 
     /// Runs to the verdict.
     pub fn finish(mut self) -> Report {
+        self.rules.resume();
         let outcome = match self.violation.take() {
             Some(violation) => Err(violation),
             None => self.world.finish(),
