@@ -497,7 +497,7 @@ impl Replica {
             state::Effect::Bootstrapped(durable) => self.on_bootstrapped(durable),
             state::Effect::Replaced => {
                 self.order.on_state_replaced();
-                self.digests.on_state_replaced();
+                self.digests.on_state_replaced(self.state.applied());
                 if self.clients.mode() == Mode::ReadOnly {
                     self.order.end_term();
                 }

@@ -1,6 +1,6 @@
 //! The leader collects the digests, one round at a time, and decides who has diverged.
 
-use super::{Effect, Message};
+use super::{Effect, Message, Origin};
 use crate::notice::Notice;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -26,6 +26,8 @@ pub(super) struct Comparison {
     tick: Duration,
     /// The learners that have joined. Those of earlier versions never do.
     learners: BTreeMap<ServerId, Learner>,
+    /// Includes the leader's own. Servers of earlier versions send none.
+    origins: BTreeMap<ServerId, Origin>,
     round: Option<Round>,
     next_round: Instant,
     /// Whether the last round ended in a mismatch. Rounds are then repeated, because a majority may come without a write.
@@ -51,7 +53,7 @@ struct Round {
 #[derive(Clone, Copy)]
 struct Answer {
     digest: u64,
-    is_copy: bool,
+    origin: Origin,
 }
 
 impl Comparison {
@@ -60,6 +62,7 @@ impl Comparison {
             me,
             tick,
             learners: BTreeMap::new(),
+            origins: BTreeMap::new(),
             round: None,
             next_round: Instant::ZERO,
             has_mismatch: false,
@@ -77,7 +80,7 @@ impl Comparison {
         effects: &mut VecDeque<Effect>,
     ) {
         if self.round.as_ref().is_some_and(|round| round.until <= now) {
-            self.end_round(effects);
+            self.end_round(ensemble.rule, effects);
         }
         if self.round.is_none() && self.next_round <= now && !self.learners.is_empty() {
             self.next_round = now + self.tick / 2;
@@ -128,6 +131,12 @@ impl Comparison {
                     round.answers.remove(&from);
                 }
             }
+            Message::Origin(mut origin) => {
+                // A server forgets in a restart that its tree is a copy.
+                let known = self.origins.entry(from).or_default();
+                origin.copied_at = origin.copied_at.or(known.copied_at);
+                *known = origin;
+            }
             Message::Digest {
                 zxid,
                 digest,
@@ -137,20 +146,27 @@ impl Comparison {
                 if round.zxid != zxid || !round.awaited.remove(&from) {
                     return;
                 }
-                round.answers.insert(from, Answer { digest, is_copy });
+                let origin = self.origins.get(&from).copied().unwrap_or(Origin {
+                    copied_at: is_copy.then_some(zxid),
+                    verified_at: Zxid::ZERO,
+                });
+                round.answers.insert(from, Answer { digest, origin });
                 if let Some(learner) = self.learners.get_mut(&from) {
                     *learner = Learner::Answered(zxid);
                 }
                 self.decide(ensemble, effects);
             }
-            Message::Ask { .. } | Message::Diverged { .. } | Message::Mismatch { .. } => {}
+            Message::Ask { .. }
+            | Message::Diverged { .. }
+            | Message::Mismatch { .. }
+            | Message::Verified { .. } => {}
         }
         if self
             .round
             .as_ref()
             .is_some_and(|round| round.awaited.is_empty())
         {
-            self.end_round(effects);
+            self.end_round(ensemble.rule, effects);
         }
     }
 
@@ -180,8 +196,15 @@ impl Comparison {
         }
     }
 
-    fn end_round(&mut self, effects: &mut VecDeque<Effect>) {
+    fn end_round(&mut self, rule: &QuorumRule, effects: &mut VecDeque<Effect>) {
         let round = self.round.take().expect("a round is under way");
+        for server in round.verified(rule) {
+            if let Some(origin) = self.origins.get_mut(&server) {
+                let zxid = round.zxid;
+                origin.verified_at = zxid;
+                effects.push_back(Effect::FromLeader(server, Message::Verified { zxid }));
+            }
+        }
         self.has_mismatch = round.has_mismatch();
         if self.has_mismatch {
             let answers = round.answers.iter();
@@ -207,18 +230,58 @@ impl Round {
         )
     }
 
+    fn answers_with(&self, digest: u64) -> impl Iterator<Item = (&ServerId, &Answer)> {
+        self.answers
+            .iter()
+            .filter(move |(_, answer)| answer.digest == digest)
+    }
+
+    /// The servers that computed `digest` independently. If it is wrong, the error came after the last verification of
+    /// any tree that has it, so a snapshot up to that record cannot have passed the error on.
+    fn independent(&self, digest: u64) -> impl Iterator<Item = ServerId> {
+        let verifications = self
+            .answers_with(digest)
+            .map(|(_, answer)| answer.origin.verified_at);
+        let verified_at = verifications.max().unwrap_or_default();
+        self.answers_with(digest)
+            .filter_map(move |(server, answer)| {
+                let verified_at = mutant!(
+                    "verified-snapshot-not-counted",
+                    verified_at,
+                    answer.origin.verified_at
+                );
+                (!answer.origin.is_copied_after(verified_at)).then_some(*server)
+            })
+    }
+
+    /// The servers whose digest was computed twice independently, or is shared by all voters.
+    fn verified(&self, rule: &QuorumRule) -> Vec<ServerId> {
+        let mut digests: BTreeSet<u64> = self.answers.values().map(|one| one.digest).collect();
+        digests.retain(|digest| {
+            let agrees = |voter| {
+                self.answers
+                    .get(&voter)
+                    .is_some_and(|one| one.digest == *digest)
+            };
+            let trees = mutant!(
+                "copy-verifies-its-source",
+                self.independent(*digest).count(),
+                self.answers_with(*digest).count()
+            );
+            trees >= 2 || rule.voters().iter().all(agrees)
+        });
+        let answers = digests.iter().flat_map(|digest| self.answers_with(*digest));
+        answers.map(|(server, _)| *server).collect()
+    }
+
     /// The digest of a majority of `rule`'s voters, counting only `voters`. The majority is also a quorum, so it can go
     /// on without the others; and it is more than one server, whatever the weights.
     fn majority(&self, voters: ServerSet, rule: &QuorumRule) -> Option<u64> {
         let has_majority = |digest: &u64| {
-            let agrees = |server: &ServerId| {
-                let answer = self.answers.get(server);
-                answer.is_some_and(|answer| answer.digest == *digest && !answer.is_copy)
-            };
-            let agreeing: ServerSet = voters
-                .intersection(rule.voters())
-                .iter()
-                .filter(agrees)
+            let voters = voters.intersection(rule.voters());
+            let agreeing: ServerSet = self
+                .independent(*digest)
+                .filter(|server| voters.contains(*server))
                 .collect();
             let is_most = agreeing.len() > (rule.voters().len() / 2).max(1);
             mutant!(
@@ -248,8 +311,12 @@ mod tests {
             .collect();
         let members = Membership::parse(&format!("{servers}{lines}")).unwrap();
         let answer = |(id, digest): (u64, &u64)| {
-            let (digest, is_copy) = (*digest, copies.contains(&id));
-            (ServerId(id), Answer { digest, is_copy })
+            let origin = Origin {
+                copied_at: copies.contains(&id).then_some(Zxid(1)),
+                verified_at: Zxid::ZERO,
+            };
+            let digest = *digest;
+            (ServerId(id), Answer { digest, origin })
         };
         let round = Round {
             zxid: Zxid(1),

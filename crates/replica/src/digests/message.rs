@@ -19,7 +19,7 @@ pub(crate) enum Message {
     Digest {
         zxid: Zxid,
         digest: u64,
-        /// Whether the tree comes from another server's snapshot, and has not been through a comparison since.
+        /// Whether the tree comes from another server's snapshot, and has not been verified since.
         is_copy: bool,
     },
     /// From the leader: a majority has another digest than yours.
@@ -29,6 +29,26 @@ pub(crate) enum Message {
         zxid: Zxid,
         digests: Vec<(ServerId, u64)>,
     },
+    /// To the leader, after `Join`.
+    Origin(Origin),
+    /// From the leader: independent trees had your digest after this record.
+    Verified { zxid: Zxid },
+}
+
+/// Where a server's tree comes from, as far as the running process knows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Origin {
+    /// The last record of the snapshot that it installed, if any.
+    pub(super) copied_at: Option<Zxid>,
+    /// The last record after which the tree was verified.
+    pub(super) verified_at: Zxid,
+}
+
+impl Origin {
+    /// Whether the tree may have inherited an error that was made after `zxid`.
+    pub(super) fn is_copied_after(self, zxid: Zxid) -> bool {
+        self.copied_at.is_some_and(|copied_at| copied_at > zxid)
+    }
 }
 
 impl Message {

@@ -13,6 +13,7 @@ use crate::notice::Notice;
 use alloc::collections::VecDeque;
 use comparison::Comparison;
 use core::time::Duration;
+use message::Origin;
 use zab_core::Role;
 use zk_types::{Instant, ServerId, Zxid};
 
@@ -33,16 +34,6 @@ pub(crate) struct Digests {
     /// Only while this server leads.
     comparison: Option<Comparison>,
     effects: VecDeque<Effect>,
-}
-
-/// Where this server's tree comes from. A copy of a wrong tree agrees with it, so a copy cannot settle a mismatch.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Origin {
-    Independent,
-    /// From another server's snapshot.
-    Copied,
-    /// The same, and compared once. It counts as independent unless the leader reports a mismatch.
-    Compared,
 }
 
 #[derive(Clone)]
@@ -66,7 +57,7 @@ impl Digests {
             is_enabled,
             asked: None,
             answered: None,
-            origin: Origin::Independent,
+            origin: Origin::default(),
             alarmed_at: None,
             comparison: None,
             effects: VecDeque::new(),
@@ -81,13 +72,25 @@ impl Digests {
         (self.asked, self.answered, self.alarmed_at) = (None, None, None);
         let leads = self.is_enabled && matches!(role, Role::Leading { .. });
         self.comparison = leads.then(|| Comparison::new(self.me, self.tick));
-        if self.is_enabled && matches!(role, Role::Following { .. }) {
+        let follows = self.is_enabled && matches!(role, Role::Following { .. });
+        if follows {
             self.effects.push_back(Effect::ToLeader(Message::Join));
+        }
+        if leads || follows {
+            self.effects
+                .push_back(Effect::ToLeader(Message::Origin(self.origin)));
         }
     }
 
-    pub(crate) fn on_state_replaced(&mut self) {
-        self.origin = Origin::Copied;
+    pub(crate) fn on_state_replaced(&mut self, applied: Zxid) {
+        self.origin = Origin {
+            copied_at: Some(applied),
+            verified_at: Zxid::ZERO,
+        };
+    }
+
+    pub(crate) fn verified_at(&self) -> Zxid {
+        self.origin.verified_at
     }
 
     /// Whether the leader waits for the digest after this record.
@@ -98,11 +101,7 @@ impl Digests {
 
     pub(crate) fn answer(&mut self, zxid: Zxid, digest: u64) {
         (self.asked, self.answered) = (None, Some(zxid));
-        self.origin = match self.origin {
-            Origin::Copied => Origin::Compared,
-            Origin::Compared | Origin::Independent => Origin::Independent,
-        };
-        let is_copy = self.origin != Origin::Independent;
+        let is_copy = self.origin.is_copied_after(self.origin.verified_at);
         self.effects.push_back(Effect::ToLeader(Message::Digest {
             zxid,
             digest,
@@ -119,10 +118,10 @@ impl Digests {
                 self.effects
                     .extend([Effect::Mismatch, notice, Effect::Diverged]);
             }
+            Message::Verified { zxid } if self.answered == Some(zxid) => {
+                self.origin.verified_at = zxid;
+            }
             Message::Mismatch { zxid, digests } => {
-                if self.origin == Origin::Compared {
-                    self.origin = Origin::Copied;
-                }
                 self.effects.push_back(Effect::Mismatch);
                 if self
                     .alarmed_at
@@ -135,6 +134,8 @@ impl Digests {
             }
             Message::Ask { .. }
             | Message::Diverged { .. }
+            | Message::Verified { .. }
+            | Message::Origin(_)
             | Message::Join
             | Message::Digest { .. } => {}
         }

@@ -3,7 +3,7 @@
 use super::Replica;
 use crate::api::ConnId;
 use alloc::vec::Vec;
-use zk_types::{ErrorCode, Instant, Record, ServerId, WallTime};
+use zk_types::{ErrorCode, Instant, Record, ServerId, WallTime, Zxid};
 
 /// Test-only access to a server. Not a stable API.
 #[doc(hidden)]
@@ -55,6 +55,11 @@ impl Hooks<'_> {
     /// When a quorum last confirmed the server's leader, which limits how long it holds connections.
     pub fn confirmed_at(self) -> Instant {
         self.0.order.confirmed_at()
+    }
+
+    /// The last record after which a comparison of digests verified the server's tree.
+    pub fn verified_at(self) -> Zxid {
+        self.0.digests.verified_at()
     }
 
     /// Makes the server apply its next transaction wrongly: it also sets the `mtime` of `/zookeeper`.
