@@ -14,7 +14,7 @@ use crate::timers::Timer;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
-use zk_types::{Instant, ServerId, Standing, Zxid};
+use zk_types::{Instant, ServerId, Standing, Zxid, mutant};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Looking {
@@ -28,8 +28,8 @@ pub(crate) struct Looking {
     began_at: Instant,
     /// Learners whose election ended earlier, with their messages.
     waiting: BTreeMap<ServerId, Waiting>,
-    /// Probes the voters' quorum ports for a leader. A server that is new or gets no quorum of votes may not be a member, and
-    /// members ignore the votes of non-members.
+    /// Probes the voters' quorum ports for a leader. A server that is new or gets no quorum of votes may not be a member, or
+    /// the others may be unable to dial it.
     seeking: Seeking,
 }
 
@@ -167,10 +167,10 @@ impl Looking {
         }
     }
 
-    /// Counts connected learners as supporters. A voter that does not yet know of its promotion sends no vote, but would follow
-    /// this server.
+    /// Counts connected learners as supporters. A voter that does not yet know of its promotion, or that this server's votes do
+    /// not reach, never votes for this server but would follow it.
     fn count_waiting(&mut self, cx: &mut Context) {
-        if !cx.store.configs().is_logged() {
+        if cx.standing() == Standing::Fresh && !cx.store.configs().is_logged() {
             return;
         }
         let would_follow = |(server, waiting): (&ServerId, &Waiting)| {
@@ -218,7 +218,14 @@ impl Looking {
                     (true, false) | (false, true) => cx.dial_timeout(),
                     (false, false) => cx.dial_timeout() * 3,
                 };
-                if cx.members_may_be_stale() && now.since(self.began_at) >= asks_after {
+                let may_be_unreachable = mutant!(
+                    "unreachable-voter-waits-for-votes",
+                    is_alone && cx.standing() != Standing::Fresh,
+                    false
+                );
+                if (may_be_unreachable || cx.members_may_be_stale())
+                    && now.since(self.began_at) >= asks_after
+                {
                     self.seeking.ask(cx, now);
                 }
                 let longest = cx.settings.notification_interval.1;
