@@ -70,6 +70,10 @@ pub struct Settings {
     /// The initial value of the root znode's counters, for overflow tests. It must be equal on all servers; zero by default.
     #[serde(default)]
     pub root_age: i32,
+    /// For simulations: an epoch's first transaction gets this one of [`zk_types::Zxid::LATE_FIRST_COUNTERS`] instead of 1.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub first_counter: Option<u32>,
     /// The silence after which the followers of this server replace it (`vivarium.failoverTimeout`); one second by default. With
     /// `None`, only [`Config::sync_limit`] applies.
     #[serde(default)]
@@ -134,6 +138,7 @@ impl From<Config> for Settings {
             watch_history_bytes: watch_history_default(),
             memory_limit: None,
             root_age: 0,
+            first_counter: None,
             failover_timeout: Some(Duration::from_secs(1)),
             applies_ahead_of_disk: true,
             holds_connections: true,

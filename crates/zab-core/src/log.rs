@@ -194,14 +194,20 @@ impl Log {
 
     /// The number of records in memory up to and including `zxid`, which must not precede the window.
     fn count_upto(&self, zxid: Zxid) -> usize {
-        // Counters have no gaps within an epoch, and nearly all lookups are in the last epoch.
-        let last = self.last();
-        if zxid >= Zxid::marker(last.epoch()) && zxid <= last {
-            let later = usize::try_from(last.counter() - zxid.counter()).expect("a u32 fits");
-            self.records.len() - later.min(self.records.len())
+        // Nearly all lookups are among the last epoch's transactions, whose zxids have no gaps.
+        let later = usize::try_from(self.last().0.wrapping_sub(zxid.0)).unwrap_or(usize::MAX);
+        let count = self.records.len().saturating_sub(later);
+        if count > 0 && self.records[count - 1].zxid == zxid {
+            count
         } else {
             self.records.partition_point(|record| record.zxid <= zxid)
         }
+    }
+
+    /// The last record at or before `zxid`, or the start of the window.
+    pub(crate) fn last_upto(&self, zxid: Zxid) -> Zxid {
+        let last = self.count_upto(zxid).checked_sub(1);
+        last.map_or(self.start, |index| self.records[index].zxid)
     }
 }
 

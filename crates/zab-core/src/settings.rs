@@ -72,6 +72,9 @@ pub struct Settings {
     pub learner_backlog_bytes_max: usize,
     /// The last counter of an epoch; `u32::MAX - 65_536` except where a test shortens it.
     pub counter_max: u32,
+    /// For simulations: an epoch's first transaction gets this one of [`zk_types::Zxid::LATE_FIRST_COUNTERS`] instead of 1.
+    #[doc(hidden)]
+    pub first_counter: Option<u32>,
 }
 
 impl Settings {
@@ -98,6 +101,7 @@ impl Settings {
             chunk_bytes: 1 << 16,
             learner_backlog_bytes_max: 16 << 20,
             counter_max: u32::MAX - 65_536,
+            first_counter: None,
         }
     }
 

@@ -290,7 +290,14 @@ impl Store {
     /// When the log does not hold `zxid`; callers validate peers' messages first.
     pub(crate) fn commit(&mut self, zxid: Zxid) {
         assert!(self.log.holds(zxid), "{zxid:?} is in the log");
-        self.committed = self.committed.max(zxid);
+        self.committed = zk_types::mutant!(
+            "signed-zxid-counter",
+            self.committed.max(zxid),
+            core::cmp::max_by_key(self.committed, zxid, |it| (
+                it.epoch(),
+                it.counter().cast_signed()
+            ))
+        );
         self.configs.commit(self.committed);
     }
 

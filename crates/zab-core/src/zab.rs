@@ -113,6 +113,11 @@ impl Zab {
         }
     }
 
+    /// The zxid of the last record in the log, durable or not.
+    pub fn last_zxid(&self) -> Zxid {
+        self.cx.store.log.last()
+    }
+
     /// The members in force. Empty if only a quorum rule was configured.
     pub fn members(&self) -> &Membership {
         self.cx.store.configs().members()

@@ -43,6 +43,11 @@ impl Zxid {
     /// Before any transaction.
     pub const ZERO: Zxid = Zxid(0);
 
+    /// The counters, other than 1, at which a simulation may start an epoch: shortly before 2³¹, and shortly before
+    /// the last counter. Real servers never skip counters.
+    #[doc(hidden)]
+    pub const LATE_FIRST_COUNTERS: [u32; 2] = [(1 << 31) - 12, u32::MAX - 65_536 - 150];
+
     /// The zxid of the given epoch and counter.
     pub fn new(epoch: Epoch, counter: u32) -> Self {
         Zxid(u64::from(epoch.0) << 32 | u64::from(counter))
@@ -83,7 +88,10 @@ impl Zxid {
 
     /// Whether `next` may follow `self` in a log: the next counter, or the marker of a later epoch.
     pub fn is_followed_by(self, next: Zxid) -> bool {
-        self.successor() == Some(next) || (next.is_marker() && next.epoch() > self.epoch())
+        self.successor() == Some(next)
+            || (next.is_marker() && next.epoch() > self.epoch())
+            || (self == Zxid::marker(next.epoch())
+                && Zxid::LATE_FIRST_COUNTERS.contains(&next.counter()))
     }
 }
 

@@ -15,7 +15,7 @@ const ROUND_TICKS: u32 = 2;
 pub(crate) struct Ensemble<'e> {
     pub(crate) rule: &'e QuorumRule,
     /// The end of the leader's log. No learner can have applied more before it receives the request.
-    pub(crate) last: &'e dyn Fn() -> Zxid,
+    pub(crate) last: Zxid,
     /// The learners that have caught up.
     pub(crate) learners: &'e dyn Fn() -> Vec<LearnerSummary>,
 }
@@ -95,7 +95,7 @@ impl Comparison {
         ensemble: &Ensemble<'_>,
         effects: &mut VecDeque<Effect>,
     ) {
-        let (zxid, learners) = ((ensemble.last)(), (ensemble.learners)());
+        let (zxid, learners) = (ensemble.last, (ensemble.learners)());
         let mut awaited: BTreeSet<ServerId> = learners.iter().map(|one| one.server).collect();
         self.learners
             .retain(|server, learner| *learner != Learner::Diverged || awaited.contains(server));

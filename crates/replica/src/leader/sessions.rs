@@ -24,7 +24,7 @@ impl Leader {
         };
         let after = match verdict {
             Verdict::Valid => self.last_change_of(session).unwrap_or(context.applied),
-            Verdict::Expired => context.last(),
+            Verdict::Expired => context.last,
         };
         let answer = FromLeader::Revalidated {
             tag: origin.tag,
@@ -47,7 +47,7 @@ impl Leader {
         let answer = FromLeader::Rejoined {
             tag: origin.tag,
             logged_since,
-            after: context.last(),
+            after: context.last,
         };
         self.send(origin.server, answer);
     }

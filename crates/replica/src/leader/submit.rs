@@ -55,6 +55,8 @@ pub(crate) struct Context<'b> {
     pub(crate) wall: WallTime,
     /// The zxid of the next proposal. It is known because ZAB's outputs are drained.
     pub(crate) next: Zxid,
+    /// The last record that was proposed.
+    pub(crate) last: Zxid,
     pub(crate) tree: &'b Tree,
     /// The last applied record.
     pub(crate) applied: Zxid,
@@ -67,13 +69,6 @@ pub(crate) struct Context<'b> {
     pub(crate) local_sessions: LocalSessions,
     /// Whether a session is local to this server.
     pub(crate) is_local: &'b dyn Fn(SessionId) -> bool,
-}
-
-impl Context<'_> {
-    /// The last record that was proposed.
-    pub(super) fn last(&self) -> Zxid {
-        Zxid(self.next.0 - 1)
-    }
 }
 
 impl Leader {
@@ -427,7 +422,7 @@ impl Leader {
             let refused = FromLeader::Refused {
                 tag: origin.tag,
                 refusal: WireRefusal::from(refusal),
-                after: context.last(),
+                after: context.last,
             };
             self.send(origin.server, refused);
         }

@@ -55,7 +55,7 @@ impl Replica {
         let (zab, routes) = (&self.zab, &self.routes);
         let ensemble = Ensemble {
             rule: zab.quorum(),
-            last: &|| zab.summary().last,
+            last: zab.last_zxid(),
             learners: &|| routes.learners(zab),
         };
         call(&mut self.digests, &ensemble);

@@ -73,6 +73,7 @@ impl Replica {
             now: self.now,
             wall: self.wall,
             next,
+            last: zab.last_zxid(),
             tree: self.state.tree(),
             applied: self.state.applied(),
             data_limit: self.data_limit().map(|(limit, _)| limit),

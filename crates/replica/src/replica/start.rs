@@ -94,6 +94,7 @@ impl Replica {
             watch_history_bytes,
             memory_limit,
             root_age,
+            first_counter,
             failover_timeout,
             applies_ahead_of_disk,
             holds_connections,
@@ -138,6 +139,7 @@ impl Replica {
         let mut base_settings =
             zab_settings(&config, Ensemble::Members(members.clone()), has_peers);
         base_settings.mark = mark;
+        base_settings.first_counter = first_counter;
         base_settings.reconfigurable = config.reconfig != ReconfigRules::Disabled;
         base_settings.observer_masters = observer_masters;
         base_settings.observer_snapshots_max = observer_snapshots_max;

@@ -30,7 +30,10 @@ impl Leader {
                 if last.counter()
                     < cx.settings.counter_max + mutant!("counter-one-too-far", 0, 1) =>
             {
-                last.successor()
+                match cx.settings.first_counter {
+                    Some(counter) if last.is_marker() => Some(Zxid::new(last.epoch(), counter)),
+                    Some(_) | None => last.successor(),
+                }
             }
             Stage::Broadcasting(_) => None,
         }
@@ -154,7 +157,7 @@ impl Leader {
                 Some(own)
             );
             if let Some(zxid) = reached.filter(|zxid| *zxid >= Zxid::marker(epoch)) {
-                cx.store.commit(zxid);
+                cx.store.commit(cx.store.log.last_upto(zxid));
             }
         }
         if cx.store.configs().changes() != changes {
