@@ -88,14 +88,22 @@ pub const fn ms(milliseconds: u64) -> Duration {
 
 impl<M: Checkable> Cluster<M> {
     /// Starts from 1 to 256 voters with empty disks, and runs until they all serve.
+    ///
+    /// If the seed is a multiple of 3, the nodes have the default [`zab_node::Settings`]. Otherwise they time out after
+    /// 300 ms, and have small log files and frequent snapshots.
     pub fn new(seed: u64, nodes: usize) -> Self {
         assert!((1..=256).contains(&nodes), "a cluster has 1 to 256 nodes");
         let mut rng = Rng::new(seed, 0, 1);
-        let hosts = (0..nodes).map(|node| Host::new(node, nodes, &mut rng));
+        let mut hosts: Vec<_> = (0..nodes).map(|node| Host::new(node, nodes)).collect();
+        if !seed.is_multiple_of(3) {
+            for host in &mut hosts {
+                host.scale_down(&mut rng);
+            }
+        }
         let mut cluster = Cluster {
             seed,
             environment: Environment::new(seed, nodes),
-            hosts: hosts.collect(),
+            hosts,
             rng,
             oracle: Oracle::new(),
             pending: BTreeMap::new(),

@@ -11,13 +11,15 @@ use zk_types::{Membership, ServerId};
 pub(crate) struct Server {
     machine: usize,
     members: Membership,
+    /// Lets a short run reach snapshots and new log segments.
+    has_small_files: bool,
     replica: Option<Replica>,
     /// The number of connections accepted so far.
     accepted: u64,
 }
 
 impl Server {
-    pub(crate) fn new(machine: usize, servers: usize) -> Server {
+    pub(crate) fn new(machine: usize, servers: usize, has_small_files: bool) -> Server {
         let line = |server| {
             format!(
                 "server.{}={}:2888:3888;{CLIENT_PORT}\n",
@@ -30,6 +32,7 @@ impl Server {
         Server {
             machine,
             members: Membership::parse(&lines).expect("the lines are well formed"),
+            has_small_files,
             replica: None,
             accepted: 0,
         }
@@ -72,8 +75,6 @@ impl Server {
         let machine = self.machine;
         let mut settings = Settings::new(ServerId(machine as u64 + 1));
         settings.members = self.members.clone();
-        // The heartbeats of fast failover would be most of a run's work.
-        settings.failover_timeout = None;
         let config = &mut settings.config;
         config.seed = environment.random_seed();
         // The timing of Apache's sample `zoo.cfg`.
@@ -82,9 +83,10 @@ impl Server {
         config.session_timeout_min = config.tick * 2;
         config.session_timeout_max = config.tick * 20;
         config.extended_types = true;
-        // Small files keep a run cheap, and make short runs reach snapshots.
-        config.segment_bytes = 32 << 10;
-        config.snapshot_txns = 200;
+        if self.has_small_files {
+            config.segment_bytes = 32 << 10;
+            config.snapshot_txns = 200;
+        }
         let (now, wall) = (environment.instant(machine), environment.wall(machine));
         match Replica::start(settings, environment.disk(machine), now, wall) {
             Ok(replica) => self.replica = Some(replica),

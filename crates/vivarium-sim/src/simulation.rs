@@ -54,12 +54,15 @@ impl Simulation {
     /// If `servers` is 0.
     pub fn new(seed: u64, servers: usize) -> Simulation {
         assert!(servers > 0, "an ensemble needs at least one server");
+        let has_small_files = !seed.is_multiple_of(3);
         let mut simulation = Simulation {
             seed,
             environment: Environment::new(seed, servers),
             clock: Arc::new(Clock::new()),
             rng: Rng::new(seed, 1, 0),
-            servers: (0..servers).map(|it| Server::new(it, servers)).collect(),
+            servers: (0..servers)
+                .map(|it| Server::new(it, servers, has_small_files))
+                .collect(),
             applications: BTreeMap::new(),
             test_machine: None,
             last_active: None,

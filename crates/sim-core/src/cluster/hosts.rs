@@ -30,22 +30,26 @@ pub(super) struct Host<M: StateMachine> {
 }
 
 impl<M: StateMachine> Host<M> {
-    /// Timeouts are short and sizes small, so that a run of seconds has elections, snapshots and transfers.
-    pub(super) fn new(node: usize, nodes: usize, rng: &mut Rng) -> Self {
+    /// A host with the default settings.
+    pub(super) fn new(node: usize, nodes: usize) -> Self {
         let members = (0..nodes).map(|node| (server_id(node), address(node)));
-        let mut settings = Settings::new(server_id(node), members, [0; 32]);
+        Host {
+            node: None,
+            settings: Settings::new(server_id(node), members, [0; 32]),
+            is_damaged: false,
+            accepted: 0,
+        }
+    }
+
+    /// Makes timeouts short and sizes small, so that a run of seconds has many elections, snapshots and transfers.
+    pub(super) fn scale_down(&mut self, rng: &mut Rng) {
+        let settings = &mut self.settings;
         settings.peer_timeout = Duration::from_millis(300);
         settings.catch_up_timeout = Duration::from_secs(1);
         settings.snapshot_commands = rng.pick(&[8, 32, 256]);
         settings.window_bytes = rng.pick(&[256, 1 << 20]);
         settings.chunk_bytes = rng.pick(&[128, 64 << 10]);
         settings.segment_bytes = 4096;
-        Host {
-            node: None,
-            settings,
-            is_damaged: false,
-            accepted: 0,
-        }
     }
 
     pub(super) fn is_serving(&self) -> bool {
