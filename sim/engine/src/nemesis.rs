@@ -162,8 +162,7 @@ impl Nemesis {
         let server = rng.index(cx.ensemble.hosts.len());
         let fault = match cx.env.settings.deployment.layout {
             Layout::Plain | Layout::TwoNetworks | Layout::Firewall => return,
-            Layout::Names if cx.env.queue.now() < length * 3 / 4 => return,
-            Layout::Names => Fault::LoseName { server },
+            Layout::Names | Layout::Nat => Fault::LoseName { server },
             Layout::Wildcards => Fault::RestateMembers,
             Layout::MovingPorts => Fault::ChangePorts {
                 quorum: rng.pick(&[2888, 2890, 2891]),

@@ -114,6 +114,7 @@ impl Stage {
         settings.beyond = sizes.beyond;
         settings.snapshot_log_bytes = 0;
         settings.window_bytes_max = sizes.window_bytes_max;
+        settings.first_counter = None;
         settings.counter_max = u32::MAX - 65_536;
         settings.work.root_age = 0;
         settings.roaming = 0;

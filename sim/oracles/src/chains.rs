@@ -64,7 +64,9 @@ pub fn chain_after(previous: u64, (zxid, committed): (u64, u64), kind: u64, body
 /// Whether a record may follow another one: the next of its epoch, or the first of a later one.
 pub fn follows(last: u64, next: u64) -> bool {
     let is_same_epoch = last >> 32 == next >> 32;
-    (is_same_epoch && next == last + 1) || (next >> 32 > last >> 32 && is_marker(next))
+    let starts_late = |counter: &u32| is_marker(last) && next == last + u64::from(*counter);
+    let is_next = next == last + 1 || zk_types::Zxid::LATE_FIRST_COUNTERS.iter().any(starts_late);
+    (is_same_epoch && is_next) || (next >> 32 > last >> 32 && is_marker(next))
 }
 
 /// Whether a zxid is the first of its epoch.

@@ -126,7 +126,8 @@ impl Oracles {
         self.roles[server] = None;
         self.votes.started(server);
         self.service.reset(server, now, host.clock_rate());
-        self.divergence.started(server);
+        let may_be_copy = self.peers.offered.contains_key(&server);
+        self.divergence.started(server, may_be_copy);
         self.scrubs[server].started();
         let looks = host.disk().as_cached();
         self.durability.before_start(server, host.disk(), &looks)
@@ -284,7 +285,7 @@ impl Oracles {
         if !applied.is_empty() {
             self.count_digest_check(server);
         }
-        self.divergence.look_at(server, &observed);
+        self.divergence.look_at(server, &observed, &self.durability);
         if self.divergence.is_wrong(server) {
             Rule::StateDeterminism.excused("because a fault made this server misapply a write");
         } else {

@@ -44,6 +44,8 @@ pub struct Observation<'s> {
     /// Hashes of the tree and the sessions at `applied`.
     pub state: State,
     pub tree: &'s Tree,
+    /// The last record after which a comparison of digests verified the tree.
+    pub verified_at: Zxid,
     pub session_count: usize,
     /// The number of watches, and of connections that have any.
     pub watches: (usize, usize),

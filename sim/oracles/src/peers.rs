@@ -94,6 +94,8 @@ pub struct Peers {
     pub messages: u64,
     /// Who took a snapshot of another server, and when.
     pub snapshots: Vec<(usize, Micros)>,
+    /// By server: the zxid of the newest snapshot that it was offered.
+    pub(crate) offered: SortedMap<usize, u64>,
 }
 
 impl Peers {
@@ -153,6 +155,8 @@ impl Peers {
                 Ok(())
             }
             Said::Snap { zxid: last } => {
+                let offered = self.offered.entry(sending.to).or_default();
+                *offered = last.max(*offered);
                 link.sent = last;
                 disks.ordered_to_keep(sending.to, 0);
                 Ok(())
@@ -300,6 +304,11 @@ impl Peers {
         }
         let known = self.proposed.range(marker..=last).next_back();
         let first = known.map_or(marker, |(zxid, _)| *zxid) + 1;
+        let late_starts = zk_types::Zxid::LATE_FIRST_COUNTERS.map(|it| marker + u64::from(it));
+        let first = late_starts
+            .into_iter()
+            .filter(|start| *start <= last)
+            .fold(first, u64::max);
         for zxid in first..=last {
             self.proposed.insert(zxid, time);
         }

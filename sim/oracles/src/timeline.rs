@@ -33,7 +33,7 @@ pub struct Moment {
 #[derive(Clone, Debug)]
 pub struct Timeline {
     pub moments: Vec<Moment>,
-    /// The first zxid of each epoch, and its index. The zxids of an epoch have no gaps.
+    /// The start of each range of consecutive zxids, and its index.
     epochs: Vec<(u64, usize)>,
     pub last: Model,
     /// The initial value of the root's counters.
@@ -142,8 +142,8 @@ impl Timeline {
             let deleted = self.last.apply(0, zxid, 0, &Change::Delete { path });
             deleted.expect("the cutover wrote the znode");
         }
-        let last = self.epochs.last();
-        if last.is_none_or(|last| last.0 >> 32 != zxid >> 32) {
+        let last = self.moments.last();
+        if self.epochs.is_empty() || last.is_none_or(|last| last.zxid + 1 != zxid) {
             self.epochs.push((zxid, self.moments.len()));
         }
         self.moments.push(moment);

@@ -2,6 +2,7 @@
 
 mod apart;
 mod calm;
+mod counters;
 mod defaults;
 pub mod deployment;
 mod disk_faults;
@@ -126,6 +127,9 @@ pub struct Settings {
     pub backlog_bytes_max: usize,
     pub chunk_bytes: u32,
     pub counter_max: u32,
+    /// The counter of each epoch's first transaction, if not 1; one of `Zxid::LATE_FIRST_COUNTERS`.
+    #[serde(default)]
+    pub first_counter: Option<u32>,
     pub outstanding_max: u32,
     pub frame_bytes_max: usize,
     /// The memory limit of each server; empty without limits.
@@ -339,6 +343,7 @@ impl Settings {
             window_bytes_max: usize::try_from(rng.log_uniform(256, 1 << 20)).expect("small"),
             backlog_bytes_max: mishaps::backlog(seed),
             chunk_bytes: u32::try_from(rng.log_uniform(64, 65_536)).expect("small"),
+            first_counter: None,
             counter_max: if rng.percent(25) {
                 u32::try_from(rng.log_uniform(10, 400)).expect("small")
             } else {
@@ -456,6 +461,7 @@ impl Settings {
         if has_defaults {
             settings.use_defaults();
         }
+        settings.add_high_counters(seed);
         if settings.demands_proof {
             // They prove nothing, and nothing would come of their bad manners.
             settings
@@ -513,7 +519,7 @@ impl Settings {
             && self.connects_max == 0
             && (self.has_defaults || self.throttles == Throttles::default());
         // A full epoch ends, and the next one may come later than a short session.
-        is_unbroken && is_unthrottled && self.counter_max > 1_000_000
+        is_unbroken && is_unthrottled && self.epoch_txns() > 1_000_000
     }
 }
 

@@ -14,6 +14,12 @@ impl Replica {
     pub fn hooks(&mut self) -> Hooks<'_> {
         Hooks(self)
     }
+
+    /// The last record after which a comparison of digests verified the tree.
+    #[doc(hidden)]
+    pub fn verified_at(&self) -> Zxid {
+        self.digests.verified_at()
+    }
 }
 
 impl Hooks<'_> {
@@ -55,11 +61,6 @@ impl Hooks<'_> {
     /// When a quorum last confirmed the server's leader, which limits how long it holds connections.
     pub fn confirmed_at(self) -> Instant {
         self.0.order.confirmed_at()
-    }
-
-    /// The last record after which a comparison of digests verified the server's tree.
-    pub fn verified_at(self) -> Zxid {
-        self.0.digests.verified_at()
     }
 
     /// Makes the server apply its next transaction wrongly: it also sets the `mtime` of `/zookeeper`.

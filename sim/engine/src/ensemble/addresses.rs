@@ -13,7 +13,7 @@ use sim_script::fault::Crash;
 use sim_script::names::server_name;
 use sim_script::settings::deployment::Layout;
 use zab_core::Role;
-use zk_types::MemberAddress;
+use zk_types::{MemberAddress, Standing};
 
 impl Ensemble {
     pub(crate) fn move_all(&mut self, env: &mut Environment) {
@@ -48,11 +48,34 @@ impl Ensemble {
         self.deployment.lost_name = Some(server);
     }
 
-    pub(crate) fn restore_name_if_needed(&mut self) {
-        let leader = self.leader();
-        self.deployment
-            .lost_name
-            .take_if(|lost| leader.is_none_or(|leader| leader == *lost));
+    /// A lost name stays lost after the faults, except in the two cases in which the protocol has to reach its server.
+    pub(crate) fn restore_name_if_needed(&mut self, env: &Environment) {
+        let Some(lost) = self.deployment.lost_name else {
+            return;
+        };
+        let summaries = self
+            .hosts
+            .iter()
+            .map(|host| Some(host.replica()?.summary()));
+        let Some(summaries) = summaries.collect::<Option<Vec<_>>>() else {
+            return;
+        };
+        let (own, voters) = (&summaries[lost], &summaries[..env.settings.voters()]);
+        let mut others = voters
+            .iter()
+            .filter(|other| other.me != own.me && other.standing == own.standing);
+        let is_fresh = own.standing == Standing::Fresh;
+        let is_needed = is_fresh
+            || own.standing == Standing::Member && others.clone().count() <= voters.len() / 2;
+        let reason = if is_fresh && env.settings.deployment.layout == Layout::Nat {
+            "because a server with an empty disk receives no votes"
+        } else if is_needed && own.last.0 > 0 && others.all(|other| other.last < own.last) {
+            "because every quorum needs an unreachable server that has the most recent log"
+        } else {
+            return;
+        };
+        Rule::Recovery.excused(reason);
+        self.deployment.lost_name = None;
     }
 
     fn restart(&mut self, server: usize, env: &mut Environment) {

@@ -88,6 +88,7 @@ pub(super) fn configure(server: &mut replica::Settings, index: usize, settings: 
     server.applies_ahead_of_disk = settings.applies_ahead;
     server.compares_digests = settings.digests.is_on_at(index);
     server.memory_limit = settings.memory_limits.get(index).copied();
+    server.first_counter = settings.first_counter;
     server.root_age = settings.work.root_age;
     server.peer_auth = peer_proofs::rules(settings.peer_proofs);
     security::configure(server, settings);

@@ -53,7 +53,7 @@ impl Files {
             };
             let hosts = match self.deployment.layout {
                 Layout::Wildcards if server == me => vec!["0.0.0.0".to_owned()],
-                Layout::Names => vec![at(0).name()],
+                Layout::Names | Layout::Nat => vec![at(0).name()],
                 Layout::TwoNetworks => vec![at(0).ip().to_string(), at(1).ip().to_string()],
                 Layout::Plain
                 | Layout::Wildcards
@@ -192,8 +192,9 @@ impl Host {
             (Some(_), Layout::Firewall) if is_observer && address.port != OBSERVER_PORT => {
                 Target::Dropped
             }
-            (Some(_), _)
-                if cx.deployed.lost_name == Some(to) && address.fallback != Some(now_at.ip()) =>
+            (Some(_), layout)
+                if cx.deployed.lost_name == Some(to)
+                    && (layout == Layout::Nat || address.fallback != Some(now_at.ip())) =>
             {
                 Target::Unresolved
             }

@@ -50,6 +50,7 @@ impl Server for Host {
                 sessions: hash_sessions(observed.sessions.iter().map(|(id, ms)| (id.0, ms))),
             },
             tree: observed.tree,
+            verified_at: replica.verified_at(),
             session_count: observed.sessions.len(),
             watches: observed.watches,
             members: replica.members(),

@@ -30,7 +30,7 @@ impl World {
         if self.env.injects_faults() && self.prolong() {
             return Ok(());
         }
-        self.ensemble.restore_name_if_needed();
+        self.ensemble.restore_name_if_needed(&self.env);
         match self.env.phase {
             Phase::Faults => self.end_faults(),
             Phase::Healed { until } => self.await_recovery(until)?,

@@ -4,6 +4,7 @@
 
 use super::Oracles;
 use crate::collections::SortedMap;
+use crate::durability::Durability;
 use crate::observation::{Notice, Observation, Server};
 use crate::quorum_model::{QuorumRule, Servers, bit};
 use crate::rule::Rule;
@@ -30,8 +31,8 @@ pub(super) struct Divergence {
     holders: SortedMap<i64, Servers>,
     /// Servers that have raised the alarm in their present role.
     alarmed: Servers,
-    /// How many snapshots were installed before the first misapplied write.
-    installs_before: usize,
+    /// Servers whose wrong tree may count as independent: they forgot in a restart that it is a copy, or all voters had it.
+    trusted_copies: Servers,
 }
 
 impl Divergence {
@@ -52,11 +53,19 @@ impl Divergence {
         self.wrong & bit(server) != 0
     }
 
-    pub(super) fn started(&mut self, server: usize) {
+    pub(super) fn started(&mut self, server: usize, may_be_copy: bool) {
+        if may_be_copy && self.misapplied > 0 {
+            self.trusted_copies |= bit(server);
+        }
         self.armed &= !bit(server);
     }
 
-    pub(super) fn look_at(&mut self, server: usize, observed: &Observation<'_>) {
+    pub(super) fn look_at(
+        &mut self,
+        server: usize,
+        observed: &Observation<'_>,
+        durability: &Durability,
+    ) {
         if self.misapplied == 0 {
             return;
         }
@@ -64,7 +73,12 @@ impl Divergence {
         if let Some(mark) = mark_of(observed) {
             self.wrong |= bit(server);
             self.armed &= !bit(server);
-            *self.holders.entry(mark).or_default() |= bit(server);
+            let holders = self.holders.entry(mark).or_default();
+            *holders |= bit(server);
+            let rules = durability.rules_in_play();
+            if rules.iter().any(|rule| rule.voters & !*holders == 0) {
+                self.trusted_copies |= *holders;
+            }
         }
     }
 }
@@ -104,9 +118,6 @@ impl Oracles {
     /// A server is going to misapply a write. Returns its mark.
     pub fn misapplies(&mut self, server: usize) -> i64 {
         let divergence = &mut self.divergence;
-        if divergence.misapplied == 0 {
-            divergence.installs_before = self.peers.snapshots.len();
-        }
         divergence.misapplied += 1;
         divergence.armed |= bit(server);
         -divergence.misapplied
@@ -158,6 +169,7 @@ impl Oracles {
             .filter(|(mark, _)| Some(**mark) != own);
         let mut groups = others
             .map(|(_, holders)| *holders)
+            .filter(|holders| holders & divergence.trusted_copies != 0)
             .chain(own.map(|_| Servers::MAX));
         let rules = self.durability.rules_in_play();
         let outvotes = |group: Servers| {
@@ -180,12 +192,29 @@ impl Oracles {
             matches!(observed.zab.role, Role::Leading { .. })
         };
         let (leader, led) = replicas.clone().find(leads)?;
-        let (other, _) = { replicas }.find(|(_, observed)| mark_of(observed) != mark_of(&led))?;
+        let (other, _) = replicas
+            .clone()
+            .find(|(_, observed)| mark_of(observed) != mark_of(&led))?;
         let right = divergence.comparing & !divergence.wrong;
         let rules = self.durability.quorums.rules_of(leader);
-        // A tree that was copied during the mismatch settles nothing.
-        let is_decidable = rules.iter().all(|rule| is_majority(rule, right))
-            && self.peers.snapshots.len() == divergence.installs_before;
+        let right_trees = replicas.filter(|(server, _)| right & bit(*server) != 0);
+        let verified_at = right_trees
+            .map(|(_, observed)| observed.verified_at.0)
+            .max();
+        let unverified = self
+            .peers
+            .offered
+            .iter()
+            .filter(|(_, zxid)| Some(**zxid) > verified_at);
+        let independent = unverified.fold(right, |set, (server, _)| set & !bit(*server));
+        let decide = |servers| rules.iter().all(|rule| is_majority(rule, servers));
+        let is_decidable = decide(independent);
+        if !decide(right) {
+            Rule::DivergenceHealed.excused("because no majority has the correct tree");
+        } else if !is_decidable {
+            Rule::DivergenceHealed
+                .excused("because the majority needs a copy of an unverified snapshot");
+        }
         let is_alarmed = divergence.alarmed & bit(leader) != 0;
         let (leader, other) = (server_name(leader), server_name(other));
         (is_decidable || !is_alarmed).then(|| format!("{leader} and {other} have different trees"))

@@ -43,6 +43,7 @@ pub(super) enum Apart {
     LinearizableReads = 90,
     Digests = 83,
     Scrubbing = 84,
+    HighCounters = 85,
 }
 
 impl Apart {

@@ -39,6 +39,7 @@ impl Default for Settings {
             window_bytes_max: 1 << 20,
             backlog_bytes_max: 16 << 20,
             chunk_bytes: 65_536,
+            first_counter: None,
             counter_max: u32::MAX - 65_536,
             outstanding_max: 1_000,
             frame_bytes_max: 1_048_575,

@@ -27,6 +27,8 @@ pub enum Layout {
     Plain,
     /// Host names, one of which stops resolving.
     Names,
+    /// The same, and servers cannot be dialled at the source addresses of their connections.
+    Nat,
     /// Two addresses for each server, and the first network is down.
     TwoNetworks,
     /// A firewall closes the quorum ports to observers.
@@ -45,7 +47,7 @@ impl Settings {
     /// Draws the deployment. A run with a special layout has no other reconfigurations: an operator who moves addresses
     /// and members at once can leave a stopped server with no way to find the rest.
     pub fn add_deployment(&mut self, seed: u64) {
-        use Layout::{Copy, Firewall, Move, MovingPorts, Names, TwoNetworks, Wildcards};
+        use Layout::{Copy, Firewall, Move, MovingPorts, Names, Nat, TwoNetworks, Wildcards};
         let rng = &mut Rng::new(seed, Stream::Swarm, KNOBS);
         self.deployment.is_writable = rng.percent(60);
         let is_other = |(fault, _): &(FaultKind, u32)| *fault != FaultKind::Reconfig;
@@ -55,6 +57,7 @@ impl Settings {
         }
         let layout = rng.pick(&[
             Names,
+            Nat,
             TwoNetworks,
             Firewall,
             Wildcards,

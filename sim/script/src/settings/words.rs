@@ -51,6 +51,7 @@ impl Settings {
             (is_throttled, "throttles"),
             (!self.memory_limits.is_empty(), "a memory limit"),
             (self.disk.volume.bytes.is_some(), "small volumes"),
+            (self.first_counter.is_some(), "high zxid counters"),
             (self.work.root_age != 0, "counters near overflow"),
             (self.roaming > 0 || follows_members, "changing server lists"),
         ];
