@@ -149,8 +149,6 @@ pub(crate) struct Host {
     paused: bool,
     /// The factor by which the server computes too slowly.
     cpu_slow: u64,
-    /// When it last went on after a pause.
-    pub(crate) resumed_at: Micros,
     purposes: SortedMap<ConnNumber, Purpose>,
     conns: SortedMap<ConnId, ConnNumber>,
     /// The network forgets a connection before the server has read its last bytes.
@@ -213,7 +211,6 @@ impl Host {
             },
             paused: false,
             cpu_slow: 1,
-            resumed_at: 0,
             purposes: SortedMap::new(),
             conns: SortedMap::new(),
             peer_links: SortedMap::new(),
@@ -462,7 +459,6 @@ impl Host {
                 | Waiting::ClientKerberos(..) => 0,
             };
             self.inbox.make_contiguous().sort_by_key(place);
-            self.resumed_at = cx.queue.now();
             self.wake(cx);
         }
     }

@@ -190,7 +190,7 @@ impl Links {
         quorums: &QuorumModel,
     ) -> Result<(), Violation> {
         match notice {
-            Notice::Role { role, .. } => {
+            Notice::Role { role } => {
                 match role {
                     Role::Looking => self.looking_since = self.now,
                     Role::LeadingPrepare { epoch: None } => {
@@ -256,6 +256,9 @@ impl Links {
         quorums: &QuorumModel,
     ) -> Result<(), Violation> {
         self.check_commit(zab, quorums)?;
+        if zab.role == Role::Looking && zab.vote.is_some() {
+            self.check_eligibility(zab, quorums)?;
+        }
         self.check_counter(zab)?;
         self.check_voter_state(zab)?;
         self.check_reconfiguration(quorums)?;
@@ -264,6 +267,7 @@ impl Links {
         }
         if self.step.is_complete {
             self.check_timeouts(zab, quorums)?;
+            self.check_counted(zab, quorums)?;
             self.check_progress(zab, quorums)?;
             self.check_stability(zab, quorums)?;
             self.check_window(zab)?;

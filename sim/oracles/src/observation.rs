@@ -8,7 +8,7 @@ use sim_core::internal::{ConnNumber, Micros, Port, Side, SimDisk};
 use wal::File;
 use zab_core::io::Note;
 use zab_core::{Role, Summary};
-use zk_types::{Membership, SnapshotId, Zxid};
+use zk_types::{Membership, ServerId, SnapshotId, Zxid};
 use znode_tree::Tree;
 
 /// A machine with a disk, on which a server may be running.
@@ -24,17 +24,8 @@ pub trait Server {
     /// Whether the server runs and is not paused.
     fn is_active(&self) -> bool;
 
-    /// Whether a timer is due that the server has not handled yet, as after a pause.
-    fn is_behind(&self, now: Micros) -> bool;
-
-    /// When the last pause ended.
-    fn resumed_at(&self) -> Micros;
-
     /// Microseconds on the server's clock per true second.
     fn clock_rate(&self) -> u64;
-
-    /// The open client connections.
-    fn client_conns(&self) -> impl Iterator<Item = ConnNumber>;
 }
 
 /// The state of a running server.
@@ -90,18 +81,16 @@ pub struct PeerLink {
 /// The log messages of a server that matter to a rule.
 #[derive(Clone, Copy)]
 pub enum Notice<'s> {
-    /// A new role. `unconfirmed` is the time since a quorum last confirmed the server's leader.
+    /// A new role.
     Role {
         role: Role,
-        unconfirmed: Micros,
     },
     Protocol(&'s Note),
     PeerRejected,
-    /// The server was removed, installs a snapshot or stops serving, and closes all its client connections.
-    DismissesClients,
     /// A majority has another tree than this server.
     Diverged,
-    LearnerDiverged,
+    /// A majority has another tree than this learner.
+    LearnerDiverged(ServerId),
     /// Trees differ, and no majority decides between them.
     DigestMismatch,
     FilesSetAside,

@@ -440,7 +440,9 @@ impl Learner {
             state,
             sent: stream.map_or(Zxid::ZERO, |stream| stream.sent),
             acked: stream.map_or(Zxid::ZERO, |stream| stream.matched),
-            counted: votes && self.counts() && self.is_synced(),
+            counted: votes
+                && mutant!("amnesiac-listed-as-counted", self.counts(), true)
+                && self.is_synced(),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Shows a host to the oracles, which do not know the `replica` crate.
 
 use super::{Context, Host};
-use replica::{HoldFailure, Notice, Replica};
+use replica::{Notice, Replica};
 use server_metrics::status::EnsembleView;
 use sim_core::internal::{ConnNumber, Micros, Side, SimDisk};
 use sim_oracles::ledger::State;
@@ -68,21 +68,8 @@ impl Server for Host {
         Host::is_active(self)
     }
 
-    fn is_behind(&self, now: Micros) -> bool {
-        let due = self.replica.as_ref().and_then(Replica::next_deadline);
-        due.is_some_and(|due| due <= self.clock.local(now))
-    }
-
-    fn resumed_at(&self) -> Micros {
-        self.resumed_at
-    }
-
     fn clock_rate(&self) -> u64 {
         self.clock.rate
-    }
-
-    fn client_conns(&self) -> impl Iterator<Item = ConnNumber> {
-        self.conns.values().copied()
     }
 }
 
@@ -133,29 +120,11 @@ impl Host {
     ) -> Result<(), Violation> {
         let now = cx.queue.now();
         let observed = match notice {
-            Notice::Role(role) => {
-                let replica = self
-                    .replica
-                    .as_mut()
-                    .expect("only a running server reports");
-                let unconfirmed = self
-                    .clock
-                    .local(now)
-                    .micros_since(replica.hooks().confirmed_at());
-                Observed::Role {
-                    role: *role,
-                    unconfirmed,
-                }
-            }
+            Notice::Role(role) => Observed::Role { role: *role },
             Notice::Note(note) => Observed::Protocol(note),
             Notice::PeerRejected { .. } => Observed::PeerRejected,
-            Notice::Removed
-            | Notice::ConnectionsClosed {
-                why: HoldFailure::Snapshot | HoldFailure::NotServing,
-                ..
-            } => Observed::DismissesClients,
             Notice::Diverged { .. } => Observed::Diverged,
-            Notice::LearnerDiverged { .. } => Observed::LearnerDiverged,
+            Notice::LearnerDiverged { server, .. } => Observed::LearnerDiverged(*server),
             Notice::DigestMismatch { .. } => Observed::DigestMismatch,
             Notice::FilesSetAside { .. } => Observed::FilesSetAside,
             Notice::SnapshotTaken { .. } => Observed::SnapshotTaken,

@@ -6,7 +6,7 @@ use super::Oracles;
 use crate::collections::SortedMap;
 use crate::durability::Durability;
 use crate::observation::{Notice, Observation, Server};
-use crate::quorum_model::{QuorumRule, Servers, bit};
+use crate::quorum_model::{QuorumRule, Servers, bit, index_of, names};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_script::names::server_name;
@@ -107,6 +107,26 @@ impl Oracles {
         }
     }
 
+    /// A leader overrules a learner only with a majority of other servers that may vote.
+    fn check_voters(&self, leader: usize, learner: usize) -> Result<(), Violation> {
+        let others = self.links(leader).countable() & self.divergence.comparing & !bit(learner);
+        let quorums = &self.durability.quorums;
+        Rule::DigestMajority.checked();
+        if quorums
+            .known_in_step(leader)
+            .any(|known| is_majority(quorums.rule(known.current), others))
+        {
+            return Ok(());
+        }
+        let seen = format!(
+            "{} overrules the tree of {}, and only [{}] may vote",
+            server_name(leader),
+            server_name(learner),
+            names(others)
+        );
+        Err(Rule::DigestMajority.violated(seen).server(leader))
+    }
+
     pub fn has_wrong_tree(&self) -> bool {
         self.divergence.wrong != 0
     }
@@ -131,7 +151,7 @@ impl Oracles {
         notice: Notice<'_>,
     ) -> Result<(), Violation> {
         match notice {
-            Notice::Diverged | Notice::LearnerDiverged | Notice::DigestMismatch
+            Notice::Diverged | Notice::LearnerDiverged(_) | Notice::DigestMismatch
                 if !self.has_misapplied() =>
             {
                 let seen = format!("{} reports that digests differ", server_name(server));
@@ -143,6 +163,7 @@ impl Oracles {
                 Rule::DivergenceHealed.checked();
                 self.durability.sets_aside(server);
             }
+            Notice::LearnerDiverged(learner) => self.check_voters(server, index_of(learner))?,
             Notice::FilesSetAside if self.durability.is_member(server) => {
                 let seen = format!(
                     "{} has emptied its log, and its disk lets it vote",

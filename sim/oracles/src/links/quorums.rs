@@ -2,7 +2,7 @@
 //! their promises. Source: `zab.md` §9, §13, §14 and §17.
 
 use super::{Link, Links};
-use crate::quorum_model::{Known, QuorumModel, Servers, bit, names};
+use crate::quorum_model::{Known, QuorumModel, Servers, bit, index_of, names};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::Micros;
@@ -28,6 +28,11 @@ impl Links {
         } else {
             set & !bit(self.server)
         }
+    }
+
+    /// This leader, and the learners that count if the configuration gives them a vote.
+    pub(crate) fn countable(&self) -> Servers {
+        self.with_learners(Link::counts)
     }
 
     /// The commit of the epoch marker establishes the epoch, so this also checks the quorum for NEWLEADER.
@@ -122,6 +127,33 @@ impl Links {
         )
     }
 
+    pub(super) fn check_counted(
+        &self,
+        zab: &Summary,
+        quorums: &QuorumModel,
+    ) -> Result<(), Violation> {
+        if !self.leads() {
+            return Ok(());
+        }
+        let voters = quorums.voters(quorums.known(self.server));
+        let expected = self
+            .with_learners(|link| link.is_open() && link.counts() && voters & bit(link.peer) != 0);
+        let counted = zab.learners.iter().filter(|learner| learner.counted);
+        let counted = counted.fold(bit(self.server), |set, learner| {
+            set | bit(index_of(learner.server))
+        });
+        if counted == expected && expected == self.with_learners(Link::is_open) {
+            return Ok(());
+        }
+        self.require(Rule::CountedLearners, counted == expected, || {
+            format!(
+                "counts [{}] instead of [{}]",
+                names(counted),
+                names(expected)
+            )
+        })
+    }
+
     pub(super) fn check_voter_state(&self, zab: &Summary) -> Result<(), Violation> {
         if self.standing != Some(Standing::Amnesiac) || zab.standing == Standing::Amnesiac {
             return Ok(());
@@ -186,7 +218,7 @@ impl Links {
         )
     }
 
-    /// The server has just become a candidate.
+    /// The server votes, or has just won an election.
     pub(super) fn check_eligibility(
         &self,
         zab: &Summary,
@@ -201,7 +233,7 @@ impl Links {
             .any(|standing| matches!(standing, Some(Standing::Fresh | Standing::Member)));
         self.require(Rule::EligibleLeader, has_weight && has_data, || {
             format!(
-                "tries to lead without {}",
+                "stands for election without {}",
                 if has_data { "a vote" } else { "all its data" }
             )
         })

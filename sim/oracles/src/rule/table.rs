@@ -174,11 +174,14 @@ rules! {
             "a server applies no reconfiguration, and at most one backlog of records, ahead of its disk"
             "every step that applies a record before it is durable";
         EligibleLeader S53 Safety "eligible leader"
-            "only a voter with weight that has all its data tries to lead"
-            "the start of every term";
+            "only a voter with weight that has all its data stands for election or tries to lead"
+            "every step of a server that votes; the start of every term";
         CounterLimit S54 Safety "counter limit"
             "no zxid exceeds the last counter of an epoch"
             "every step of a leader near that counter";
+        CountedLearners S55 Safety "counted learners"
+            "a leader counts exactly the synchronised voters that remember their promises"
+            "every step of a leader with a learner that may not vote; digest majorities and reconfigurations use this list";
     }
     Disks {
         CrashRecovery D1 Safety "crash recovery"
