@@ -94,7 +94,9 @@ pub enum Notice<'s> {
     /// Trees differ, and no majority decides between them.
     DigestMismatch,
     FilesSetAside,
-    SnapshotTaken,
+    SnapshotTaken {
+        has_space_limit: bool,
+    },
     FileCorrupt(&'s File),
 }
 

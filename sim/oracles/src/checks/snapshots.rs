@@ -15,14 +15,12 @@ pub(super) struct Retention {
     /// By server: its last snapshot, and how many it has taken in its present role. A role may start with a leader's
     /// snapshot, which replaces all others.
     taken: Vec<(Option<Zxid>, usize)>,
-    has_small_disks: bool,
 }
 
 impl Retention {
     pub(super) fn new(settings: &Settings) -> Self {
         Retention {
             taken: vec![(None, 0); settings.servers],
-            has_small_disks: settings.disk.volume.bytes.is_some(),
         }
     }
 
@@ -46,13 +44,13 @@ impl Oracles {
         if let Notice::Role { .. } | Notice::FileCorrupt(_) | Notice::FilesSetAside = notice {
             self.retention.reset(server);
         }
+        let Notice::SnapshotTaken { has_space_limit } = notice else {
+            return Ok(());
+        };
         let limit = self.links(server).limits.snapshots_kept;
         let newest = observed.newest_snapshot.map(|id| id.zxid);
         let (last, taken) = &mut self.retention.taken[server];
-        if !matches!(notice, Notice::SnapshotTaken)
-            || *last == newest
-            || observed.zab.phase != zab_core::Phase::Broadcast
-        {
+        if *last == newest || observed.zab.phase != zab_core::Phase::Broadcast {
             return Ok(());
         }
         (*last, *taken) = (newest, *taken + 1);
@@ -60,8 +58,8 @@ impl Oracles {
             self.durability.holding(server).image.snapshot_count(),
             limit.min(*taken),
         );
-        if kept < due && self.retention.has_small_disks {
-            Rule::SnapshotRetention.excused("because this server may have needed the space");
+        if kept < due && has_space_limit {
+            Rule::SnapshotRetention.excused("because this server's volume is small, or was filled");
             return Ok(());
         }
         if !self
