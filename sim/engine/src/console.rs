@@ -19,7 +19,7 @@ pub(crate) fn step(sessions: &[SessionId], cx: &mut Handle<'_>) -> Result<(), Vi
     for replica in ensemble.hosts.iter().filter_map(Host::replica) {
         ensemble
             .oracles
-            .viewed(&replica.ensemble(), replica.role())?;
+            .check_view(&replica.ensemble(), replica.role())?;
     }
     let server = rng.index(ensemble.hosts.len());
     if !ensemble.hosts[server].is_active() {

@@ -32,7 +32,7 @@ impl Ensemble {
     pub(crate) fn new(env: &Environment) -> Self {
         let settings = &env.settings;
         let mut oracles = Oracles::new(settings);
-        (0..settings.marked).for_each(|server| oracles.marked(server));
+        (0..settings.marked).for_each(|server| oracles.on_marked_new(server));
         Ensemble {
             hosts: (0..settings.servers)
                 .map(|server| Host::new(&env.noise, server, settings))
@@ -190,7 +190,8 @@ impl Ensemble {
             for finding in replica.findings() {
                 env.note(&server_name(server), finding.to_string());
             }
-            self.oracles.started(server, &*host, replica.findings())?;
+            self.oracles
+                .check_recovery(server, &*host, replica.findings())?;
         }
         if matches!(step, Step::Dies(crash) if crash.kind == CrashKind::Refusal) {
             env.count("refused to start");
@@ -218,7 +219,7 @@ impl Ensemble {
 
     fn replace_disk(&mut self, server: usize) {
         let servers = self.hosts.len();
-        self.hosts[server].replace_disk(self.oracles.lost(server), servers);
+        self.hosts[server].replace_disk(self.oracles.on_disk_lost(server), servers);
     }
 
     /// Reacts as an operator would to a server that refuses to start.
@@ -245,7 +246,7 @@ impl Ensemble {
 
     /// Exchanges the disks of two stopped servers.
     pub(crate) fn swap_disks(&mut self, one: usize, other: usize, refusal: Option<Refusal>) {
-        self.oracles.exchanged(one, other);
+        self.oracles.on_disks_exchanged(one, other);
         let [one, other] = self
             .hosts
             .get_disjoint_mut([one, other])

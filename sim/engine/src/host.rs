@@ -407,7 +407,7 @@ impl Host {
         let running: Vec<DiskOp> = self
             .lanes
             .iter_mut()
-            .filter_map(|lane| std::mem::take(lane).running?.what_may_be_left())
+            .filter_map(|lane| std::mem::take(lane).running?.partial_op())
             .collect();
         let rng = &mut Rng::new(fate.key, Stream::Crash, 0);
         match fate.kind {

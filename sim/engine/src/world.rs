@@ -239,7 +239,7 @@ impl World {
             }
         }
         self.run_effects()?;
-        self.ensemble.oracles.look_at_disks(&self.ensemble.hosts)?;
+        self.ensemble.oracles.check_disks(&self.ensemble.hosts)?;
         self.flush()?;
         if self.profile == Profile::Recipes {
             self.workload.check_recipes(now, &self.ensemble)?;

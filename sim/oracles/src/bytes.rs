@@ -1,8 +1,8 @@
-//! A reader of the encoding that clients and transactions use; the oracles' own.
+//! The oracles' own reader of binary fields.
 
 use smol_str::SmolStr;
 
-/// Bytes without a valid meaning.
+/// The bytes cannot be parsed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Malformed;
 
@@ -35,7 +35,7 @@ impl<'a> Bytes<'a> {
         self.array().map(i64::from_be_bytes)
     }
 
-    /// A number in as few groups of seven bits as it takes, least significant first.
+    /// An unsigned LEB128 varint.
     pub fn number(&mut self) -> Result<u64, Malformed> {
         let mut number = 0;
         for shift in (0..64).step_by(7) {

@@ -1,5 +1,5 @@
-//! The oracles. After each step of a server they see its applied records and its state, at each commit the disks, and at
-//! the end the whole history.
+//! The engine's entry points to the oracles. It reports each message, disk change and step, and at the end the whole
+//! history.
 
 mod budget;
 mod clients;
@@ -20,19 +20,19 @@ use self::scrubbing::Scrub;
 use self::snapshots::Retention;
 use crate::collections::{SortedMap, SortedSet};
 use crate::durability::{Commit, Durability};
+use crate::election::Votes;
+use crate::leader_confirmation::Confirmations;
 use crate::ledger::Ledger;
 use crate::links::Links;
 use crate::memory::DataLimits;
 use crate::observation::{Notice, Observation, Server};
 use crate::peer_auth::Unauthenticated;
-use crate::peers::Peers;
 use crate::quorum_model::QuorumRule;
+use crate::replication::Peers;
 use crate::rule::Rule;
 use crate::service::Service;
 use crate::sessions::Term;
-use crate::syncs::Confirmations;
 use crate::violation::Violation;
-use crate::votes::Votes;
 use sim_core::internal::{ConnNumber, Micros, SimDisk};
 use sim_script::members::listed;
 use sim_script::names::{server_name, zxid_name};
@@ -42,7 +42,6 @@ use wal::{File, Finding};
 use zab_core::Role;
 use zk_types::{Membership, Record, Standing};
 
-/// All judges.
 #[derive(Clone)]
 pub struct Oracles {
     pub ledger: Ledger,
@@ -103,16 +102,21 @@ impl Oracles {
         }
     }
 
-    /// A server knows these members in force, and these that are proposed.
-    pub fn members(&mut self, server: usize, known: (&Membership, Option<&Membership>)) {
-        if !known.0.is_empty() {
-            self.durability.quorums.learn(server, known);
+    /// A server uses this configuration, and perhaps a pending one.
+    pub fn on_members(
+        &mut self,
+        server: usize,
+        current: &Membership,
+        pending: Option<&Membership>,
+    ) {
+        if !current.is_empty() {
+            self.durability.quorums.learn(server, current, pending);
         }
     }
 
     /// The operator marks the disk of a server as new.
-    pub fn marked(&mut self, server: usize) {
-        self.durability.marked(server);
+    pub fn on_marked_new(&mut self, server: usize) {
+        self.durability.on_marked_new(server);
     }
 
     /// A server is about to start from its disk.
@@ -133,12 +137,12 @@ impl Oracles {
         self.durability.before_start(server, host.disk(), &looks)
     }
 
-    /// A server is told whom to follow.
-    pub fn suggested(&mut self, server: usize) {
-        self.votes.suggested(server);
+    /// The simulator suggests a leader to this server.
+    pub fn on_leader_suggested(&mut self, server: usize) {
+        self.votes.on_leader_suggested(server);
     }
 
-    /// How many epochs somebody led.
+    /// How many epochs were established.
     pub fn epochs(&self) -> usize {
         self.leaders.len()
     }
@@ -149,7 +153,7 @@ impl Oracles {
     }
 
     /// A server logs a notice.
-    pub fn reported(
+    pub fn on_notice(
         &mut self,
         server: usize,
         now: Micros,
@@ -167,32 +171,37 @@ impl Oracles {
         self.starts[server].len()
     }
 
-    /// Something has happened, and may have changed what disks hold for certain.
-    pub fn look_at_disks(&mut self, hosts: &[impl Server]) -> Result<(), Violation> {
+    /// Checks all disks whose durable contents have changed.
+    pub fn check_disks(&mut self, hosts: &[impl Server]) -> Result<(), Violation> {
         for (server, host) in hosts.iter().enumerate() {
-            let judged = self.durability.look_at(server, host.disk());
-            judged.map_err(|violation| self.with_roles(violation))?;
+            let outcome = self.durability.check_disk(server, host.disk());
+            outcome.map_err(|violation| self.with_roles(violation))?;
         }
         Ok(())
     }
 
-    /// A server is about to take a file's name away.
-    pub fn goes(&mut self, server: usize, disk: &SimDisk, file: &File) -> Result<(), Violation> {
-        let judged = self.durability.goes(server, disk, file);
-        judged.map_err(|violation| self.with_roles(violation))
+    /// A server is about to remove or rename a file.
+    pub fn check_removal(
+        &mut self,
+        server: usize,
+        disk: &SimDisk,
+        file: &File,
+    ) -> Result<(), Violation> {
+        let outcome = self.durability.check_removal(server, disk, file);
+        outcome.map_err(|violation| self.with_roles(violation))
     }
 
-    /// What the configuration file of a server lists from now on, if the members ever changed.
+    /// Updates a server's config file to the committed configuration, and returns that. `None` if none was logged.
     pub fn write_file(&mut self, server: usize) -> Option<&Membership> {
         self.durability.quorums.write_file(server)
     }
 
     /// A server has written the members of this version to its config file.
-    pub fn file_written(&mut self, server: usize, version: u64) {
+    pub fn on_file_written(&mut self, server: usize, version: u64) {
         self.durability.quorums.set_file(server, version);
     }
 
-    /// Whether a disk tells its server of another voter.
+    /// Whether a server's disk names another voter.
     pub fn names_another_voter(
         &mut self,
         server: usize,
@@ -202,13 +211,13 @@ impl Oracles {
     }
 
     /// An idle server waits for space.
-    pub fn is_full(&mut self, server: usize, disk: &SimDisk) -> Result<(), Violation> {
-        let judged = self.durability.is_full(server, disk);
-        judged.map_err(|violation| self.with_roles(violation))
+    pub fn check_full_disk(&mut self, server: usize, disk: &SimDisk) -> Result<(), Violation> {
+        let outcome = self.durability.check_full_disk(server, disk);
+        outcome.map_err(|violation| self.with_roles(violation))
     }
 
     /// A server has started.
-    pub fn started(
+    pub fn check_recovery(
         &mut self,
         server: usize,
         host: &impl Server,
@@ -218,7 +227,7 @@ impl Oracles {
             return Ok(());
         };
         self.durability
-            .recovered(server, host.disk(), &observed.zab, findings)?;
+            .check_recovery(server, host.disk(), &observed.zab, findings)?;
         self.import_old_history();
         self.ledger.jumped(server, observed.applied)
     }
@@ -236,7 +245,7 @@ impl Oracles {
     }
 
     /// A server has taken a step.
-    pub fn stepped(
+    pub fn check_step(
         &mut self,
         server: usize,
         now: Micros,
@@ -244,9 +253,9 @@ impl Oracles {
         host: &impl Server,
         applied: &[Record],
     ) -> Result<(), Violation> {
-        let judged = self.step(server, now, host, applied);
+        let outcome = self.step(server, now, host, applied);
         self.end_link_step(server, order);
-        judged.map_err(|violation| self.with_roles(violation))
+        outcome.map_err(|violation| self.with_roles(violation))
     }
 
     fn step(
@@ -269,14 +278,12 @@ impl Oracles {
         let mut fresh = None;
         for record in applied {
             let (zxid, chain) = (record.zxid.0, record.chain.0);
-            self.durability
-                .chains
-                .histories_match(server, zxid, chain)?;
+            self.durability.chains.check_history(server, zxid, chain)?;
             if self.ledger.applied(server, now, record)? {
                 fresh = Some(record.zxid);
             }
         }
-        timers_are_armed(server, &observed)?;
+        check_leader_timer(server, &observed)?;
         let role = observed.zab.role;
         let serves = matches!(role, Role::Leading { .. } | Role::Following { .. });
         if serves && observed.zab.standing == Standing::Member {
@@ -285,17 +292,17 @@ impl Oracles {
         if !applied.is_empty() {
             self.count_digest_check(server);
         }
-        self.divergence.look_at(server, &observed, &self.durability);
+        self.divergence.observe(server, &observed, &self.durability);
         if self.divergence.is_wrong(server) {
             Rule::StateDeterminism.excused("because a fault made this server misapply a write");
         } else {
             self.ledger
-                .states_are_equal(server, observed.applied, observed.state)?;
+                .check_state(server, observed.applied, observed.state)?;
         }
         self.check_apply_ahead(server, &observed.zab, applied)?;
         let applied = observed.applied.0;
         self.durability
-            .stepped(server, disk, &observed.zab, applied)?;
+            .check_step(server, disk, &observed.zab, applied)?;
         self.check_disk_lag(server, &observed.zab)?;
         if is_active {
             self.check_failover(server, &observed.zab, now)?;
@@ -326,10 +333,10 @@ impl Oracles {
         self.commits(server, led.or(was), role, committed)?;
         self.check_links(server, was, &observed.zab)?;
         let committed = self.durability.last_committed();
-        self.peers.observers_learn_commits(server, committed)
+        self.peers.check_observer_stream(server, committed)
     }
 
-    /// A leader commits what it knows to be committed; everybody else was told.
+    /// Only a leader may be the first to know of a commit.
     fn commits(
         &mut self,
         server: usize,
@@ -343,14 +350,14 @@ impl Oracles {
                 epoch: epoch.0,
                 server,
             };
-            self.durability.leaders_abdicate(commit)?;
+            self.durability.check_removed_leader(commit)?;
             return self.durability.committed(commit);
         }
         if committed <= self.durability.last_committed() {
             return Ok(());
         }
         let seen = format!(
-            "{} takes {} for committed, and no leader committed it",
+            "{} regards {} as committed, and no leader committed it",
             server_name(server),
             zxid_name(committed)
         );
@@ -370,7 +377,7 @@ impl Oracles {
         };
         Rule::ElectionSafety.checked();
         match self.leaders.insert(epoch.0, term) {
-            None => self.durability.established(server, epoch.0),
+            None => self.durability.check_established(server, epoch.0),
             Some(before) => {
                 let seen = format!(
                     "{} leads epoch {}, which {} led already",
@@ -386,7 +393,7 @@ impl Oracles {
         }
     }
 
-    /// Adds the roles of the servers concerned to a broken rule.
+    /// Adds the roles of the servers concerned.
     fn with_roles(&self, mut violation: Violation) -> Violation {
         let roles = violation.who.iter().map(|who| {
             let number = who
@@ -407,7 +414,7 @@ impl Oracles {
     }
 }
 
-/// What a server was in between that came to lead, and ceased to, in one step.
+/// The role of a candidate that established its epoch and ended it within one step.
 fn led_meanwhile(was: Option<Role>, role: Role, committed: u64) -> Option<Role> {
     let Some(Role::LeadingPrepare { epoch: Some(epoch) }) = was else {
         return None;
@@ -417,7 +424,7 @@ fn led_meanwhile(was: Option<Role>, role: Role, committed: u64) -> Option<Role> 
 }
 
 /// A leader always has a timer. A server in another role may wait for its disk alone.
-fn timers_are_armed(server: usize, observed: &Observation<'_>) -> Result<(), Violation> {
+fn check_leader_timer(server: usize, observed: &Observation<'_>) -> Result<(), Violation> {
     let leads = matches!(observed.zab.role, Role::Leading { .. });
     if leads {
         Rule::LeaderTimer.checked();
@@ -425,6 +432,6 @@ fn timers_are_armed(server: usize, observed: &Observation<'_>) -> Result<(), Vio
     if !leads || observed.has_deadline {
         return Ok(());
     }
-    let seen = format!("{} waits for nothing", server_name(server));
+    let seen = format!("{} leads without a timer", server_name(server));
     Err(Rule::LeaderTimer.violated(seen).server(server))
 }

@@ -1,7 +1,7 @@
 //! A silent leader is replaced in time, and only if a quorum has lost it. The evidence is what each server has read.
 
 use crate::collections::SortedMap;
-use crate::image::DurableStanding;
+use crate::image::VoterState;
 use crate::peer_frames::{Notification, PeerState};
 use crate::quorum_model::{QuorumRule, Servers, all_agree, bit};
 use crate::rule::Rule;
@@ -11,7 +11,7 @@ use sim_script::names::server_name;
 
 /// The heartbeats of all servers.
 #[derive(Clone, Debug, Default)]
-pub struct Failover {
+pub(crate) struct Failover {
     /// By link: the timeout in its heartbeats, or 0 once that was withdrawn.
     timeouts: SortedMap<ConnNumber, Micros>,
     /// By learner.
@@ -29,15 +29,15 @@ struct Watch {
     silence: Silence,
 }
 
-/// What has happened since a learner last read from its leader.
+/// The events since a learner last read from its leader.
 #[derive(Clone, Debug, Default)]
 struct Silence {
     since: Micros,
     intervals: Intervals,
     has_asked: bool,
-    /// The voters that have said at any time that they lack this leader.
+    /// The members that reported at any time that they lack this leader.
     ever_agreed: Servers,
-    /// The members whose last word, since the learner asked, was that they are looking.
+    /// The members whose latest answer to the learner is that they are looking.
     agreed: Servers,
 }
 
@@ -65,7 +65,7 @@ const ISOLATED_INTERVALS_MAX: u32 = 4;
 
 impl Failover {
     /// A leader or an observer master sends a heartbeat.
-    pub fn heartbeat(&mut self, conn: ConnNumber, from: usize, timeout: Micros) {
+    pub(crate) fn heartbeat(&mut self, conn: ConnNumber, from: usize, timeout: Micros) {
         let known = self.timeouts.entry(conn).or_insert(timeout);
         *known = timeout.min(*known);
         let (announced, isolated) = self.leaders.entry(from).or_default();
@@ -76,7 +76,7 @@ impl Failover {
     }
 
     /// A learner acknowledges NEWLEADER. It reads all earlier heartbeats before it serves.
-    pub fn follows(&mut self, learner: usize, conn: ConnNumber, leader: usize, epoch: u32) {
+    pub(crate) fn follows(&mut self, learner: usize, conn: ConnNumber, leader: usize, epoch: u32) {
         self.watches.remove(&learner);
         if self.timeouts.contains_key(&conn) {
             let silence = Silence::default();
@@ -91,7 +91,7 @@ impl Failover {
     }
 
     /// A server reads bytes from a peer.
-    pub fn heard(&mut self, server: usize, conn: ConnNumber, now: Micros) {
+    pub(crate) fn on_read(&mut self, server: usize, conn: ConnNumber, now: Micros) {
         if let Some(watch) = self.watches.get_mut(&server).filter(|it| it.conn == conn) {
             watch.silence = Silence {
                 since: now,
@@ -101,45 +101,50 @@ impl Failover {
     }
 
     /// A server reads a notification.
-    pub fn notified(&mut self, server: usize, from: usize, said: &Notification) {
+    pub(crate) fn on_notification(
+        &mut self,
+        server: usize,
+        from: usize,
+        notification: &Notification,
+    ) {
         let Some(watch) = self.watches.get_mut(&server) else {
             return;
         };
         let silence = &mut watch.silence;
-        let looks = said.state == PeerState::Looking;
+        let looks = notification.state == PeerState::Looking;
         let leader = u64::try_from(watch.leader + 1).expect("few servers");
-        match said.vote {
+        match notification.vote {
             // A quorum has established a later epoch.
             Some((epoch, _, _)) if !looks && epoch > u64::from(watch.epoch) => {
                 silence.ever_agreed = Servers::MAX;
             }
-            _ if said.standing != DurableStanding::Member => {}
+            _ if notification.standing != VoterState::Member => {}
             Some((_, _, theirs)) if theirs != leader => silence.ever_agreed |= bit(from),
             _ if looks => silence.ever_agreed |= bit(from),
             _ => {}
         }
         silence.agreed &= !bit(from);
-        if silence.has_asked && looks && said.standing == DurableStanding::Member {
+        if silence.has_asked && looks && notification.standing == VoterState::Member {
             silence.agreed |= bit(from);
         }
     }
 
     /// A server rejects a peer, so the notifications that it has read may not count.
-    pub fn rejects(&mut self, server: usize) {
+    pub(crate) fn on_peer_rejected(&mut self, server: usize) {
         if let Some(watch) = self.watches.get_mut(&server) {
             watch.silence.agreed = 0;
         }
     }
 
     /// A follower reports that it asks the others about its leader.
-    pub fn asks(&mut self, server: usize) {
+    pub(crate) fn on_suspicion(&mut self, server: usize) {
         if let Some(watch) = self.watches.get_mut(&server) {
             watch.silence.has_asked = true;
         }
     }
 
     /// A serving learner reports that it leaves its leader because of missed heartbeats.
-    pub fn check_departure(
+    pub(crate) fn check_departure(
         &self,
         server: usize,
         is_member: bool,
@@ -169,7 +174,7 @@ impl Failover {
     }
 
     /// A running learner has taken a step, and still serves.
-    pub fn check_follower(
+    pub(crate) fn check_follower(
         &mut self,
         server: usize,
         is_member: bool,
@@ -204,7 +209,7 @@ impl Failover {
     }
 
     /// A running leader has taken a step. `silent` gives the other servers from which it has read nothing for so long.
-    pub fn check_leader(
+    pub(crate) fn check_leader(
         &mut self,
         leader: usize,
         now: Micros,

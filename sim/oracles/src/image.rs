@@ -1,8 +1,7 @@
-//! What a disk holds for certain, read by the oracles' own reader: the durable bytes, as if the
-//! power went now and nothing unsynced survived.
-//!
-//! It follows the formats that `wal` documents, and trusts nothing but the chain of hashes.
+//! The contents that a disk would have after a power failure in which no unsynced write survives. The reader follows
+//! `docs/formats`, and shares no code with `wal`.
 
+mod detectable;
 mod files;
 #[cfg(test)]
 mod tests;
@@ -12,40 +11,36 @@ use crate::collections::SortedSet;
 use crate::evidence::DurableDisk;
 use files::{
     Manifest, SEGMENT_HEADER_BYTES, SLOT_BYTES, SegmentHeader, frame, manifest_of, promise_of,
-    segment_header, snapshot_mark,
+    segment_header, snapshot_point,
 };
 pub use files::{newest_slot, sealed};
 use std::fmt;
 use wal::{Directory, File};
 
-/// Smallest unit that reaches the platter whole.
-const SECTOR_BYTES: usize = 512;
-
-/// The standing in a server's durable promise.
+/// The voter state in a promise or a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DurableStanding {
+pub enum VoterState {
     Fresh,
     Member,
     Damaged,
     Amnesiac,
 }
 
-impl fmt::Display for DurableStanding {
+impl fmt::Display for VoterState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            DurableStanding::Fresh => "fresh",
-            DurableStanding::Member => "a member",
-            DurableStanding::Damaged => "damaged",
-            DurableStanding::Amnesiac => "amnesiac",
+            VoterState::Fresh => "fresh",
+            VoterState::Member => "a member",
+            VoterState::Damaged => "damaged",
+            VoterState::Amnesiac => "amnesiac",
         })
     }
 }
 
-/// A promise that is durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DurablePromise {
     pub accepted: u32,
-    pub standing: DurableStanding,
+    pub standing: VoterState,
 }
 
 impl fmt::Display for DurablePromise {
@@ -59,16 +54,16 @@ impl fmt::Display for DurablePromise {
 }
 
 /// A zxid and the hash of everything up to it.
-pub type Mark = (u64, u64);
+pub type LogPoint = (u64, u64);
 
 /// The changes of an image since it was last read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Change {
-    /// Records that are neither there any more nor below the base.
-    pub removed: Vec<Mark>,
-    /// Records that were not there.
-    pub added: Vec<Mark>,
-    /// Whether the base is another one.
+    /// Records that were removed, and that the base does not cover.
+    pub removed: Vec<LogPoint>,
+    /// New records.
+    pub added: Vec<LogPoint>,
+    /// Whether the base snapshot changed.
     pub is_rebased: bool,
     /// A snapshot that the log reached back to, and does not any more.
     pub left: Option<u64>,
@@ -78,35 +73,34 @@ pub struct Change {
 #[derive(Clone, Debug, Default)]
 pub struct Image {
     version: Option<u64>,
-    /// How often the disk had been harmed when it was read.
+    /// How many faults had changed the disk when it was read.
     external_changes: u64,
     pub storage_id: Option<u64>,
     pub promise: Option<DurablePromise>,
     manifest_bytes: Vec<u8>,
     manifest: Option<Manifest>,
     /// The newest snapshot, or the beginning.
-    pub base: Mark,
+    pub base: LogPoint,
     /// Every record after the base.
-    pub records: Vec<Mark>,
-    /// Where records stand in the segments.
-    places: Vec<Place>,
+    pub records: Vec<LogPoint>,
+    /// The positions of the records in the segments.
+    positions: Vec<Position>,
     /// The last record that a later record states to be durable.
     proven: u64,
-    /// The last record that one of the log says is committed.
+    /// The highest commit point that a record states.
     committed: u64,
     overclaims: Option<u64>,
-    /// A record that was cut, and stands behind the end of a segment that the log has left.
-    undead: Option<u64>,
-    /// The oldest snapshot, if the log begins behind it.
+    /// A truncated record that remains after the end of a closed segment.
+    stale_record: Option<u64>,
+    /// The oldest snapshot, if the log begins after it.
     unreached: Option<u64>,
-    /// Whether both copies of the promise say the same.
+    /// Whether both copies of the promise are equal.
     pub promise_is_whole: bool,
     tail: Option<Tail>,
 }
 
-/// Where a record stands.
 #[derive(Clone, Copy, Debug)]
-struct Place {
+struct Position {
     zxid: u64,
     generation: u64,
     offset: usize,
@@ -118,7 +112,7 @@ struct Place {
 struct Tail {
     generation: u64,
     offset: usize,
-    last: Mark,
+    last: LogPoint,
 }
 
 impl Image {
@@ -140,18 +134,18 @@ impl Image {
                 ..Change::default()
             });
         };
-        let missing_in = |there: &[Mark], base: Mark, mark: &&Mark| {
-            mark.0 > base.0 && there.binary_search(mark).is_err()
+        let missing_in = |there: &[LogPoint], base: LogPoint, point: &&LogPoint| {
+            point.0 > base.0 && there.binary_search(point).is_err()
         };
         let removed = before.iter();
         let added = self.records.iter();
         Some(Change {
             removed: removed
-                .filter(|mark| missing_in(&self.records, self.base, mark))
+                .filter(|point| missing_in(&self.records, self.base, point))
                 .copied()
                 .collect(),
             added: added
-                .filter(|mark| missing_in(&before, base, mark))
+                .filter(|point| missing_in(&before, base, point))
                 .copied()
                 .collect(),
             is_rebased,
@@ -159,10 +153,10 @@ impl Image {
         })
     }
 
-    /// Reads the disk; gives the records that were known if it had to begin again.
-    fn read(&mut self, disk: &impl DurableDisk) -> Option<Vec<Mark>> {
+    /// Returns the previously known records if the log had to be read from its start.
+    fn read(&mut self, disk: &impl DurableDisk) -> Option<Vec<LogPoint>> {
         let mut before = None;
-        if self.is_of_another_past(disk) {
+        if self.was_changed_by_fault(disk) {
             before = Some(std::mem::take(&mut self.records));
             *self = Image::default();
         }
@@ -211,18 +205,17 @@ impl Image {
         self.version == Some(disk.durable_version())
     }
 
-    /// Whether files of this disk were exchanged as no server does it.
-    pub fn is_of_another_past(&self, disk: &impl DurableDisk) -> bool {
+    /// Whether a fault has changed the disk since it was last read.
+    pub fn was_changed_by_fault(&self, disk: &impl DurableDisk) -> bool {
         self.external_changes != disk.external_changes()
     }
 
-    /// The last record.
     pub fn last(&self) -> u64 {
         self.records.last().map_or(self.base.0, |(zxid, _)| *zxid)
     }
 
     /// The last record with the hash of everything up to it.
-    pub fn last_mark(&self) -> Mark {
+    pub fn last_point(&self) -> LogPoint {
         self.records.last().copied().unwrap_or(self.base)
     }
 
@@ -235,7 +228,7 @@ impl Image {
                 .is_ok()
     }
 
-    /// The record before this one of the log, or the base.
+    /// The record before `zxid`, or the base.
     pub fn before(&self, zxid: u64) -> u64 {
         let index = self.records.partition_point(|(at, _)| *at < zxid);
         if index == 0 {
@@ -279,32 +272,34 @@ impl Image {
         self.overclaims
     }
 
-    /// A record that was cut, and that only its age keeps from coming back.
-    pub fn undead(&self) -> Option<u64> {
-        self.undead
+    /// A truncated record that remains after the end of a closed segment.
+    pub fn stale_record(&self) -> Option<u64> {
+        self.stale_record
     }
 
-    /// A record behind the end of the log that looks as if it were of its present life.
-    pub fn remains(&self, disk: &impl DurableDisk) -> Option<u64> {
+    /// A valid record after the end of the log with the log's current incarnation. A later recovery could accept it.
+    pub fn record_after_end(&self, disk: &impl DurableDisk) -> Option<u64> {
         let (tail, manifest) = (self.tail?, self.manifest.as_ref()?);
         let bytes = disk.durable_file(&segment(tail.generation))?;
         let seed = (self.storage_id?, tail.generation);
-        let places = (tail.offset..bytes.len()).step_by(8);
-        places
+        let positions = (tail.offset..bytes.len()).step_by(8);
+        positions
             .filter_map(|offset| sealed(&bytes[offset..], seed).ok())
             .find(|(_, incarnation, _)| *incarnation == manifest.incarnation)
             .map(|(zxid, ..)| zxid)
     }
 
-    /// The last record of a segment that is of the log, and in no snapshot.
+    /// The last record of a segment, if no snapshot covers it.
     pub fn needs(&self, file: &File) -> Option<u64> {
-        let mut last = self.places.iter().rev();
-        let last = last.find(|place| segment(place.generation) == *file)?.zxid;
+        let mut last = self.positions.iter().rev();
+        let last = last
+            .find(|position| segment(position.generation) == *file)?
+            .zxid;
         (last > self.base.0).then_some(last)
     }
 
-    /// A file that can go: a segment out of use, or a snapshot older than the newest.
-    pub fn spares(&self, disk: &impl DurableDisk) -> Option<File> {
+    /// An obsolete file: a spare segment, or a snapshot older than the newest.
+    pub fn obsolete_file(&self, disk: &impl DurableDisk) -> Option<File> {
         let snapshots = &self.manifest.as_ref()?.snapshots;
         let newest = snapshots
             .last()
@@ -320,68 +315,8 @@ impl Image {
         found.cloned()
     }
 
-    /// A place in a record that a later record states as durable, so that recovery must report its
-    /// loss. `choose(n)` returns a number below `n`.
-    pub fn place_of_proven_record(
-        &self,
-        mut choose: impl FnMut(usize) -> usize,
-    ) -> Option<(File, usize)> {
-        let count = self.proven_places();
-        if count == 0 {
-            return None;
-        }
-        let place = self.places[choose(count)];
-        Some((
-            segment(place.generation),
-            place.offset + choose(place.length),
-        ))
-    }
-
-    /// Whether a place is in a record whose loss would be noticed.
-    pub fn is_in_proven_record(&self, file: &File, offset: usize) -> bool {
-        let proven = self
-            .places
-            .iter()
-            .take_while(|place| place.zxid <= self.proven);
-        let mut here = proven.filter(|place| segment(place.generation) == *file);
-        here.any(|place| (place.offset..place.offset + place.length).contains(&offset))
-    }
-
-    /// Places in sectors with records whose loss would be noticed, and with nothing of the record
-    /// that notices.
-    pub fn proven_sectors(&self) -> Vec<(File, usize)> {
-        let count = self.proven_places();
-        let Some(witness) = self.places.get(count) else {
-            return Vec::new();
-        };
-        let first = witness.offset / SECTOR_BYTES;
-        let is_safe = |place: &&Place| {
-            let last = (place.offset + place.length - 1) / SECTOR_BYTES;
-            place.generation != witness.generation || last < first
-        };
-        let places = self.places[..count].iter().filter(is_safe);
-        places
-            .map(|place| (segment(place.generation), place.offset))
-            .collect()
-    }
-
-    /// The last segment before the segment of the record that would reveal its loss.
-    pub fn proven_segment(&self) -> Option<File> {
-        let count = self.proven_places();
-        let witness = self.places.get(count)?;
-        let place = self.places[..count]
-            .iter()
-            .rfind(|place| place.generation != witness.generation)?;
-        (place.zxid > self.base.0).then(|| segment(place.generation))
-    }
-
-    fn proven_places(&self) -> usize {
-        self.places
-            .partition_point(|place| place.zxid <= self.proven)
-    }
-
     /// The records from the first of the log to the first gap, also where no snapshot leads to them.
-    pub fn first_records(&self, disk: &impl DurableDisk) -> Vec<Mark> {
+    pub fn first_records(&self, disk: &impl DurableDisk) -> Vec<LogPoint> {
         let manifest = self.manifest.as_ref();
         let first =
             manifest.and_then(|manifest| segments(disk, manifest, self.storage_id, 0).next());
@@ -402,8 +337,8 @@ impl Image {
         image.records
     }
 
-    /// The zxid of the newest snapshot that a server can load, or 0. The base is known by its header alone, and may have
-    /// corrupted behind the header.
+    /// The zxid of the newest snapshot that a server can load, or 0. That may not be the base, of which only the header
+    /// is verified.
     pub fn newest_sound_snapshot(&self, disk: &impl DurableDisk, corrupt: &SortedSet<File>) -> u64 {
         let named = self
             .manifest
@@ -417,21 +352,21 @@ impl Image {
     }
 
     /// Whether the disk holds the history up to `mark`; `chain_at` is the true history.
-    pub fn holds(&self, mark: Mark, chain_at: impl Fn(u64) -> Option<u64>) -> bool {
-        if mark.0 <= self.base.0 {
+    pub fn holds(&self, point: LogPoint, chain_at: impl Fn(u64) -> Option<u64>) -> bool {
+        if point.0 <= self.base.0 {
             return chain_at(self.base.0) == Some(self.base.1);
         }
-        self.records.binary_search(&mark).is_ok()
+        self.records.binary_search(&point).is_ok()
     }
 
     fn find_base(&mut self, disk: &impl DurableDisk) {
         self.base = (0, 0);
         self.records.clear();
-        self.places.clear();
+        self.positions.clear();
         self.proven = 0;
         self.committed = 0;
         self.overclaims = None;
-        self.undead = None;
+        self.stale_record = None;
         self.tail = None;
         let Some(manifest) = &self.manifest else {
             return;
@@ -441,10 +376,10 @@ impl Image {
                 continue;
             };
             let whole = u64::try_from(bytes.len()) == Ok(*length);
-            if let (true, Ok(mark)) = (whole, snapshot_mark(bytes))
-                && mark.0 == *zxid
+            if let (true, Ok(point)) = (whole, snapshot_point(bytes))
+                && point.0 == *zxid
             {
-                self.base = mark;
+                self.base = point;
                 break;
             }
         }
@@ -457,7 +392,7 @@ impl Image {
         });
     }
 
-    /// The oldest snapshot, if the log begins behind it. A log without segments begins at the base.
+    /// The oldest snapshot, if the log begins after it. A log without segments begins at the base.
     fn out_of_reach(&self, disk: &impl DurableDisk) -> Option<u64> {
         let manifest = self.manifest.as_ref()?;
         let first = segments(disk, manifest, self.storage_id, 0).next();
@@ -476,27 +411,27 @@ impl Image {
         loop {
             let rest = bytes.get(tail.offset..).unwrap_or_default();
             let seed = (self.storage_id.unwrap_or_default(), tail.generation);
-            if let Ok((mark, said, length)) = frame(rest, tail.last, seed, manifest) {
-                let (durable_upto, committed) = said;
+            if let Ok((point, claims, length)) = frame(rest, tail.last, seed, manifest) {
+                let (durable_upto, committed) = claims;
                 let Tail {
                     generation, offset, ..
                 } = tail;
-                self.places.push(Place {
-                    zxid: mark.0,
+                self.positions.push(Position {
+                    zxid: point.0,
                     generation,
                     offset,
                     length,
                 });
                 self.proven = self.proven.max(durable_upto);
                 self.committed = self.committed.max(committed);
-                if durable_upto >= mark.0 {
-                    self.overclaims = self.overclaims.or(Some(mark.0));
+                if durable_upto >= point.0 {
+                    self.overclaims = self.overclaims.or(Some(point.0));
                 }
                 tail.offset += length;
-                tail.last = mark;
-                if mark.0 > self.base.0 {
-                    self.records.push(mark);
-                } else if mark.0 == self.base.0 && mark.1 != self.base.1 {
+                tail.last = point;
+                if point.0 > self.base.0 {
+                    self.records.push(point);
+                } else if point.0 == self.base.0 && point.1 != self.base.1 {
                     // The records before the base are of another history, so no record follows the base.
                     break;
                 }
@@ -506,8 +441,8 @@ impl Image {
             let next = later.find(|(_, header)| header.previous == tail.last);
             let Some((generation, _)) = next else { break };
             let mut left = (0..rest.len()).step_by(8).map(|at| &rest[at..]);
-            let undead = left.find_map(|left| sealed(left, seed).ok());
-            self.undead = undead.map(|(zxid, ..)| zxid).or(self.undead);
+            let stale_record = left.find_map(|left| sealed(left, seed).ok());
+            self.stale_record = stale_record.map(|(zxid, ..)| zxid).or(self.stale_record);
             tail = Tail {
                 generation,
                 offset: SEGMENT_HEADER_BYTES,
@@ -519,7 +454,7 @@ impl Image {
     }
 }
 
-/// The segments that count from a generation on, oldest first, as their names are sorted.
+/// The live segments from a generation on, oldest first.
 fn segments(
     disk: &impl DurableDisk,
     manifest: &Manifest,

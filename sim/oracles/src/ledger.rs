@@ -1,8 +1,8 @@
 //! The committed records, in order: the records that any server ever applied. The first server that applies a record
 //! defines its contents; the remaining servers must agree.
 
-use crate::chains::{chain_after, follows};
 use crate::collections::SortedMap;
+use crate::log_matching::{chain_after, follows};
 use crate::memory::DataLimits;
 use crate::rule::Rule;
 use crate::violation::Violation;
@@ -10,7 +10,6 @@ use sim_core::internal::Micros;
 use sim_script::names::{server_name, zxid_name};
 use zk_types::{Chain, Record, RecordBody, Zxid};
 
-/// A record that was committed.
 #[derive(Clone, Debug)]
 pub struct Committed {
     pub record: Record,
@@ -38,13 +37,12 @@ pub struct State {
     pub sessions: u64,
 }
 
-/// Everything that was committed.
 #[derive(Clone, Debug, Default)]
 pub struct Ledger {
     entries: Vec<Committed>,
-    /// How many entries stand behind each server's state.
+    /// By server: how many entries it has applied.
     positions: Vec<usize>,
-    /// Where the counters of the root began.
+    /// The initial value of the root's version counters.
     pub root_age: i32,
     /// `None` in a run without a memory limit.
     pub data_limits: Option<DataLimits>,
@@ -121,14 +119,14 @@ impl Ledger {
             .map_or(Zxid::ZERO, |entry| entry.record.zxid)
     }
 
-    /// Where `zxid` stands, if it was committed.
+    /// The index of `zxid`, if it was committed.
     pub fn find(&self, zxid: Zxid) -> Option<usize> {
         self.entries
             .binary_search_by_key(&zxid, |entry| entry.record.zxid)
             .ok()
     }
 
-    /// A server's state is now that of `zxid`, not by applying: it started or took a snapshot.
+    /// A server has loaded the state at `zxid` instead of applying records.
     pub fn jumped(&mut self, server: usize, zxid: Zxid) -> Result<(), Violation> {
         let position = match self.find(zxid) {
             Some(index) => index + 1,
@@ -147,15 +145,14 @@ impl Ledger {
         Ok(())
     }
 
-    /// A server applied a record. Says whether it was the first to.
+    /// Checks a record that a server has applied. Returns whether no server had applied it before.
     pub fn applied(
         &mut self,
         server: usize,
         time: Micros,
         record: &Record,
     ) -> Result<bool, Violation> {
-        // A snapshot from the leader takes a server forward without applying what is in it; the
-        // digests tell whether it was the right one.
+        // A server skips records when it installs a snapshot. The digests show whether the snapshot was correct.
         let position = match self.find(record.zxid) {
             Some(index) if index > self.positions[server] => index,
             None if follows(self.last().0, record.zxid.0) => self.entries.len(),
@@ -215,8 +212,8 @@ impl Ledger {
         Ok(first)
     }
 
-    /// A server's state is this after `zxid`.
-    pub fn states_are_equal(
+    /// Compares a server's state after `zxid` with that of the first server that reached it.
+    pub fn check_state(
         &mut self,
         server: usize,
         zxid: Zxid,

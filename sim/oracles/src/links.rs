@@ -16,7 +16,7 @@ use self::link::{ClosedBy, Link};
 use self::timeouts::Stall;
 use crate::collections::{SortedMap, SortedSet};
 use crate::observation::{Limits, Notice, PeerLink};
-use crate::peer_frames::Said;
+use crate::peer_frames::PeerMessage;
 use crate::quorum_model::{QuorumModel, Servers, bit, index_of};
 use crate::rule::Rule;
 use crate::violation::Violation;
@@ -135,12 +135,12 @@ impl Links {
         let index = self.position(link, peer);
         let link = &mut self.links[index];
         for message in link.read(bytes, self.now) {
-            if let Said::FollowerInfo { .. } = message {
+            if let PeerMessage::FollowerInfo { .. } = message {
                 self.informed |= bit(peer);
-            } else if let Said::Ack { .. } = message {
+            } else if let PeerMessage::Ack { .. } = message {
                 self.locked_out.remove(&peer);
             }
-            self.step.was_readmitted |= message == Said::Readmitted;
+            self.step.was_readmitted |= message == PeerMessage::Readmitted;
             link.record(&message, self.now, 0);
         }
     }
@@ -150,7 +150,7 @@ impl Links {
     pub(crate) fn on_send(
         &mut self,
         link: PeerLink,
-        message: &Said,
+        message: &PeerMessage,
         order: u64,
         quorums: &QuorumModel,
     ) -> Result<(), Violation> {
@@ -160,10 +160,10 @@ impl Links {
         let index = self.position(link, peer);
         let link = &self.links[index];
         match message {
-            Said::Proposal { .. } => self.check_backlog(link)?,
-            Said::Snap { .. } => self.check_transfers(link, quorums)?,
-            Said::Readmitted => self.check_readmission(link, quorums)?,
-            Said::SyncDone { serial } => self.check_sync(link, *serial, quorums)?,
+            PeerMessage::Proposal { .. } => self.check_backlog(link)?,
+            PeerMessage::Snap { .. } => self.check_transfers(link, quorums)?,
+            PeerMessage::Readmitted => self.check_readmission(link, quorums)?,
+            PeerMessage::SyncDone { serial } => self.check_sync(link, *serial, quorums)?,
             _ => {}
         }
         self.links[index].record(message, self.now, order);

@@ -1,5 +1,4 @@
-//! How soon service comes back when faults have ended, stage by stage, in ticks; and what must be
-//! quiet once nobody asks for anything.
+//! Liveness: how soon service returns after the faults end, and how little an idle ensemble does.
 
 use crate::collections;
 use crate::rule::Rule;
@@ -10,9 +9,9 @@ use sim_core::internal::Micros;
 use sim_script::names::server_name;
 use sim_script::settings::Settings;
 
-/// How far service has come back, from the first stage to the last.
+/// The stages of recovery that hold at one moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Seen {
+pub struct Reached {
     /// One server leads.
     pub leader: bool,
     /// Every server leads or follows.
@@ -21,7 +20,7 @@ pub struct Seen {
     pub caught_up: bool,
     /// At least one client has read, written, and seen a watched change.
     pub first_write: bool,
-    /// Every client has, ten times.
+    /// Every client has completed all its rounds of that.
     pub complete: bool,
 }
 
@@ -37,13 +36,13 @@ pub struct Recovery {
     pub caught_up: Option<u64>,
     /// At least one client has read, written, and seen a watched change.
     pub first_write: Option<u64>,
-    /// Every client has, ten times.
+    /// Every client has completed all its rounds of that.
     pub complete: Option<u64>,
 }
 
 impl Recovery {
-    /// Notes what has been reached `passed` after the end of faults.
-    pub fn note(&mut self, seen: Seen, passed: Micros, tick: Micros) {
+    /// Records the stages that are reached for the first time, `passed` after the faults ended.
+    pub fn note(&mut self, seen: Reached, passed: Micros, tick: Micros) {
         let ticks = passed * 1_000 / tick;
         let reach = |stage: &mut Option<u64>, is_reached: bool| {
             if is_reached {
@@ -57,7 +56,6 @@ impl Recovery {
         reach(&mut self.complete, seen.complete);
     }
 
-    /// The stages with their names.
     pub fn stages(&self) -> [(&'static str, Option<u64>); 5] {
         [
             ("leader", self.leader),
@@ -69,30 +67,30 @@ impl Recovery {
     }
 }
 
-/// The recoveries of many worlds.
+/// The recoveries of many runs.
 #[derive(Clone, Debug, Default)]
 pub struct Recoveries {
     stages: [Vec<u64>; 5],
 }
 
-/// Times that many worlds took, sorted, in thousandths of a tick.
+/// Times that many runs took, sorted, in thousandths of a tick.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Distribution(Vec<u64>);
 
 impl Distribution {
-    /// Percentages of worlds, and the time that this share of worlds did not exceed. A share is left out unless there
-    /// are enough worlds to tell its time from the longest time.
+    /// Pairs of a percentile and its time. A percentile is left out if there are too few runs to distinguish it from
+    /// the maximum.
     pub fn percentiles(&self) -> Vec<(usize, u64)> {
-        let is_told = |percent: &usize| self.0.len() * (100 - percent) >= 100;
-        let told = [50, 90, 99].into_iter().filter(is_told);
-        told.map(|percent| {
-            let rank = (self.0.len() * percent).div_ceil(100);
-            (percent, self.0[rank - 1])
-        })
-        .collect()
+        let is_distinct = |percent: &usize| self.0.len() * (100 - percent) >= 100;
+        let distinct = [50, 90, 99].into_iter().filter(is_distinct);
+        distinct
+            .map(|percent| {
+                let rank = (self.0.len() * percent).div_ceil(100);
+                (percent, self.0[rank - 1])
+            })
+            .collect()
     }
 
-    /// The longest time.
     pub fn max(&self) -> u64 {
         self.0.last().copied().unwrap_or_default()
     }
@@ -112,14 +110,13 @@ impl fmt::Display for Distribution {
 }
 
 impl Recoveries {
-    /// Adds one world.
     pub fn add(&mut self, recovery: &Recovery) {
         for (values, (_, value)) in self.stages.iter_mut().zip(recovery.stages()) {
             values.extend(value);
         }
     }
 
-    /// The recovery times of each stage, without stages that no world reached.
+    /// The recovery times of each stage, without stages that no run reached.
     pub fn distributions(&self) -> Vec<(&'static str, Distribution)> {
         let names = Recovery::default().stages().map(|(name, _)| name);
         let stages = names.into_iter().zip(&self.stages);
@@ -210,7 +207,7 @@ mod tests {
     #[test]
     fn a_stage_is_noted_when_it_is_reached_first() {
         let mut recovery = Recovery::default();
-        let mut seen = Seen {
+        let mut seen = Reached {
             leader: true,
             serving: false,
             caught_up: false,
@@ -225,9 +222,9 @@ mod tests {
         assert_eq!(recovery.complete, None);
     }
 
-    fn after(worlds: u64) -> Distribution {
+    fn after(runs: u64) -> Distribution {
         let mut recoveries = Recoveries::default();
-        for leader in 1..=worlds {
+        for leader in 1..=runs {
             recoveries.add(&Recovery {
                 leader: Some(leader * 100),
                 ..Recovery::default()
@@ -237,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn percentiles_are_values_that_occurred_and_there_are_worlds_enough_for_them() {
+    fn percentiles_are_values_that_occurred_in_enough_runs() {
         assert_eq!(
             after(200).percentiles(),
             [(50, 10_000), (90, 18_000), (99, 19_800)]

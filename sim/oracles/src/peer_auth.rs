@@ -1,4 +1,4 @@
-//! Authentication between servers, where it is required. The packets are those of `operations.md` §10.3.
+//! Authentication between servers, where it is required. Source: `docs/formats/peer-wire.md`.
 
 use crate::bytes::Bytes;
 use crate::collections::SortedSet;
@@ -10,8 +10,7 @@ use sim_script::names::server_name;
 /// The first bytes of every packet. As the length of a frame it would be too long.
 pub const MAGIC: [u8; 8] = 0x5F24_3501_3501_EDCC_u64.to_be_bytes();
 
-/// The status of a packet.
-pub const GOES_ON: i32 = 0;
+pub const IN_PROGRESS: i32 = 0;
 pub const SUCCESS: i32 = 1;
 
 pub fn packet(status: i32, token: &[u8]) -> Vec<u8> {
@@ -35,7 +34,7 @@ pub fn check_intrusion(server: usize, sent: &[u8]) -> Result<Option<&[u8]>, Viol
             return Err(Rule::PeerAuthentication.violated(seen).server(server));
         }
         let Ok(token) = bytes.buffer() else { break };
-        first = first.or(token.filter(|_| status == GOES_ON));
+        first = first.or(token.filter(|_| status == IN_PROGRESS));
     }
     Ok(first)
 }

@@ -1,18 +1,17 @@
-//! The messages between servers, read off the wire by a reader that only the oracles use. The reader follows
-//! `docs/formats/peer-wire.md`.
+//! The oracles' own parser of the messages between servers. Source: `docs/formats/peer-wire.md`.
 
 use crate::bytes::{Bytes, Malformed};
-use crate::image::DurableStanding;
+use crate::image::VoterState;
 use crate::peer_auth::MAGIC;
 
 /// The bytes that a server counts for a record in memory, in addition to its body.
 pub(crate) const RECORD_OVERHEAD_BYTES: usize = 96;
 
-/// A frame between two servers, as far as it is judged.
+/// A message between two servers, with the fields that rules need.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Said {
+pub enum PeerMessage {
     FollowerInfo {
-        standing: DurableStanding,
+        standing: VoterState,
     },
     LeaderInfo {
         epoch: u32,
@@ -72,17 +71,16 @@ pub enum Said {
     Other,
 }
 
-/// What a server says in an election.
+/// An election message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Notification {
     /// Epoch, zxid and server of the vote.
     pub vote: Option<(u64, u64, u64)>,
     pub round: u64,
     pub state: PeerState,
-    pub standing: DurableStanding,
+    pub standing: VoterState,
 }
 
-/// The state of a voter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PeerState {
     Looking,
@@ -90,7 +88,7 @@ pub enum PeerState {
     Leading,
 }
 
-/// The bytes of one direction of a link, cut into frames.
+/// Splits one direction of a link into frames.
 #[derive(Clone, Debug, Default)]
 pub struct Reader {
     bytes: Vec<u8>,
@@ -98,7 +96,7 @@ pub struct Reader {
 
 impl Reader {
     /// Takes sent bytes; returns the frames that are complete now.
-    pub fn push(&mut self, bytes: &[u8]) -> Result<Vec<Said>, Malformed> {
+    pub fn push(&mut self, bytes: &[u8]) -> Result<Vec<PeerMessage>, Malformed> {
         let mut held = std::mem::take(&mut self.bytes);
         let mut left = if held.is_empty() {
             bytes
@@ -106,8 +104,8 @@ impl Reader {
             held.extend_from_slice(bytes);
             &held
         };
-        let mut said = Vec::new();
-        left = behind_proofs(left);
+        let mut messages = Vec::new();
+        left = skip_authentication(left);
         loop {
             let mut rest = Bytes(left);
             let Ok(length) = rest.int() else { break };
@@ -115,16 +113,16 @@ impl Reader {
             let Some(payload) = rest.0.get(..length).filter(|_| rest.0.len() >= length + 4) else {
                 break;
             };
-            said.push(read(payload)?);
+            messages.push(read(payload)?);
             left = &left[length + 8..];
         }
         self.bytes = left.to_vec();
-        Ok(said)
+        Ok(messages)
     }
 }
 
-/// What follows the packets by which servers prove who they are; see `operations.md` §10.3.
-fn behind_proofs(mut bytes: &[u8]) -> &[u8] {
+/// Skips the authentication packets at the start of a link.
+fn skip_authentication(mut bytes: &[u8]) -> &[u8] {
     while let Some(packet) = bytes.strip_prefix(&MAGIC) {
         let Some((head, rest)) = packet.split_first_chunk::<8>() else {
             break;
@@ -138,25 +136,25 @@ fn behind_proofs(mut bytes: &[u8]) -> &[u8] {
     bytes
 }
 
-fn read(payload: &[u8]) -> Result<Said, Malformed> {
+fn read(payload: &[u8]) -> Result<PeerMessage, Malformed> {
     let mut bytes = Bytes(payload);
     match bytes.byte()? {
-        1 | 4 | 5 => Ok(Said::Other),
+        1 | 4 | 5 => Ok(PeerMessage::Other),
         2 => message(&mut bytes),
-        3 => notification(&mut bytes).map(Said::Notification),
+        3 => notification(&mut bytes).map(PeerMessage::Notification),
         _ => Err(Malformed),
     }
 }
 
-fn message(bytes: &mut Bytes<'_>) -> Result<Said, Malformed> {
+fn message(bytes: &mut Bytes<'_>) -> Result<PeerMessage, Malformed> {
     Ok(match bytes.number()? {
         0 => {
             epoch(bytes)?;
-            Said::FollowerInfo {
+            PeerMessage::FollowerInfo {
                 standing: standing(bytes)?,
             }
         }
-        1 => Said::LeaderInfo {
+        1 => PeerMessage::LeaderInfo {
             epoch: epoch(bytes)?,
         },
         2 => {
@@ -164,16 +162,16 @@ fn message(bytes: &mut Bytes<'_>) -> Result<Said, Malformed> {
             bytes.number()?;
             bytes.number()?;
             let counted = bytes.byte()? == 1;
-            Said::AckEpoch { segments, counted }
+            PeerMessage::AckEpoch { segments, counted }
         }
-        4 => Said::Trunc {
+        4 => PeerMessage::Trunc {
             to: bytes.number()?,
         },
-        5 => Said::Snap {
+        5 => PeerMessage::Snap {
             zxid: bytes.number()?,
         },
-        6 => Said::SnapWant,
-        8 => Said::SnapDone {
+        6 => PeerMessage::SnapWant,
+        8 => PeerMessage::SnapDone {
             last: outline(bytes)?.last().copied().unwrap_or_default(),
         },
         9 => {
@@ -182,44 +180,44 @@ fn message(bytes: &mut Bytes<'_>) -> Result<Said, Malformed> {
             let kind = bytes.number()?;
             let length = if kind == 0 { 0 } else { bytes.number()? };
             let body = bytes.take(usize::try_from(length).map_err(|_| Malformed)?)?;
-            Said::Proposal {
+            PeerMessage::Proposal {
                 zxid,
                 chain: bytes.number()?,
                 bytes: body.len() + RECORD_OVERHEAD_BYTES,
                 is_config: kind == 2,
             }
         }
-        10 => Said::Ack {
+        10 => PeerMessage::Ack {
             zxid: bytes.number()?,
         },
-        11 => Said::Commit {
+        11 => PeerMessage::Commit {
             zxid: bytes.number()?,
         },
-        12 => Said::NewLeader {
+        12 => PeerMessage::NewLeader {
             epoch: epoch(bytes)?,
             target: bytes.number()?,
         },
-        13 => Said::UpToDate {
+        13 => PeerMessage::UpToDate {
             committed: bytes.number()?,
         },
-        14 => Said::Readmitted,
-        15 => Said::Ping {
+        14 => PeerMessage::Readmitted,
+        15 => PeerMessage::Ping {
             round: bytes.number()?,
             committed: bytes.number()?,
         },
-        16 => Said::Pong {
+        16 => PeerMessage::Pong {
             round: bytes.number()?,
         },
-        17 => Said::Sync {
+        17 => PeerMessage::Sync {
             serial: bytes.number()?,
         },
-        18 => Said::SyncDone {
+        18 => PeerMessage::SyncDone {
             serial: bytes.number()?,
         },
-        20 => Said::Heartbeat {
+        20 => PeerMessage::Heartbeat {
             timeout_ms: bytes.number()?,
         },
-        _ => Said::Other,
+        _ => PeerMessage::Other,
     })
 }
 
@@ -243,12 +241,12 @@ fn notification(bytes: &mut Bytes<'_>) -> Result<Notification, Malformed> {
     })
 }
 
-fn standing(bytes: &mut Bytes<'_>) -> Result<DurableStanding, Malformed> {
+fn standing(bytes: &mut Bytes<'_>) -> Result<VoterState, Malformed> {
     match bytes.number()? {
-        0 => Ok(DurableStanding::Fresh),
-        1 => Ok(DurableStanding::Member),
-        2 => Ok(DurableStanding::Damaged),
-        3 => Ok(DurableStanding::Amnesiac),
+        0 => Ok(VoterState::Fresh),
+        1 => Ok(VoterState::Member),
+        2 => Ok(VoterState::Damaged),
+        3 => Ok(VoterState::Amnesiac),
         _ => Err(Malformed),
     }
 }
@@ -274,9 +272,9 @@ mod tests {
         ];
         let mut reader = Reader::default();
         assert_eq!(reader.push(&frame[..9]), Ok(Vec::new()));
-        let said = Said::Commit {
+        let messages = PeerMessage::Commit {
             zxid: 0x1_0000_0002,
         };
-        assert_eq!(reader.push(&frame[9..]), Ok(vec![said]));
+        assert_eq!(reader.push(&frame[9..]), Ok(vec![messages]));
     }
 }

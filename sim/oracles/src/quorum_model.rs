@@ -1,17 +1,16 @@
-//! Who decides: the members of the configuration files, and those that records name. The oracles count for
-//! themselves and share no rule with the servers.
+//! The oracles' own model of configurations and quorums. A configuration's version is the zxid of the record that
+//! introduced it, or 0 for the initial config files.
 
 use crate::collections::{SortedMap, SortedSet};
-use crate::image::{Image, Mark};
+use crate::image::{Image, LogPoint};
 use sim_script::names::{server_name, zxid_name};
 use std::fmt;
 use zk_types::{Membership, ServerId};
 
-/// Servers, a bit for each.
-pub type Servers = u32;
+/// A set of servers, as a bit mask.
+pub(crate) type Servers = u32;
 
-/// The bit of a server.
-pub fn bit(server: usize) -> Servers {
+pub(crate) fn bit(server: usize) -> Servers {
     1 << server
 }
 
@@ -25,10 +24,10 @@ pub(crate) fn names(set: Servers) -> String {
     servers.map(server_name).collect::<Vec<_>>().join(" ")
 }
 
-/// Which servers are a quorum.
+/// The quorums of one configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct QuorumRule {
-    pub voters: Servers,
+pub(crate) struct QuorumRule {
+    pub(crate) voters: Servers,
     /// Voters and the weights of their votes, by group; one group where a majority decides.
     groups: Vec<Vec<(usize, u32)>>,
 }
@@ -36,14 +35,14 @@ pub struct QuorumRule {
 impl QuorumRule {
     /// A majority of the first servers.
     #[cfg(test)]
-    pub fn majority(voters: usize) -> QuorumRule {
+    pub(crate) fn majority(voters: usize) -> QuorumRule {
         QuorumRule {
             voters: bit(voters) - 1,
             groups: vec![(0..voters).map(|server| (server, 1)).collect()],
         }
     }
 
-    pub fn of(members: &Membership) -> QuorumRule {
+    pub(crate) fn of(members: &Membership) -> QuorumRule {
         let mut groups: SortedMap<Option<u64>, Vec<(usize, u32)>> = SortedMap::new();
         let mut voters = 0;
         for (id, member) in members.voters() {
@@ -58,16 +57,16 @@ impl QuorumRule {
         QuorumRule { voters, groups }
     }
 
-    pub fn votes(&self, server: usize) -> bool {
+    pub(crate) fn votes(&self, server: usize) -> bool {
         self.voters & bit(server) != 0
     }
 
-    pub fn has_weight(&self, server: usize) -> bool {
+    pub(crate) fn has_weight(&self, server: usize) -> bool {
         self.weighted() & bit(server) != 0
     }
 
     /// The voters whose weight is not 0.
-    pub fn weighted(&self) -> Servers {
+    pub(crate) fn weighted(&self) -> Servers {
         self.groups
             .iter()
             .flatten()
@@ -75,7 +74,7 @@ impl QuorumRule {
     }
 
     /// Whether more than half of the weight agrees in more than half of the groups.
-    pub fn is_quorum(&self, set: Servers) -> bool {
+    pub(crate) fn is_quorum(&self, set: Servers) -> bool {
         let agrees = |group: &&Vec<(usize, u32)>| {
             let all: u32 = group.iter().map(|(_, weight)| weight).sum();
             let present = group.iter().filter(|(server, _)| set & bit(*server) != 0);
@@ -85,16 +84,16 @@ impl QuorumRule {
     }
 }
 
-/// The members as a server knows them: the versions of those in force and of those that are proposed.
+/// The versions of a server's current configuration and of its pending one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Known {
-    pub current: u64,
-    pub pending: Option<u64>,
+pub(crate) struct Known {
+    pub(crate) current: u64,
+    pub(crate) pending: Option<u64>,
 }
 
 impl Known {
     /// Without a pending configuration that comes after `zxid`, and so has no say in its commit.
-    pub fn up_to(self, zxid: u64) -> Known {
+    pub(crate) fn up_to(self, zxid: u64) -> Known {
         Known {
             pending: self.pending.filter(|version| *version <= zxid),
             ..self
@@ -111,30 +110,29 @@ impl fmt::Display for Known {
     }
 }
 
-/// All members that records ever named.
+/// Every configuration of a run, and which of them each server uses.
 #[derive(Clone, Debug)]
-pub struct QuorumModel {
-    /// By the record that named them first; 0 for the configuration files.
+pub(crate) struct QuorumModel {
+    /// By version.
     named: SortedMap<u64, QuorumRule>,
-    /// Those whose record is committed.
+    /// The committed versions.
     in_force: SortedSet<u64>,
-    /// What each server knows now.
+    /// By server.
     known: Vec<Known>,
     /// By server: the configurations that it used earlier in its current step.
     known_before: Vec<Vec<Known>>,
-    /// The members of these records, as they were named.
+    /// By version, without version 0.
     members: SortedMap<u64, Membership>,
-    /// By server: the version of the members in its configuration file. The server goes by this file until a record of
-    /// its log names members.
+    /// By server: the version in its config file, which applies until its log has a configuration record.
     files: Vec<u64>,
     /// Whether an operator has run `refound`.
-    pub is_refounded: bool,
+    pub(crate) is_refounded: bool,
     /// The records that name the members of a refounded ensemble. They are in force as soon as they are in a log.
     refoundings: SortedSet<u64>,
 }
 
 impl QuorumModel {
-    pub fn new(servers: usize, listed: QuorumRule) -> QuorumModel {
+    pub(crate) fn new(servers: usize, listed: QuorumRule) -> QuorumModel {
         QuorumModel {
             named: SortedMap::from([(0, listed)]),
             in_force: SortedSet::from([0]),
@@ -147,13 +145,17 @@ impl QuorumModel {
         }
     }
 
-    /// Whether records named members.
-    pub fn has_changed(&self) -> bool {
+    /// Whether any configuration was logged.
+    pub(crate) fn has_changed(&self) -> bool {
         self.named.len() > 1
     }
 
-    /// A server knows these members.
-    pub fn learn(&mut self, server: usize, (current, pending): (&Membership, Option<&Membership>)) {
+    pub(crate) fn learn(
+        &mut self,
+        server: usize,
+        current: &Membership,
+        pending: Option<&Membership>,
+    ) {
         let known = Known {
             current: current.version(),
             pending: pending.map(Membership::version),
@@ -175,49 +177,48 @@ impl QuorumModel {
         }
     }
 
-    /// A server has sent what came of a batch of inputs.
-    pub fn batch_ends(&mut self, server: usize) {
+    /// A server's step has ended.
+    pub(crate) fn end_step(&mut self, server: usize) {
         self.known_before[server].clear();
     }
 
-    /// What the configuration file of a server lists from now on: the members in force, if a record named them.
-    pub fn write_file(&mut self, server: usize) -> Option<&Membership> {
+    /// Updates a server's config file to the committed configuration, and returns that. `None` if none was logged.
+    pub(crate) fn write_file(&mut self, server: usize) -> Option<&Membership> {
         let last = self.in_force.last().copied().unwrap_or_default();
         let members = self.members.get(&last)?;
         self.files[server] = last;
         Some(members)
     }
 
-    /// The config file of a server lists the members of this version from now on.
-    pub fn set_file(&mut self, server: usize, version: u64) {
+    pub(crate) fn set_file(&mut self, server: usize, version: u64) {
         self.files[server] = version;
     }
 
-    /// The rule of the configuration file of a server.
-    pub fn rule_of_file(&self, server: usize) -> &QuorumRule {
+    /// The rule of the config file of a server.
+    pub(crate) fn rule_of_file(&self, server: usize) -> &QuorumRule {
         self.rule(self.files[server])
     }
 
-    pub fn known(&self, server: usize) -> Known {
+    pub(crate) fn known(&self, server: usize) -> Known {
         self.known[server]
     }
 
-    pub fn rule(&self, version: u64) -> &QuorumRule {
+    pub(crate) fn rule(&self, version: u64) -> &QuorumRule {
         &self.named[&version]
     }
 
     /// The rule of the first configuration files.
-    pub fn listed(&self) -> &QuorumRule {
+    pub(crate) fn listed(&self) -> &QuorumRule {
         self.rule(0)
     }
 
-    /// The rules by which a server decides now: one, or two while members change.
-    pub fn rules_of(&self, server: usize) -> Vec<&QuorumRule> {
+    /// The quorum rules that a server uses now: one, or two during a reconfiguration.
+    pub(crate) fn rules_of(&self, server: usize) -> Vec<&QuorumRule> {
         self.rules_known(self.known[server])
     }
 
     /// Every configuration that a server has used in its current step. Its messages leave only when the step ends.
-    pub fn known_in_step(&self, server: usize) -> impl Iterator<Item = Known> {
+    pub(crate) fn known_in_step(&self, server: usize) -> impl Iterator<Item = Known> {
         self.known_before[server]
             .iter()
             .copied()
@@ -225,52 +226,52 @@ impl QuorumModel {
     }
 
     /// Whether this record introduced a configuration, and does not merely repeat one.
-    pub fn is_version(&self, zxid: u64) -> bool {
+    pub(crate) fn is_version(&self, zxid: u64) -> bool {
         self.named.contains_key(&zxid)
     }
 
-    pub fn has_changed_in_step(&self, server: usize) -> bool {
+    pub(crate) fn has_changed_in_step(&self, server: usize) -> bool {
         !self.known_before[server].is_empty()
     }
 
     /// Whether `by` regarded `server` as a voter at any time in its current step.
-    pub fn had_vote(&self, by: usize, server: usize) -> bool {
+    pub(crate) fn had_vote(&self, by: usize, server: usize) -> bool {
         self.known_in_step(by)
             .any(|known| self.voters(known) & bit(server) != 0)
     }
 
     /// Whether `by` regarded `set` as a quorum at any time in its current step.
-    pub fn was_quorum(&self, by: usize, set: Servers) -> bool {
+    pub(crate) fn was_quorum(&self, by: usize, set: Servers) -> bool {
         self.known_in_step(by)
             .any(|known| self.is_quorum(known, set))
     }
 
     /// Whether `set` is a quorum of the current configuration and of the pending one.
-    pub fn is_quorum(&self, known: Known, set: Servers) -> bool {
+    pub(crate) fn is_quorum(&self, known: Known, set: Servers) -> bool {
         let agrees = |version| self.rule(version).is_quorum(set);
         agrees(known.current) && known.pending.is_none_or(agrees)
     }
 
     /// The voters of the current and the pending configuration.
-    pub fn voters(&self, known: Known) -> Servers {
+    pub(crate) fn voters(&self, known: Known) -> Servers {
         self.rule(known.current).voters
             | known.pending.map_or(0, |version| self.rule(version).voters)
     }
 
-    /// The rules by which a server decides that knows these members.
-    pub fn rules_known(&self, known: Known) -> Vec<&QuorumRule> {
+    /// The quorum rules of the current and the pending configuration.
+    pub(crate) fn rules_known(&self, known: Known) -> Vec<&QuorumRule> {
         let Known { current, pending } = known;
         let versions = [Some(current), pending].into_iter().flatten();
         versions.map(|version| self.rule(version)).collect()
     }
 
-    /// The rules in force, with those that may follow. As long as no quorum of the new members would know after a start that
-    /// they are in force, the members before them still decide.
-    pub fn rules_in_play(&self, images: &[Image]) -> Vec<&QuorumRule> {
+    /// The committed configuration and all later ones. The previous one is included until a quorum of the new members
+    /// has the commit on disk.
+    pub(crate) fn possible_rules(&self, images: &[Image]) -> Vec<&QuorumRule> {
         let mut in_force = self.in_force.iter().rev().copied();
         let last = in_force.next().unwrap_or_default();
         let knows = |(server, image): &(usize, &Image)| {
-            let known = self.read_off(*server, image, image.committed());
+            let known = self.derive(*server, image, image.committed());
             known.current >= last
         };
         let known_by = images.iter().enumerate().filter(knows);
@@ -282,8 +283,8 @@ impl QuorumModel {
         self.named.range(first..).map(|(_, rule)| rule).collect()
     }
 
-    /// Records with new members that a log has after `after` and through `upto`.
-    pub fn changes(&self, image: &Image, after: u64, upto: u64) -> Vec<u64> {
+    /// The versions in a log after `after`, up to and including `upto`.
+    pub(crate) fn changes(&self, image: &Image, after: u64, upto: u64) -> Vec<u64> {
         if upto <= after {
             return Vec::new();
         }
@@ -294,21 +295,20 @@ impl QuorumModel {
         versions.filter(|version| image.has(*version)).collect()
     }
 
-    /// Everything through these records is committed.
-    pub fn enforce(&mut self, changes: &[u64]) {
+    /// Marks these versions as committed.
+    pub(crate) fn commit(&mut self, changes: &[u64]) {
         self.in_force.extend(changes.iter().copied());
     }
 
     /// The members in force at a record, and their version.
-    pub fn at(&self, zxid: u64) -> (u64, &QuorumRule) {
+    pub(crate) fn at(&self, zxid: u64) -> (u64, &QuorumRule) {
         let version = self.in_force.range(..=zxid).next_back();
         let version = version.copied().unwrap_or_default();
         (version, self.rule(version))
     }
 
-    /// The members that the log of a server names, where everything through `committed` is known to be committed. If no
-    /// record names members, the result is the list in the server's configuration file.
-    pub fn read_off(&self, server: usize, image: &Image, committed: u64) -> Known {
+    /// The configuration that a server must derive from its log at this commit point, or else from its config file.
+    pub(crate) fn derive(&self, server: usize, image: &Image, committed: u64) -> Known {
         let is_known = |version: &u64| *version <= image.base.0 && self.in_force.contains(version);
         let in_log = |version: &u64| *version > image.base.0 && image.has(*version);
         let versions = self
@@ -331,7 +331,7 @@ impl QuorumModel {
     }
 
     /// The newest members that a snapshot at `base` or one of these records names, or else the configuration files.
-    pub fn newest_named(&self, base: u64, records: &[Mark]) -> &QuorumRule {
+    pub(crate) fn newest_named(&self, base: u64, records: &[LogPoint]) -> &QuorumRule {
         let in_snapshot = |version: &u64| *version <= base && self.in_force.contains(version);
         let in_log = |version: &u64| {
             let found = records.binary_search_by_key(version, |(zxid, _)| *zxid);
@@ -343,13 +343,13 @@ impl QuorumModel {
     }
 
     /// The rules by which a server with this disk would decide.
-    pub fn rules_by(&self, server: usize, image: &Image) -> Vec<&QuorumRule> {
-        self.rules_known(self.read_off(server, image, image.committed()))
+    pub(crate) fn rules_by(&self, server: usize, image: &Image) -> Vec<&QuorumRule> {
+        self.rules_known(self.derive(server, image, image.committed()))
     }
 }
 
-/// Whether a set decides by every one of the rules.
-pub fn all_agree(rules: &[&QuorumRule], set: Servers) -> bool {
+/// Whether `set` is a quorum under every rule.
+pub(crate) fn all_agree(rules: &[&QuorumRule], set: Servers) -> bool {
     rules.iter().all(|rule| rule.is_quorum(set))
 }
 
@@ -378,10 +378,10 @@ mod tests {
         let mut quorums = QuorumModel::new(3, QuorumRule::majority(3));
         let listed = members("server.1=a:1:2\nserver.2=a:3:4\nserver.3=a:5:6");
         let one = members("server.3=a:5:6\nversion=7");
-        quorums.learn(0, (&listed, Some(&one)));
+        quorums.learn(0, &listed, Some(&one));
         let rules = quorums.rules_of(0);
         assert!(all_agree(&rules, 0b101) && !all_agree(&rules, 0b011) && !all_agree(&rules, 0b100));
-        quorums.enforce(&[7]);
+        quorums.commit(&[7]);
         assert_eq!(quorums.at(6).0, 0);
         assert_eq!(quorums.at(9), (7, &QuorumRule::of(&one)));
     }

@@ -1,6 +1,5 @@
-//! Transactions as they stand in records, read by the oracles' own reader.
-//!
-//! Source: `operations.md` §5.2; sixteen bytes of origin stand before the header.
+//! The oracles' own parser of transactions. A record's payload is 16 bytes of origin, then a transaction in Apache's
+//! format.
 
 use crate::acl::Acl;
 use crate::bytes::{Bytes, Malformed};
@@ -10,7 +9,7 @@ use std::rc::Rc;
 /// The contents of a record, for the oracles.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// The server that the request came to.
+    /// The server that received the request.
     pub origin: u64,
     pub session: i64,
     pub cxid: i32,
@@ -26,7 +25,7 @@ impl Entry {
     }
 }
 
-/// What a transaction changes.
+/// The effect of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
     CreateSession {
@@ -49,11 +48,11 @@ pub enum Change {
         acl: Acl,
         version: i32,
     },
-    /// The members of the ensemble are others: `/zookeeper/config` shows them.
+    /// A reconfiguration, which changes `/zookeeper/config`.
     Members {
         data: Rc<[u8]>,
     },
-    /// A node went by itself.
+    /// The leader deleted a container or TTL znode.
     Reap {
         path: SmolStr,
     },
@@ -64,7 +63,6 @@ pub enum Change {
     Error(i32),
 }
 
-/// A creation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Created {
     pub path: SmolStr,
@@ -76,7 +74,7 @@ pub struct Created {
     pub mortality: Mortality,
 }
 
-/// When a node goes by itself.
+/// When the leader deletes a znode without a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum Mortality {
     #[default]
@@ -120,10 +118,10 @@ pub fn members(zxid: u64, body: &[u8]) -> Option<Entry> {
     })
 }
 
-/// Where a client asked for the members: its server, its request, and the time.
+/// The server, the request and the time of a reconfiguration that a client requested.
 const MEMBERS_ORIGIN_BYTES: usize = 24;
 
-/// How many bytes of a payload are the transaction; Apache's logs have a digest behind it.
+/// How many bytes of a payload are the transaction; Apache's logs have a digest after it.
 pub fn length(payload: &[u8]) -> Result<usize, Malformed> {
     let mut bytes = Bytes(payload);
     entry(&mut bytes)?;

@@ -1,4 +1,4 @@
-//! A rule that was broken, with what a reader needs to see why.
+//! A violation of a rule, with the details that explain it.
 
 use crate::collections;
 use crate::rule::Rule;
@@ -6,18 +6,17 @@ use sim_script::names::{client_name, server_name};
 use sim_script::scenario::Verdict;
 use std::cmp::Ordering;
 
-/// A rule that was broken.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
     pub verdict: Verdict,
     pub rule: Rule,
-    /// What was seen instead.
+    /// The behaviour that violates the rule.
     pub seen: String,
     /// The servers and clients concerned, as the story names them: `s1`, `c2`.
     pub who: Vec<String>,
     /// The roles of those servers in the protocol at that time, as far as known.
     pub roles: Vec<&'static str>,
-    /// Which transactions it concerns.
+    /// The transactions concerned.
     pub zxids: Vec<u64>,
 }
 
@@ -88,7 +87,7 @@ mod tests {
     use sim_script::names::zxid_name;
 
     #[test]
-    fn failures_of_one_cause_share_a_signature_whoever_they_hit() {
+    fn failures_of_one_cause_share_a_signature_across_servers() {
         let violation = |server, zxid| {
             Rule::CommitSurvival
                 .violated("seen".to_owned())

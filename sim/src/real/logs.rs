@@ -2,9 +2,9 @@
 
 use super::{LogFile, Target};
 use sim_oracles::bytes::{Bytes, Malformed};
-use sim_oracles::chains::{chain_after, follows};
 use sim_oracles::collections::{SortedMap, SortedSet};
 use sim_oracles::image::{newest_slot, sealed};
+use sim_oracles::log_matching::{chain_after, follows};
 use sim_oracles::rule::Rule;
 use sim_oracles::txn;
 use sim_oracles::violation::Violation;

@@ -62,7 +62,7 @@ impl Ensemble {
         let Some((actual, kind)) = self.hosts[server].disk.reveal_lie() else {
             return Ok(());
         };
-        if self.oracles.leans_on(server, &actual, &self.hosts)? {
+        if self.oracles.relies_on(server, &actual, &self.hosts)? {
             if !env.settings.beyond {
                 env.count("spared by the budget");
                 return Ok(());
@@ -72,12 +72,12 @@ impl Ensemble {
         }
         self.has_lying_disk = true;
         self.hosts[server].disk = actual;
-        self.oracles.harmed(server, false);
+        self.oracles.on_damaged(server, false);
         if matches!(kind, LieKind::PhantomWrite | LieKind::LyingSync) {
             // Holes below a snapshot stay in the log until their segment is removed.
             let files = self.hosts[server].disk.durable_files();
             for (file, _) in files.filter(|(file, _)| file.name.starts_with("log.")) {
-                self.oracles.corrupted(server, file);
+                self.oracles.on_corrupted(server, file);
             }
         }
         env.note("fault", format!("{}: {}", kind.name(), server_name(server)));
@@ -87,7 +87,7 @@ impl Ensemble {
     /// Service has not returned. That is correct only if no quorum has its data.
     pub(crate) fn check_outage(&mut self, env: &mut Environment) -> Result<(), Violation> {
         Rule::JustifiedOutage.checked();
-        if self.leader().is_none() && self.oracles.does_a_quorum_remember(&self.hosts)? {
+        if self.leader().is_none() && self.oracles.has_intact_quorum(&self.hosts)? {
             let seen = "the disks of a quorum are undamaged, and no server leads".to_owned();
             return Err(Rule::JustifiedOutage.violated(seen));
         }

@@ -1,4 +1,4 @@
-//! The lanes of a disk: queues of operations that run in order.
+//! A disk's queues (lanes). The operations of one lane run in order.
 
 use super::{Context, Host, HostEvent, Step, Waiting};
 use crate::event::Event;
@@ -15,13 +15,13 @@ use wal::{DiskOp, DiskTask};
 /// The number of lanes: the log's, and a background lane for each directory.
 pub(crate) const LANES: usize = 3;
 
-/// How often a background lane tries whether there is space.
-const SPACE_AGAIN: Micros = 250_000;
+/// The interval at which an operation that lacks space is retried.
+const SPACE_RETRY: Micros = 250_000;
 
-/// Tries of an idle server before its files are judged.
+/// After this many retries, an idle server must have deleted its obsolete files.
 const IDLE_TRIES_MAX: u32 = 8;
 
-/// Stands for the files that go when a log is cut, whatever their names.
+/// In a planned crash, selects the segments that a truncation removes.
 pub(crate) const CUT: &str = "cut";
 
 /// Chunks of a leader's snapshot that may wait, short chunks included.
@@ -36,11 +36,10 @@ pub(super) struct LaneState {
     pub(super) running: Option<Running>,
     /// Operations that began since the server started.
     begun: u64,
-    /// The room of what was written last, which is handed back as the shells do.
-    room: Vec<u8>,
+    /// The buffer of the last write, which is returned for reuse as in the shells.
+    buffer: Vec<u8>,
 }
 
-/// An operation under way.
 #[derive(Clone, Debug)]
 pub(super) struct Running {
     task: DiskTask,
@@ -48,22 +47,22 @@ pub(super) struct Running {
     last_write: u64,
     since: Micros,
     failure: Option<DiskError>,
-    /// Whether the server was told that the operation waits for space.
-    is_told: bool,
-    /// Tries for lack of space in a row during which the server was idle.
+    /// Whether the server was notified that the operation waits for space.
+    is_reported: bool,
+    /// Consecutive retries during which the server was idle.
     idle_tries: u32,
 }
 
 impl Running {
-    /// The operation, if a death in its middle may leave a part of it.
-    pub(super) fn what_may_be_left(self) -> Option<DiskOp> {
+    /// The operation, if a crash can leave it partly done.
+    pub(super) fn partial_op(self) -> Option<DiskOp> {
         let is_allocation = matches!(self.task.op, DiskOp::Allocate { .. });
         (self.failure.is_none() || is_allocation).then_some(self.task.op)
     }
 }
 
 impl Host {
-    /// The operation under way in a lane is done.
+    /// The operation in progress in a lane is done.
     pub(crate) fn disk_done(
         &mut self,
         lane: usize,
@@ -77,14 +76,14 @@ impl Host {
         let is_unreadable = running.failure.is_some() && running.task.is_scrub();
         if let Some(failure) = running.failure.filter(|_| !is_unreadable) {
             if self.waits_for_space(failure, &running) {
-                self.try_again(lane, running, cx)?;
+                self.retry(lane, running, cx)?;
                 return Ok(Step::Alive);
             }
             let words = format!("cannot {}: {failure}", op_words(&running.task.op));
             cx.notes.add(cx.queue.now(), server_name(self.index), words);
             self.lanes[lane].running = Some(running);
-            let fate = self.fate_of_disk(CrashKind::Disk, cx.settings);
-            return Ok(Step::Dies(fate));
+            let crash = self.fate_of_disk(CrashKind::Disk, cx.settings);
+            return Ok(Step::Dies(crash));
         }
         self.count_inversion(&running);
         let Running {
@@ -96,8 +95,8 @@ impl Host {
         } else {
             self.disk.finish(&task.op, last_write)
         };
-        if let Some(fate) = self.dies_with(lane, &task.op) {
-            return Ok(Step::Dies(fate));
+        if let Some(crash) = self.planned_crash(lane, &task.op) {
+            return Ok(Step::Dies(crash));
         }
         cx.trace_hash.push(
             cx.queue.now(),
@@ -108,14 +107,14 @@ impl Host {
         cx.notes.record(|recorder| {
             recorder.disk_done(self.index, lane, op_words(&task.op), task.id);
         });
-        let room = &mut self.lanes[lane].room;
+        let buffer = &mut self.lanes[lane].buffer;
         if let DiskOp::Write { bytes, .. } = task.op {
-            *room = bytes;
-            room.clear();
+            *buffer = bytes;
+            buffer.clear();
         }
         if let Some(id) = task.id {
             let bytes = if bytes.is_empty() {
-                mem::take(room)
+                mem::take(buffer)
             } else {
                 bytes
             };
@@ -135,15 +134,15 @@ impl Host {
         | DiskOp::Recycle { from: file, .. }
         | DiskOp::Remove { file } = &task.op
         {
-            cx.oracles.goes(self.index, &self.disk, file)?;
+            cx.oracles.check_removal(self.index, &self.disk, file)?;
         }
         let failure = self.disk.begin(&task.op).err();
-        self.copies_are_safe(&task.op)?;
-        let knobs = &cx.settings.disk;
+        self.check_copies(&task.op)?;
+        let settings = &cx.settings.disk;
         let (low, high) = if is_sync(&task.op) {
-            knobs.sync
+            settings.sync
         } else {
-            knobs.other
+            settings.other
         };
         let lane_name = u64::try_from(lane).expect("a few lanes");
         let key = (self.start_name() << 2 | lane_name, self.lanes[lane].begun);
@@ -155,7 +154,7 @@ impl Host {
             last_write: self.disk.last_write(),
             since: now,
             failure,
-            is_told: false,
+            is_reported: false,
             idle_tries: 0,
         });
         let event = Event::Host(self.index, self.process, HostEvent::Disk(lane));
@@ -167,18 +166,18 @@ impl Host {
     fn waits_for_space(&self, failure: DiskError, running: &Running) -> bool {
         let op = &running.task.op;
         let writes = matches!(op, DiskOp::Write { .. } | DiskOp::Allocate { .. });
-        let must_stop = running.is_told && self.out_of_space == Some(op.directory());
+        let must_stop = running.is_reported && self.out_of_space == Some(op.directory());
         failure == DiskError::Full && writes && !must_stop
     }
 
-    fn try_again(
+    fn retry(
         &mut self,
         lane: usize,
         mut running: Running,
         cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
         self.disk.count_if(true, "waited for space");
-        self.wastes_nothing(lane, &mut running, cx)?;
+        self.check_space_reclaimed(lane, &mut running, cx)?;
         let directory = running.task.op.directory();
         let free = self.disk.free_space_while_full(directory);
         let free = if lane == 0 {
@@ -187,19 +186,19 @@ impl Host {
             free
         };
         self.inbox.push_back(Waiting::DiskFull(free));
-        running.is_told = true;
+        running.is_reported = true;
         self.wake(cx);
-        self.clear_up(lane, &running.task.op, cx)?;
+        self.run_removals(lane, &running.task.op, cx)?;
         running.failure = self.disk.begin(&running.task.op).err();
         running.last_write = self.disk.last_write();
         self.lanes[lane].running = Some(running);
         let event = Event::Host(self.index, self.process, HostEvent::Disk(lane));
-        cx.queue.after(SPACE_AGAIN, event);
+        cx.queue.after(SPACE_RETRY, event);
         Ok(())
     }
 
     /// Runs removals that may overtake an operation which waits for space.
-    fn clear_up(
+    fn run_removals(
         &mut self,
         lane: usize,
         stopped: &DiskOp,
@@ -209,7 +208,7 @@ impl Host {
             DiskTask::take_one_that_may_pass(stopped, &mut self.lanes[lane].waiting)
         {
             if let DiskOp::Rename { from: file, .. } | DiskOp::Remove { file } = &task.op {
-                cx.oracles.goes(self.index, &self.disk, file)?;
+                cx.oracles.check_removal(self.index, &self.disk, file)?;
             }
             if self.disk.begin(&task.op).is_err() {
                 self.lanes[lane].waiting.push_front(task);
@@ -226,7 +225,7 @@ impl Host {
     }
 
     /// An idle server must not wait for space while its disk holds obsolete files.
-    fn wastes_nothing(
+    fn check_space_reclaimed(
         &mut self,
         lane: usize,
         running: &mut Running,
@@ -243,7 +242,7 @@ impl Host {
         if running.idle_tries < IDLE_TRIES_MAX || !has_limit || lane == 0 {
             return Ok(());
         }
-        cx.oracles.is_full(self.index, &self.disk)
+        cx.oracles.check_full_disk(self.index, &self.disk)
     }
 
     /// Counts a sync that overtook an earlier sync of another lane.
@@ -260,8 +259,8 @@ impl Host {
         self.disk.count_if(is_inverted, "sync order inverted");
     }
 
-    /// Whether the server is to die after this operation.
-    fn dies_with(&mut self, lane: usize, op: &DiskOp) -> Option<Crash> {
+    /// The crash that is planned after this operation, if any.
+    fn planned_crash(&mut self, lane: usize, op: &DiskOp) -> Option<Crash> {
         let cuts = match op {
             DiskOp::Rename { from: file, .. }
             | DiskOp::Recycle { from: file, .. }
@@ -281,24 +280,23 @@ impl Host {
             | DiskOp::Rename { to: file, .. }
             | DiskOp::Recycle { to: file, .. }
             | DiskOp::Remove { file } => file.name.as_str(),
-            // Every operation is meant where no kind of file is.
+            // These match only a plan without a file prefix.
             DiskOp::SyncDirectory { .. } | DiskOp::Read { .. } => "",
         };
-        let (kind, left, fate) = self.dies_at_file.as_mut()?;
-        let is_meant = if kind == CUT {
+        let (kind, left, crash) = self.dies_at_file.as_mut()?;
+        let is_match = if kind == CUT {
             cuts
         } else {
             name.starts_with(kind.as_str())
         };
-        if !is_meant {
+        if !is_match {
             return None;
         }
         *left -= 1;
-        (*left == 0).then_some(*fate)
+        (*left == 0).then_some(*crash)
     }
 
-    /// A leader's snapshot is taken in no faster than the disk takes it.
-    pub(super) fn staging_is_bounded(&self, task: &DiskTask) -> Result<(), Violation> {
+    pub(super) fn check_staging(&self, task: &DiskTask) -> Result<(), Violation> {
         let is_staged = |task: &&DiskTask| matches!(&task.op, DiskOp::Write { file, .. } if file.name == "staged.tmp");
         if !is_staged(&task) {
             return Ok(());
@@ -316,8 +314,8 @@ impl Host {
         Err(Rule::SnapshotFlowControl.violated(seen).server(self.index))
     }
 
-    /// Of a value that is kept in two copies, one is whole at any time.
-    fn copies_are_safe(&self, op: &DiskOp) -> Result<(), Violation> {
+    /// A crash must not be able to tear both copies of the promise or the manifest.
+    fn check_copies(&self, op: &DiskOp) -> Result<(), Violation> {
         let DiskOp::Write { file, .. } = op else {
             return Ok(());
         };

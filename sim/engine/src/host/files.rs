@@ -142,7 +142,7 @@ impl Host {
                 outcome = Err("the file is read-only");
             }
             FileUpdate::Members { members, .. } => {
-                cx.oracles.file_written(self.index, members.version());
+                cx.oracles.on_file_written(self.index, members.version());
                 self.members = members;
             }
             FileUpdate::AddressHistory(bytes) => self.files.address_history = bytes,

@@ -19,7 +19,7 @@ impl Host {
             return Ok(Step::Alive);
         };
         self.records.end();
-        cx.oracles.suggested(self.index);
+        cx.oracles.on_leader_suggested(self.index);
         let leader = ServerId(u64::try_from(leader + 1).expect("few servers"));
         if let Err(panic) = panics::catch(|| replica.hooks().suggest_leader(local, leader)) {
             let seen = format!("{} panicked: {panic}", server_name(self.index));

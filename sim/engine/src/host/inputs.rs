@@ -1,4 +1,4 @@
-//! What a host tells its replica: bytes, connections, finished disk operations and due timers.
+//! A server's inputs: bytes, connections, completed disk operations and timers.
 
 use super::{Context, Host, Purpose, Step, Waiting, origin};
 use crate::panics;
@@ -13,7 +13,6 @@ use sim_trace::trace::Recorder;
 use wal::FreeSpace;
 
 impl Host {
-    /// Something came from the network.
     pub(crate) fn told(&mut self, told: SocketEvent, cx: &mut Context<'_>) {
         if told.process == self.process && self.replica.is_some() {
             if let SocketIo::Accepted(Port::Election | Port::Quorum) = told.io {
@@ -30,7 +29,7 @@ impl Host {
         self.run(cx)
     }
 
-    /// Takes the waiting inputs and the due timers.
+    /// Handles one batch of waiting inputs, then the due timers.
     pub(crate) fn run(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
         self.run_due = false;
         if !self.is_active() {
@@ -44,8 +43,8 @@ impl Host {
                 break;
             };
             taken += 1;
-            if let Step::Dies(fate) = self.take(waiting, cx)? {
-                return Ok(Step::Dies(fate));
+            if let Step::Dies(crash) = self.take(waiting, cx)? {
+                return Ok(Step::Dies(crash));
             }
         }
         let key = (self.start_name(), self.runs);
@@ -137,8 +136,8 @@ impl Host {
                         self.conns.remove(&id);
                         self.handle(Input::ClientClosed { conn: id }, cx)
                     }
-                    // What is left of a connection that the server closed, and what a peer's
-                    // socket has taken, which nobody asks for.
+                    // Late events of a closed connection, and send progress on peer links, which the server does not
+                    // use.
                     (
                         SocketIo::Accepted(_)
                         | SocketIo::Connected
@@ -172,8 +171,8 @@ impl Host {
                 let port = 1024 + u16::try_from(conn % 60_000).expect("below 60 000");
                 let (conn, ip) = (id, origin.ip);
                 let step = self.handle(Input::ClientConnected { conn, ip, port }, cx)?;
-                let is_told = step == Step::Alive && cx.settings.probes.is_some();
-                return match origin.subject.filter(|_| is_told) {
+                let has_certificates = step == Step::Alive && cx.settings.probes.is_some();
+                return match origin.subject.filter(|_| has_certificates) {
                     Some(subject) => self.handle(Input::ClientCertificate { conn, subject }, cx),
                     None => Ok(step),
                 };

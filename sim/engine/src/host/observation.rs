@@ -103,7 +103,7 @@ impl Host {
             cx.notes
                 .record(|recorder| recorder.applied(self.index, record.zxid.0));
         }
-        cx.oracles.stepped(
+        cx.oracles.check_step(
             self.index,
             cx.queue.now(),
             cx.trace_hash.events(),
@@ -134,6 +134,6 @@ impl Host {
             _ => return Ok(()),
         };
         let state = self.observe().expect("only a running server reports");
-        cx.oracles.reported(self.index, now, &state, observed)
+        cx.oracles.on_notice(self.index, now, &state, observed)
     }
 }

@@ -8,7 +8,7 @@ use replica::{Notice, PeerPort, Reading};
 use sim_core::internal::{ConnNumber, Port, Side};
 use sim_oracles::checks::views::check_evicted;
 use sim_oracles::observation::PeerLink;
-use sim_oracles::peers::Sending;
+use sim_oracles::replication::Sending;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::names::server_name;
@@ -18,7 +18,8 @@ use wal::{Directory, Lane};
 impl Host {
     pub(super) fn effects(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
         if let Some(replica) = &self.replica {
-            cx.oracles.members(self.index, replica.known_members());
+            let (current, pending) = replica.known_members();
+            cx.oracles.on_members(self.index, current, pending);
         }
         loop {
             let Some(replica) = self.replica.as_mut() else {
@@ -35,7 +36,7 @@ impl Host {
             self.records.output(&output);
             if is_crash_point(&output) {
                 match &mut self.dies_after {
-                    Some((0, fate)) => return Ok(Step::Dies(*fate)),
+                    Some((0, crash)) => return Ok(Step::Dies(*crash)),
                     Some((left, _)) => *left -= 1,
                     None => {}
                 }
@@ -111,7 +112,7 @@ impl Host {
                     return Err(Rule::ClosedLink.violated(seen).server(self.index));
                 };
                 self.record_sending(conn, side, &bytes, cx);
-                self.judge_sending(conn, side, &bytes, cx)?;
+                self.check_peer_send(conn, side, &bytes, cx)?;
                 cx.net.send(conn, side, bytes);
             }
             Output::PeerClose { link } => {
@@ -131,7 +132,7 @@ impl Host {
                 };
                 cx.notes
                     .record(|recorder| recorder.disk_asked(self.index, lane));
-                self.staging_is_bounded(&task)?;
+                self.check_staging(&task)?;
                 cx.oracles
                     .check_snapshot_read(self.index, &task, &self.disk)?;
                 self.lanes[lane].waiting.push_back(task);
@@ -176,7 +177,7 @@ impl Host {
         });
     }
 
-    fn judge_sending(
+    fn check_peer_send(
         &self,
         conn: ConnNumber,
         side: Side,
@@ -224,7 +225,7 @@ impl Host {
     }
 }
 
-/// Whether a planned crash can strike just before this output. Scenarios count these outputs, so a new kind of output
+/// Whether a planned crash can happen just before this output. Scenarios count these outputs, so a new kind of output
 /// does not change them.
 #[expect(clippy::wildcard_enum_match_arm, reason = "no new output counts")]
 fn is_crash_point(output: &Output) -> bool {

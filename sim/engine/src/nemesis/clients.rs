@@ -90,7 +90,7 @@ pub(super) fn apply(fault: &Fault, workload: &mut Workload, cx: &mut Handle<'_>)
         Fault::MalformedTraffic { key } => {
             workload
                 .hostile
-                .launch(key, cx.ensemble.oracles.is_founded_for_good(), net)
+                .launch(key, cx.ensemble.oracles.is_bootstrapped(), net)
         }
         _ => unreachable!("no arm applies `{fault}`"),
     }

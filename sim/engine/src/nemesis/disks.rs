@@ -271,7 +271,7 @@ pub(super) fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Vi
             is_stopped
                 && *copy < 2
                 && disk.has_two_copies(file)
-                && oracles.is_sound(server, host)?
+                && oracles.is_intact(server, host)?
         }
         Fault::CorruptCopies { file, .. } => is_stopped && disk.has_two_copies(file),
         // Without an identity file, stray files cannot be told from the remains of lost data.
@@ -285,8 +285,8 @@ pub(super) fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Vi
                 && other.refusal.is_none()
                 && disk.lies().is_none()
                 && other.disk.lies().is_none()
-                && oracles.is_sound(server, host)?
-                && oracles.is_sound(*with, other)?
+                && oracles.is_intact(server, host)?
+                && oracles.is_intact(*with, other)?
         }
         _ => true,
     })
@@ -311,7 +311,7 @@ pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Vio
                 .disk
                 .durable_named(file)
                 .expect("the fault is possible");
-            oracles.corrupted(server, &file);
+            oracles.on_corrupted(server, &file);
             host.disk.flip_bit(&file, *offset, *bit);
             cx.env.count(if is_snapshot(&file.name) {
                 "rot in a snapshot"
@@ -322,7 +322,7 @@ pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Vio
         Fault::MisdirectWrite { file, .. }
         | Fault::MisdirectRead { file, .. }
         | Fault::BreakSector { file, .. } => {
-            oracles.corrupted(
+            oracles.on_corrupted(
                 server,
                 &host
                     .disk
@@ -330,7 +330,7 @@ pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Vio
                     .expect("the fault is possible"),
             );
         }
-        Fault::LoseSegment { .. } => oracles.harmed(server, true),
+        Fault::LoseSegment { .. } => oracles.on_damaged(server, true),
         _ => {}
     }
     if let Some(crash) = fault.crash() {
@@ -384,13 +384,13 @@ fn apply_after_crash(fault: &Fault, server: usize, cx: &mut Handle<'_>) -> HealA
         } => disk.make_unreadable(&disk.durable_named(file)?, offset),
         Fault::TruncateSnapshot { permille, .. } => {
             let file = disk.newest_snapshot()?;
-            oracles.corrupted(server, &file);
+            oracles.on_corrupted(server, &file);
             disk.truncate(&file, permille);
         }
         Fault::LoseSegment { .. } => disk.lose(&oracles.proven_segment(server)?),
         Fault::LosePromise { .. } => {
             disk.lose_copies("promise");
-            oracles.forgot(server);
+            oracles.on_promise_lost(server);
         }
         Fault::CorruptCopy { ref file, copy, .. } => {
             // The crash may have torn the other copy.
@@ -400,7 +400,7 @@ fn apply_after_crash(fault: &Fault, server: usize, cx: &mut Handle<'_>) -> HealA
         }
         Fault::CorruptCopies { ref file, .. } => {
             disk.lose_copies(file);
-            oracles.harmed(server, false);
+            oracles.on_damaged(server, false);
             if file == "identity" {
                 host.refusal = Some(Refusal::Lost);
             }

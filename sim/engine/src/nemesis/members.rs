@@ -51,7 +51,7 @@ pub(super) fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Vi
                 && roles.len() == ensemble.hosts.len()
                 && ensemble
                     .oracles
-                    .may_decide(&members_of(roles), &ensemble.hosts)?
+                    .may_reconfigure_to(&members_of(roles), &ensemble.hosts)?
         }
         Fault::RestateMembers | Fault::ChangePorts { .. } => is_settled && can_reconfigure,
         Fault::MoveAll => (0..ensemble.hosts.len()).all(can_move),

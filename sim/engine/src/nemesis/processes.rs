@@ -219,7 +219,7 @@ pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> HealAfter {
             return Some(duration);
         }
         Fault::SetLimits { limits, .. } => host.set_limits(&limits),
-        Fault::Misapply { .. } => host.misapply_next_write(cx.ensemble.oracles.misapplies(server)),
+        Fault::Misapply { .. } => host.misapply_next_write(cx.ensemble.oracles.on_misapply(server)),
         _ => unreachable!("no arm applies `{fault}`"),
     }
     None

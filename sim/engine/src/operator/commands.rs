@@ -240,7 +240,11 @@ impl Operator {
         }
         // A list without voters is rejected, and needs no fault budget.
         if next.voters().next().is_some() && run.terminal.login() == Login::Super {
-            if !cx.ensemble.oracles.may_decide(&next, &cx.ensemble.hosts)? {
+            if !cx
+                .ensemble
+                .oracles
+                .may_reconfigure_to(&next, &cx.ensemble.hosts)?
+            {
                 let now = Instant::from_micros(cx.env.queue.now());
                 let reason = format!("the fault budget holds back {}", one_line(&next));
                 run.machine.handle(now, Input::Failed(reason));

@@ -83,12 +83,12 @@ impl Operator {
         }
         cx.ensemble.hosts[survivor].disk = disk;
         // The config files of the new ensemble list every server.
-        if let Some(members) = cx.ensemble.oracles.refounded(survivor) {
+        if let Some(members) = cx.ensemble.oracles.on_refound(survivor) {
             let file = with_others(members, cx.ensemble.hosts.len());
             cx.ensemble.hosts[survivor].replace_config_file(file.clone());
             cx.ensemble.reconfigs.refounded(file);
         }
-        cx.ensemble.oracles.look_at_disks(&cx.ensemble.hosts)
+        cx.ensemble.oracles.check_disks(&cx.ensemble.hosts)
     }
 
     fn may_be_sole_survivor(

@@ -191,7 +191,10 @@ impl Operator {
     ) -> Result<bool, Violation> {
         if let Expectation::Valid(base, next) = &raw.expectation {
             if !cx.env.injects_faults()
-                || !cx.ensemble.oracles.may_decide(next, &cx.ensemble.hosts)?
+                || !cx
+                    .ensemble
+                    .oracles
+                    .may_reconfigure_to(next, &cx.ensemble.hosts)?
             {
                 return Ok(false);
             }

@@ -57,7 +57,7 @@ impl Operator {
         cx.env.count("operator: old template");
         let (name, lines) = (server_name(server), sim_oracles::reconfig::one_line(&file));
         note(format!("reinstalls {name} with {lines}"), cx.env);
-        cx.ensemble.oracles.file_written(server, file.version());
+        cx.ensemble.oracles.on_file_written(server, file.version());
         cx.ensemble.hosts[server].replace_config_file(file);
     }
 }

@@ -5,7 +5,7 @@ use crate::host::{Host, context};
 use crate::workload::client::ClientMode;
 use replica::Replica;
 use sim_core::internal::{Micros, SECOND};
-use sim_oracles::liveness::{Activity, Seen};
+use sim_oracles::liveness::{Activity, Reached};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::names::{client_name, server_name};
@@ -111,8 +111,7 @@ impl World {
 
     fn lacks_quorum_of_disks(&mut self) -> Result<bool, Violation> {
         let ensemble = &mut self.ensemble;
-        Ok(ensemble.leader().is_none()
-            && !ensemble.oracles.does_a_quorum_remember(&ensemble.hosts)?)
+        Ok(ensemble.leader().is_none() && !ensemble.oracles.has_intact_quorum(&ensemble.hosts)?)
     }
 
     /// A violation counts only at the deadline, because a snapshot or a status report may still be on its way.
@@ -153,7 +152,7 @@ impl World {
 
     fn record_stages(&mut self, elapsed: Micros, is_healthy: bool) {
         let hosts = &self.ensemble.hosts;
-        let seen = Seen {
+        let seen = Reached {
             leader: count_leaders(hosts) == 1,
             serving: hosts.iter().all(serves),
             caught_up: self

@@ -4,7 +4,7 @@ use crate::ensemble::Ensemble;
 use crate::host::Host;
 use replica::{Metric, MetricValue};
 use sim_core::internal::Micros;
-use sim_oracles::checks::views::views_agree;
+use sim_oracles::checks::views::check_complete_views;
 use sim_oracles::liveness::{Activity, check_no_leaks, check_quiescence};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
@@ -46,7 +46,7 @@ pub(super) fn check(
     }
     let all_share = (0..settings.servers).all(|server| settings.shares_status(server));
     // Figures take seconds to arrive, so only runs with a console wait for them.
-    views_agree(&ensemble.hosts, all_share, settings.is_watched)?;
+    check_complete_views(&ensemble.hosts, all_share, settings.is_watched)?;
     check_data_limit(ensemble, settings)
 }
 

@@ -1,4 +1,4 @@
-//! What of all disks may still be harmed, as far as the oracles know.
+//! The fault budget: which disks may still be damaged, and where, without losing committed data.
 
 use super::Oracles;
 use crate::violation::Violation;
@@ -13,14 +13,14 @@ impl Oracles {
     /// Whether the budget allows another server to lose its data.
     pub fn may_lose(&mut self, server: usize, hosts: &[impl Server]) -> Result<bool, Violation> {
         let lost = self.lost_servers(hosts)? | bit(server);
-        let rules = self.durability.rules_in_play();
+        let rules = self.durability.possible_rules();
         let bears = |rule: &&QuorumRule| rule.is_quorum(rule.voters & !lost);
         Ok(rules.iter().all(|rule| !rule.votes(server)) || rules.iter().all(bears))
     }
 
-    /// Whether enough of these members remember everything. A leader does not know yet who has just lost its
-    /// disk, and an ensemble of others than it needs would wait for ever.
-    pub fn may_decide(
+    /// Whether a quorum of these members has all its data. A leader cannot know of a disk that was just lost, and a
+    /// reconfiguration that depends on it would never commit.
+    pub fn may_reconfigure_to(
         &mut self,
         members: &Membership,
         hosts: &[impl Server],
@@ -29,61 +29,61 @@ impl Oracles {
         Ok(rule.is_quorum(rule.voters & !self.lost_servers(hosts)?))
     }
 
-    /// Servers that do not remember everything.
+    /// The servers that have lost data, or are about to.
     fn lost_servers(&mut self, hosts: &[impl Server]) -> Result<Servers, Violation> {
         for (other, host) in hosts.iter().enumerate() {
-            self.durability.look_at(other, host.disk())?;
+            self.durability.check_disk(other, host.disk())?;
         }
         let is_lost = |other: &usize| {
             !self.durability.is_member(*other)
  || self.durability.is_excused(*other)
-                // Its server has not noticed yet, or the sector is of a segment out of use.
+                // The server has not noticed yet, or the sector belongs to an unused segment.
                 || hosts[*other].disk().is_unreadable()
         };
         let lost = (0..hosts.len()).filter(is_lost);
         Ok(lost.fold(self.divergence.at_risk(), |set, server| set | bit(server)))
     }
 
-    /// Whether the disk of another voter shows an existing ensemble. Without such a disk all voters are new, and would
-    /// found another ensemble, whatever observers remember.
+    /// Whether another voter's disk shows that the ensemble exists. Otherwise all voters are fresh, and would bootstrap
+    /// a second ensemble.
     pub fn is_remembered_without(
         &mut self,
         server: usize,
         hosts: &[impl Server],
     ) -> Result<bool, Violation> {
-        self.look_at_disks(hosts)?;
-        let rules = self.durability.rules_in_play();
+        self.check_disks(hosts)?;
+        let rules = self.durability.possible_rules();
         let votes = |other: &usize| rules.iter().any(|rule| rule.votes(*other));
         let mut others = (0..hosts.len()).filter(|other| *other != server && votes(other));
         Ok(others.any(|other| self.durability.remembers(other)))
     }
 
-    /// A bit of a file of a server flipped.
-    pub fn corrupted(&mut self, server: usize, file: &File) {
+    /// A file was corrupted.
+    pub fn on_corrupted(&mut self, server: usize, file: &File) {
         self.scrubs[server].has_cause = true;
-        self.durability.corrupted(server, file);
+        self.durability.on_corrupted(server, file);
     }
 
-    /// A disk was harmed where no file shows it for long; see [`Durability::harmed`].
-    pub fn harmed(&mut self, server: usize, is_provable: bool) {
+    /// A disk was damaged without leaving a corrupt file. With `is_provable`, recovery must notice any lost record.
+    pub fn on_damaged(&mut self, server: usize, is_provable: bool) {
         self.scrubs[server].has_cause = true;
-        self.durability.harmed(server, is_provable);
+        self.durability.on_damaged(server, is_provable);
     }
 
     /// Two stopped servers have exchanged their disks.
-    pub fn exchanged(&mut self, one: usize, other: usize) {
-        self.durability.exchanged(one, other);
+    pub fn on_disks_exchanged(&mut self, one: usize, other: usize) {
+        self.durability.on_disks_exchanged(one, other);
     }
 
-    /// Whether somebody relies on what a disk holds only by its own word.
-    pub fn leans_on(
+    /// Whether the ensemble relies on data that this disk falsely reported as durable.
+    pub fn relies_on(
         &mut self,
         server: usize,
         truth: &SimDisk,
         hosts: &[impl Server],
     ) -> Result<bool, Violation> {
-        self.look_at_disks(hosts)?;
-        Ok(self.durability.leans_on(server, truth))
+        self.check_disks(hosts)?;
+        Ok(self.durability.relies_on(server, truth))
     }
 
     /// Sectors of a log whose loss would be noticed.
@@ -95,18 +95,18 @@ impl Oracles {
         self.durability.proven_sectors(server, host.disk())
     }
 
-    /// A segment of a log whose loss would be noticed, as of the last look at its disk.
+    /// A segment of a log whose loss would be noticed, as of the last check of its disk.
     pub fn proven_segment(&self, server: usize) -> Option<File> {
         self.durability.proven_segment(server)
     }
 
-    /// Whether a disk is without any damage, and its server remembers everything.
-    pub fn is_sound(&mut self, server: usize, host: &impl Server) -> Result<bool, Violation> {
-        self.durability.is_sound(server, host.disk())
+    /// Whether a disk is undamaged, and its server is a member.
+    pub fn is_intact(&mut self, server: usize, host: &impl Server) -> Result<bool, Violation> {
+        self.durability.is_intact(server, host.disk())
     }
 
-    /// Whether the disks of a quorum are undamaged, and say that their servers remember everything.
-    pub fn does_a_quorum_remember(&mut self, hosts: &[impl Server]) -> Result<bool, Violation> {
+    /// Whether a quorum of running servers has all its data.
+    pub fn has_intact_quorum(&mut self, hosts: &[impl Server]) -> Result<bool, Violation> {
         let down = (0..hosts.len()).filter(|server| hosts[*server].observe().is_none());
         let lost = down.fold(self.lost_servers(hosts)?, |set, server| set | bit(server));
         let rule = self.durability.quorums.listed();
@@ -119,29 +119,29 @@ impl Oracles {
     }
 
     /// A stopped server lost its promise.
-    pub fn forgot(&mut self, server: usize) {
-        self.durability.forgot(server);
+    pub fn on_promise_lost(&mut self, server: usize) {
+        self.durability.on_promise_lost(server);
     }
 
-    /// A server lost its disk. Returns what its configuration file lists with the new disk, if the members ever changed.
-    pub fn lost(&mut self, server: usize) -> Option<&Membership> {
-        self.durability.lost(server);
+    /// A server lost its disk. Returns what its config file lists with the new disk, if the members ever changed.
+    pub fn on_disk_lost(&mut self, server: usize) -> Option<&Membership> {
+        self.durability.on_disk_lost(server);
         self.write_file(server)
     }
 
-    /// A place on a server's disk where rot is told from a torn write.
+    /// Draws a position at which corruption cannot be mistaken for a torn write.
     pub fn corruptible_place(
         &mut self,
         server: usize,
         host: &impl Server,
         rng: &mut Rng,
     ) -> Result<Option<(File, usize)>, Violation> {
-        self.durability.look_at(server, host.disk())?;
+        self.durability.check_disk(server, host.disk())?;
         if rng.percent(60) {
-            let place = self
+            let position = self
                 .durability
                 .corruptible_record(server, |count| rng.index(count));
-            return Ok(place);
+            return Ok(position);
         }
         let files: Vec<(&File, &[u8])> = host
             .disk()
@@ -155,7 +155,7 @@ impl Oracles {
         Ok(Some((file.clone(), rng.index(bytes.len()))))
     }
 
-    /// Whether rot at a place is told from a torn write.
+    /// Whether corruption at this position cannot be mistaken for a torn write.
     pub fn is_corruptible(
         &mut self,
         server: usize,
@@ -164,13 +164,13 @@ impl Oracles {
         offset: usize,
     ) -> Result<bool, Violation> {
         self.durability
-            .is_corruptible(server, host.disk(), (name, offset))
+            .is_corruptible(server, host.disk(), name, offset)
     }
 
-    /// The last record that a disk holds for good, whatever its server says.
+    /// The last durable record, read from the disk itself.
     pub fn durable(&mut self, server: usize, disk: &SimDisk) -> Result<u64, Violation> {
-        self.durability.look_at(server, disk)?;
-        let image = self.durability.holding(server).image;
-        Ok(image.records.last().map_or(image.base.0, |mark| mark.0))
+        self.durability.check_disk(server, disk)?;
+        let image = self.durability.disk(server).image;
+        Ok(image.records.last().map_or(image.base.0, |point| point.0))
     }
 }

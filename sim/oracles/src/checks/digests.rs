@@ -60,7 +60,7 @@ impl Divergence {
         self.armed &= !bit(server);
     }
 
-    pub(super) fn look_at(
+    pub(super) fn observe(
         &mut self,
         server: usize,
         observed: &Observation<'_>,
@@ -75,7 +75,7 @@ impl Divergence {
             self.armed &= !bit(server);
             let holders = self.holders.entry(mark).or_default();
             *holders |= bit(server);
-            let rules = durability.rules_in_play();
+            let rules = durability.possible_rules();
             if rules.iter().any(|rule| rule.voters & !*holders == 0) {
                 self.trusted_copies |= *holders;
             }
@@ -136,7 +136,7 @@ impl Oracles {
     }
 
     /// A server is going to misapply a write. Returns its mark.
-    pub fn misapplies(&mut self, server: usize) -> i64 {
+    pub fn on_misapply(&mut self, server: usize) -> i64 {
         let divergence = &mut self.divergence;
         divergence.misapplied += 1;
         divergence.armed |= bit(server);
@@ -192,7 +192,7 @@ impl Oracles {
             .map(|(_, holders)| *holders)
             .filter(|holders| holders & divergence.trusted_copies != 0)
             .chain(own.map(|_| Servers::MAX));
-        let rules = self.durability.rules_in_play();
+        let rules = self.durability.possible_rules();
         let outvotes = |group: Servers| {
             let group = group & divergence.comparing & !bit(server);
             rules.iter().any(|rule| is_majority(rule, group))

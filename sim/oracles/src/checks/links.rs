@@ -3,7 +3,7 @@
 use super::Oracles;
 use crate::links::Links;
 use crate::observation::{Limits, Notice, PeerLink};
-use crate::peers::Sending;
+use crate::replication::Sending;
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::{Clock, ConnNumber, Micros, Port, Side, SimDisk};
@@ -48,13 +48,13 @@ impl Oracles {
         disk: &SimDisk,
     ) -> Result<(), Violation> {
         let mut check = || {
-            self.durability.look_at(sending.from, disk)?;
+            self.durability.check_disk(sending.from, disk)?;
             let links = self.links[sending.from]
                 .as_mut()
                 .expect(STARTED)
                 .at(sending.time);
             for message in self.peers.parse(sending)? {
-                self.peers.judge(&message, sending, &mut self.durability)?;
+                self.peers.check(&message, sending, &mut self.durability)?;
                 links.on_send(link, &message, order, &self.durability.quorums)?;
             }
             Ok(())
@@ -64,7 +64,7 @@ impl Oracles {
 
     pub fn on_peer_read(&mut self, server: usize, now: Micros, link: PeerLink, bytes: &[u8]) {
         self.links_at(server, now).on_read(link, bytes);
-        self.peers.failover.heard(server, link.conn, now);
+        self.peers.failover.on_read(server, link.conn, now);
         if link.side == Side::Dialler {
             return;
         }
@@ -72,8 +72,10 @@ impl Oracles {
             unauthenticated.read(link.conn, bytes);
         }
         if let (Some(peer), Port::Election) = (link.peer, link.port) {
-            for notification in self.votes.heard(link.conn, peer, server, bytes) {
-                self.peers.failover.notified(server, peer, &notification);
+            for notification in self.votes.on_read(link.conn, peer, server, bytes) {
+                self.peers
+                    .failover
+                    .on_notification(server, peer, &notification);
             }
         }
     }
@@ -104,8 +106,8 @@ impl Oracles {
         let (failover, quorums) = (&mut self.peers.failover, &self.durability.quorums);
         let follows = matches!(self.roles[server], Some(Role::Following { .. }));
         match notice {
-            Notice::PeerRejected => failover.rejects(server),
-            Notice::Protocol(Note::LeaderSilent { .. }) => failover.asks(server),
+            Notice::PeerRejected => failover.on_peer_rejected(server),
+            Notice::Protocol(Note::LeaderSilent { .. }) => failover.on_suspicion(server),
             Notice::Protocol(Note::LeaderAbandoned { .. }) if follows => {
                 let is_member = zab.standing == Standing::Member;
                 failover.check_departure(server, is_member, &quorums.rules_of(server), now)?;
@@ -127,7 +129,7 @@ impl Oracles {
     ) -> Result<(), Violation> {
         let links = self.links[server].as_mut().expect(STARTED);
         self.votes
-            .stepped(was, zab, links, &self.durability.quorums)?;
+            .check_step(was, zab, links, &self.durability.quorums)?;
         links.check_step(zab, &self.durability.quorums)
     }
 
@@ -138,7 +140,7 @@ impl Oracles {
             }
             links.end_step();
         }
-        self.durability.quorums.batch_ends(server);
+        self.durability.quorums.end_step(server);
     }
 
     /// While all servers serve, nothing keeps a damaged or amnesiac one from becoming a member again.

@@ -1,5 +1,5 @@
 //! The oracles of a migration. The old ensemble's history enters the ledger when the first new disk holds it as a
-//! snapshot: from then on the cutover is final, and the other oracles judge one history from its very beginning.
+//! snapshot: from then on the cutover is final, and the other oracles check one history from its very beginning.
 
 use super::Oracles;
 use crate::ledger::State;
@@ -28,7 +28,7 @@ impl Oracles {
         (tree, sessions): (u64, impl Iterator<Item = (i64, i32)>),
         time: Micros,
     ) {
-        // A request that was not its session's to make takes a zxid in Apache, but has no effect to be judged.
+        // Apache gives a zxid to the request of a moved or expired session, although it has no effect.
         let body = if let Txn::Error(ErrorCode::SessionMoved | ErrorCode::SessionExpired) = txn {
             RecordBody::Marker
         } else {
@@ -118,10 +118,10 @@ impl Oracles {
         if !self.migrates {
             return Ok(false);
         }
-        self.durability.look_at(server, disk)?;
+        self.durability.check_disk(server, disk)?;
         self.import_old_history();
         if observed.zab.committed != Zxid::ZERO || !observed.is_migrating {
-            return shows_no_old_members(server, observed).map(|()| false);
+            return check_no_old_members(server, observed).map(|()| false);
         }
         let zxid = observed.applied;
         let found = self
@@ -143,7 +143,7 @@ impl Oracles {
 }
 
 /// Clients that follow `/zookeeper/config` would return to the old servers.
-fn shows_no_old_members(server: usize, observed: &Observation<'_>) -> Result<(), Violation> {
+fn check_no_old_members(server: usize, observed: &Observation<'_>) -> Result<(), Violation> {
     let config = observed.tree.get_data(CONFIG, &[]).ok();
     let config = config.and_then(|(data, _)| data);
     Rule::NoOldMembers.checked();

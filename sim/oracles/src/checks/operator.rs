@@ -1,4 +1,4 @@
-//! What the oracles know about the disks, for the operator.
+//! The state of the disks, as the simulated operator needs it.
 
 use super::Oracles;
 use crate::checks::views::check_view;
@@ -9,8 +9,8 @@ use zab_core::Role;
 use zk_types::Membership;
 
 impl Oracles {
-    /// Somebody asks a server about the ensemble.
-    pub fn viewed(&mut self, view: &EnsembleView, role: Role) -> Result<(), Violation> {
+    /// Checks the ensemble as one server's console shows it.
+    pub fn check_view(&mut self, view: &EnsembleView, role: Role) -> Result<(), Violation> {
         check_view(view, role, &self.leaders)
     }
 
@@ -20,24 +20,24 @@ impl Oracles {
         server: usize,
         hosts: &[impl Server],
     ) -> Result<bool, Violation> {
-        self.look_at_disks(hosts)?;
+        self.check_disks(hosts)?;
         let disks = &self.durability;
         Ok(disks.has_forgotten(server) || disks.remembers(server) && !disks.is_member(server))
     }
 
-    /// Whether a running voter has every committed record on a sound disk, and no reconfiguration is under way.
+    /// Whether a running voter has every committed record on a sound disk, and no reconfiguration is in progress.
     pub fn may_survive_alone(
         &mut self,
         server: usize,
         hosts: &[impl Server],
     ) -> Result<bool, Violation> {
-        self.look_at_disks(hosts)?;
+        self.check_disks(hosts)?;
         let Some(observed) = hosts[server].observe() else {
             return Ok(false);
         };
-        let votes = matches!(self.durability.rules_in_play()[..], [rule] if rule.votes(server));
+        let votes = matches!(self.durability.possible_rules()[..], [rule] if rule.votes(server));
         let has_everything = observed.applied.0 >= self.durability.last_committed();
-        Ok(votes && has_everything && self.is_sound(server, &hosts[server])?)
+        Ok(votes && has_everything && self.is_intact(server, &hosts[server])?)
     }
 
     /// Whether a fault has damaged what a server reads from its disk.
@@ -45,13 +45,13 @@ impl Oracles {
         self.durability.is_corrupt(server)
     }
 
-    /// Whether the ensemble has bootstrapped, and has not been told to do so again.
-    pub fn is_founded_for_good(&self) -> bool {
+    /// Whether the ensemble has bootstrapped, and `refound` has not run.
+    pub fn is_bootstrapped(&self) -> bool {
         !self.ledger.entries().is_empty() && !self.durability.quorums.is_refounded
     }
 
     /// This server's data starts a new ensemble. Returns what its config file lists, if the members ever changed.
-    pub fn refounded(&mut self, server: usize) -> Option<&Membership> {
+    pub fn on_refound(&mut self, server: usize) -> Option<&Membership> {
         self.durability.quorums.is_refounded = true;
         self.write_file(server)
     }

@@ -1,4 +1,4 @@
-//! The scrub blames only corrupt files, keeps them from learners, and makes up for them.
+//! The scrub reports only corrupt files, sends them to no learner, and replaces them with a new snapshot.
 
 use super::Oracles;
 use crate::durability::DAMAGED;
@@ -12,7 +12,6 @@ use wal::{DiskOp, DiskTask, File};
 use xxhash_rust::xxh3::xxh3_64;
 use zk_types::SnapshotId;
 
-/// One server's scrub.
 #[derive(Clone, Default)]
 pub(super) struct Scrub {
     /// Whether a file of its disk was ever corrupted, or could not be read.
@@ -64,7 +63,7 @@ impl Oracles {
         Ok(())
     }
 
-    /// A server asks its disk for something.
+    /// Checks a disk operation that a server requests.
     pub fn check_snapshot_read(
         &self,
         server: usize,

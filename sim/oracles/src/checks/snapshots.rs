@@ -55,7 +55,7 @@ impl Oracles {
         }
         (*last, *taken) = (newest, *taken + 1);
         let (kept, due) = (
-            self.durability.holding(server).image.snapshot_count(),
+            self.durability.disk(server).image.snapshot_count(),
             limit.min(*taken),
         );
         if kept < due && has_space_limit {
@@ -64,7 +64,7 @@ impl Oracles {
         }
         if !self
             .durability
-            .holding(server)
+            .disk(server)
             .can_verify(Rule::SnapshotRetention)
             || (due..=limit).contains(&kept)
         {
@@ -107,7 +107,7 @@ impl Oracles {
         if self.ledger.entries().len() > interval {
             Rule::SnapshotInterval.checked();
         }
-        let records = self.durability.holding(server).image.records.len();
+        let records = self.durability.disk(server).image.records.len();
         if records <= interval {
             return Ok(());
         }

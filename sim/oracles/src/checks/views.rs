@@ -1,4 +1,4 @@
-//! What servers tell operators about the ensemble and its load.
+//! The console: each server's view of the ensemble, and evictions.
 
 use crate::collections::SortedMap;
 use crate::observation::Server;
@@ -46,7 +46,7 @@ pub fn check_view(
 }
 
 /// In a healthy and idle ensemble, every view is right. It is also complete if all servers share their status.
-pub fn views_agree(
+pub fn check_complete_views(
     hosts: &[impl Server],
     all_share: bool,
     with_figures: bool,

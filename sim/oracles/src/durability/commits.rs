@@ -2,7 +2,7 @@
 
 use super::Durability;
 use crate::collections::SortedMap;
-use crate::image::{DurableStanding, Mark};
+use crate::image::{LogPoint, VoterState};
 use crate::quorum_model::{QuorumRule, Servers, all_agree, bit, names};
 use crate::rule::Rule;
 use crate::violation::Violation;
@@ -10,47 +10,44 @@ use sim_script::names::{server_name, zxid_name};
 use zab_core::Summary;
 use zk_types::{Standing, Zxid};
 
-/// What was committed so far.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Commits {
     /// The last record that any server committed.
-    last: Mark,
+    last: LogPoint,
     /// By epoch: the last record committed by the leader.
-    by_epoch: SortedMap<u32, Mark>,
+    by_epoch: SortedMap<u32, LogPoint>,
     /// By epoch: how far the leader had committed after its last step.
     by_last_step: SortedMap<u32, u64>,
-    /// By leader: the marker of its epoch, and the record that must be before the marker; kept until the leader's disk
-    /// shows the marker.
-    owed: SortedMap<usize, (u64, Mark)>,
+    /// By leader: its epoch marker, and the committed record that must precede it. Checked once the marker is durable.
+    unchecked_leaders: SortedMap<usize, (u64, LogPoint)>,
     /// The cutover of a migration that the old ensemble has committed, and has not aborted.
     cutover: Option<u64>,
     /// The same, once a disk has a snapshot of it.
-    imported: Option<Mark>,
+    imported: Option<LogPoint>,
 }
 
-/// Where a commit was seen first.
+/// A commit point, from a leader's state or from a message.
 #[derive(Clone, Copy, Debug)]
-pub struct Commit {
-    pub zxid: u64,
+pub(crate) struct Commit {
+    pub(crate) zxid: u64,
     /// The epoch whose leader committed.
-    pub epoch: u32,
-    /// Who shows it.
-    pub server: usize,
+    pub(crate) epoch: u32,
+    /// The server that reports it.
+    pub(crate) server: usize,
 }
 
 impl Durability {
-    /// The last record that any server committed.
-    pub fn last_committed(&self) -> u64 {
+    pub(crate) fn last_committed(&self) -> u64 {
         self.commits.last.0
     }
 
     /// The old ensemble of a migration has committed a cutover, or with `None` has aborted it.
-    pub fn expect_cutover(&mut self, zxid: Option<u64>) {
+    pub(crate) fn expect_cutover(&mut self, zxid: Option<u64>) {
         self.commits.cutover = zxid;
     }
 
     /// The cutover that the new history starts from.
-    pub fn imported(&self) -> Option<Mark> {
+    pub(crate) fn imported(&self) -> Option<LogPoint> {
         self.commits.imported
     }
 
@@ -67,22 +64,21 @@ impl Durability {
         }
         (self.commits.imported, self.commits.last) = (Some(base), base);
         self.commits.by_epoch.insert(Zxid(base.0).epoch().0, base);
-        self.chains.histories_match(server, base.0, base.1)
+        self.chains.check_history(server, base.0, base.1)
     }
 
     /// The last record that leaders of epochs before `epoch` committed.
-    pub fn committed_before(&self, epoch: u32) -> u64 {
+    pub(crate) fn committed_before(&self, epoch: u32) -> u64 {
         self.before(epoch).0
     }
 
-    fn before(&self, epoch: u32) -> Mark {
+    fn before(&self, epoch: u32) -> LogPoint {
         let earlier = self.commits.by_epoch.range(..epoch);
-        earlier.map(|(_, mark)| *mark).max().unwrap_or_default()
+        earlier.map(|(_, point)| *point).max().unwrap_or_default()
     }
 
-    /// Everything through a record is committed, as somebody shows. At the first sign of that it
-    /// is durable on a quorum, and survives.
-    pub fn committed(&mut self, commit: Commit) -> Result<(), Violation> {
+    /// Checks a commit when it is first seen: it must be durable on a quorum, and survive any election.
+    pub(crate) fn committed(&mut self, commit: Commit) -> Result<(), Violation> {
         let Commit {
             zxid,
             epoch,
@@ -95,32 +91,32 @@ impl Durability {
         Rule::Integrity.checked();
         let Some(chain) = self.chains.get(zxid) else {
             let seen = format!(
-                "{} shows {} committed, which nobody proposed",
+                "{} commits {}, which was never proposed",
                 server_name(server),
                 zxid_name(zxid)
             );
             return Err(Rule::Integrity.violated(seen).server(server).at(zxid));
         };
-        let mark = (zxid, chain);
-        self.commits.by_epoch.insert(epoch, mark);
+        let point = (zxid, chain);
+        self.commits.by_epoch.insert(epoch, point);
         if known.is_none_or(|known| known.0 >> 32 < u64::from(epoch)) {
-            self.markers_commit_first(server, epoch, zxid)?;
+            self.check_marker_first(server, epoch, zxid)?;
         }
         if zxid <= self.commits.last.0 {
             return Ok(());
         }
         let before = self.commits.last.0;
-        self.commits.last = mark;
-        self.members_decide(before, mark)?;
+        self.commits.last = point;
+        self.check_commit_quorums(before, point)?;
         if !self.quorums.at(zxid).1.votes(server) {
             Rule::RemovedLeader.checked();
         }
-        self.survives()
+        self.check_survival()
     }
 
-    /// A leader that is no voter any more commits nothing after the step that says so. Within that step, the old and
-    /// the new quorum may commit later records together with the reconfiguration.
-    pub fn leaders_abdicate(&mut self, commit: Commit) -> Result<(), Violation> {
+    /// A leader commits nothing after the step in which it loses its vote. Within that step, later records may commit
+    /// together with the reconfiguration.
+    pub(crate) fn check_removed_leader(&mut self, commit: Commit) -> Result<(), Violation> {
         let Commit { zxid, server, .. } = commit;
         let before = self.commits.by_last_step.insert(commit.epoch, zxid);
         let Some(before) = before.filter(|before| *before < zxid) else {
@@ -143,40 +139,36 @@ impl Durability {
             .at(version))
     }
 
-    /// Records are committed through `mark`: each one with new members by a quorum of the old ones and one
-    /// of the new ones, those behind it by the new ones.
-    fn members_decide(&mut self, before: u64, mark: Mark) -> Result<(), Violation> {
+    /// Each reconfiguration up to `mark` needs a quorum of the old and of the new members. Later records need only the
+    /// new.
+    fn check_commit_quorums(&mut self, before: u64, point: LogPoint) -> Result<(), Violation> {
         let holder = self
             .images
             .iter()
             .zip(0..)
-            .find(|(_, server)| self.holds(*server, mark));
-        let changes = holder.map(|(image, _)| self.quorums.changes(image, before, mark.0));
+            .find(|(_, server)| self.holds(*server, point));
+        let changes = holder.map(|(image, _)| self.quorums.changes(image, before, point.0));
         for version in changes.unwrap_or_default() {
             let chain = self.chains.get(version).unwrap_or_default();
             let (_, old) = self.quorums.at(version);
-            self.commits_are_durable((version, chain), &[old, self.quorums.rule(version)])?;
-            self.quorums.enforce(&[version]);
+            self.check_durable((version, chain), &[old, self.quorums.rule(version)])?;
+            self.quorums.commit(&[version]);
         }
-        let (version, rule) = self.quorums.at(mark.0);
-        if version == mark.0 {
+        let (version, rule) = self.quorums.at(point.0);
+        if version == point.0 {
             return Ok(());
         }
-        self.commits_are_durable(mark, &[rule])
+        self.check_durable(point, &[rule])
     }
 
-    /// A server knows the members that its log names, and no log names two lists that may not be committed.
-    pub(super) fn members_are_those_of_the_log(
-        &self,
-        server: usize,
-        now: &Summary,
-    ) -> Result<(), Violation> {
-        if !self.quorums.has_changed() || !now.settled || now.standing == Standing::Fresh {
+    /// A server uses the members in its log, and the log has at most one uncommitted reconfiguration.
+    pub(super) fn check_membership(&self, server: usize, zab: &Summary) -> Result<(), Violation> {
+        if !self.quorums.has_changed() || !zab.settled || zab.standing == Standing::Fresh {
             return Ok(());
         }
         let (known, image) = (self.quorums.known(server), &self.images[server]);
-        let committed = now.committed.0.max(self.stated[server]);
-        let written = self.quorums.read_off(server, image, committed);
+        let committed = zab.committed.0.max(self.stated[server]);
+        let written = self.quorums.derive(server, image, committed);
         Rule::LoggedMembership.checked();
         if known != written {
             let seen = format!(
@@ -200,8 +192,8 @@ impl Durability {
         Ok(())
     }
 
-    /// A leader commits nothing of its own accord before its epoch's marker.
-    fn markers_commit_first(&self, server: usize, epoch: u32, zxid: u64) -> Result<(), Violation> {
+    /// The first record that a leader commits is its epoch marker.
+    fn check_marker_first(&self, server: usize, epoch: u32, zxid: u64) -> Result<(), Violation> {
         let marker = u64::from(epoch) << 32;
         Rule::EpochMarker.checked();
         if zxid >= marker || zxid <= self.committed_before(epoch) {
@@ -215,15 +207,14 @@ impl Durability {
         Err(Rule::EpochMarker.violated(seen).server(server).at(zxid))
     }
 
-    /// Committed records are on the disks of a quorum. A disk that was lost, rots or states its own damage counts with
-    /// the records that it had acknowledged before.
-    fn commits_are_durable(&self, mark: Mark, rules: &[&QuorumRule]) -> Result<(), Violation> {
+    /// A damaged disk may have held the record when its server acknowledged it.
+    fn check_durable(&self, point: LogPoint, rules: &[&QuorumRule]) -> Result<(), Violation> {
         let rule = if rules.len() > 1 {
             Rule::JointQuorum
         } else {
             Rule::DurableQuorum
         };
-        let holders = self.servers_where(|server| self.holds(server, mark));
+        let holders = self.servers_where(|server| self.holds(server, point));
         if all_agree(rules, holders) {
             rule.checked();
             return Ok(());
@@ -236,17 +227,16 @@ impl Durability {
         }
         let seen = format!(
             "{} is committed, and durable only on [{}]",
-            zxid_name(mark.0),
+            zxid_name(point.0),
             names(holders)
         );
-        Err(rule.violated(seen).at(mark.0))
+        Err(rule.violated(seen).at(point.0))
     }
 
-    /// Of every quorum that could elect, the servers with the best log hold everything that was
-    /// committed. Asked whenever a disk or a commit changes.
-    pub(super) fn survives(&self) -> Result<(), Violation> {
-        let mark = self.commits.last;
-        let lacking = (0..self.images.len()).filter(|server| !self.holds(*server, mark));
+    /// No server that lacks a committed record may be able to win an election.
+    pub(super) fn check_survival(&self) -> Result<(), Violation> {
+        let point = self.commits.last;
+        let lacking = (0..self.images.len()).filter(|server| !self.holds(*server, point));
         let mut lacking = lacking.inspect(|_| Rule::CommitSurvival.checked());
         let Some(leader) = lacking.find(|server| self.could_lead(*server)) else {
             return Ok(());
@@ -256,12 +246,12 @@ impl Durability {
             "{} could be elected with {} as its last record, without {}",
             server_name(leader),
             zxid_name(last),
-            zxid_name(mark.0)
+            zxid_name(point.0)
         );
         Err(Rule::CommitSurvival
             .violated(seen)
             .server(leader)
-            .at(mark.0)
+            .at(point.0)
             .at(last))
     }
 
@@ -270,12 +260,12 @@ impl Durability {
         let last = self.images[leader].last();
         let supporters = self.servers_where(|server| self.images[server].last() <= last);
         let rules = self.quorums.rules_by(leader, &self.images[leader]);
-        let members = supporters & self.standing(DurableStanding::Member);
-        let fresh = supporters & self.standing(DurableStanding::Fresh);
+        let members = supporters & self.standing(VoterState::Member);
+        let fresh = supporters & self.standing(VoterState::Fresh);
         let is_elected = members & bit(leader) != 0
             && rules.iter().any(|rule| rule.votes(leader))
             && all_agree(&rules, members);
-        is_elected || fresh & bit(leader) != 0 && self.may_found(leader, fresh)
+        is_elected || fresh & bit(leader) != 0 && self.may_bootstrap(leader, fresh)
     }
 
     fn servers_where(&self, filter: impl Fn(usize) -> bool) -> Servers {
@@ -284,49 +274,48 @@ impl Durability {
     }
 
     /// Whether a disk holds the committed history up to `mark`.
-    pub(super) fn holds(&self, server: usize, mark: Mark) -> bool {
-        let last = self.commits.last.0.max(mark.0);
-        self.images[server].holds(mark, |zxid| {
+    pub(super) fn holds(&self, server: usize, point: LogPoint) -> bool {
+        let last = self.commits.last.0.max(point.0);
+        self.images[server].holds(point, |zxid| {
             (zxid <= last).then(|| self.chains.get(zxid)).flatten()
         })
     }
 
-    /// A server leads an epoch that a quorum has joined: its history up to the marker holds all
-    /// that leaders of earlier epochs had committed by now.
-    pub fn established(&mut self, server: usize, epoch: u32) -> Result<(), Violation> {
+    /// A leader has established its epoch. Its log must contain everything that earlier epochs have committed.
+    pub(crate) fn check_established(&mut self, server: usize, epoch: u32) -> Result<(), Violation> {
         let marker = u64::from(epoch) << 32;
         self.commits
-            .owed
+            .unchecked_leaders
             .insert(server, (marker, self.before(epoch)));
-        self.leaders_are_complete(server)
+        self.check_leader_completeness(server)
     }
 
-    /// Judged as soon as the leader's own disk has the marker.
-    pub(super) fn leaders_are_complete(&mut self, server: usize) -> Result<(), Violation> {
-        let Some((marker, mark)) = self.commits.owed.get(&server).copied() else {
+    /// The check waits until the leader's own disk has the marker.
+    pub(super) fn check_leader_completeness(&mut self, server: usize) -> Result<(), Violation> {
+        let Some((marker, point)) = self.commits.unchecked_leaders.get(&server).copied() else {
             return Ok(());
         };
         if !self.images[server].has(marker) {
             return Ok(());
         }
-        self.commits.owed.remove(&server);
-        if !self.holding(server).can_verify(Rule::LeaderCompleteness) || self.holds(server, mark) {
+        self.commits.unchecked_leaders.remove(&server);
+        if !self.disk(server).can_verify(Rule::LeaderCompleteness) || self.holds(server, point) {
             return Ok(());
         }
         let seen = format!(
             "{} leads epoch {} without {}",
             server_name(server),
             marker >> 32,
-            zxid_name(mark.0)
+            zxid_name(point.0)
         );
         Err(Rule::LeaderCompleteness
             .violated(seen)
             .server(server)
-            .at(mark.0))
+            .at(point.0))
     }
 
     /// A server's process is over.
-    pub(super) fn forget_owed(&mut self, server: usize) {
-        self.commits.owed.remove(&server);
+    pub(super) fn cancel_leader_check(&mut self, server: usize) {
+        self.commits.unchecked_leaders.remove(&server);
     }
 }

@@ -1,7 +1,7 @@
 //! The promise on a disk: how it may change, and what it must cover.
 
 use super::Durability;
-use crate::image::{DurablePromise, DurableStanding};
+use crate::image::{DurablePromise, VoterState};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_script::names::{server_name, zxid_name};
@@ -16,25 +16,25 @@ impl Durability {
         let Some(promise) = image.promise else {
             return Ok(());
         };
-        if promise.standing == DurableStanding::Member {
+        if promise.standing == VoterState::Member {
             self.lost[server] = false;
         }
         if before != Some(promise) {
             Rule::PromiseKept.checked();
         }
-        self.promise_is_kept(server, promise)?;
-        self.epochs_are_promised(server, promise)
+        self.check_promise_kept(server, promise)?;
+        self.check_epoch_promised(server, promise)
     }
 
-    /// A storage remembers its promise, unless it knows of the loss.
-    pub(super) fn promise_is_kept(
+    /// A promise never decreases, unless the server knows that it is amnesiac.
+    pub(super) fn check_promise_kept(
         &mut self,
         server: usize,
         promise: DurablePromise,
     ) -> Result<(), Violation> {
         let storage_id = self.images[server].storage_id;
         let (storage, accepted) = self.promised[server];
-        let remembers = promise.standing != DurableStanding::Amnesiac;
+        let remembers = promise.standing != VoterState::Amnesiac;
         if storage == storage_id && promise.accepted < accepted && remembers {
             let seen = format!(
                 "{} had promised epoch {accepted} and remembers {}",
@@ -53,15 +53,15 @@ impl Durability {
     }
 
     /// No record is of an epoch above the promise. Epochs rise along a log, so the last record is enough.
-    pub(super) fn epochs_are_promised(
+    pub(super) fn check_epoch_promised(
         &self,
         server: usize,
         promise: DurablePromise,
     ) -> Result<(), Violation> {
         let last = self.images[server].last();
-        let remembers = promise.standing != DurableStanding::Amnesiac;
+        let remembers = promise.standing != VoterState::Amnesiac;
         if remembers
-            && self.holding(server).can_verify(Rule::EpochPromised)
+            && self.disk(server).can_verify(Rule::EpochPromised)
             && last >> 32 > u64::from(promise.accepted)
         {
             let seen = format!(

@@ -10,7 +10,7 @@ fn three() -> Durability {
     for image in &mut disks.images {
         image.promise = Some(DurablePromise {
             accepted: 9,
-            standing: DurableStanding::Member,
+            standing: VoterState::Member,
         });
     }
     disks
@@ -18,27 +18,27 @@ fn three() -> Durability {
 
 /// A record becomes durable on a server; the hash belongs to no other history.
 fn hold(disks: &mut Durability, server: usize, zxid: u64) -> Result<(), Violation> {
-    let mark = (zxid, zxid * 7);
-    disks.images[server].records.push(mark);
+    let point = (zxid, zxid * 7);
+    disks.images[server].records.push(point);
     let change = Change {
-        added: vec![mark],
+        added: vec![point],
         ..Change::default()
     };
     disks.log_changed(server, &change)?;
-    disks.survives()
+    disks.check_survival()
 }
 
 /// A server's log loses everything after `last`.
 fn cut(disks: &mut Durability, server: usize, last: u64) -> Result<(), Violation> {
     let records = &mut disks.images[server].records;
-    let kept = records.partition_point(|mark| mark.0 <= last);
+    let kept = records.partition_point(|point| point.0 <= last);
     let removed = records.split_off(kept);
     let change = Change {
         removed,
         ..Change::default()
     };
     disks.log_changed(server, &change)?;
-    disks.survives()
+    disks.check_survival()
 }
 
 fn commit(disks: &mut Durability, epoch: u32, zxid: u64) -> Result<(), Violation> {
@@ -65,51 +65,54 @@ fn two_of_three_hold_a_commit() -> Durability {
 }
 
 #[test]
-fn a_commit_on_too_few_disks_is_noticed() {
+fn a_commit_on_too_few_disks_is_detected() {
     let mut disks = three();
     hold(&mut disks, 0, E1).unwrap();
     assert_eq!(short(commit(&mut disks, 1, E1)), "S21 durable quorum");
 }
 
 #[test]
-fn a_commit_of_what_nobody_proposed_is_noticed() {
+fn a_commit_of_what_nobody_proposed_is_detected() {
     assert_eq!(short(commit(&mut three(), 1, E1)), "S25 integrity");
 }
 
 #[test]
-fn a_better_log_without_what_was_committed_is_noticed_when_it_becomes_durable() {
+fn a_better_log_without_what_was_committed_is_detected_when_it_becomes_durable() {
     let mut disks = two_of_three_hold_a_commit();
     assert_eq!(short(hold(&mut disks, 2, E2)), "S22 commit survival");
 }
 
 #[test]
-fn losing_a_committed_record_is_noticed_at_once_also_where_it_was_ordered() {
+fn losing_a_committed_record_is_detected_at_once_also_where_it_was_ordered() {
     let mut disks = two_of_three_hold_a_commit();
-    disks.ordered_to_keep(1, E1);
+    disks.allow_truncation(1, E1);
     assert_eq!(short(cut(&mut disks, 1, E1)), "S22 commit survival");
     // A server that is known to have lost its promise elects no leader.
     let mut disks = two_of_three_hold_a_commit();
-    disks.ordered_to_keep(1, E1);
+    disks.allow_truncation(1, E1);
     disks.images[1].promise = Some(DurablePromise {
         accepted: 9,
-        standing: DurableStanding::Damaged,
+        standing: VoterState::Damaged,
     });
     cut(&mut disks, 1, E1).unwrap();
 }
 
 #[test]
-fn a_leader_without_what_earlier_epochs_committed_is_noticed() {
+fn a_leader_without_what_earlier_epochs_committed_is_detected() {
     let mut disks = two_of_three_hold_a_commit();
     disks.images[2].records.push((E2, 5));
-    assert_eq!(short(disks.established(2, 2)), "S6 leader completeness");
-    // What a later epoch committed is nothing to a leader that comes late.
+    assert_eq!(
+        short(disks.check_established(2, 2)),
+        "S6 leader completeness"
+    );
+    // A leader of an earlier epoch need not have the commits of a later one.
     let mut disks = two_of_three_hold_a_commit();
     disks.images[2].records.push((0, 5));
-    disks.established(2, 0).unwrap();
+    disks.check_established(2, 0).unwrap();
 }
 
 #[test]
-fn a_record_of_an_earlier_epoch_that_commits_before_the_marker_is_noticed() {
+fn a_record_of_an_earlier_epoch_that_commits_before_the_marker_is_detected() {
     let mut disks = two_of_three_hold_a_commit();
     hold(&mut disks, 0, E1 + 2).unwrap();
     hold(&mut disks, 1, E1 + 2).unwrap();
@@ -117,7 +120,7 @@ fn a_record_of_an_earlier_epoch_that_commits_before_the_marker_is_noticed() {
 }
 
 #[test]
-fn holes_and_other_histories_are_noticed() {
+fn holes_and_other_histories_are_detected() {
     let mut disks = three();
     hold(&mut disks, 0, E1).unwrap();
     assert_eq!(short(hold(&mut disks, 0, E1 + 2)), "S12 log continuity");
@@ -130,7 +133,7 @@ fn holes_and_other_histories_are_noticed() {
 }
 
 #[test]
-fn what_vanishes_without_an_order_is_noticed_and_what_is_ordered_is_not() {
+fn only_an_ordered_truncation_may_remove_records() {
     let mut disks = three();
     hold(&mut disks, 0, E1).unwrap();
     hold(&mut disks, 0, E1 + 1).unwrap();
@@ -138,7 +141,7 @@ fn what_vanishes_without_an_order_is_noticed_and_what_is_ordered_is_not() {
     let mut disks = three();
     hold(&mut disks, 0, E1).unwrap();
     hold(&mut disks, 0, E1 + 1).unwrap();
-    disks.ordered_to_keep(0, E1);
+    disks.allow_truncation(0, E1);
     cut(&mut disks, 0, E1).unwrap();
     assert_eq!(
         short(hold(&mut disks, 0, E1 + 1)),
@@ -147,13 +150,13 @@ fn what_vanishes_without_an_order_is_noticed_and_what_is_ordered_is_not() {
 }
 
 #[test]
-fn what_was_cut_may_come_back_when_it_is_sent_again() {
+fn a_truncated_record_may_return_when_it_is_sent_again() {
     let mut disks = three();
     hold(&mut disks, 0, E1).unwrap();
     hold(&mut disks, 0, E1 + 1).unwrap();
-    disks.ordered_to_keep(0, E1);
+    disks.allow_truncation(0, E1);
     cut(&mut disks, 0, E1).unwrap();
-    disks.sent_to(0, E1 + 1);
+    disks.on_record_sent(0, E1 + 1);
     hold(&mut disks, 0, E1 + 1).unwrap();
 }
 
@@ -161,22 +164,22 @@ fn what_was_cut_may_come_back_when_it_is_sent_again() {
 fn an_order_is_over_when_the_plan_was_acknowledged() {
     let mut disks = three();
     hold(&mut disks, 0, E1).unwrap();
-    disks.ordered_to_keep(0, 0);
-    disks.synchronised(0);
+    disks.allow_truncation(0, 0);
+    disks.on_synchronised(0);
     assert_eq!(short(cut(&mut disks, 0, 0)), "S23 log durability");
 }
 
 #[test]
-fn a_leader_that_cuts_its_log_is_noticed() {
+fn a_leader_that_cuts_its_log_is_detected() {
     let mut disks = three();
     hold(&mut disks, 0, E1).unwrap();
-    disks.ordered_to_keep(0, 0);
+    disks.allow_truncation(0, 0);
     disks.leads(0, true);
     assert_eq!(short(cut(&mut disks, 0, 0)), "S13 leader append-only");
 }
 
 #[test]
-fn a_snapshot_of_what_is_not_committed_is_noticed() {
+fn a_snapshot_of_what_is_not_committed_is_detected() {
     let mut disks = two_of_three_hold_a_commit();
     disks.images[2].base = (E1 + 2, 9);
     let change = Change {
@@ -190,21 +193,21 @@ fn a_snapshot_of_what_is_not_committed_is_noticed() {
 }
 
 #[test]
-fn a_promise_that_falls_and_an_epoch_above_it_are_noticed() {
+fn a_promise_that_falls_and_an_epoch_above_it_are_detected() {
     let mut disks = three();
     let promise = |accepted| DurablePromise {
         accepted,
-        standing: DurableStanding::Member,
+        standing: VoterState::Member,
     };
-    disks.promise_is_kept(0, promise(5)).unwrap();
+    disks.check_promise_kept(0, promise(5)).unwrap();
     assert_eq!(
-        short(disks.promise_is_kept(0, promise(4))),
+        short(disks.check_promise_kept(0, promise(4))),
         "S1 promise kept"
     );
     hold(&mut disks, 0, E2).unwrap();
-    disks.epochs_are_promised(0, promise(2)).unwrap();
+    disks.check_epoch_promised(0, promise(2)).unwrap();
     assert_eq!(
-        short(disks.epochs_are_promised(0, promise(1))),
+        short(disks.check_epoch_promised(0, promise(1))),
         "S2 epoch promised"
     );
 }

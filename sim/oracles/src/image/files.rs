@@ -1,8 +1,8 @@
 //! The bytes of the files in a data directory, as `wal` documents them.
 
-use super::{DurablePromise, DurableStanding, Mark};
+use super::{DurablePromise, LogPoint, VoterState};
 use crate::bytes::{Bytes, Malformed};
-use crate::chains::chain_after;
+use crate::log_matching::chain_after;
 
 pub(super) const SLOT_BYTES: usize = 4096;
 const SLOT_HEAD_BYTES: usize = 24;
@@ -13,7 +13,7 @@ const FRAME_HEADER_BYTES: usize = 48;
 pub(super) struct Manifest {
     pub(super) floor_generation: u64,
     pub(super) incarnation: u32,
-    pub(super) cut: Mark,
+    pub(super) cut: LogPoint,
     /// Zxid, length and checksum; oldest first.
     pub(super) snapshots: Vec<(u64, u64, u64)>,
 }
@@ -21,7 +21,7 @@ pub(super) struct Manifest {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SegmentHeader {
     pub(super) incarnation: u32,
-    pub(super) previous: Mark,
+    pub(super) previous: LogPoint,
 }
 
 pub fn newest_slot(bytes: &[u8], magic: &[u8; 8], storage_id: u64) -> Result<Vec<u8>, Malformed> {
@@ -58,10 +58,10 @@ pub(super) fn promise_of(payload: &[u8]) -> Result<DurablePromise, Malformed> {
     let mut bytes = Bytes(payload);
     let accepted = bytes.int()?.cast_unsigned();
     let standing = match bytes.byte()? {
-        1 | 17 => DurableStanding::Fresh,
-        2 | 18 => DurableStanding::Member,
-        3 => DurableStanding::Damaged,
-        4 => DurableStanding::Amnesiac,
+        1 | 17 => VoterState::Fresh,
+        2 | 18 => VoterState::Member,
+        3 => VoterState::Damaged,
+        4 => VoterState::Amnesiac,
         _ => return Err(Malformed),
     };
     Ok(DurablePromise { accepted, standing })
@@ -116,10 +116,10 @@ pub(super) fn segment_header(
 /// committed, and the record's length.
 pub(super) fn frame(
     bytes: &[u8],
-    last: Mark,
+    last: LogPoint,
     seed: (u64, u64),
     manifest: &Manifest,
-) -> Result<(Mark, (u64, u64), usize), Malformed> {
+) -> Result<(LogPoint, (u64, u64), usize), Malformed> {
     let (_, incarnation, padded) = sealed(bytes, seed)?;
     let mut rest = Bytes(bytes);
     rest.int()?;
@@ -171,15 +171,15 @@ pub fn sealed(
     }
 }
 
-pub(super) fn snapshot_mark(bytes: &[u8]) -> Result<Mark, Malformed> {
+pub(super) fn snapshot_point(bytes: &[u8]) -> Result<LogPoint, Malformed> {
     let mut rest = Bytes(bytes);
     rest.take(12)?;
     let length = usize::try_from(rest.int()?).map_err(|_| Malformed)?;
-    let mark = (rest.long()?.cast_unsigned(), rest.long()?.cast_unsigned());
+    let point = (rest.long()?.cast_unsigned(), rest.long()?.cast_unsigned());
     let head = bytes.get(..16 + length).ok_or(Malformed)?;
     let stated = bytes.get(16 + length..20 + length).ok_or(Malformed)?;
     if crc32fast::hash(head).to_be_bytes() == *stated {
-        Ok(mark)
+        Ok(point)
     } else {
         Err(Malformed)
     }

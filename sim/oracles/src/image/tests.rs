@@ -3,7 +3,7 @@ use sim_core::internal::SimDisk;
 use wal::{Disk, DiskOp, Repair, Ticket, Unread, Wal, WalConfig};
 use zk_types::{Chain, Epoch, EpochSegments, Record, RecordBody, ServerId, SnapshotMeta, Zxid};
 
-/// Lets the disk do all that the log asks for.
+/// Runs all pending disk operations.
 fn run(wal: &mut Wal, disk: &mut SimDisk) {
     wal.flush();
     while let Some(task) = wal.poll_task() {
@@ -30,7 +30,7 @@ fn append(wal: &mut Wal, last: &mut Record) {
     wal.try_append(Ticket(zxid.0), last.clone()).unwrap();
 }
 
-/// A disk with two snapshots and the log behind the older one, and the zxid of that snapshot.
+/// A disk with two snapshots and the log after the older one, and the zxid of that snapshot.
 fn two_snapshots() -> (SimDisk, u64) {
     let mut disk = SimDisk::default();
     let (mut wal, _) = Wal::recover(config(), &mut disk, 7, &mut Unread).unwrap();
@@ -60,7 +60,7 @@ fn two_snapshots() -> (SimDisk, u64) {
 }
 
 #[test]
-fn a_log_that_does_not_reach_the_oldest_snapshot_any_more_is_noticed() {
+fn a_log_that_does_not_reach_the_oldest_snapshot_any_more_is_detected() {
     let (mut disk, oldest) = two_snapshots();
     let mut image = Image::default();
     assert_eq!(image.refresh(&disk).unwrap().left, None);
@@ -75,7 +75,7 @@ fn a_log_that_does_not_reach_the_oldest_snapshot_any_more_is_noticed() {
     assert_eq!(image.refresh(&disk).unwrap().left, Some(oldest));
 }
 
-/// The loss is that of the disk, and is judged with it, not when the server goes on.
+/// The loss is reported with the fault that caused it, and not again at the next write.
 #[test]
 fn a_log_that_was_lost_leaves_the_oldest_snapshot_once() {
     let (mut disk, oldest) = two_snapshots();

@@ -1,8 +1,8 @@
 //! The state of one quorum link, as one of its ends knows it.
 
-use crate::image::DurableStanding;
+use crate::image::VoterState;
 use crate::observation::PeerLink;
-use crate::peer_frames::{Reader, Said};
+use crate::peer_frames::{PeerMessage, Reader};
 use sim_core::internal::{ConnNumber, Micros, Side};
 use sim_script::names::server_name;
 use std::collections::VecDeque;
@@ -46,7 +46,7 @@ pub(super) struct Link {
     /// When the learner last reported its position or asked for a chunk.
     pub(super) progress_at: Micros,
     /// The voter state in the learner's latest FOLLOWERINFO.
-    standing: Option<DurableStanding>,
+    standing: Option<VoterState>,
     pub(super) has_epoch: bool,
     /// The last record that the learner has, or was sent.
     pub(super) sent: u64,
@@ -114,19 +114,16 @@ impl Link {
     }
 
     pub(super) fn may_promise(&self) -> bool {
-        matches!(
-            self.standing,
-            Some(DurableStanding::Fresh | DurableStanding::Member)
-        )
+        matches!(self.standing, Some(VoterState::Fresh | VoterState::Member))
     }
 
     /// Whether the learner counts in the leader's quorums, provided that the configuration gives it a vote.
     pub(super) fn counts(&self) -> bool {
-        self.is_synchronised() && self.standing != Some(DurableStanding::Amnesiac)
+        self.is_synchronised() && self.standing != Some(VoterState::Amnesiac)
     }
 
     /// Returns the messages that these bytes complete. Malformed bytes were reported when they were sent.
-    pub(super) fn read(&mut self, bytes: &[u8], now: Micros) -> Vec<Said> {
+    pub(super) fn read(&mut self, bytes: &[u8], now: Micros) -> Vec<PeerMessage> {
         let messages = self.reader.push(bytes).unwrap_or_default();
         self.read_at = now;
         if !messages.is_empty() {
@@ -136,19 +133,19 @@ impl Link {
     }
 
     /// Records a message in either direction.
-    pub(super) fn record(&mut self, message: &Said, now: Micros, order: u64) {
+    pub(super) fn record(&mut self, message: &PeerMessage, now: Micros, order: u64) {
         let stage = self.stage;
         match *message {
-            Said::FollowerInfo { standing } => self.standing = Some(standing),
-            Said::LeaderInfo { .. } => self.has_epoch = true,
-            Said::AckEpoch { ref segments, .. } => {
+            PeerMessage::FollowerInfo { standing } => self.standing = Some(standing),
+            PeerMessage::LeaderInfo { .. } => self.has_epoch = true,
+            PeerMessage::AckEpoch { ref segments, .. } => {
                 self.await_plan(segments.last().copied().unwrap_or_default(), now)
             }
-            Said::SnapDone { last } => self.await_plan(last, now),
-            Said::Trunc { to } => self.sent = to,
-            Said::Snap { .. } => self.stage = Stage::Transfer,
-            Said::SnapWant => self.progress_at = now,
-            Said::Proposal { zxid, bytes, .. } => {
+            PeerMessage::SnapDone { last } => self.await_plan(last, now),
+            PeerMessage::Trunc { to } => self.sent = to,
+            PeerMessage::Snap { .. } => self.stage = Stage::Transfer,
+            PeerMessage::SnapWant => self.progress_at = now,
+            PeerMessage::Proposal { zxid, bytes, .. } => {
                 self.sent = zxid;
                 self.unacked_bytes += bytes;
                 self.unacked.push_back(Proposal {
@@ -157,19 +154,19 @@ impl Link {
                     time: now,
                 });
             }
-            Said::NewLeader { .. } => self.stage = Stage::Announced,
-            Said::Ack { zxid } => {
+            PeerMessage::NewLeader { .. } => self.stage = Stage::Announced,
+            PeerMessage::Ack { zxid } => {
                 if !self.is_synchronised() {
                     (self.stage, self.round_at_sync) = (Stage::Synchronised, self.last_ping.round);
                 }
                 self.acked = zxid;
                 self.confirm(zxid);
             }
-            Said::UpToDate { committed } => {
+            PeerMessage::UpToDate { committed } => {
                 (self.stage, self.committed) = (Stage::Serving, committed)
             }
-            Said::Commit { zxid } => self.committed = zxid,
-            Said::Ping { round, committed } => {
+            PeerMessage::Commit { zxid } => self.committed = zxid,
+            PeerMessage::Ping { round, committed } => {
                 self.committed = self.committed.max(committed);
                 let confirms = if stage < Stage::Announced {
                     self.sent
@@ -184,20 +181,20 @@ impl Link {
                 };
                 self.unanswered.push_back(self.last_ping);
             }
-            Said::Pong { round } => {
+            PeerMessage::Pong { round } => {
                 while let Some(ping) = self.unanswered.pop_front_if(|ping| ping.round <= round) {
                     self.answered_ping = ping;
                     self.confirm(ping.confirms);
                 }
             }
-            Said::Sync { serial } => self.syncs.push_back(PendingSync {
+            PeerMessage::Sync { serial } => self.syncs.push_back(PendingSync {
                 serial,
                 round: self.last_ping.round,
                 zxid: self.sent,
             }),
-            Said::SyncDone { serial } => self.syncs.retain(|sync| sync.serial != serial),
-            Said::Heartbeat { .. } => self.heartbeat_at = Some(now),
-            Said::Readmitted | Said::Notification(_) | Said::Other => {}
+            PeerMessage::SyncDone { serial } => self.syncs.retain(|sync| sync.serial != serial),
+            PeerMessage::Heartbeat { .. } => self.heartbeat_at = Some(now),
+            PeerMessage::Readmitted | PeerMessage::Notification(_) | PeerMessage::Other => {}
         }
         if self.stage != stage {
             self.stage_since = now;

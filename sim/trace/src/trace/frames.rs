@@ -1,6 +1,6 @@
 //! Describes frames, using the oracles' parsers.
 
-use sim_oracles::peer_frames::{PeerState, Reader, Said};
+use sim_oracles::peer_frames::{PeerMessage, PeerState, Reader};
 use sim_oracles::wire::{FrameKind, Request, Tap};
 use sim_script::names::zxid_name;
 
@@ -29,7 +29,7 @@ impl Description {
 /// The meaning of a complete frame between servers.
 pub(super) fn between_servers(frame: &[u8]) -> Description {
     match Reader::default().push(frame).as_deref() {
-        Ok([Said::Other]) => Description::of(unparsed_name(frame)),
+        Ok([PeerMessage::Other]) => Description::of(unparsed_name(frame)),
         Ok([parsed]) => describe_peer_message(parsed),
         Ok(_) | Err(_) => Description::of(format!("{} malformed bytes", frame.len())),
     }
@@ -52,12 +52,12 @@ fn unparsed_name(frame: &[u8]) -> String {
     name.to_owned()
 }
 
-fn describe_peer_message(parsed: &Said) -> Description {
+fn describe_peer_message(parsed: &PeerMessage) -> Description {
     let with =
         |word: &str, zxid: u64| Description::of(format!("{word} {}", zxid_name(zxid))).at(zxid);
     match *parsed {
-        Said::LeaderInfo { epoch } => Description::of(format!("leaderinfo epoch {epoch}")),
-        Said::AckEpoch {
+        PeerMessage::LeaderInfo { epoch } => Description::of(format!("leaderinfo epoch {epoch}")),
+        PeerMessage::AckEpoch {
             ref segments,
             counted,
         } => {
@@ -68,30 +68,30 @@ fn describe_peer_message(parsed: &Said) -> Description {
             }
             description
         }
-        Said::Trunc { to } => with("trunc to", to),
-        Said::Snap { zxid } => with("snap", zxid),
-        Said::SnapDone { last } => with("snapdone", last),
-        Said::Proposal { zxid, .. } => with("proposal", zxid),
-        Said::Ack { zxid } => with("ack", zxid),
-        Said::Commit { zxid } => with("commit", zxid),
-        Said::NewLeader { epoch, target } => {
+        PeerMessage::Trunc { to } => with("trunc to", to),
+        PeerMessage::Snap { zxid } => with("snap", zxid),
+        PeerMessage::SnapDone { last } => with("snapdone", last),
+        PeerMessage::Proposal { zxid, .. } => with("proposal", zxid),
+        PeerMessage::Ack { zxid } => with("ack", zxid),
+        PeerMessage::Commit { zxid } => with("commit", zxid),
+        PeerMessage::NewLeader { epoch, target } => {
             let words = format!("newleader epoch {epoch} at {}", zxid_name(target));
             Description::of(words).at(target)
         }
-        Said::UpToDate { committed } => with("uptodate", committed),
-        Said::Ping { round, committed } => {
+        PeerMessage::UpToDate { committed } => with("uptodate", committed),
+        PeerMessage::Ping { round, committed } => {
             Description::of(format!("ping {round}, committed {}", zxid_name(committed)))
         }
-        Said::Heartbeat { timeout_ms } => {
+        PeerMessage::Heartbeat { timeout_ms } => {
             Description::of(format!("heartbeat, timeout {timeout_ms} ms"))
         }
-        Said::FollowerInfo { .. } => Description::of("followerinfo".to_owned()),
-        Said::SnapWant => Description::of("snapwant".to_owned()),
-        Said::Readmitted => Description::of("readmitted".to_owned()),
-        Said::Sync { .. } => Description::of("sync".to_owned()),
-        Said::SyncDone { .. } => Description::of("syncdone".to_owned()),
-        Said::Pong { round } => Description::of(format!("pong {round}")),
-        Said::Notification(notification) => {
+        PeerMessage::FollowerInfo { .. } => Description::of("followerinfo".to_owned()),
+        PeerMessage::SnapWant => Description::of("snapwant".to_owned()),
+        PeerMessage::Readmitted => Description::of("readmitted".to_owned()),
+        PeerMessage::Sync { .. } => Description::of("sync".to_owned()),
+        PeerMessage::SyncDone { .. } => Description::of("syncdone".to_owned()),
+        PeerMessage::Pong { round } => Description::of(format!("pong {round}")),
+        PeerMessage::Notification(notification) => {
             let looking = if notification.state == PeerState::Looking {
                 "looking"
             } else {
@@ -105,7 +105,7 @@ fn describe_peer_message(parsed: &Said) -> Description {
                 }
             })
         }
-        Said::Other => Description::of("another message".to_owned()),
+        PeerMessage::Other => Description::of("another message".to_owned()),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use sim_core::internal::Rng;
 use sim_oracles::login::digest_md5::{FOR_CLIENTS, FOR_PEERS, Response, directive};
-use sim_oracles::peer_auth::{GOES_ON, SUCCESS, packet};
+use sim_oracles::peer_auth::{IN_PROGRESS, SUCCESS, packet};
 use sim_script::members::address;
 use sim_script::policy::REALM;
 
@@ -43,9 +43,11 @@ impl Attempt {
 
     pub(super) fn first(&self) -> Vec<u8> {
         match self {
-            Attempt::Ticket { service, .. } => packet(GOES_ON, format!("\x60{service}").as_bytes()),
+            Attempt::Ticket { service, .. } => {
+                packet(IN_PROGRESS, format!("\x60{service}").as_bytes())
+            }
             Attempt::Guess(..) | Attempt::Replay | Attempt::OtherService | Attempt::Claim => {
-                packet(GOES_ON, b"")
+                packet(IN_PROGRESS, b"")
             }
         }
     }
@@ -59,6 +61,6 @@ impl Attempt {
             Attempt::Claim => return packet(SUCCESS, b""),
             Attempt::Ticket { principal, .. } => principal.clone().into_bytes(),
         };
-        packet(GOES_ON, &token)
+        packet(IN_PROGRESS, &token)
     }
 }

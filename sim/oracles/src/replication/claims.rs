@@ -1,16 +1,16 @@
-//! What each kind of message claims about its sender's disk.
+//! Checks each kind of message against its sender's disk.
 
-use super::{Holding, Link, Sending, name, violation};
-use crate::chains::{follows, is_marker};
+use super::{DiskState, Link, Sending, name, violation};
 use crate::durability::{Commit, DAMAGED, Durability};
-use crate::image::DurableStanding;
+use crate::image::VoterState;
+use crate::log_matching::{follows, is_marker};
 use crate::peer_frames::{Notification, PeerState};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_script::names::{server_name, zxid_name};
 
 /// A leader sends its log in order, without holes, and nothing of an epoch after its own.
-pub(super) fn streamed_in_order(
+pub(super) fn check_order(
     before: u64,
     zxid: u64,
     epoch: Option<u32>,
@@ -33,23 +33,23 @@ pub(super) fn streamed_in_order(
         .at(before))
 }
 
-/// A learner describes its history as its disk holds it, or will hold it after the writes under way: these writes come
-/// before any write that the answer leads to.
-pub(super) fn histories_are_stated_as_they_are(
+/// A learner describes its history as its disk holds it, or will hold it after the writes in progress: these writes
+/// come before any write that the answer leads to.
+pub(super) fn check_reported_history(
     segments: &[u64],
     sending: &Sending<'_>,
-    holding: &Holding<'_>,
+    disk: &DiskState<'_>,
 ) -> Result<(), Violation> {
-    if !holding.can_verify(Rule::TruePosition) {
+    if !disk.can_verify(Rule::TruePosition) {
         return Ok(());
     }
-    let base = holding.image.base.0;
+    let base = disk.image.base.0;
     let stated: Vec<u64> = segments
         .iter()
         .copied()
         .filter(|last| *last > base)
         .collect();
-    let held = holding.image.outline();
+    let held = disk.image.outline();
     let will_hold = || stated.last().copied() == (sending.unwritten)();
     if stated == held || will_hold() {
         return Ok(());
@@ -59,7 +59,7 @@ pub(super) fn histories_are_stated_as_they_are(
         names.join(" ")
     };
     let seen = format!(
-        "{} says that its history ends epochs with [{}], and its disk has [{}]",
+        "{} reports epochs that end at [{}], and its disk has [{}]",
         name(sending),
         words(&stated),
         words(&held)
@@ -67,26 +67,29 @@ pub(super) fn histories_are_stated_as_they_are(
     Err(violation(Rule::TruePosition, seen, sending))
 }
 
-/// A leader never orders a learner to cut a record that is in the leader's own log.
-pub(super) fn shared_records_stay(
+/// A leader never orders a learner to truncate a record that is in the leader's own log.
+pub(super) fn check_truncation(
     last: u64,
     sending: &Sending<'_>,
     disks: &Durability,
 ) -> Result<(), Violation> {
-    let (leader, learner) = (disks.holding(sending.from), disks.holding(sending.to));
+    let (leader, learner) = (disks.disk(sending.from), disks.disk(sending.to));
     if leader.is_corrupt || learner.is_corrupt {
         Rule::SafeTruncation.excused(DAMAGED);
         return Ok(());
     }
     Rule::SafeTruncation.checked();
-    let next = learner.image.records.partition_point(|mark| mark.0 <= last);
+    let next = learner
+        .image
+        .records
+        .partition_point(|point| point.0 <= last);
     let shared = learner.image.records.get(next);
-    let shared = shared.filter(|mark| leader.image.records.binary_search(mark).is_ok());
+    let shared = shared.filter(|point| leader.image.records.binary_search(point).is_ok());
     let Some((zxid, _)) = shared else {
         return Ok(());
     };
     let seen = format!(
-        "{} has {} cut everything after {}, and both hold {}",
+        "{} orders {} to truncate after {}, and both hold {}",
         name(sending),
         server_name(sending.to),
         zxid_name(last),
@@ -97,32 +100,32 @@ pub(super) fn shared_records_stay(
         .at(*zxid))
 }
 
-/// A server that speaks for an epoch has promised the epoch durably.
-pub(super) fn promised(
+/// A server uses an epoch only after its promise of it is durable.
+pub(super) fn check_promise(
     epoch: u32,
     sending: &Sending<'_>,
-    holding: &Holding<'_>,
+    disk: &DiskState<'_>,
 ) -> Result<(), Violation> {
     Rule::TruePosition.checked();
-    let accepted = holding.image.promise.map_or(0, |promise| promise.accepted);
+    let accepted = disk.image.promise.map_or(0, |promise| promise.accepted);
     if accepted >= epoch {
         return Ok(());
     }
     let seen = format!(
-        "{} speaks for epoch {epoch} to {}, and its disk promised {accepted}",
+        "{} sends epoch {epoch} to {}, and its disk promised {accepted}",
         name(sending),
         server_name(sending.to)
     );
     Err(violation(Rule::TruePosition, seen, sending))
 }
 
-/// What is acknowledged is durable, and the log holds nothing but what this leader sent; the first
-/// acknowledgement of a link is of its whole plan. Says whether this is it.
-pub(super) fn acknowledged(
+/// An acknowledged record is durable, and the log has nothing that this leader did not send. Returns whether this is
+/// the first ACK, which must cover the whole plan.
+pub(super) fn check_ack(
     link: &mut Link,
     zxid: u64,
     sending: &Sending<'_>,
-    holding: &Holding<'_>,
+    disk: &DiskState<'_>,
 ) -> Result<bool, Violation> {
     let before = link.acked.replace(zxid);
     let is_in_order = match before {
@@ -138,7 +141,7 @@ pub(super) fn acknowledged(
         );
         return Err(violation(Rule::LegalMessages, seen, sending).at(zxid));
     }
-    let image = holding.image;
+    let image = disk.image;
     let ends = |rule, end: u64| {
         let seen = format!(
             "{} acknowledges {}, was sent {}, and its disk ends at {}",
@@ -149,18 +152,18 @@ pub(super) fn acknowledged(
         );
         Err(violation(rule, seen, sending).at(zxid).at(end))
     };
-    if holding.can_verify(Rule::DurableAck) && !image.has(zxid) {
+    if disk.can_verify(Rule::DurableAck) && !image.has(zxid) {
         return ends(Rule::DurableAck, image.last());
     }
-    if holding.can_verify(Rule::LogPrefix) && image.last() > link.sent {
+    if disk.can_verify(Rule::LogPrefix) && image.last() > link.sent {
         return ends(Rule::LogPrefix, image.last());
     }
     let is_fresh = image
         .promise
-        .is_some_and(|promise| promise.standing == DurableStanding::Fresh);
+        .is_some_and(|promise| promise.standing == VoterState::Fresh);
     if is_fresh && !is_marker(zxid) {
         let seen = format!(
-            "{} acknowledges {}, being fresh",
+            "{} acknowledges {} although it is fresh",
             name(sending),
             zxid_name(zxid)
         );
@@ -169,8 +172,8 @@ pub(super) fn acknowledged(
     Ok(before.is_none())
 }
 
-/// A learner is told to commit only what it was sent.
-pub(super) fn told(
+/// A commit point never exceeds the records sent on its link.
+pub(super) fn check_commit_point(
     link: &Link,
     committed: u64,
     sending: &Sending<'_>,
@@ -179,7 +182,7 @@ pub(super) fn told(
     Rule::CommitPoint.checked();
     if committed > link.sent {
         let seen = format!(
-            "{} tells {} to commit {}, having sent it {}",
+            "{} sends {} the commit point {}, and records only up to {}",
             name(sending),
             server_name(sending.to),
             zxid_name(committed),
@@ -189,7 +192,7 @@ pub(super) fn told(
     }
     if committed > 0 && !link.is_serving {
         let seen = format!(
-            "{} tells {} to commit {}, which serves nobody yet",
+            "{} sends {} the commit point {} before UPTODATE",
             name(sending),
             server_name(sending.to),
             zxid_name(committed)
@@ -208,12 +211,12 @@ pub(super) fn told(
 
 /// The leader believes the voter state in FOLLOWERINFO, so a server must not hide a loss there.
 pub(super) fn check_voter_state(
-    stated: DurableStanding,
+    stated: VoterState,
     sending: &Sending<'_>,
-    holding: &Holding<'_>,
+    disk: &DiskState<'_>,
 ) -> Result<(), Violation> {
-    let durable = holding.image.promise.map(|promise| promise.standing);
-    let Some(durable @ (DurableStanding::Damaged | DurableStanding::Amnesiac)) = durable else {
+    let durable = disk.image.promise.map(|promise| promise.standing);
+    let Some(durable @ (VoterState::Damaged | VoterState::Amnesiac)) = durable else {
         return Ok(());
     };
     Rule::Abstention.checked();
@@ -224,15 +227,15 @@ pub(super) fn check_voter_state(
     Err(violation(Rule::Abstention, seen, sending))
 }
 
-/// A looking server states the last record of its disk, and proposes no leader if the disk lost its promise.
-pub(super) fn voted(
+/// A server votes only if the voter state on its disk allows it, and with the epoch of the candidate's last record.
+pub(super) fn check_vote(
     notification: &Notification,
     sending: &Sending<'_>,
-    holding: &Holding<'_>,
+    disk: &DiskState<'_>,
 ) -> Result<(), Violation> {
     let forgot = matches!(
         notification.standing,
-        DurableStanding::Damaged | DurableStanding::Amnesiac
+        VoterState::Damaged | VoterState::Amnesiac
     );
     if forgot {
         Rule::Abstention.checked();
@@ -246,11 +249,11 @@ pub(super) fn voted(
         );
         return Err(violation(Rule::Abstention, seen, sending));
     }
-    let durable = holding.image.promise.map(|promise| promise.standing);
+    let durable = disk.image.promise.map(|promise| promise.standing);
     let is_entitled = match durable {
-        Some(DurableStanding::Member) => true,
-        Some(DurableStanding::Fresh) => notification.standing == DurableStanding::Fresh,
-        Some(DurableStanding::Damaged | DurableStanding::Amnesiac) | None => false,
+        Some(VoterState::Member) => true,
+        Some(VoterState::Fresh) => notification.standing == VoterState::Fresh,
+        Some(VoterState::Damaged | VoterState::Amnesiac) | None => false,
     };
     if notification.vote.is_some() && !is_entitled {
         let seen = format!(

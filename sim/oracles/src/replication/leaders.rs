@@ -3,18 +3,18 @@
 use super::{Sending, name, violation};
 use crate::collections::{SortedMap, SortedSet};
 use crate::durability::Durability;
-use crate::image::DurableStanding;
+use crate::image::VoterState;
 use crate::quorum_model::{Servers, all_agree, bit};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_script::names::{server_name, zxid_name};
 
-/// What leaders were given, by leader and epoch.
+/// The promises and acknowledgements sent to each leader, by epoch.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Leaders {
     /// The servers whose promise of the epoch counts for this leader.
     supporters: SortedMap<(usize, u32), SortedSet<usize>>,
-    /// Who acknowledged its announcement.
+    /// The servers that acknowledged NEWLEADER.
     followers: SortedMap<(usize, u32), SortedSet<usize>>,
     /// By epoch: the server that announced itself as leader, and the number of its start.
     announced: SortedMap<u32, (usize, usize)>,
@@ -23,7 +23,7 @@ pub(super) struct Leaders {
 }
 
 impl Leaders {
-    pub(super) fn supported(&mut self, leader: usize, epoch: u32, by: usize) {
+    pub(super) fn on_promise(&mut self, leader: usize, epoch: u32, by: usize) {
         self.supporters
             .entry((leader, epoch))
             .or_default()
@@ -45,28 +45,23 @@ impl Leaders {
         announced.is_some_and(|(leader, _)| *leader != server)
     }
 
-    /// A leader announces an epoch.
-    pub(super) fn announces(
+    pub(super) fn check_new_leader(
         &mut self,
         epoch: u32,
         sending: &Sending<'_>,
         disks: &Durability,
     ) -> Result<(), Violation> {
         let is_first = !self.announced.contains_key(&epoch);
-        self.epochs_have_one_leader(epoch, sending)?;
-        // Later, other members may decide than those that promised.
+        self.check_single_leader(epoch, sending)?;
+        // By the time of a later NEWLEADER, the members may have changed.
         if is_first {
-            self.leaders_are_promised(epoch, sending, disks)?;
+            self.check_promises(epoch, sending, disks)?;
         }
         Ok(())
     }
 
     /// An epoch is announced by a single start of a single server.
-    fn epochs_have_one_leader(
-        &mut self,
-        epoch: u32,
-        sending: &Sending<'_>,
-    ) -> Result<(), Violation> {
+    fn check_single_leader(&mut self, epoch: u32, sending: &Sending<'_>) -> Result<(), Violation> {
         Rule::ElectionSafety.checked();
         let own = (sending.from, sending.incarnation);
         let first = *self.announced.entry(epoch).or_insert(own);
@@ -74,7 +69,7 @@ impl Leaders {
             return Ok(());
         }
         let seen = format!(
-            "{} announces epoch {epoch} in its {}th start, which {} announced in its {}th",
+            "{} announces epoch {epoch} after start {}, and {} announced it after start {}",
             name(sending),
             own.1,
             server_name(first.0),
@@ -83,16 +78,16 @@ impl Leaders {
         Err(violation(Rule::ElectionSafety, seen, sending).server(first.0))
     }
 
-    /// A leader announces an epoch once a quorum has promised the epoch to this leader, durably. A leader that founds
-    /// an ensemble needs the promises of all servers, or of a quorum of servers that are marked as new.
-    fn leaders_are_promised(
+    /// NEWLEADER needs the durable promises of a quorum. A bootstrap needs those of all voters, or of a quorum with the
+    /// `initialize` file.
+    fn check_promises(
         &self,
         epoch: u32,
         sending: &Sending<'_>,
         disks: &Durability,
     ) -> Result<(), Violation> {
         let promised = |server: usize| {
-            let promise = disks.holding(server).image.promise;
+            let promise = disks.disk(server).image.promise;
             promise.is_some_and(|promise| promise.accepted >= epoch)
         };
         let none = SortedSet::new();
@@ -101,11 +96,11 @@ impl Leaders {
         let set: Servers = all
             .filter(|server| promised(*server) || disks.is_excused(*server))
             .fold(0, |set, server| set | bit(server));
-        let standing = disks.holding(sending.from).image.promise;
-        let founds = standing.is_some_and(|it| it.standing == DurableStanding::Fresh);
+        let standing = disks.disk(sending.from).image.promise;
+        let bootstraps = standing.is_some_and(|it| it.standing == VoterState::Fresh);
         Rule::PromiseQuorum.checked();
-        let is_enough = if founds {
-            disks.may_found(sending.from, set)
+        let is_enough = if bootstraps {
+            disks.may_bootstrap(sending.from, set)
         } else {
             disks.quorums.was_quorum(sending.from, set)
         };
@@ -121,7 +116,7 @@ impl Leaders {
     }
 
     /// A leader proposes a transaction of its own epoch.
-    pub(super) fn proposes(
+    pub(super) fn check_proposal(
         &mut self,
         epoch: u32,
         zxid: u64,
@@ -134,12 +129,12 @@ impl Leaders {
             return Ok(());
         }
         self.proposing.insert(sending.from, epoch);
-        self.epochs_are_established_first(epoch, zxid, sending, disks)?;
-        earlier_epochs_are_delivered_first(epoch, zxid, sending)
+        self.check_established(epoch, zxid, sending, disks)?;
+        check_primary_integrity(epoch, zxid, sending)
     }
 
     /// No transaction is proposed before a quorum has the epoch's marker.
-    fn epochs_are_established_first(
+    fn check_established(
         &self,
         epoch: u32,
         zxid: u64,
@@ -151,10 +146,10 @@ impl Leaders {
         let followers: Servers = followers.iter().fold(0, |set, server| set | bit(*server));
         Rule::EpochEstablished.checked();
         let marker = u64::from(epoch) << 32;
-        let holding = disks.holding(sending.from);
-        let has_marker = holding.image.has(marker) || disks.is_excused(sending.from);
+        let disk = disks.disk(sending.from);
+        let has_marker = disk.image.has(marker) || disks.is_excused(sending.from);
         let own = if has_marker { bit(sending.from) } else { 0 };
-        // Members that this very epoch proposes had no say in its beginning.
+        // A configuration that was proposed in this epoch had no part in establishing it.
         let mut known = disks.quorums.known(sending.from);
         known.pending = known.pending.filter(|version| *version < marker);
         if all_agree(&disks.quorums.rules_known(known), followers | own) {
@@ -171,11 +166,7 @@ impl Leaders {
 }
 
 /// A leader proposes only when it has applied everything up to the beginning of its epoch.
-fn earlier_epochs_are_delivered_first(
-    epoch: u32,
-    zxid: u64,
-    sending: &Sending<'_>,
-) -> Result<(), Violation> {
+fn check_primary_integrity(epoch: u32, zxid: u64, sending: &Sending<'_>) -> Result<(), Violation> {
     Rule::PrimaryIntegrity.checked();
     let applied = (sending.applied)();
     if applied >= u64::from(epoch) << 32 {

@@ -2,9 +2,9 @@
 //! follows only a leader on which a quorum agrees, or a server that claims to lead.
 
 use crate::collections::SortedMap;
-use crate::image::DurableStanding;
+use crate::image::VoterState;
 use crate::links::Links;
-use crate::peer_frames::{Notification, PeerState, Reader, Said};
+use crate::peer_frames::{Notification, PeerMessage, PeerState, Reader};
 use crate::quorum_model::{Known, QuorumModel, Servers, bit, index_of, names};
 use crate::rule::Rule;
 use crate::violation::Violation;
@@ -16,49 +16,49 @@ use zk_types::Standing;
 /// Epoch, zxid and server.
 type Vote = (u64, u64, u64);
 
-/// What every server has heard.
+/// The notifications that each server has read.
 #[derive(Clone, Debug)]
-pub struct Votes {
+pub(crate) struct Votes {
     /// By connection: on the election port only the dialler sends.
     readers: SortedMap<ConnNumber, Reader>,
-    /// By who heard it.
-    ears: Vec<Ear>,
+    /// By receiver.
+    inboxes: Vec<Inbox>,
 }
 
-/// The notifications that a server has heard since its start.
+/// The notifications that one server has read since it started.
 #[derive(Clone, Debug, Default)]
-struct Ear {
+struct Inbox {
     /// By round and sender: votes of the server's present round and of later rounds.
     votes: SortedMap<(u64, usize), Vec<Vote>>,
-    /// By sender: the decided votes, or `None` for a sender that looks again. The latest statement comes last; earlier
-    /// statements were heard in the present step.
+    /// By sender: its decided vote, or `None` if it is looking again. The latest comes last. Earlier ones are kept
+    /// until the step ends, because the server may have acted on them.
     settled: SortedMap<usize, Vec<Option<(Vote, PeerState)>>>,
     /// Whether the adversary suggested the server's leader, without an election.
-    was_told: bool,
+    was_suggested: bool,
     /// Whether the server belonged to an ensemble after its previous step. It then ignores fresh servers.
     has_joined: bool,
 }
 
 impl Votes {
-    pub fn new(servers: usize) -> Self {
+    pub(crate) fn new(servers: usize) -> Self {
         Votes {
             readers: SortedMap::new(),
-            ears: vec![Ear::default(); servers],
+            inboxes: vec![Inbox::default(); servers],
         }
     }
 
     /// A server starts, and has forgotten earlier notifications.
-    pub fn started(&mut self, server: usize) {
-        self.ears[server] = Ear::default();
+    pub(crate) fn started(&mut self, server: usize) {
+        self.inboxes[server] = Inbox::default();
     }
 
-    /// A server is told whom to follow.
-    pub fn suggested(&mut self, server: usize) {
-        self.ears[server].was_told = true;
+    /// The simulator suggests a leader to this server.
+    pub(crate) fn on_leader_suggested(&mut self, server: usize) {
+        self.inboxes[server].was_suggested = true;
     }
 
-    /// Bytes of an election have reached a server; returns the notifications in them. Malformed bytes are not judged here.
-    pub fn heard(
+    /// Returns the notifications that these bytes complete. Malformed bytes were reported when they were sent.
+    pub(crate) fn on_read(
         &mut self,
         conn: ConnNumber,
         from: usize,
@@ -66,57 +66,59 @@ impl Votes {
         bytes: &[u8],
     ) -> Vec<Notification> {
         let reader = self.readers.entry(conn).or_default();
-        let mut heard = Vec::new();
-        for said in reader.push(bytes).unwrap_or_default() {
-            if let Said::Notification(notification) = said {
-                self.ears[to].heard(from, &notification);
-                heard.push(notification);
+        let mut notifications = Vec::new();
+        for message in reader.push(bytes).unwrap_or_default() {
+            if let PeerMessage::Notification(notification) = message {
+                self.inboxes[to].on_read(from, &notification);
+                notifications.push(notification);
             }
         }
-        heard
+        notifications
     }
 
     /// Checks the election that a server's step has ended, if any.
-    pub(crate) fn stepped(
+    pub(crate) fn check_step(
         &mut self,
         was: Option<Role>,
         zab: &Summary,
         links: &Links,
         quorums: &QuorumModel,
     ) -> Result<(), Violation> {
-        let ear = &mut self.ears[index_of(zab.me)];
-        let was_told = std::mem::take(&mut ear.was_told);
-        ear.votes.retain(|(round, _), _| *round >= zab.round);
+        let inbox = &mut self.inboxes[index_of(zab.me)];
+        let was_suggested = std::mem::take(&mut inbox.was_suggested);
+        inbox.votes.retain(|(round, _), _| *round >= zab.round);
         let has_decided = matches!(was, None | Some(Role::Looking))
             && matches!(
                 zab.role,
                 Role::LeadingPrepare { .. } | Role::FollowingPrepare { .. }
             );
-        if has_decided && was_told {
+        if has_decided && was_suggested {
             Rule::ElectionQuorum.excused("because the simulator suggested this leader");
         } else if has_decided {
-            ear.check_decision(zab, links, quorums)?;
+            inbox.check_decision(zab, links, quorums)?;
         }
-        ear.has_joined = zab.standing != Standing::Fresh;
-        ear.settle();
+        inbox.has_joined = zab.standing != Standing::Fresh;
+        inbox.end_step();
         Ok(())
     }
 }
 
-impl Ear {
-    fn heard(&mut self, from: usize, said: &Notification) {
-        let looks = said.state == PeerState::Looking;
-        let counts = said.standing == DurableStanding::Member
-            || said.standing == DurableStanding::Fresh && !self.has_joined;
-        let vote = said.vote.filter(|_| counts);
-        let decided = vote.filter(|_| !looks).map(|vote| (vote, said.state));
+impl Inbox {
+    fn on_read(&mut self, from: usize, notification: &Notification) {
+        let looks = notification.state == PeerState::Looking;
+        let counts = notification.standing == VoterState::Member
+            || notification.standing == VoterState::Fresh && !self.has_joined;
+        let vote = notification.vote.filter(|_| counts);
+        let decided = vote
+            .filter(|_| !looks)
+            .map(|vote| (vote, notification.state));
         if looks || decided.is_some() {
             self.settled.entry(from).or_default().push(decided);
         }
         let Some(vote) = vote else {
             return;
         };
-        let votes = self.votes.entry((said.round, from)).or_default();
+        let votes = self.votes.entry((notification.round, from)).or_default();
         if !votes.contains(&vote) {
             votes.push(vote);
         }
@@ -146,7 +148,7 @@ impl Ear {
             agreeing |= links.waiting_voters();
         }
         Rule::ElectionQuorum.checked();
-        if !quorums.was_quorum(server, agreeing) && !self.says_that_it_leads(vote) {
+        if !quorums.was_quorum(server, agreeing) && !self.reports_leading(vote) {
             let seen = format!(
                 "{} elects {} in round {} with the votes of [{}]",
                 server_name(server),
@@ -168,24 +170,25 @@ impl Ear {
         Ok(())
     }
 
-    /// Who voted for the same in this round, its own vote among them.
+    /// This server, and the servers that cast `vote` in `round`.
     fn agreeing(&self, own: usize, round: u64, vote: Vote) -> Servers {
         let votes = self.votes.range((round, 0)..=(round, usize::MAX));
         let agree = votes.filter(|(_, votes)| votes.contains(&vote));
         agree.fold(bit(own), |set, ((_, from), _)| set | bit(*from))
     }
 
-    /// Who hears less than a quorum may take the word of a leader that hears one.
-    fn says_that_it_leads(&self, vote: Vote) -> bool {
-        let said = |server: usize| self.settled.get(&server).into_iter().flatten().flatten();
+    /// A server that cannot reach a quorum may follow any server that reports that it leads.
+    fn reports_leading(&self, vote: Vote) -> bool {
+        let notification =
+            |server: usize| self.settled.get(&server).into_iter().flatten().flatten();
         let server = usize::try_from(vote.2).expect("a few servers") - 1;
-        said(server).any(|said| *said == (vote, PeerState::Leading))
+        notification(server).any(|notification| *notification == (vote, PeerState::Leading))
     }
 
-    /// The step is over: what was said before the last word does not matter any more.
-    fn settle(&mut self) {
-        for said in self.settled.values_mut() {
-            said.drain(..said.len().saturating_sub(1));
+    /// Keeps only the latest notification of each sender.
+    fn end_step(&mut self) {
+        for notification in self.settled.values_mut() {
+            notification.drain(..notification.len().saturating_sub(1));
         }
     }
 }
@@ -196,54 +199,54 @@ mod tests {
 
     const VOTE: Vote = (1, 1 << 32, 1);
 
-    fn said(round: u64, vote: Vote, state: PeerState) -> Notification {
+    fn notification(round: u64, vote: Vote, state: PeerState) -> Notification {
         Notification {
             vote: Some(vote),
             round,
             state,
-            standing: DurableStanding::Member,
+            standing: VoterState::Member,
         }
     }
 
     #[test]
     fn votes_count_in_their_round_only() {
-        let mut ear = Ear::default();
-        ear.heard(1, &said(4, VOTE, PeerState::Looking));
-        ear.heard(2, &said(5, VOTE, PeerState::Looking));
-        assert_eq!(ear.agreeing(0, 5, VOTE), 0b101);
-        ear.heard(1, &said(5, VOTE, PeerState::Looking));
-        assert_eq!(ear.agreeing(0, 5, VOTE), 0b111);
-        assert_eq!(ear.agreeing(0, 5, (1, 1 << 32, 2)), 0b001);
+        let mut inbox = Inbox::default();
+        inbox.on_read(1, &notification(4, VOTE, PeerState::Looking));
+        inbox.on_read(2, &notification(5, VOTE, PeerState::Looking));
+        assert_eq!(inbox.agreeing(0, 5, VOTE), 0b101);
+        inbox.on_read(1, &notification(5, VOTE, PeerState::Looking));
+        assert_eq!(inbox.agreeing(0, 5, VOTE), 0b111);
+        assert_eq!(inbox.agreeing(0, 5, (1, 1 << 32, 2)), 0b001);
     }
 
     #[test]
     fn a_leader_that_comes_back_without_a_vote_does_not_lead() {
-        let mut ear = Ear::default();
+        let mut inbox = Inbox::default();
         let led_by_third = (VOTE.0, VOTE.1, 3);
-        ear.heard(2, &said(4, led_by_third, PeerState::Leading));
-        assert!(ear.says_that_it_leads(led_by_third));
+        inbox.on_read(2, &notification(4, led_by_third, PeerState::Leading));
+        assert!(inbox.reports_leading(led_by_third));
         let wiped = Notification {
             vote: None,
-            ..said(1, VOTE, PeerState::Looking)
+            ..notification(1, VOTE, PeerState::Looking)
         };
-        ear.heard(2, &wiped);
-        ear.settle();
-        assert!(!ear.says_that_it_leads(led_by_third));
+        inbox.on_read(2, &wiped);
+        inbox.end_step();
+        assert!(!inbox.reports_leading(led_by_third));
     }
 
     #[test]
     fn a_member_ignores_the_votes_of_fresh_servers() {
-        let mut ear = Ear {
+        let mut inbox = Inbox {
             has_joined: true,
-            ..Ear::default()
+            ..Inbox::default()
         };
-        ear.heard(
+        inbox.on_read(
             1,
             &Notification {
-                standing: DurableStanding::Fresh,
-                ..said(4, VOTE, PeerState::Looking)
+                standing: VoterState::Fresh,
+                ..notification(4, VOTE, PeerState::Looking)
             },
         );
-        assert_eq!(ear.agreeing(0, 4, VOTE), 0b001);
+        assert_eq!(inbox.agreeing(0, 4, VOTE), 0b001);
     }
 }

@@ -11,11 +11,11 @@ const E2: u64 = 2 << 32;
 type Route = (ConnNumber, usize, usize);
 
 #[expect(clippy::needless_pass_by_value, reason = "keeps the calls short")]
-fn say(
+fn send(
     peers: &mut Peers,
     disks: &mut Durability,
     route: Route,
-    said: Said,
+    message: PeerMessage,
 ) -> Result<(), Violation> {
     let (conn, from, to) = route;
     let sending = Sending {
@@ -30,11 +30,11 @@ fn say(
         incarnation: 1,
     };
     peers.links.entry(conn).or_default();
-    peers.judge(&said, &sending, disks)
+    peers.check(&message, &sending, disks)
 }
 
-fn proposal_of(zxid: u64, chain: u64) -> Said {
-    Said::Proposal {
+fn proposal_of(zxid: u64, chain: u64) -> PeerMessage {
+    PeerMessage::Proposal {
         zxid,
         chain,
         bytes: 100,
@@ -55,142 +55,148 @@ fn a_follower_is_synchronised() -> (Peers, Durability) {
         let image = disks.image_mut(server);
         image.promise = Some(DurablePromise {
             accepted: 1,
-            standing: DurableStanding::Member,
+            standing: VoterState::Member,
         });
         image.storage_id = Some(u64::try_from(server).unwrap());
         image.records.push((E1, 3));
     }
     let (up, down) = ((7, 1, 0), (7, 0, 1));
     let segments = vec![E1];
-    say(&mut peers, &mut disks, down, Said::LeaderInfo { epoch: 1 }).unwrap();
+    send(
+        &mut peers,
+        &mut disks,
+        down,
+        PeerMessage::LeaderInfo { epoch: 1 },
+    )
+    .unwrap();
     let counted = true;
-    say(
+    send(
         &mut peers,
         &mut disks,
         up,
-        Said::AckEpoch { segments, counted },
+        PeerMessage::AckEpoch { segments, counted },
     )
     .unwrap();
-    let announced = Said::NewLeader {
+    let announced = PeerMessage::NewLeader {
         epoch: 1,
         target: E1,
     };
-    say(&mut peers, &mut disks, down, announced).unwrap();
-    say(&mut peers, &mut disks, up, Said::Ack { zxid: E1 }).unwrap();
+    send(&mut peers, &mut disks, down, announced).unwrap();
+    send(&mut peers, &mut disks, up, PeerMessage::Ack { zxid: E1 }).unwrap();
     (peers, disks)
 }
 
 #[test]
-fn an_acknowledgement_of_what_is_not_durable_is_noticed() {
+fn an_acknowledgement_of_what_is_not_durable_is_detected() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
     let proposal = proposal_of(E1 + 1, 4);
-    say(&mut peers, &mut disks, (7, 0, 1), proposal).unwrap();
-    let early = say(
+    send(&mut peers, &mut disks, (7, 0, 1), proposal).unwrap();
+    let early = send(
         &mut peers,
         &mut disks,
         (7, 1, 0),
-        Said::Ack { zxid: E1 + 1 },
+        PeerMessage::Ack { zxid: E1 + 1 },
     );
     assert_eq!(short(early), "S18 durable ack");
 }
 
 #[test]
-fn a_synchronised_log_with_more_than_was_sent_is_noticed() {
+fn a_synchronised_log_with_more_than_was_sent_is_detected() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
     for zxid in [E1 + 1, E1 + 2] {
         let proposal = proposal_of(zxid, zxid);
         disks.image_mut(1).records.push((zxid, zxid));
         if zxid == E1 + 1 {
-            say(&mut peers, &mut disks, (7, 0, 1), proposal).unwrap();
+            send(&mut peers, &mut disks, (7, 0, 1), proposal).unwrap();
         }
     }
-    let wrong = say(
+    let wrong = send(
         &mut peers,
         &mut disks,
         (7, 1, 0),
-        Said::Ack { zxid: E1 + 1 },
+        PeerMessage::Ack { zxid: E1 + 1 },
     );
     assert_eq!(short(wrong), "S14 log prefix");
 }
 
 #[test]
-fn a_position_that_the_disk_does_not_have_is_noticed() {
+fn a_position_that_the_disk_does_not_have_is_detected() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
-    say(
+    send(
         &mut peers,
         &mut disks,
         (8, 0, 2),
-        Said::LeaderInfo { epoch: 1 },
+        PeerMessage::LeaderInfo { epoch: 1 },
     )
     .unwrap();
-    let stated = Said::AckEpoch {
+    let stated = PeerMessage::AckEpoch {
         segments: vec![E1 + 9],
         counted: false,
     };
-    let wrong = say(&mut peers, &mut disks, (8, 2, 0), stated);
+    let wrong = send(&mut peers, &mut disks, (8, 2, 0), stated);
     assert_eq!(short(wrong), "S20 true position");
 }
 
 #[test]
-fn a_leader_without_promises_and_a_second_leader_are_noticed() {
+fn a_leader_without_promises_and_a_second_leader_are_detected() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
-    let announced = Said::NewLeader {
+    let announced = PeerMessage::NewLeader {
         epoch: 1,
         target: E1,
     };
     peers.links.entry(9).or_default().epoch = Some(1);
     peers.links.entry(9).or_default().sent = E1;
-    let second = say(&mut peers, &mut disks, (9, 2, 1), announced);
+    let second = send(&mut peers, &mut disks, (9, 2, 1), announced);
     assert_eq!(short(second), "S4 election safety");
 
     disks.image_mut(2).promise = Some(DurablePromise {
         accepted: 2,
-        standing: DurableStanding::Member,
+        standing: VoterState::Member,
     });
     peers.links.entry(9).or_default().epoch = Some(2);
-    let announced = Said::NewLeader {
+    let announced = PeerMessage::NewLeader {
         epoch: 2,
         target: E1,
     };
-    let alone = say(&mut peers, &mut disks, (9, 2, 1), announced);
+    let alone = send(&mut peers, &mut disks, (9, 2, 1), announced);
     assert_eq!(short(alone), "S5 promise quorum");
 }
 
 #[test]
-fn a_promise_that_counts_twice_is_noticed() {
+fn a_promise_that_counts_twice_is_detected() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
-    say(
+    send(
         &mut peers,
         &mut disks,
         (8, 2, 1),
-        Said::LeaderInfo { epoch: 1 },
+        PeerMessage::LeaderInfo { epoch: 1 },
     )
     .unwrap();
-    let again = Said::AckEpoch {
+    let again = PeerMessage::AckEpoch {
         segments: vec![E1],
         counted: true,
     };
-    let twice = say(&mut peers, &mut disks, (8, 1, 2), again);
+    let twice = send(&mut peers, &mut disks, (8, 1, 2), again);
     assert_eq!(short(twice), "S3 single promise");
 }
 
 #[test]
-fn a_proposal_before_its_epoch_is_established_is_noticed() {
+fn a_proposal_before_its_epoch_is_established_is_detected() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
     disks.image_mut(2).promise = Some(DurablePromise {
         accepted: 2,
-        standing: DurableStanding::Member,
+        standing: VoterState::Member,
     });
     disks.image_mut(2).records.push((E2, 6));
     let link = peers.links.entry(9).or_default();
     (link.epoch, link.sent) = (Some(2), E2);
     let proposal = proposal_of(E2 + 1, 8);
-    let early = say(&mut peers, &mut disks, (9, 2, 1), proposal);
+    let early = send(&mut peers, &mut disks, (9, 2, 1), proposal);
     assert_eq!(short(early), "S7 epoch established");
 }
 
 #[test]
-fn a_proposal_before_earlier_epochs_are_applied_is_noticed() {
+fn a_proposal_before_earlier_epochs_are_applied_is_detected() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
     disks.image_mut(0).records.push((E2, 6));
     for follower in [1, 2] {
@@ -199,48 +205,53 @@ fn a_proposal_before_earlier_epochs_are_applied_is_noticed() {
     let link = peers.links.entry(9).or_default();
     (link.epoch, link.sent) = (Some(2), E2);
     let proposal = proposal_of(E2 + 1, 8);
-    let early = say(&mut peers, &mut disks, (9, 0, 1), proposal);
+    let early = send(&mut peers, &mut disks, (9, 0, 1), proposal);
     assert_eq!(short(early), "S29 primary integrity");
 }
 
 #[test]
-fn a_gap_and_a_second_meaning_of_a_zxid_are_noticed() {
+fn a_gap_and_a_second_meaning_of_a_zxid_are_detected() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
     let gap = proposal_of(E1 + 2, 4);
-    let gap = say(&mut peers, &mut disks, (7, 0, 1), gap);
+    let gap = send(&mut peers, &mut disks, (7, 0, 1), gap);
     assert_eq!(short(gap), "S8 proposal order");
     let (mut peers, mut disks) = a_follower_is_synchronised();
-    disks.chains.histories_match(2, E1 + 1, 99).unwrap();
+    disks.chains.check_history(2, E1 + 1, 99).unwrap();
     let other = proposal_of(E1 + 1, 4);
-    let other = say(&mut peers, &mut disks, (7, 0, 1), other);
+    let other = send(&mut peers, &mut disks, (7, 0, 1), other);
     assert_eq!(short(other), "S11 log matching");
 }
 
 #[test]
-fn cutting_what_the_leader_holds_itself_is_noticed() {
+fn truncating_records_that_the_leader_holds_itself_is_detected() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
-    let cut = say(&mut peers, &mut disks, (7, 0, 1), Said::Trunc { to: 0 });
+    let cut = send(
+        &mut peers,
+        &mut disks,
+        (7, 0, 1),
+        PeerMessage::Trunc { to: 0 },
+    );
     assert_eq!(short(cut), "S16 safe truncation");
 }
 
 #[test]
-fn a_learner_that_is_told_more_than_it_was_sent_is_noticed() {
+fn a_learner_that_gets_a_commit_before_its_record_is_detected() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
-    let told = say(
+    let outcome = send(
         &mut peers,
         &mut disks,
         (7, 0, 1),
-        Said::Commit { zxid: E1 + 1 },
+        PeerMessage::Commit { zxid: E1 + 1 },
     );
-    assert_eq!(short(told), "S30 commit point");
+    assert_eq!(short(outcome), "S30 commit point");
 }
 
 #[test]
-fn a_learner_that_is_told_to_commit_before_it_serves_is_noticed() {
+fn a_learner_that_gets_a_commit_before_it_serves_is_detected() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
-    let early = Said::Commit { zxid: E1 };
-    let told = say(&mut peers, &mut disks, (7, 0, 1), early);
-    assert_eq!(short(told), "S10 legal messages");
+    let early = PeerMessage::Commit { zxid: E1 };
+    let outcome = send(&mut peers, &mut disks, (7, 0, 1), early);
+    assert_eq!(short(outcome), "S10 legal messages");
 }
 
 #[test]
@@ -248,46 +259,46 @@ fn a_server_is_sent_proposals_until_the_batch_ends_in_which_it_loses_its_vote() 
     let (mut peers, mut disks) = a_follower_is_synchronised();
     let mut propose = |disks: &mut Durability, zxid| {
         let proposal = proposal_of(zxid, zxid);
-        say(&mut peers, disks, (7, 0, 1), proposal).unwrap();
-        peers.observers_learn_commits(0, E1)
+        send(&mut peers, disks, (7, 0, 1), proposal).unwrap();
+        peers.check_observer_stream(0, E1)
     };
     assert!(propose(&mut disks, E1 + 1).is_ok());
     let others = Membership::parse("server.1=a:1:2\nserver.3=c:1:2\nversion=100000000");
-    disks.quorums.learn(0, (&others.unwrap(), None));
+    disks.quorums.learn(0, &others.unwrap(), None);
     assert!(propose(&mut disks, E1 + 2).is_ok());
-    disks.quorums.batch_ends(0);
+    disks.quorums.end_step(0);
     assert_eq!(short(propose(&mut disks, E1 + 3)), "S45 observer stream");
 }
 
 #[test]
-fn a_vote_with_an_epoch_of_which_there_is_no_history_is_noticed() {
+fn a_vote_with_an_epoch_of_which_there_is_no_history_is_detected() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
     let mut vote = |epoch| {
-        let said = Said::Notification(Notification {
+        let message = PeerMessage::Notification(Notification {
             vote: Some((epoch, E1 + 1, 2)),
             round: 1,
             state: PeerState::Looking,
-            standing: DurableStanding::Member,
+            standing: VoterState::Member,
         });
-        say(&mut peers, &mut disks, (9, 1, 0), said)
+        send(&mut peers, &mut disks, (9, 1, 0), message)
     };
     assert!(vote(1).is_ok());
     assert_eq!(short(vote(2)), "S20 true position");
 }
 
 #[test]
-fn an_ensemble_that_is_founded_without_all_is_noticed() {
+fn an_ensemble_that_bootstraps_without_all_voters_is_detected() {
     let (mut peers, mut disks) = a_follower_is_synchronised();
     for server in 0..3 {
         let promise = disks.image_mut(server).promise.as_mut();
-        promise.expect("it promised").standing = DurableStanding::Fresh;
+        promise.expect("it promised").standing = VoterState::Fresh;
     }
-    let announced = Said::NewLeader {
+    let announced = PeerMessage::NewLeader {
         epoch: 1,
         target: E1,
     };
     peers.leaders = Leaders::default();
-    peers.leaders.supported(0, 1, 1);
-    let early = say(&mut peers, &mut disks, (7, 0, 1), announced);
+    peers.leaders.on_promise(0, 1, 1);
+    let early = send(&mut peers, &mut disks, (7, 0, 1), announced);
     assert_eq!(short(early), "S5 promise quorum");
 }

@@ -1,4 +1,4 @@
-//! The history behind a zxid, wherever the zxid was seen: proposed on a wire, on a disk, or applied.
+//! Log matching: a zxid has the same history wherever it appears, in a message, on a disk or when applied.
 
 use crate::collections::SortedMap;
 use crate::rule::Rule;
@@ -13,14 +13,8 @@ pub struct Chains {
 }
 
 impl Chains {
-    /// A zxid stands for one record behind one history: servers that have the same zxid have the same records before
-    /// it.
-    pub fn histories_match(
-        &mut self,
-        server: usize,
-        zxid: u64,
-        chain: u64,
-    ) -> Result<(), Violation> {
+    /// Servers that have the same zxid must have the same records up to it.
+    pub fn check_history(&mut self, server: usize, zxid: u64, chain: u64) -> Result<(), Violation> {
         let (known, other) = *self.known.entry(zxid).or_insert((chain, server));
         if other != server {
             Rule::LogMatching.checked();
@@ -79,11 +73,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_second_history_of_a_zxid_is_noticed() {
+    fn a_second_history_of_a_zxid_is_detected() {
         let mut chains = Chains::default();
-        assert!(chains.histories_match(0, 5, 1).is_ok());
-        assert!(chains.histories_match(1, 5, 1).is_ok());
-        let violation = chains.histories_match(2, 5, 2).unwrap_err();
+        assert!(chains.check_history(0, 5, 1).is_ok());
+        assert!(chains.check_history(1, 5, 1).is_ok());
+        let violation = chains.check_history(2, 5, 2).unwrap_err();
         assert_eq!(violation.short(), "S11 log matching");
     }
 

@@ -1,0 +1,67 @@
+//! Which damage recovery must detect, and whether the ensemble can tolerate it.
+
+use super::Durability;
+use crate::evidence::DurableDisk;
+use crate::image::Image;
+use crate::quorum_model::{QuorumRule, Servers, all_agree, bit};
+use crate::violation::Violation;
+use wal::File;
+
+impl Durability {
+    /// Sectors of the log whose loss would be noticed.
+    pub(crate) fn proven_sectors(
+        &mut self,
+        server: usize,
+        disk: &impl DurableDisk,
+    ) -> Result<Vec<(File, usize)>, Violation> {
+        self.check_disk(server, disk)?;
+        Ok(self.images[server].proven_sectors())
+    }
+
+    /// A segment of the log whose loss would be noticed, as of the last check.
+    pub(crate) fn proven_segment(&self, server: usize) -> Option<File> {
+        self.images[server].proven_segment()
+    }
+
+    /// Whether a disk is undamaged, and its server is a member.
+    pub(crate) fn is_intact(
+        &mut self,
+        server: usize,
+        disk: &impl DurableDisk,
+    ) -> Result<bool, Violation> {
+        self.check_disk(server, disk)?;
+        let is_damaged = self.is_corrupt(server) || self.lost[server] || self.forgot[server];
+        Ok(self.is_member(server) && self.images[server].promise_is_whole && !is_damaged)
+    }
+
+    /// The quorum rules that any server may use, now or after a restart.
+    pub(crate) fn possible_rules(&self) -> Vec<&QuorumRule> {
+        self.quorums.possible_rules(&self.images)
+    }
+
+    /// Whether the ensemble relies on data that a disk falsely reported as durable: a promise, records without a quorum
+    /// elsewhere, or the record that reveals corruption. `truth` is the disk without that data.
+    pub(crate) fn relies_on(&self, server: usize, truth: &impl DurableDisk) -> bool {
+        let point = self.images[server].last_point();
+        let mut image = Image::default();
+        let _change = image.refresh(truth);
+        let now = &self.images[server];
+        let same_promise = image.storage_id == now.storage_id
+            && image.promise == now.promise
+            && image.promise_is_whole
+            && now.promise_is_whole;
+        let others = (0..self.images.len()).filter(|other| {
+            *other != server
+                && self.holds(*other, point)
+                && self.is_member(*other)
+                && !self.is_corrupt(*other)
+                && !self.lost[*other]
+        });
+        let others: Servers = others.fold(0, |set, other| set | bit(other));
+        // After a restart the server uses the members on the true disk, and may be a quorum of those alone.
+        let mut rules = self.possible_rules();
+        rules.extend(self.quorums.rules_by(server, &image));
+        let is_whole = self.is_member(server) && !self.is_corrupt(server);
+        !same_promise || !is_whole || !all_agree(&rules, others)
+    }
+}

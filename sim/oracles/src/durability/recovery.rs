@@ -1,0 +1,155 @@
+//! Recovery finds exactly what is on the disk, and distinguishes damage from the results of a crash.
+
+use super::{DAMAGED, Damage, Durability, Expected, promise_of};
+use crate::evidence::DurableDisk;
+use crate::image::Image;
+use crate::quorum_model::bit;
+use crate::rule::Rule;
+use crate::violation::Violation;
+use sim_script::names::{server_name, zxid_name};
+use wal::Finding;
+use zab_core::Summary;
+use zk_types::Standing;
+
+impl Durability {
+    /// A server is about to start. `cached` is its disk including the writes that are not durable yet.
+    pub(crate) fn before_start<D: DurableDisk>(
+        &mut self,
+        server: usize,
+        disk: &D,
+        cached: &D,
+    ) -> Result<(), Violation> {
+        self.on_start(server, 0);
+        self.recovered &= !bit(server);
+        self.emptying &= !bit(server);
+        self.stated[server] = 0;
+        self.check_disk(server, disk)?;
+        let mut image = Image::default();
+        let _change = image.refresh(cached);
+        let is_sound = !self.lost[server] && !self.is_corrupt(server);
+        self.expected[server] = image.promise.filter(|_| is_sound).map(|promise| Expected {
+            last: image.last_point(),
+            promise,
+        });
+        Ok(())
+    }
+
+    /// On an undamaged disk, recovery must report no damage, find exactly the disk's contents, and make them durable.
+    pub(crate) fn check_recovery(
+        &mut self,
+        server: usize,
+        disk: &impl DurableDisk,
+        zab: &Summary,
+        findings: &[Finding],
+    ) -> Result<(), Violation> {
+        self.check_disk(server, disk)?;
+        self.on_start(server, zab.delivered.0);
+        self.recovered |= bit(server);
+        let name = server_name(server);
+        if std::mem::take(&mut self.forgot[server]) {
+            self.check_amnesia_detected(server, zab)?;
+        }
+        if self.damage[server] == Damage::Hidden {
+            self.damage[server] = Damage::Started;
+        }
+        if self.is_corrupt(server) {
+            Rule::CrashRecovery.excused(DAMAGED);
+            return self.check_corruption_detected(server, zab);
+        }
+        Rule::NoStaleRecords.checked();
+        if let Some(zxid) = self.images[server].record_after_end(disk) {
+            let seen = format!(
+                "{name} starts with {:?} as its last record and leaves {} after it",
+                zab.last,
+                zxid_name(zxid)
+            );
+            return Err(Rule::NoStaleRecords.violated(seen).server(server).at(zxid));
+        }
+        // A single voter already writes its next promise in its first step.
+        if zab.settled {
+            self.check_agreement(server, zab)?;
+        }
+        let Some(expected) = self.expected[server] else {
+            return Ok(());
+        };
+        Rule::CrashRecovery.checked();
+        Rule::LogDurability.checked();
+        for finding in findings {
+            match finding {
+                Finding::TornTail { .. }
+                | Finding::CopyRepaired { .. }
+                | Finding::StrayRemoved { .. } => {}
+                Finding::Damage { .. }
+                | Finding::DamageBelowBase { .. }
+                | Finding::Missing { .. }
+                | Finding::SnapshotInvalid { .. }
+                | Finding::PromiseLost
+                | Finding::ManifestLost => {
+                    let rule = Rule::CrashRecovery;
+                    let seen = format!("{name} found: {finding}");
+                    return Err(rule.violated(seen).server(server));
+                }
+            }
+        }
+        let has_promise = expected.promise == promise_of(zab) || !zab.settled;
+        if (zab.last.0, zab.last_chain.0) != expected.last || !has_promise {
+            let seen = format!(
+                "{name} recovered {:?} and {}, and its disk showed {} and {}",
+                zab.last,
+                promise_of(zab),
+                zxid_name(expected.last.0),
+                expected.promise
+            );
+            return Err(Rule::LogDurability
+                .violated(seen)
+                .server(server)
+                .at(zab.last.0)
+                .at(expected.last.0));
+        }
+        Ok(())
+    }
+
+    fn check_amnesia_detected(&self, server: usize, zab: &Summary) -> Result<(), Violation> {
+        if self.is_lone_voter(server) {
+            Rule::AmnesiaDetected
+                .excused("because no other server relies on the only voter's promise");
+            return Ok(());
+        }
+        Rule::AmnesiaDetected.checked();
+        if zab.standing == Standing::Amnesiac {
+            return Ok(());
+        }
+        let seen = format!(
+            "{} lost its promise, and starts as {}",
+            server_name(server),
+            promise_of(zab).standing
+        );
+        Err(Rule::AmnesiaDetected.violated(seen).server(server))
+    }
+
+    /// A corrupt record is not a torn write if a later record states that it was durable.
+    fn check_corruption_detected(&mut self, server: usize, zab: &Summary) -> Result<(), Violation> {
+        let Some(provable) = self.provable[server].filter(|provable| zab.last.0 < *provable) else {
+            return Ok(());
+        };
+        match zab.standing {
+            Standing::Damaged | Standing::Amnesiac => {
+                Rule::CorruptionDetected.checked();
+                Ok(())
+            }
+            Standing::Fresh | Standing::Member => {
+                let seen = format!(
+                    "{} recovered {:?} as {}, and {} had been durable",
+                    server_name(server),
+                    zab.last,
+                    promise_of(zab).standing,
+                    zxid_name(provable)
+                );
+                Err(Rule::CorruptionDetected
+                    .violated(seen)
+                    .server(server)
+                    .at(provable))
+            }
+        }
+    }
+}
