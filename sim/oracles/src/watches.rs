@@ -1,6 +1,9 @@
 //! Watch events, connection by connection: an event comes exactly once, in order, and before any reply that shows its
 //! change.
 
+mod restore;
+
+pub use self::restore::History;
 use crate::acl::{Acl, Caller, perms};
 use crate::collections::SortedMap;
 use crate::model::{Effect, EffectKind, code, split};
@@ -9,7 +12,7 @@ use crate::reads::Reader;
 use crate::rule::Rule;
 use crate::timeline::Timeline;
 use crate::violation::Violation;
-use crate::wire::{FrameKind, Request, SetWatches, Tap};
+use crate::wire::{FrameKind, Request, Tap};
 use sim_script::names::{server_name, zxid_name};
 use smol_str::SmolStr;
 use std::collections::VecDeque;
@@ -22,46 +25,11 @@ const CHILDREN: i32 = 4;
 /// The error code of a server that does not find the watch.
 const NO_WATCHER: i32 = -121;
 
-/// A server reports this znode as deleted if it cannot replay every event for persistent watches.
-const GAP_PATH: &str = "/zookeeper/vivarium-watch-gap";
-
 /// Whether a connection was still open at the end of the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AtEnd {
     Open,
     Gone,
-}
-
-/// The recent changes that a server keeps for persistent watches.
-#[derive(Clone, Copy)]
-pub struct History {
-    /// The server has recorded all changes after this zxid.
-    pub start: u64,
-    pub bytes_max: usize,
-}
-
-impl History {
-    /// Whether all changes between two zxids must still be kept. A server drops half of its history at a time.
-    fn must_cover(self, timeline: &Timeline, after: u64, through: u64) -> bool {
-        let acl_bytes = |acl: &Acl| {
-            acl.entries()
-                .iter()
-                .map(|(_, to)| 32 + to.scheme.len() + to.id.len())
-                .sum::<usize>()
-        };
-        let effects = timeline
-            .between(after, through)
-            .iter()
-            .flat_map(|moment| &moment.effects);
-        let bytes = effects.flat_map(|effect| {
-            effect
-                .parent_acl
-                .iter()
-                .chain([&effect.acl])
-                .map(|acl| 32 + effect.path.len() + acl_bytes(acl))
-        });
-        after >= self.start && bytes.sum::<usize>() < self.bytes_max / 2
-    }
 }
 
 /// Checks the events of one connection, and returns the number of watches that remain on it.
@@ -248,9 +216,9 @@ impl<'t> Connection<'t> {
                 self.wait(path, zxid)?.child = true;
             }
             Request::AddWatch { path, recursive } if error == 0 => {
-                let kinds_set = self.wait(path, zxid)?;
-                kinds_set.recursive |= recursive;
-                kinds_set.persistent |= !recursive;
+                let kinds = self.wait(path, zxid)?;
+                kinds.recursive |= recursive;
+                kinds.persistent |= !recursive;
             }
             Request::Query(query) => match &**query {
                 Query::Watches {
@@ -279,154 +247,6 @@ impl<'t> Connection<'t> {
         Ok(())
     }
 
-    /// Persistent watches get every event that they missed, or the most recent ones and a report of the gap. Returns
-    /// those events, and whether the server claimed that they are complete.
-    fn check_replay(
-        &mut self,
-        set: &SetWatches,
-        zxid: u64,
-    ) -> Result<(Vec<ExpectedEvent>, bool), Violation> {
-        let mut stayed = Connection::new(self.timeline, self.tap, self.caller);
-        stayed.position = set.relative;
-        for path in &set.persistent {
-            stayed.wait(path, set.relative)?.persistent = true;
-        }
-        for path in &set.recursive {
-            stayed.wait(path, set.relative)?.recursive = true;
-        }
-        stayed.advance(zxid);
-        let missed = Vec::from(stayed.owed);
-        let replayed = std::mem::take(&mut self.replayed);
-        let is_complete = !stayed.watches.is_empty()
-            && set.data.iter().any(|path| path == GAP_PATH)
-            && !self.caught_up.contains(&(DELETED, GAP_PATH.into()));
-        if !stayed.watches.is_empty() {
-            Rule::WatchReplay.checked();
-        }
-        let is_kept = !stayed.watches.is_empty()
-            && self
-                .history
-                .is_some_and(|history| history.must_cover(self.timeline, set.relative, zxid));
-        if is_kept && self.caught_up.contains(&(DELETED, GAP_PATH.into())) {
-            let seen = format!(
-                "setWatches reported a gap since {}, although the history must reach back that far",
-                zxid_name(set.relative)
-            );
-            return Err(self.violation(Rule::WatchReplay, seen, zxid));
-        }
-        if missed.ends_with(&replayed)
-            && (!(is_complete || is_kept) || missed.len() == replayed.len())
-        {
-            return Ok((replayed, is_complete));
-        }
-        let list =
-            |events: &[ExpectedEvent]| events.iter().map(words).collect::<Vec<_>>().join(", ");
-        let seen = format!(
-            "setWatches since {} replayed [{}] of [{}]",
-            zxid_name(set.relative),
-            list(&replayed),
-            list(&missed)
-        );
-        Err(self.violation(Rule::WatchReplay, seen, zxid))
-    }
-
-    /// Restored watches fire if their znode has changed, and are set otherwise.
-    fn restore(&mut self, set: &SetWatches, zxid: u64) -> Result<(), Violation> {
-        let (replayed, is_complete) = self.check_replay(set, zxid)?;
-        let has_fired = |path: &str, kinds: &[i32]| {
-            let fires = |event: &ExpectedEvent| event.path == path && kinds.contains(&event.kind);
-            replayed.iter().any(fires) || (is_complete && path == GAP_PATH)
-        };
-        let data_waits = |path: &&SmolStr| !has_fired(path, &[CREATED, DELETED, CHANGED]);
-        let child_waits = |path: &&SmolStr| !has_fired(path, &[DELETED, CHILDREN]);
-        let mut expected = Vec::new();
-        let mut waiting = Vec::new();
-        for path in set.data.iter().filter(data_waits) {
-            match self.timeline.node_at(path, zxid) {
-                None => expected.push((DELETED, path.clone())),
-                Some(node) if node.mzxid > set.relative => {
-                    expected.push((CHANGED, path.clone()));
-                }
-                Some(_) => waiting.push((
-                    path,
-                    WatchKinds {
-                        data: true,
-                        ..WatchKinds::default()
-                    },
-                )),
-            }
-        }
-        for path in set.exist.iter().filter(data_waits) {
-            match self.timeline.node_at(path, zxid) {
-                Some(_) => expected.push((CREATED, path.clone())),
-                None => waiting.push((
-                    path,
-                    WatchKinds {
-                        data: true,
-                        ..WatchKinds::default()
-                    },
-                )),
-            }
-        }
-        for path in set.child.iter().filter(child_waits) {
-            match self.timeline.node_at(path, zxid) {
-                None => expected.push((DELETED, path.clone())),
-                Some(node) if node.pzxid > set.relative => {
-                    expected.push((CHILDREN, path.clone()));
-                }
-                Some(_) => waiting.push((
-                    path,
-                    WatchKinds {
-                        child: true,
-                        ..WatchKinds::default()
-                    },
-                )),
-            }
-        }
-        let persistent = WatchKinds {
-            persistent: true,
-            ..WatchKinds::default()
-        };
-        let recursive = WatchKinds {
-            recursive: true,
-            ..WatchKinds::default()
-        };
-        waiting.extend(set.persistent.iter().map(|path| (path, persistent)));
-        waiting.extend(set.recursive.iter().map(|path| (path, recursive)));
-        let may_read = |(_, path): &(i32, SmolStr)| {
-            let node = self.timeline.node_at(path, zxid);
-            node.is_none_or(|node| node.acl.allows(perms::READ, self.caller))
-        };
-        expected.retain(may_read);
-        Rule::RestoredWatch.checked();
-        if self.caught_up != expected {
-            let list = |events: &[(i32, SmolStr)]| {
-                events
-                    .iter()
-                    .map(|(kind, path)| format!("{} on {path}", event_name(*kind)))
-                    .collect::<Vec<_>>()
-                    .join(", ")
-            };
-            let seen = format!(
-                "setWatches since {} at {} fired [{}], but had to fire [{}]",
-                zxid_name(set.relative),
-                zxid_name(zxid),
-                list(&self.caught_up),
-                list(&expected)
-            );
-            return Err(self.violation(Rule::RestoredWatch, seen, zxid));
-        }
-        self.caught_up.clear();
-        for (path, added) in waiting {
-            let kinds_set = self.wait(path, zxid)?;
-            kinds_set.data |= added.data;
-            kinds_set.child |= added.child;
-            kinds_set.persistent |= added.persistent;
-            kinds_set.recursive |= added.recursive;
-        }
-        Ok(())
-    }
-
     /// Checks the reply to `checkWatches` or `removeWatches`.
     fn check_or_remove(
         &mut self,
@@ -436,16 +256,16 @@ impl<'t> Connection<'t> {
         error: i32,
         zxid: u64,
     ) -> Result<(), Violation> {
-        let mut kinds_set = self.watches.get(path).copied().unwrap_or_default();
-        let before = kinds_set;
+        let mut kinds = self.watches.get(path).copied().unwrap_or_default();
+        let before = kinds;
         match kind {
-            1 => kinds_set.child = false,
-            2 => kinds_set.data = false,
-            4 => kinds_set.persistent = false,
-            5 => kinds_set.recursive = false,
-            _ => kinds_set = WatchKinds::default(),
+            1 => kinds.child = false,
+            2 => kinds.data = false,
+            4 => kinds.persistent = false,
+            5 => kinds.recursive = false,
+            _ => kinds = WatchKinds::default(),
         }
-        let expected = if kinds_set == before { NO_WATCHER } else { 0 };
+        let expected = if kinds == before { NO_WATCHER } else { 0 };
         Rule::NoSpuriousEvent.checked();
         if error != expected {
             let seen = format!(
@@ -454,7 +274,7 @@ impl<'t> Connection<'t> {
             return Err(self.violation(Rule::NoSpuriousEvent, seen, zxid));
         }
         if is_removal {
-            self.watches.insert(path.to_owned(), kinds_set);
+            self.watches.insert(path.to_owned(), kinds);
         }
         Ok(())
     }
@@ -523,17 +343,16 @@ impl<'t> Connection<'t> {
     fn data_trigger(&mut self, path: &str) -> bool {
         let here = self.watches.get(path).copied().unwrap_or_default();
         let fires = here.data || here.persistent || here.recursive || self.is_watched_above(path);
-        if let Some(kinds_set) = self.watches.get_mut(path) {
-            kinds_set.data = false;
+        if let Some(kinds) = self.watches.get_mut(path) {
+            kinds.data = false;
         }
         fires
     }
 
     /// The same for the child watch.
     fn child_trigger(&mut self, path: &str) -> bool {
-        let kinds_set = self.watches.get_mut(path);
-        kinds_set
-            .is_some_and(|kinds_set| std::mem::take(&mut kinds_set.child) || kinds_set.persistent)
+        let kinds = self.watches.get_mut(path);
+        kinds.is_some_and(|kinds| std::mem::take(&mut kinds.child) || kinds.persistent)
     }
 
     fn is_watched_above(&self, path: &str) -> bool {
@@ -542,7 +361,7 @@ impl<'t> Connection<'t> {
             if self
                 .watches
                 .get(parent)
-                .is_some_and(|kinds_set| kinds_set.recursive)
+                .is_some_and(|kinds| kinds.recursive)
             {
                 return true;
             }

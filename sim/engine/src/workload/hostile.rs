@@ -19,8 +19,6 @@ pub(crate) struct Hostile {
     servers: usize,
     /// Whether servers require authentication of each other.
     requires_authentication: bool,
-    /// Whether a server has answered an intruder.
-    pub(crate) has_intruded: bool,
     plans: SortedMap<ConnNumber, Plan>,
 }
 
@@ -39,7 +37,6 @@ impl Hostile {
             node,
             servers: settings.servers,
             requires_authentication: settings.peer_proofs != PeerAuth::Nothing,
-            has_intruded: false,
             plans: SortedMap::new(),
         }
     }
@@ -52,7 +49,7 @@ impl Hostile {
         let to = draw.rng.index(self.servers);
         let port = draw.rng.pick(&Port::ALL);
         let plan = Plan {
-            bytes: draw.malformed_bytes(port, (to, self.servers), is_bootstrapped),
+            bytes: draw.malformed_bytes(port, to, self.servers, is_bootstrapped),
             hangs_up: draw.rng.percent(50),
             attempt: None,
             received: Vec::new(),
@@ -70,7 +67,7 @@ impl Hostile {
         {
             let to = rng.index(self.servers);
             let attempt = rng.percent(80).then(|| Attempt::draw(rng, to));
-            let handshake = || impostor::handshake(rng, port, (to, self.servers));
+            let handshake = || impostor::handshake(rng, port, to, self.servers);
             let plan = Plan {
                 bytes: attempt.as_ref().map_or_else(handshake, Attempt::first),
                 hangs_up: false,
@@ -112,7 +109,6 @@ impl Hostile {
                     net.ends(socket_event.conn)
                     && let Some(plan) = self.plans.get_mut(&socket_event.conn)
                 {
-                    self.has_intruded = true;
                     plan.received.extend_from_slice(bytes);
                     if let Some(token) = check_intrusion(server, &plan.received)?
                         && let Some(attempt) = plan.attempt.take()
@@ -141,7 +137,8 @@ impl Draw {
     fn malformed_bytes(
         &mut self,
         port: Port,
-        who: (usize, usize),
+        to: usize,
+        servers: usize,
         is_bootstrapped: bool,
     ) -> Vec<u8> {
         let mut bytes = Vec::new();
@@ -170,7 +167,13 @@ impl Draw {
                 Port::Client if common < 10 => bytes.extend_from_slice(self.rng.pick(&WORDS)),
                 Port::Client => self.odd_client(&mut bytes),
                 Port::Election | Port::Quorum if common < 10 => {
-                    bytes = impostor::misplaced_messages(&mut self.rng, port, who, is_bootstrapped);
+                    bytes = impostor::misplaced_messages(
+                        &mut self.rng,
+                        port,
+                        to,
+                        servers,
+                        is_bootstrapped,
+                    );
                 }
                 Port::Election | Port::Quorum => {
                     for _ in 0..self.rng.range(1, 5) {

@@ -376,6 +376,9 @@ rules! {
         LossCause G30 History "loss cause"
             "a client reports a lost connection only after a close, a change of its servers, or silence for two thirds of its timeout"
             "every `ConnectionLoss`, and every established connection that a client drops";
+        ClientPing G31 History "client ping"
+            "an idle client pings within a third of its session timeout"
+            "every step of a connected client without pending requests";
     }
     Histories {
         IndependentSearch H0 History "independent search"

@@ -154,7 +154,40 @@ impl SimClient {
             }
         }
         self.set_timer(cx);
-        Ok(())
+        self.open_tap()
+            .map_or(Ok(()), |tap| self.check_next_ping(&taps[tap]))
+    }
+
+    /// Servers rely on three pings per timeout when they decide how long to hold a connection.
+    fn check_next_ping(&self, tap: &Tap) -> Result<(), Violation> {
+        let Some(FrameKind::Connected { timeout_ms, .. }) = tap
+            .frames
+            .get(1)
+            .filter(|_| tap.is_idle())
+            .map(|frame| &frame.what)
+        else {
+            return Ok(());
+        };
+        let last_request = tap
+            .frames
+            .iter()
+            .rfind(|frame| frame.what.request().is_some());
+        let due = last_request.unwrap_or(&tap.frames[1]).time
+            + u64::from(timeout_ms.unsigned_abs().div_ceil(3)) * 1_000;
+        Rule::ClientPing.checked();
+        if self
+            .machine
+            .next_deadline()
+            .is_some_and(|deadline| deadline.as_micros() <= due)
+        {
+            return Ok(());
+        }
+        let seen = format!(
+            "{} has no timer for the ping that is due at {} ms",
+            self.name(),
+            due / 1_000
+        );
+        Err(Rule::ClientPing.violated(seen).client(self.index))
     }
 
     /// A result must be the next reply that the client received.

@@ -2,7 +2,7 @@
 //!
 //! The impostor makes only claims that a server can refute, or can believe without harm. An impostor that acknowledged
 //! records without storing them would be a Byzantine member, and the protocol does not tolerate Byzantine members. Nor
-//! does the impostor claim to be a member before the founding, because founding servers wait for members.
+//! does the impostor claim to be a member before the bootstrap, because bootstrapping servers wait for members.
 
 use sim_core::internal::{Port, Rng};
 
@@ -33,12 +33,13 @@ const MISPLACED: [&[u64]; 15] = [
 pub(super) fn misplaced_messages(
     rng: &mut Rng,
     port: Port,
-    (to, servers): (usize, usize),
+    to: usize,
+    servers: usize,
     is_bootstrapped: bool,
 ) -> Vec<u8> {
     // Fresh, or a member.
     let standing = u64::from(is_bootstrapped);
-    let mut bytes = handshake(rng, port, (to, servers));
+    let mut bytes = handshake(rng, port, to, servers);
     match rng.below(5) {
         0 => push_message(&mut bytes, rng.pick(&MISPLACED)),
         1 => {
@@ -57,7 +58,7 @@ pub(super) fn misplaced_messages(
 }
 
 /// The first frame of a connection, in the name of another server than `to`.
-pub(super) fn handshake(rng: &mut Rng, port: Port, (to, servers): (usize, usize)) -> Vec<u8> {
+pub(super) fn handshake(rng: &mut Rng, port: Port, to: usize, servers: usize) -> Vec<u8> {
     let who = (to + 1 + rng.index(servers.max(2) - 1)) % servers.max(2) + 1;
     let mut bytes = Vec::new();
     push_frame(&mut bytes, &forged_handshake(port, who, to + 1));
