@@ -349,7 +349,7 @@ impl<'t> Replies<'t> {
         let Some(FrameKind::Connect { last_seen, .. }) = first else {
             return Ok(());
         };
-        if *last_seen > 0 && waiting.frame == 1 {
+        if *last_seen > 0 && waiting.frame <= 2 {
             Rule::NoStaleServer.checked();
         }
         if stamp >= *last_seen {
