@@ -39,6 +39,7 @@ impl Replica {
         let logged_since = self.holds_connections.then_some(logged_since);
         self.leader
             .begin_term(self.now, self.state.sessions(), logged_since);
+        self.outwait_previous_leader();
     }
 
     /// Sends the held sessions to the leader, if there is one now.

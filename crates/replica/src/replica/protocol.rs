@@ -172,7 +172,6 @@ impl Replica {
         self.abandon_evictions();
         if let Role::Leading { .. } = role {
             self.begin_term();
-            self.outwait_previous_leader();
         }
         self.state.on_role(role);
         self.clients.on_role(self.now, role);
@@ -190,7 +189,7 @@ impl Replica {
 
     /// A partitioned former leader may still serve its clients, and their sessions must not expire before it disconnects them. This only affects
     /// session timeouts shorter than the wait. Source: `zab.md` §10.1.
-    fn outwait_previous_leader(&mut self) {
+    pub(super) fn outwait_previous_leader(&mut self) {
         if let Some(timeout) = self.zab_settings.failover_timeout_in_effect()
             && self.members.voters().count() > 1
             && !self.state.sessions().is_empty()
