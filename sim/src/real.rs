@@ -12,4 +12,4 @@ mod tests;
 pub use self::check::{Finding, check};
 pub use self::evidence::{Blob, Chunk, Conversation, Evidence, Leadership, LogFile, Sender};
 pub use self::logs::durable;
-pub use self::plan::{Deed, Direction, Plan, Target};
+pub use self::plan::{Direction, Operation, Plan, Target};

@@ -1,8 +1,7 @@
 //! Shrinks a failing run to the parts that make it fail.
 //!
-//! A smaller run must break the same rule. Chance is taken out first, by domain and then draw by draw. Strikes and
-//! requests follow, halves first (Zeller, Hildebrandt: *Simplifying and Isolating Failure-Inducing Input*, 2002), and
-//! then the knobs are set back to their defaults. The rounds end when nothing more can be left out.
+//! A smaller run must violate the same rule. Each round removes faults and requests by delta debugging (Zeller and
+//! Hildebrandt, 2002), then servers and noise, and resets settings. The rounds end when nothing can be removed.
 
 mod ddmin;
 mod knobs;
@@ -18,8 +17,8 @@ use sim_script::script::Script;
 
 /// The greatest number of rounds, even if the last round still removed parts.
 const ROUNDS_MAX: u32 = 4;
-/// The greatest number of other seeds that are tried to find the failure in a run without chance.
-const NEIGHBOURS: u64 = 200;
+/// The events that may be spent on looking for the same failure in other seeds.
+const NEIGHBOUR_EVENTS: u64 = 200_000;
 
 /// A failing run that was cut down.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,7 +27,7 @@ pub struct Shrunk {
     pub script: Script,
     /// The report of the remaining script.
     pub report: Report,
-    /// What the run was before.
+    /// The size of the original run.
     pub before: Size,
     /// The size of the run now.
     pub after: Size,
@@ -64,19 +63,19 @@ impl Shrunk {
 pub struct Size {
     /// Operations of clients.
     pub ops: usize,
-    /// Things done to the world, and chances that did not have their benign outcome.
+    /// Faults, and random draws that did not have their default outcome.
     pub deviations: usize,
     /// Events until the rule was broken.
     pub events: u64,
 }
 
-/// Cuts a failing script down, for as long as `may_go_on` says so. The remaining run must be fair: a server without the
-/// bug must pass the run, if the caller can tell.
+/// Shrinks a failing script while `has_time` returns true. `is_fair` must accept every smaller script, for example
+/// by checking that it passes without a mutant.
 ///
 /// `None` when the script does not fail.
 pub fn shrink(
     script: Script,
-    may_go_on: &mut dyn FnMut() -> bool,
+    has_time: &mut dyn FnMut() -> bool,
     is_fair: &mut dyn FnMut(&Script) -> bool,
 ) -> Option<Shrunk> {
     let (report, tape, done) = run_script_with_tape(&script);
@@ -97,10 +96,10 @@ pub fn shrink(
         },
         report,
         tries: 1,
-        may_go_on,
+        has_time,
         is_fair,
     };
-    shrinker.go();
+    shrinker.run();
     let (report, tape, done) = run_script_with_tape(&shrinker.best);
     Some(Shrunk {
         before,
@@ -126,26 +125,27 @@ struct Shrinker<'m> {
     best: Script,
     report: Report,
     tries: u64,
-    may_go_on: &'m mut dyn FnMut() -> bool,
+    has_time: &'m mut dyn FnMut() -> bool,
     is_fair: &'m mut dyn FnMut(&Script) -> bool,
 }
 
 impl Shrinker<'_> {
-    fn go(&mut self) {
+    fn run(&mut self) {
         self.drop_tail();
         if !self.silence() {
             self.find_silent_neighbour();
         }
         for _ in 0..ROUNDS_MAX {
             let before = self.best.clone();
-            self.shrink_ensemble();
             self.shrink_faults();
             self.shrink_ops();
+            self.shrink_ensemble();
             self.shrink_noise();
             self.reset_knobs();
             self.simplify();
             self.close_gaps();
-            if self.best == before || !(self.may_go_on)() {
+            self.drop_tail();
+            if self.best == before || !(self.has_time)() {
                 break;
             }
         }
@@ -156,7 +156,7 @@ impl Shrinker<'_> {
         if candidate == self.best {
             return true;
         }
-        if !(self.may_go_on)() {
+        if !(self.has_time)() {
             return false;
         }
         self.tries += 1;
@@ -176,7 +176,7 @@ impl Shrinker<'_> {
         self.offer(candidate)
     }
 
-    /// Removes requests and strikes behind the broken rule, and ends the time of faults with the last strike.
+    /// Removes everything after the violation, and ends the faults soon after the last one.
     fn drop_tail(&mut self) {
         let end = self.report.sim_ms * 1_000 + 1_000;
         self.offer_with(|script| {
@@ -184,8 +184,8 @@ impl Shrinker<'_> {
             script.faults.retain(|injection| injection.at <= end);
         });
         let last_op = self.best.ops.last().map_or(0, |op| op.at);
-        let last_strike = self.best.faults.last().map_or(0, |injection| injection.at);
-        let last = last_op.max(last_strike) + 1_000;
+        let last_fault = self.best.faults.last().map_or(0, |injection| injection.at);
+        let last = last_op.max(last_fault) + 1_000;
         let tick = self.best.knobs.tick;
         for after in [1_000, tick, tick * 4, tick * 20] {
             if last + after < self.best.knobs.safety
@@ -196,16 +196,16 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Tries the run without any chance.
+    /// Tries the run without noise.
     fn silence(&mut self) -> bool {
         self.offer_with(|script| script.noise = NoiseRules::silent())
     }
 
-    /// Looks for another seed whose run breaks the same rule without any chance: the reader wants the rule, not the
-    /// seed.
+    /// Looks for another seed that violates the same rule without noise, which gives a much shorter scenario.
     fn find_silent_neighbour(&mut self) {
-        for seed in self.best.seed + 1..=self.best.seed + NEIGHBOURS {
-            if !(self.may_go_on)() {
+        let mut events = 0;
+        for seed in (self.best.seed..u64::MAX).skip(1) {
+            if events > NEIGHBOUR_EVENTS || !(self.has_time)() {
                 return;
             }
             let options = Options {
@@ -215,6 +215,7 @@ impl Shrinker<'_> {
             };
             let (report, mut script) = sim_engine::run::record(&options);
             self.tries += 1;
+            events += report.events.max(100);
             if signature(&report) != self.signature {
                 continue;
             }

@@ -1,9 +1,9 @@
-//! More than any ensemble survives: service ends, and nobody is told anything wrong.
+//! Damage beyond the fault budget: service may stop, but no reply may be wrong.
 
 use crate::disks::power_loss;
 use sim::{Crash, CrashKind, Fault, IoFault, Options, Profile, Report, Sizes, Stage, Tracing};
 
-fn harmed(seed: u64, harm: impl Fn(&mut Stage, usize)) -> Report {
+fn damaged(seed: u64, damage: impl Fn(&mut Stage, usize)) -> Report {
     let sizes = Sizes {
         beyond: true,
         ..Sizes::default()
@@ -11,7 +11,7 @@ fn harmed(seed: u64, harm: impl Fn(&mut Stage, usize)) -> Report {
     let mut stage = Stage::new(seed, sizes);
     stage.work_ms(3_000);
     for server in 0..2 {
-        harm(&mut stage, server);
+        damage(&mut stage, server);
     }
     stage.work_ms(2_000);
     stage.finish()
@@ -30,9 +30,9 @@ fn times(report: &Report, what: &str) -> u64 {
 }
 
 #[test]
-fn where_most_disks_are_new_nobody_serves_what_one_remembers() {
+fn service_stops_when_most_disks_are_wiped() {
     let crash = back_soon();
-    let report = harmed(1, |stage, server| {
+    let report = damaged(1, |stage, server| {
         assert!(stage.inject(Fault::Wipe { server, crash }));
     });
     assert_eq!(times(&report, "a stop with a reason"), 1);
@@ -41,7 +41,7 @@ fn where_most_disks_are_new_nobody_serves_what_one_remembers() {
 #[test]
 fn where_most_promises_are_lost_nobody_leads() {
     let crash = back_soon();
-    let report = harmed(2, |stage, server| {
+    let report = damaged(2, |stage, server| {
         assert!(stage.inject(Fault::LosePromise { server, crash }));
     });
     assert_eq!(times(&report, "a stop with a reason"), 1);
@@ -49,7 +49,7 @@ fn where_most_promises_are_lost_nobody_leads() {
 
 #[test]
 fn where_most_logs_miss_a_record_nobody_leads() {
-    let report = harmed(3, |stage, server| {
+    let report = damaged(3, |stage, server| {
         let (file, offset) = stage.old_sector(server);
         assert!(stage.inject(Fault::MisdirectWrite {
             server,
@@ -63,7 +63,7 @@ fn where_most_logs_miss_a_record_nobody_leads() {
 
 #[test]
 fn where_no_disk_has_space_writes_end_and_come_back_with_it() {
-    let report = harmed(4, |stage, server| {
+    let report = damaged(4, |stage, server| {
         let error = IoFault::Full;
         let duration = 1_500_000;
         assert!(stage.inject(Fault::IoErrors {

@@ -1,4 +1,4 @@
-//! Disks that fail, rot and lie, one at a time, in small worlds driven by hand.
+//! Single disk faults.
 
 use client_core::{ClientRequest, Create, CreateMode, CreateReply, Response};
 use sim::{Crash, Fault, IoFault, LieKind, Report, Sizes, Stage};
@@ -16,9 +16,9 @@ fn create() -> ClientRequest {
     })
 }
 
-/// A world with some history, an acknowledged node, and some more history.
-fn begun(seed: u64, snapshot_txns: u32) -> Stage {
-    begun_with(
+/// A run with an acknowledged znode in the middle of its history.
+fn prepare(seed: u64, snapshot_txns: u32) -> Stage {
+    prepare_with(
         seed,
         Sizes {
             snapshot_txns,
@@ -27,7 +27,7 @@ fn begun(seed: u64, snapshot_txns: u32) -> Stage {
     )
 }
 
-fn begun_with(seed: u64, sizes: Sizes) -> Stage {
+fn prepare_with(seed: u64, sizes: Sizes) -> Stage {
     let mut stage = Stage::new(seed, sizes);
     stage.work_ms(2_000);
     stage.ask(0, create()).expect("all is well");
@@ -36,7 +36,7 @@ fn begun_with(seed: u64, sizes: Sizes) -> Stage {
 }
 
 /// Everybody serves again, the node is there, and no rule was broken.
-fn ended(mut stage: Stage) -> Report {
+fn finish(mut stage: Stage) -> Report {
     stage.settle();
     let exists = ClientRequest::Exists {
         path: NODE.to_owned(),
@@ -59,9 +59,9 @@ fn times(report: &Report, what: &str) -> u64 {
 }
 
 #[test]
-fn what_a_failed_sync_gave_up_is_not_acknowledged_from_the_cache() {
+fn data_of_a_failed_sync_is_not_acknowledged_from_the_cache() {
     for seed in 1..4 {
-        let mut stage = begun(seed, 10_000);
+        let mut stage = prepare(seed, 10_000);
         let follower = stage.follower();
         assert!(stage.inject(Fault::IoErrors {
             server: follower,
@@ -73,7 +73,7 @@ fn what_a_failed_sync_gave_up_is_not_acknowledged_from_the_cache() {
         stage.cut_power(follower);
         stage.work_ms(500);
         stage.start(follower);
-        let report = ended(stage);
+        let report = finish(stage);
         assert_eq!(times(&report, "failed sync"), 1);
     }
 }
@@ -88,7 +88,7 @@ fn a_server_stops_when_an_operation_fails_and_comes_back() {
         (IoFault::LogGone, "log disk gone"),
     ];
     for (kind, name) in kinds {
-        let mut stage = begun(5, 200);
+        let mut stage = prepare(5, 200);
         let leader = stage.leader();
         assert!(stage.inject(Fault::IoErrors {
             server: leader,
@@ -97,14 +97,14 @@ fn a_server_stops_when_an_operation_fails_and_comes_back() {
             crash: None
         }));
         stage.work_ms(4_000);
-        let report = ended(stage);
+        let report = finish(stage);
         assert!(times(&report, name) > 0, "{name}");
     }
 }
 
 #[test]
 fn a_lost_disk_of_snapshots_stops_a_server_until_it_is_back() {
-    let mut stage = begun(6, 20);
+    let mut stage = prepare(6, 20);
     let leader = stage.leader();
     assert!(stage.inject(Fault::IoErrors {
         server: leader,
@@ -113,7 +113,7 @@ fn a_lost_disk_of_snapshots_stops_a_server_until_it_is_back() {
         crash: None
     }));
     stage.work_ms(4_000);
-    let report = ended(stage);
+    let report = finish(stage);
     assert!(times(&report, "snapshot disk gone") > 0);
     assert!(times(&report, "refused to start") > 0);
 }
@@ -125,7 +125,7 @@ fn snapshots_wait_for_space_and_nobody_stops() {
         segment_bytes: Some(1 << 20),
         ..Sizes::default()
     };
-    let mut stage = begun_with(7, sizes);
+    let mut stage = prepare_with(7, sizes);
     let leader = stage.leader();
     let deaths = stage.noted("dies");
     assert!(stage.inject(Fault::IoErrors {
@@ -137,14 +137,14 @@ fn snapshots_wait_for_space_and_nobody_stops() {
     stage.work_ms(1_000);
     assert_eq!(stage.noted("dies"), deaths);
     stage.work_ms(3_000);
-    let report = ended(stage);
+    let report = finish(stage);
     assert!(times(&report, "disk full at a write") > 0);
     assert!(times(&report, "waited for space") > 0);
 }
 
 #[test]
 fn a_log_that_has_room_does_not_wait_for_snapshots_that_have_none() {
-    let mut stage = begun(7, 20);
+    let mut stage = prepare(7, 20);
     let deaths = stage.noted("dies");
     for server in 0..3 {
         assert!(stage.inject(Fault::IoErrors {
@@ -156,13 +156,13 @@ fn a_log_that_has_room_does_not_wait_for_snapshots_that_have_none() {
     }
     stage.work_ms(10_000);
     assert_eq!(stage.noted("dies"), deaths);
-    let report = ended(stage);
+    let report = finish(stage);
     assert!(times(&report, "snapshot disk full") > 0);
 }
 
 #[test]
 fn space_that_is_missing_at_a_sync_stops_a_server() {
-    let mut stage = begun(8, 20);
+    let mut stage = prepare(8, 20);
     let leader = stage.leader();
     assert!(stage.inject(Fault::IoErrors {
         server: leader,
@@ -171,13 +171,13 @@ fn space_that_is_missing_at_a_sync_stops_a_server() {
         crash: None
     }));
     stage.work_ms(4_000);
-    let report = ended(stage);
+    let report = finish(stage);
     assert!(times(&report, "disk full at a sync") > 0);
 }
 
 #[test]
 fn a_sync_of_a_snapshot_may_end_long_after_later_ones_of_the_log() {
-    let mut stage = begun(9, 20);
+    let mut stage = prepare(9, 20);
     for server in 0..3 {
         assert!(stage.inject(Fault::StallQueue {
             server,
@@ -187,14 +187,14 @@ fn a_sync_of_a_snapshot_may_end_long_after_later_ones_of_the_log() {
         }));
     }
     stage.work_ms(4_000);
-    ended(stage);
+    finish(stage);
 }
 
 #[test]
-fn rot_in_one_copy_of_a_small_file_costs_nothing() {
+fn one_corrupt_copy_of_metadata_is_repaired() {
     for file in ["promise", "manifest", "identity"] {
         for copy in 0..2 {
-            let mut stage = begun(10, 10_000);
+            let mut stage = prepare(10, 10_000);
             let follower = stage.follower();
             let file = file.to_owned();
             assert!(stage.inject(Fault::CorruptCopy {
@@ -204,14 +204,14 @@ fn rot_in_one_copy_of_a_small_file_costs_nothing() {
                 crash: power_loss()
             }));
             stage.work_ms(1_000);
-            ended(stage);
+            finish(stage);
         }
     }
 }
 
 #[test]
 fn a_server_without_a_manifest_is_brought_up_again() {
-    let mut stage = begun(11, 10_000);
+    let mut stage = prepare(11, 10_000);
     let follower = stage.follower();
     let file = "manifest".to_owned();
     assert!(stage.inject(Fault::CorruptCopies {
@@ -220,12 +220,12 @@ fn a_server_without_a_manifest_is_brought_up_again() {
         crash: power_loss()
     }));
     stage.work_ms(2_000);
-    ended(stage);
+    finish(stage);
 }
 
 #[test]
-fn a_server_that_cannot_tell_whose_its_data_is_refuses_to_start() {
-    let mut stage = begun(12, 10_000);
+fn a_server_without_an_identity_refuses_to_start() {
+    let mut stage = prepare(12, 10_000);
     let follower = stage.follower();
     let file = "identity".to_owned();
     assert!(stage.inject(Fault::CorruptCopies {
@@ -234,14 +234,14 @@ fn a_server_that_cannot_tell_whose_its_data_is_refuses_to_start() {
         crash: power_loss()
     }));
     stage.work_ms(3_000);
-    let report = ended(stage);
+    let report = finish(stage);
     assert_eq!(times(&report, "refused to start"), 1);
     assert_eq!(times(&report, "disk replaced"), 1);
 }
 
 #[test]
-fn sectors_that_went_astray_are_noticed() {
-    let mut stage = begun(13, 10_000);
+fn misdirected_reads_and_writes_are_detected() {
+    let mut stage = prepare(13, 10_000);
     let follower = stage.follower();
     let (file, offset) = stage.old_sector(follower);
     assert!(stage.inject(Fault::MisdirectWrite {
@@ -251,10 +251,10 @@ fn sectors_that_went_astray_are_noticed() {
         crash: power_loss()
     }));
     stage.work_ms(2_000);
-    let report = ended(stage);
+    let report = finish(stage);
     assert_eq!(times(&report, "misdirected write"), 1);
 
-    let mut stage = begun(14, 10_000);
+    let mut stage = prepare(14, 10_000);
     let follower = stage.follower();
     let (file, offset) = stage.old_sector(follower);
     let key = 3;
@@ -266,13 +266,13 @@ fn sectors_that_went_astray_are_noticed() {
         crash: power_loss()
     }));
     stage.work_ms(2_000);
-    let report = ended(stage);
+    let report = finish(stage);
     assert_eq!(times(&report, "misdirected read"), 1);
 }
 
 #[test]
 fn a_server_that_cannot_read_its_log_stops_until_it_has_another_disk() {
-    let mut stage = begun(15, 10_000);
+    let mut stage = prepare(15, 10_000);
     let follower = stage.follower();
     let (file, offset) = stage.old_sector(follower);
     assert!(stage.inject(Fault::BreakSector {
@@ -282,7 +282,7 @@ fn a_server_that_cannot_read_its_log_stops_until_it_has_another_disk() {
         crash: power_loss()
     }));
     stage.work_ms(3_000);
-    let report = ended(stage);
+    let report = finish(stage);
     assert!(times(&report, "unreadable sector") > 0);
     assert_eq!(times(&report, "disk replaced"), 1);
 }
@@ -290,7 +290,7 @@ fn a_server_that_cannot_read_its_log_stops_until_it_has_another_disk() {
 #[test]
 fn a_snapshot_that_is_cut_off_is_replaced_by_an_older_one_or_by_the_leaders() {
     for permille in [0, 500, 999] {
-        let mut stage = begun(16, 20);
+        let mut stage = prepare(16, 20);
         let follower = stage.follower();
         assert!(stage.inject(Fault::TruncateSnapshot {
             server: follower,
@@ -298,14 +298,14 @@ fn a_snapshot_that_is_cut_off_is_replaced_by_an_older_one_or_by_the_leaders() {
             crash: power_loss()
         }));
         stage.work_ms(2_000);
-        ended(stage);
+        finish(stage);
     }
 }
 
 #[test]
-fn a_segment_that_is_gone_is_missed() {
+fn a_missing_segment_is_detected() {
     let is_missed = |seed| {
-        let mut stage = begun(seed, 10_000);
+        let mut stage = prepare(seed, 10_000);
         stage.work_ms(4_000);
         let follower = stage.follower();
         if !stage.inject(Fault::LoseSegment {
@@ -315,16 +315,16 @@ fn a_segment_that_is_gone_is_missed() {
             return false;
         }
         stage.work_ms(2_000);
-        ended(stage);
+        finish(stage);
         true
     };
     assert!((17..30).any(is_missed));
 }
 
 #[test]
-fn stray_files_mean_nothing() {
+fn stray_files_are_ignored() {
     for key in 0..4 {
-        let mut stage = begun(18, 40);
+        let mut stage = prepare(18, 40);
         let follower = stage.follower();
         assert!(stage.inject(Fault::AddStrayFiles {
             server: follower,
@@ -332,20 +332,20 @@ fn stray_files_mean_nothing() {
             crash: power_loss()
         }));
         stage.work_ms(1_000);
-        ended(stage);
+        finish(stage);
     }
 }
 
 #[test]
-fn a_disk_that_lied_about_what_others_hold_does_no_harm() {
+fn lost_writes_are_recovered_from_other_servers() {
     let kinds = [
         (LieKind::PhantomWrite, "phantom write"),
         (LieKind::LyingSync, "lying sync"),
         (LieKind::StaleImage, "stale image"),
     ];
     for (kind, name) in kinds {
-        let is_told = |seed| {
-            let mut stage = begun(seed, 10_000);
+        let has_occurred = |seed| {
+            let mut stage = prepare(seed, 10_000);
             let follower = stage.follower();
             let key = seed;
             assert!(stage.inject(Fault::LyingDisk {
@@ -359,15 +359,15 @@ fn a_disk_that_lied_about_what_others_hold_does_no_harm() {
             stage.cut_power(follower);
             stage.start(follower);
             stage.work_ms(1_000);
-            times(&ended(stage), name) > 0
+            times(&finish(stage), name) > 0
         };
-        assert!((19..25).any(is_told), "{name}");
+        assert!((19..25).any(has_occurred), "{name}");
     }
 }
 
 #[test]
 fn a_restored_backup_is_brought_up_to_date() {
-    let mut stage = begun(26, 10_000);
+    let mut stage = prepare(26, 10_000);
     let follower = stage.follower();
     let kind = LieKind::OldBackup;
     assert!(stage.inject(Fault::LyingDisk {
@@ -383,13 +383,13 @@ fn a_restored_backup_is_brought_up_to_date() {
         crash: power_loss()
     }));
     stage.work_ms(2_000);
-    let report = ended(stage);
+    let report = finish(stage);
     assert_eq!(times(&report, "old backup"), 1);
 }
 
 #[test]
 fn servers_with_each_others_disks_refuse_to_start() {
-    let mut stage = begun(27, 10_000);
+    let mut stage = prepare(27, 10_000);
     let (one, with) = (stage.leader(), stage.follower());
     let duration = 3_000_000;
     assert!(stage.inject(Fault::SwapDisks {
@@ -399,7 +399,7 @@ fn servers_with_each_others_disks_refuse_to_start() {
         crash: power_loss()
     }));
     stage.work_ms(6_000);
-    let report = ended(stage);
+    let report = finish(stage);
     assert!(times(&report, "refused to start") >= 2);
     assert_eq!(times(&report, "disk replaced"), 0);
 }

@@ -1,9 +1,9 @@
-//! Servers that diverge, and files that rot while their server runs.
+//! Servers that diverge, and files that become corrupt while their server runs.
 
 use sim::{Crash, Fault, Sizes, Stage};
 
 /// A run with some history.
-fn begun(sizes: Sizes) -> Stage {
+fn prepare(sizes: Sizes) -> Stage {
     let mut stage = Stage::new(
         1,
         Sizes {
@@ -32,7 +32,7 @@ fn misapply(stage: &mut Stage, server: usize) {
 #[test]
 fn a_misapplied_write_is_healed_on_a_follower_and_on_the_leader() {
     for sizes in [Sizes::default(), with_snapshots()] {
-        let mut stage = begun(sizes);
+        let mut stage = prepare(sizes);
         for (times, choose) in [
             (1, Stage::follower as fn(&mut Stage) -> usize),
             (2, Stage::leader),
@@ -50,7 +50,7 @@ fn a_misapplied_write_is_healed_on_a_follower_and_on_the_leader() {
 #[test]
 fn a_server_may_lose_power_while_it_sets_its_files_aside() {
     for times in 1..=6 {
-        let mut stage = begun(with_snapshots());
+        let mut stage = prepare(with_snapshots());
         let server = stage.leader();
         let crash = Crash {
             restart_after: Some(100_000),
@@ -71,7 +71,7 @@ fn a_server_may_lose_power_while_it_sets_its_files_aside() {
 
 #[test]
 fn a_scrubbed_server_restarts_without_its_corrupt_files() {
-    let mut stage = begun(Sizes {
+    let mut stage = prepare(Sizes {
         scrub_ms: Some(500),
         ..Sizes::default()
     });

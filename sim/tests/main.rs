@@ -1,17 +1,18 @@
 //! The simulator's integration tests, in one binary.
 
 mod beyond;
-mod breakage;
 mod catalogue;
+mod crashes_and_partitions;
 mod debugger;
 mod diagrams;
 mod disks;
 mod failover;
+mod faults;
 mod golden;
 mod integrity;
 mod members;
 mod migration;
-mod mishaps;
+mod network_and_clocks;
 mod one_bad_server;
 mod operator;
 mod output;

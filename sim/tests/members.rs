@@ -1,4 +1,4 @@
-//! Worlds whose members change.
+//! Reconfigurations.
 
 use sim::{Fault, MemberRole, Sizes, Stage};
 

@@ -1,5 +1,4 @@
-//! One server that is bad, whatever ails it, neither stops the commits of the others nor makes epochs
-//! grow.
+//! One faulty follower neither stops commits nor causes elections.
 
 use client_core::{ClientRequest, Create, CreateMode, CreateReply};
 use sim::{Fault, Machine, Partition, Port, Sizes, Stage};
@@ -20,14 +19,14 @@ pub(crate) fn create(path: String) -> ClientRequest {
 }
 
 /// Does something to one follower again and again, while a client of another server writes.
-fn the_others_go_on(mut ail: impl FnMut(&mut Stage, usize, usize)) {
+fn the_others_go_on(mut disturb: impl FnMut(&mut Stage, usize, usize)) {
     let mut stage = Stage::new(17, Sizes::default());
     let leader = stage.leader();
     let (served, mut servers) = (stage.server_of(0), 0..3);
     let bad = servers.find(|server| *server != leader && Some(*server) != served);
     let bad = bad.expect("one of two followers");
     for round in 0..20 {
-        ail(&mut stage, leader, bad);
+        disturb(&mut stage, leader, bad);
         for part in 0..10 {
             let asked = stage.now();
             let answer = stage.ask(0, create(format!("/{round}-{part}")));
@@ -80,7 +79,7 @@ fn a_server_whose_disk_does_nothing_disturbs_nobody() {
 }
 
 #[test]
-fn a_server_that_does_not_hear_its_leader_disturbs_nobody() {
+fn a_follower_that_cannot_receive_disturbs_nobody() {
     the_others_go_on(|stage, leader, bad| {
         let (from, to) = (Machine::Server(leader), Machine::Server(bad));
         partition(stage, Partition::OneWay { from, to });
@@ -88,7 +87,7 @@ fn a_server_that_does_not_hear_its_leader_disturbs_nobody() {
 }
 
 #[test]
-fn a_server_that_its_leader_does_not_hear_disturbs_nobody() {
+fn a_follower_that_cannot_send_disturbs_nobody() {
     the_others_go_on(|stage, leader, bad| {
         let (from, to) = (Machine::Server(bad), Machine::Server(leader));
         partition(stage, Partition::OneWay { from, to });

@@ -24,7 +24,7 @@ fn not_as_calm_as_it_says() -> Script {
 }
 
 #[test]
-fn what_is_left_of_a_failing_run_breaks_the_same_rule_and_is_all_it_takes() {
+fn a_shrunk_run_is_minimal_and_violates_the_same_rule() {
     let script = not_as_calm_as_it_says();
     let whole = sim::run_script(&script, Tracing::Off);
     assert_ne!(whole.verdict, Verdict::Pass);

@@ -7,7 +7,7 @@ use zk_types::{Acl, Perms};
 const NODE: &str = "/large";
 const DATA_BYTES: usize = 40_000;
 
-fn begun(seed: u64, servers: usize, volume: Volume) -> Stage {
+fn prepare(seed: u64, servers: usize, volume: Volume) -> Stage {
     let sizes = Sizes {
         servers,
         volume,
@@ -50,7 +50,7 @@ fn a_volume_takes_many_times_its_length_in_writes() {
         copies_on_write: false,
     };
     for (seed, servers) in [(1, 1), (2, 3)] {
-        let mut stage = begun(seed, servers, volume);
+        let mut stage = prepare(seed, servers, volume);
         overwrite(&mut stage, 100);
         stage.settle();
         stage.finish();
@@ -63,7 +63,7 @@ fn a_lone_server_waits_for_space_even_in_a_segment_filled_with_zeros() {
         bytes: None,
         copies_on_write: true,
     };
-    let mut stage = begun(3, 1, volume);
+    let mut stage = prepare(3, 1, volume);
     let deaths = stage.noted("dies");
     let (error, duration) = (IoFault::Full, 1_500_000);
     assert!(stage.inject(Fault::IoErrors {
@@ -81,7 +81,7 @@ fn a_lone_server_waits_for_space_even_in_a_segment_filled_with_zeros() {
 
 #[test]
 fn writes_wait_while_other_programs_fill_the_volume() {
-    let mut stage = begun(4, 1, Volume::default());
+    let mut stage = prepare(4, 1, Volume::default());
     // No client gives up on its connection within this time.
     let (free, duration) = (1_000, 500_000);
     assert!(stage.inject(Fault::FillDisk {

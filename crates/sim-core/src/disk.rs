@@ -245,12 +245,20 @@ impl SimDisk {
 
     /// Erases everything.
     pub fn wipe(&mut self) {
+        self.replace(SimDisk::default());
+    }
+
+    /// Replaces all contents with those of `other`.
+    pub fn replace(&mut self, other: SimDisk) {
         *self = SimDisk {
             durable_version: self.durable_version + 1,
             external_changes: self.external_changes + 1,
             counters: std::mem::take(&mut self.counters),
             volume: self.volume,
-            ..SimDisk::default()
+            io_fault: None,
+            squeezed: None,
+            crash_after: None,
+            ..other
         };
     }
 

@@ -2,6 +2,7 @@
 
 mod addresses;
 mod budget;
+mod mounts;
 
 use crate::environment::Environment;
 use crate::event::{Event, HostEvent};
@@ -182,6 +183,7 @@ impl Ensemble {
             return Ok(());
         }
         env.net.power_on(server);
+        self.mount_returning_volume(server, env)?;
         self.reveal_lost_writes(server, env)?;
         let host = &mut self.hosts[server];
         self.oracles.before_start(server, env.queue.now(), &*host)?;
@@ -219,6 +221,7 @@ impl Ensemble {
 
     fn replace_disk(&mut self, server: usize) {
         let servers = self.hosts.len();
+        self.hosts[server].unmounted = None;
         self.hosts[server].replace_disk(self.oracles.on_disk_lost(server), servers);
     }
 

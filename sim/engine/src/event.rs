@@ -3,47 +3,40 @@
 use sim_core::internal::{ConnNumber, Named, NetEvent};
 use zk_types::Epoch;
 
-/// Something that is due.
 #[derive(Clone, Debug)]
 pub(crate) enum Event {
     /// An event of the network, with the name of the connection or machine concerned.
     Net(NetEvent, u64),
     /// An event of a server; void if the server has started again since.
     Host(usize, u64, HostEvent),
-    /// Of a client.
     Client(usize, ClientEvent),
-    /// Of a client without manners.
+    /// A misbehaving client's pause is over.
     Misbehaving(ConnNumber),
     /// A probe's pause is over.
     Probe(ConnNumber),
     /// New probes connect.
     SendProbes,
-    /// A client thinks of something to ask for.
+    /// A client draws its next operation.
     Think(usize),
-    /// What the script asks for next.
     ScriptedOp,
-    /// What the script does next.
     ScriptedFault,
-    /// The nemesis strikes.
     DrawFault,
-    /// Servers that look for a leader are told whom to follow.
+    /// The nemesis suggests a leader.
     Suggest,
     /// An operator changes addresses.
     ChangeAddresses,
-    /// The nemesis takes something back.
+    /// The active fault with this number ends.
     Heal(usize),
-    /// The director looks whether the world has come far enough.
+    /// The run checks whether its current phase is over.
     Look,
-    /// Of the old ensemble or the operator of a migration.
     Migration(MigrationEvent),
     /// A timer of the operator may be due.
     Operator,
-    /// Somebody looks at the console.
     Console,
 }
 
 impl Named for Event {
-    /// What is drawn or written down comes first, in one order whichever of the two it is.
+    /// Faults come first and operations second, so that a script has the same order as the run that recorded it.
     fn name(&self) -> u64 {
         let number = |index: &usize| u64::try_from(*index).expect("few of them");
         match self {
@@ -83,7 +76,6 @@ impl Named for Event {
     }
 }
 
-/// What a host waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum HostEvent {
     /// Inputs are waiting.
@@ -98,7 +90,6 @@ pub(crate) enum HostEvent {
     Resume,
 }
 
-/// What a client waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ClientEvent {
     /// Its deadline may have come.
@@ -111,7 +102,6 @@ pub(crate) enum ClientEvent {
     Resume,
 }
 
-/// What a migration waits for.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum MigrationEvent {
     Apache(ApacheEvent),
@@ -130,7 +120,7 @@ impl From<OperatorEvent> for Event {
     }
 }
 
-/// What the old ensemble waits for. An event with an epoch is void in any other.
+/// Events of the Apache ensemble. One with an epoch is ignored in any other epoch.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ApacheEvent {
     Tick,
@@ -144,7 +134,7 @@ pub(crate) enum ApacheEvent {
     Restart(usize),
 }
 
-/// What the operator waits for.
+/// Events of a migration's operator.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum OperatorEvent {
     /// Point a client at the new servers.

@@ -4,14 +4,15 @@ mod admin;
 mod client_port;
 mod config;
 mod disk_lanes;
+mod faults;
 mod files;
 mod hooks;
 mod inputs;
+mod mounts;
 mod notices;
 mod observation;
 mod outputs;
 mod peer_proofs;
-mod plans;
 mod records;
 mod security;
 mod tuning;
@@ -21,6 +22,7 @@ use self::config::config;
 use self::disk_lanes::LaneState;
 pub(crate) use self::disk_lanes::{CUT, LANES};
 use self::files::Files;
+pub(crate) use self::mounts::Unmounted;
 use self::records::Records;
 pub(crate) use self::security::{logins, origin};
 use self::words::words;
@@ -53,7 +55,7 @@ use wal::{Directory, DiskOp, FreeSpace, RecoveryError, TaskId};
 use zab_core::LinkId;
 use zk_types::Membership;
 
-/// The parts of the world that a host uses.
+/// The parts of a run that a host or a client uses during a step.
 pub(crate) struct Context<'w> {
     pub(crate) queue: &'w mut Queue<Event>,
     pub(crate) net: &'w mut Net,
@@ -85,7 +87,7 @@ macro_rules! context {
 }
 pub(crate) use context;
 
-/// Why a server cannot start from its disk, and is to say so.
+/// Why a server must refuse to start from its disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Refusal {
     /// It is another server's.
@@ -94,10 +96,9 @@ pub(crate) enum Refusal {
     Lost,
 }
 
-/// What a step of a host came to.
+/// The outcome of a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// It goes on.
     Alive,
     /// The server reached the effect before which it was planned to die.
     Dies(Crash),
@@ -136,6 +137,7 @@ pub(crate) struct Host {
     /// Counts starts.
     pub(crate) process: u64,
     pub(crate) disk: SimDisk,
+    pub(crate) unmounted: Option<Unmounted>,
     lanes: [LaneState; LANES],
     inbox: VecDeque<Waiting>,
     /// Tokens that the Kerberos library answers after this batch.
@@ -162,7 +164,7 @@ pub(crate) struct Host {
     /// The planned deaths after the next starts.
     dies_again: VecDeque<(u64, Crash)>,
     dies_in_recovery: Option<Crash>,
-    /// The server's fate when an operation of its disk fails.
+    /// How the server stops when a disk operation fails.
     disk_fate: Option<Crash>,
     /// The reason why the server refuses its disk, if it does.
     pub(crate) refusal: Option<Refusal>,
@@ -196,6 +198,7 @@ impl Host {
             replica: None,
             process: 0,
             disk: SimDisk::with(settings.disk.volume),
+            unmounted: None,
             lanes: Default::default(),
             inbox: VecDeque::new(),
             tokens: Vec::new(),
@@ -261,8 +264,6 @@ impl Host {
         self.replica.is_some() && !self.paused
     }
 
-    // Life and death.
-
     /// Recovers from the disk and runs.
     pub(crate) fn start(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
         assert!(self.replica.is_none(), "a host runs one process");
@@ -279,6 +280,9 @@ impl Host {
         server.is_new = self.is_marked;
         config::configure(&mut server, self.index, cx.settings);
         self.read_files(&mut server, cx);
+        if let Some(Unmounted::Directory(missing)) = self.unmounted {
+            return self.start_without(missing, server, cx);
+        }
         cx.oracles
             .on_configured(self.index, observation::limits(&server), self.clock);
         let disk = &mut self.disk;
@@ -291,9 +295,15 @@ impl Host {
             let seen = format!("{name} panicked while it recovered: {panic}");
             Rule::NoServerPanic.violated(seen).server(self.index)
         })?;
+        Rule::NoServerPanic.checked();
+        if self.refusal.is_some() {
+            Rule::OwnDisk.checked();
+        } else if started.is_ok() {
+            Rule::Restart.checked();
+        }
         let mut replica = match started {
             Ok(_) if self.refusal.is_some() => {
-                let seen = format!("{name} starts, and {:?}", self.refusal);
+                let seen = format!("{name} starts from a disk without its identity");
                 return Err(Rule::OwnDisk.violated(seen).server(self.index));
             }
             Ok(replica) => replica,
@@ -310,6 +320,8 @@ impl Host {
                         && (self.disk.external_changes() > 0
                             || cx.oracles.is_corrupt(self.index))) =>
             {
+                Rule::Restart
+                    .excused("because the disk fails, is foreign, or is damaged beyond the budget");
                 let words = format!("refuses to start: {error}");
                 cx.notes.add(now, name, words);
                 let fate = self.fate_of_disk(CrashKind::Refusal, cx.settings);
@@ -319,6 +331,7 @@ impl Host {
                 if self.is_alone_by_its_file()
                     && !cx.oracles.names_another_voter(self.index, &self.disk)? =>
             {
+                Rule::Restart.excused("because the damaged server knows no other voter");
                 let words = format!("refuses to start, and is told who votes: {error}");
                 cx.notes.add(now, name, words);
                 if let Some(members) = cx.oracles.write_file(self.index) {
@@ -391,6 +404,7 @@ impl Host {
         self.replica = None;
         cx.oracles.service.reset(self.index, now, self.clock.rate);
         self.records.end();
+        self.files.pending.clear();
         self.inbox.clear();
         self.restores = admin::Restores::default();
         self.tokens.clear();

@@ -90,24 +90,24 @@ impl Migration {
     /// News for an old server or for the operator.
     pub(crate) fn receive(
         &mut self,
-        told: SocketEvent,
+        event: SocketEvent,
         cx: &mut Handle<'_>,
     ) -> Result<(), Violation> {
         let Migration { apache, operator } = self;
-        if told.node == operator.node {
-            return operator.told(told, apache, cx);
+        if event.node == operator.node {
+            return operator.receive(event, apache, cx);
         }
-        if let SocketIo::Accepted(port) = told.io {
-            cx.env.net.accepted(told.node, port);
-            let from = cx.env.net.name(told.conn).map(|name| name.from);
+        if let SocketIo::Accepted(port) = event.io {
+            cx.env.net.accepted(event.node, port);
+            let from = cx.env.net.name(event.conn).map(|name| name.from);
             // The client was redirected while it was connecting.
             if matches!(from, Some(Machine::Client(client)) if !operator.may_use_old_servers(client))
             {
-                cx.env.net.close(told.conn, Side::Accepter);
+                cx.env.net.close(event.conn, Side::Accepter);
                 return Ok(());
             }
         }
-        apache.told(told, context!(cx));
+        apache.receive(event, context!(cx));
         Ok(())
     }
 }

@@ -21,7 +21,7 @@ pub(crate) use self::injector::Injector;
 use crate::environment::Environment;
 use crate::event::Event;
 use crate::handle::Handle;
-use sim_core::internal::{Micros, Rng};
+use sim_core::internal::Rng;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
 use sim_script::fault::{Family, Fault, FaultKind};
@@ -32,8 +32,8 @@ pub(crate) struct Nemesis {
     rng: Rng,
     suggestion_rng: Rng,
     address_rng: Rng,
-    pub(crate) injected: u64,
-    delay: Micros,
+    /// Whether the first fault waits until the ensemble serves. Otherwise it may hit the bootstrap.
+    awaits_service: bool,
 }
 
 impl Nemesis {
@@ -42,22 +42,17 @@ impl Nemesis {
             rng: Rng::new(seed, Stream::Nemesis, 0),
             suggestion_rng: Rng::new(seed, Stream::Nemesis, 2),
             address_rng: Rng::new(seed, Stream::Nemesis, 0xdea),
-            injected: 0,
-            delay: 0,
+            awaits_service: false,
         }
     }
 
     pub(crate) fn begin(&mut self, env: &mut Environment) {
         let settings = &env.settings;
-        let grace = if self.rng.percent(50) {
-            settings.tick * 10
-        } else {
-            0
-        };
-        env.queue.at(
-            grace + self.rng.range(0, settings.fault_interval),
-            Event::DrawFault,
-        );
+        self.awaits_service = self.rng.percent(80);
+        if !settings.faults.is_empty() {
+            env.queue
+                .at(self.rng.below(settings.tick), Event::DrawFault);
+        }
         if settings.deployment.layout != Layout::Plain {
             env.queue.at(settings.safety / 10, Event::ChangeAddresses);
         }
@@ -69,20 +64,6 @@ impl Nemesis {
     /// Picks one of the run's kinds of fault, by weight.
     pub(crate) fn draw_kind(&mut self, env: &Environment) -> FaultKind {
         let (rng, settings) = (&mut self.rng, &env.settings);
-        let mean = settings.fault_interval;
-        let quiet = if rng.percent(10) {
-            (mean * 6).min(settings.safety / 8)
-        } else {
-            0
-        };
-        self.delay = if rng.percent(settings.together) {
-            rng.log_uniform(1_000, settings.tick)
-        } else {
-            rng.range(mean / 4, mean * 2) + quiet
-        };
-        if self.injected * settings.safety < settings.faults_least * env.queue.now() {
-            self.delay = self.delay.min(mean / 4);
-        }
         let mut left = rng.below(
             settings
                 .faults
@@ -119,15 +100,40 @@ impl Nemesis {
         Ok(faults.unwrap_or_default())
     }
 
-    /// Schedules the next draw, which comes soon if the last one had no effect.
-    pub(crate) fn schedule_next(&mut self, was_injected: bool, env: &mut Environment) {
-        self.injected += u64::from(was_injected);
-        let delay = if was_injected {
-            self.delay
+    /// Postpones the first fault until a leader serves, for at most half of the time for faults.
+    pub(crate) fn postpones(&mut self, cx: &mut Handle<'_>) -> bool {
+        if !self.awaits_service {
+            return false;
+        }
+        let settings = &cx.env.settings;
+        self.awaits_service =
+            cx.ensemble.leader().is_none() && cx.env.queue.now() < settings.safety / 2;
+        // Clients need a moment to connect to the new ensemble.
+        let longest = if self.awaits_service {
+            settings.tick / 4
         } else {
-            self.delay.min(env.settings.fault_interval / 4)
+            settings.tick
         };
-        env.queue.after(delay, Event::DrawFault);
+        cx.env
+            .queue
+            .after(self.rng.range(1, longest), Event::DrawFault);
+        true
+    }
+
+    /// Schedules the next draw. Faults come in clusters, with an occasional pause for the ensemble to recover in.
+    pub(crate) fn schedule_next(&mut self, was_injected: bool, env: &mut Environment) {
+        let (rng, settings) = (&mut self.rng, &env.settings);
+        let mean = settings.fault_interval;
+        let delay = if !was_injected {
+            mean / 4
+        } else if rng.percent(settings.together) {
+            rng.log_uniform(1_000, settings.tick)
+        } else if rng.percent(10) {
+            mean + rng.range(settings.tick, settings.tick * 4)
+        } else {
+            rng.range(mean / 4, mean * 2)
+        };
+        env.queue.after(delay.max(1), Event::DrawFault);
     }
 
     /// Suggests a leader to some looking servers. An election is only a hint, so safety must not depend on its result.

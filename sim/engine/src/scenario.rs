@@ -1,4 +1,4 @@
-//! Playing scenarios in the simulated world.
+//! Runs scenarios in the simulator.
 
 use crate::environment::Phase;
 use crate::report::Report;
@@ -17,7 +17,6 @@ use zab_core::Role;
 /// The results of a scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
-    /// What the oracles say.
     pub report: Report,
     /// The events of the run, a line per event, to be reviewed and kept.
     pub transcript: Vec<String>,
@@ -75,7 +74,7 @@ fn happen(world: &mut World, what: &What) -> Result<(), Violation> {
 fn surprise(expect: &Expect, report: &Report) -> Option<String> {
     let seen = match &report.rule {
         None => "no rule was broken".to_owned(),
-        Some(rule) => format!("{:?}: {rule}", report.verdict),
+        Some(rule) => format!("violated {rule}"),
     };
     match expect {
         Expect::Pass if report.verdict == Verdict::Pass => None,

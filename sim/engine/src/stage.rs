@@ -1,4 +1,4 @@
-//! A world driven by hand: what a test does to an ensemble, in the order it says.
+//! Lets a test drive a run step by step.
 
 use crate::ensemble::Ensemble;
 use crate::report::Report;
@@ -17,12 +17,11 @@ use sim_script::settings::{Locality, Minority, Settings};
 use sim_trace::story;
 
 /// How long a step may wait for what it asks for, in simulated milliseconds.
-const PATIENCE_MS: u64 = 120_000;
+const TIMEOUT_MS: u64 = 120_000;
 
-/// A world driven by hand, judged by the same judges as any other.
+/// A run that a test drives, with all oracles enabled.
 ///
-/// Servers and clients are numbered from 0. Every method panics with the story of the failure
-/// when a rule is broken, or when what it waits for does not come.
+/// Servers and clients count from 0. Every method panics if a rule is violated or a wait times out.
 pub struct Stage {
     world: World,
     options: Options,
@@ -41,7 +40,6 @@ pub struct Sizes {
     pub reconfigures: bool,
     /// How many servers, the first ones, have disks that are marked as new.
     pub marked: usize,
-    /// Clients.
     pub clients: usize,
     /// Transactions between snapshots.
     pub snapshot_txns: u32,
@@ -51,7 +49,6 @@ pub struct Sizes {
     pub volume: Volume,
     /// Bytes of log that a leader keeps in memory for learners.
     pub window_bytes_max: usize,
-    /// Who knows a session.
     pub locality: Locality,
     /// What servers without a quorum do.
     pub minority: Minority,
@@ -93,9 +90,6 @@ impl Default for Sizes {
 
 impl Stage {
     /// An ensemble that has elected a leader, with clients that are connected and ask nothing.
-    ///
-    /// # Panics
-    /// As every method.
     pub fn new(seed: u64, sizes: Sizes) -> Self {
         let mut settings = Settings::draw(seed, Profile::Quiet);
         settings.servers = sizes.servers;
@@ -160,9 +154,6 @@ impl Stage {
     }
 
     /// Lets time pass.
-    ///
-    /// # Panics
-    /// As every method.
     pub fn pass_ms(&mut self, ms: u64) {
         let end = self.world.env.queue.now() + ms * 1_000;
         while self.world.env.queue.now() < end {
@@ -177,9 +168,6 @@ impl Stage {
     }
 
     /// Lets every client ask for whatever the workload draws, for a while.
-    ///
-    /// # Panics
-    /// As every method.
     pub fn work_ms(&mut self, ms: u64) {
         self.aim(ClientMode::Work);
         self.pass_ms(ms);
@@ -196,9 +184,6 @@ impl Stage {
     }
 
     /// Waits until another server than `old` leads.
-    ///
-    /// # Panics
-    /// As [`Stage::leader`].
     pub fn until_led_by_another(&mut self, old: usize) {
         self.until("somebody else leads", |world| {
             world.ensemble.leader().is_some_and(|leader| leader != old)
@@ -206,9 +191,6 @@ impl Stage {
     }
 
     /// A server that does not lead.
-    ///
-    /// # Panics
-    /// As [`Stage::leader`].
     pub fn follower(&mut self) -> usize {
         (self.leader() + 1) % self.world.env.settings.servers
     }
@@ -216,10 +198,7 @@ impl Stage {
     /// Asks, and waits for the answer.
     ///
     /// # Errors
-    /// What the client was told instead of an answer.
-    ///
-    /// # Panics
-    /// As every method.
+    /// The error that the client received.
     pub fn ask(&mut self, client: usize, request: ClientRequest) -> Result<Response, ClientError> {
         self.until("the client can ask", |world| {
             world.workload.clients[client].can_ask()
@@ -264,15 +243,12 @@ impl Stage {
         self.world.disconnect(client);
     }
 
-    /// Lets a client stand still from now on, without its connection ending.
+    /// Pauses a client, and leaves its connection open.
     pub fn freeze(&mut self, client: usize) {
         self.world.workload.clients[client].pause();
     }
 
     /// Cuts a server off from all others, but not from clients, for two seconds.
-    ///
-    /// # Panics
-    /// As every method.
     pub fn isolate(&mut self, server: usize) {
         self.inject(Fault::Partition {
             partition: Partition::Isolate(server),
@@ -281,9 +257,6 @@ impl Stage {
     }
 
     /// Ends a process; the page cache stays.
-    ///
-    /// # Panics
-    /// As every method.
     pub fn kill(&mut self, server: usize) {
         let crash = Crash {
             kind: CrashKind::Process,
@@ -292,19 +265,13 @@ impl Stage {
         self.inject(Fault::Crash { server, crash });
     }
 
-    /// Takes a machine's power; everything unsynced is gone.
-    ///
-    /// # Panics
-    /// As every method.
+    /// Cuts the power, which drops all unsynced writes.
     pub fn cut_power(&mut self, server: usize) {
         let crash = Crash::lost();
         self.inject(Fault::Crash { server, crash });
     }
 
-    /// Takes a machine's power before the effect that is this many after the next.
-    ///
-    /// # Panics
-    /// As every method.
+    /// Cuts the power after this many more outputs.
     pub fn cut_power_after(&mut self, server: usize, outputs: u64) {
         let crash = Crash::lost();
         self.inject(Fault::CrashAtOutput {
@@ -314,13 +281,10 @@ impl Stage {
         });
     }
 
-    /// Does something to the world; false when it makes no sense now, or the budget forbids it.
-    ///
-    /// # Panics
-    /// As every method.
+    /// Returns false if the fault has no target now, or exceeds the fault budget.
     pub fn inject(&mut self, fault: Fault) -> bool {
-        let inflicted = self.world.inject(fault, None);
-        self.expect(inflicted)
+        let injected = self.world.inject(fault, None);
+        self.expect(injected)
     }
 
     /// Lets the nemesis draw faults of this kind. Returns whether any was injected.
@@ -370,9 +334,6 @@ impl Stage {
     }
 
     /// Waits until every server serves and has applied everything that was committed.
-    ///
-    /// # Panics
-    /// As every method.
     pub fn settle(&mut self) {
         self.until("servers agree", |world| {
             world
@@ -389,8 +350,7 @@ impl Stage {
         });
     }
 
-    /// How many snapshots a server sent or installed were noted so far, by the word that notes of
-    /// the protocol use.
+    /// The number of lines in the story that contain `word`.
     pub fn noted(&self, word: &str) -> usize {
         self.world
             .env
@@ -401,10 +361,7 @@ impl Stage {
             .count()
     }
 
-    /// Heals all faults, waits for the clients' proofs that servers serve them, and judges.
-    ///
-    /// # Panics
-    /// As every method.
+    /// Heals all faults, waits until every client is served, and runs the final checks.
     pub fn finish(mut self) -> Report {
         let ended = self.world.end();
         self.expect(ended);
@@ -418,7 +375,7 @@ impl Stage {
     }
 
     fn until(&mut self, what: &str, done: impl Fn(&World) -> bool) {
-        let end = self.world.env.queue.now() + PATIENCE_MS * 1_000;
+        let end = self.world.env.queue.now() + TIMEOUT_MS * 1_000;
         while !done(&self.world) {
             let step = self.world.step();
             self.expect(step);

@@ -1,5 +1,5 @@
-//! The crash sweep: at every step of a fixed run, every server crashes, with every fate of unsynced writes, and
-//! restarts soon or late. A crash is a separate run, which branches off the base run and is judged to its end.
+//! The crash sweep crashes a server at every step of a fixed run, with every outcome for unsynced writes and two
+//! downtimes. Each crash branches off the base run, and is checked to its end.
 
 use crate::environment::Phase;
 use crate::event::{Event, HostEvent};
@@ -22,7 +22,7 @@ use std::sync::Arc;
 /// The base run.
 const BASE: &str = include_str!("../../scenarios/recovery/all-that-a-crash-may-meet.zks");
 
-/// When what begins in the base run, in milliseconds.
+/// The start of each section of the base run, in milliseconds.
 const SECTIONS: [(u64, &str); 7] = [
     (0, "election and discovery"),
     (100, "broadcast, log roll, snapshot"),
@@ -137,18 +137,16 @@ impl fmt::Display for Boundary {
 /// A crash, and the result of its run.
 #[derive(Clone, Debug)]
 pub struct CrashRun {
-    /// Where.
     pub boundary: Boundary,
     /// What survived.
     pub unsynced: Unsynced,
     /// How long the server stayed down, in microseconds.
     pub down: Micros,
-    /// What the oracles say.
     pub report: Report,
 }
 
 impl CrashRun {
-    /// What repeats it.
+    /// The command that reproduces this crash.
     pub fn command(&self) -> String {
         let number = self.boundary.number;
         format!(
@@ -158,7 +156,6 @@ impl CrashRun {
     }
 }
 
-/// What a sweep went through.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct SweepCounts {
     /// Boundaries of the base run.
@@ -265,8 +262,7 @@ impl Sweep {
         Ok(counts)
     }
 
-    /// Goes through the base run up to the end of its faults, or until `before` says so, which is
-    /// shown the world before each step, and the step's number.
+    /// Plays the base run until its faults end, or `before` returns false. `before` gets each step's number.
     fn along_base(&self, before: &mut dyn FnMut(&World, u64) -> bool) -> Result<World, String> {
         let fails = |violation: Violation| {
             format!("the base run fails: {}: {}", violation.rule, violation.seen)
@@ -283,7 +279,7 @@ impl Sweep {
         Ok(world)
     }
 
-    /// Crashes a server in the next step, and lets the world run to its end.
+    /// Crashes a server in the next step, and finishes the run.
     fn crash(&self, before: &World, boundary: &Boundary, crash: Crash) -> Report {
         let options = Options {
             seed: self.script.seed,
@@ -393,7 +389,7 @@ fn next_step(world: &World) -> Option<(usize, HostEvent)> {
     happens.then_some((*server, *event))
 }
 
-/// The places to crash in the next step of the world, a step of `server`.
+/// The crash points in the next step, which is a step of `server`.
 fn places(world: &World, server: usize, event: HostEvent) -> Vec<Place> {
     let mut after = world.clone();
     let effects = |world: &World| world.ensemble.hosts[server].effects;
@@ -428,7 +424,7 @@ fn has_rolled(host: &Host) -> bool {
         > 1
 }
 
-/// What the base run is there for, and did not have.
+/// A situation that the base run must cover, and did not.
 fn missing(world: &World, rolls: bool) -> Option<&'static str> {
     let notes = world.env.notes.kept();
     let has = |words: &str| notes.iter().any(|note| note.what.contains(words));

@@ -30,10 +30,10 @@ use sim_script::settings::Settings;
 use sim_trace::shared_list::Log;
 use std::sync::Arc;
 
-/// Events after which an endless world is given up.
+/// A run with more events is considered endless.
 const EVENTS_MAX: u64 = 20_000_000;
 
-/// Everything there is.
+/// One simulated run.
 #[derive(Clone)]
 pub(crate) struct World {
     pub(crate) profile: Profile,
@@ -47,8 +47,6 @@ pub(crate) struct World {
     migration: Option<Box<Migration>>,
     /// All operations that clients have submitted.
     ops: Log<Op>,
-    /// How often the time of faults was made longer.
-    pub(crate) prolonged: u32,
     /// Whether the clients have sent the burst of requests that precedes the next fault.
     pub(crate) has_burst: bool,
     /// How long after healing the first leader served, and when all was well.
@@ -79,13 +77,12 @@ impl World {
         world
     }
 
-    /// A world of given sizes, driven by hand.
+    /// A run that a test drives.
     pub(crate) fn with(seed: u64, settings: Settings, trace: Tracing) -> Self {
         let noise = Noise::new(seed, &NoiseRules::default());
         World::build(noise, Profile::Quiet, settings, trace)
     }
 
-    /// A world that plays a script.
     pub(crate) fn play(script: Arc<Script>, noise: Noise, trace: Tracing) -> Self {
         let knobs = script.knobs.clone();
         let mut world = World::build(noise, script.profile, knobs, trace);
@@ -113,7 +110,6 @@ impl World {
             migration,
             ops: Log::default(),
             operator: Operator::new(seed),
-            prolonged: 0,
             has_burst: false,
             recovery: None,
             stages: Recovery::default(),
@@ -173,7 +169,7 @@ impl World {
         self.flush()
     }
 
-    /// Lets the next event happen.
+    /// Handles the next event.
     pub(crate) fn step(&mut self) -> Result<(), Violation> {
         let event = self
             .env
@@ -254,7 +250,7 @@ impl World {
         Ok(())
     }
 
-    /// Hands on what the network has to say.
+    /// Schedules the network's timers, and delivers its socket events.
     pub(crate) fn flush(&mut self) -> Result<(), Violation> {
         loop {
             for (time, name, event) in self.env.net.due.drain(..) {

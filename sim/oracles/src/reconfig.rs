@@ -64,6 +64,7 @@ impl ReconfigOracle {
     /// A request has succeeded, with these members in its reply.
     pub fn accepted(&mut self, RequestId(index): RequestId, reply: &str) -> Result<(), Violation> {
         let ValidRequest { base, next, .. } = &self.requests[index];
+        Rule::ConditionalReconfig.checked();
         if !self.replaced.insert(*base) {
             let seen = format!(
                 "two requests have replaced the members of {}",
@@ -86,8 +87,12 @@ impl ReconfigOracle {
         &self.history
     }
 
-    pub fn has_open_requests(&self) -> bool {
-        self.requests.iter().any(|request| request.is_open)
+    /// The member lists that a leader may still propose.
+    pub fn open_requests(&self) -> impl Iterator<Item = &Membership> {
+        self.requests
+            .iter()
+            .filter(|request| request.is_open)
+            .map(|request| &request.next)
     }
 
     /// Checks each member list as soon as a server has it, proposed or committed.
@@ -109,6 +114,7 @@ impl ReconfigOracle {
             if version == 0 || !self.checked.insert(version) {
                 continue;
             }
+            Rule::RequestedMembers.checked();
             let mut requested = self.requests.iter().map(|request| &request.next);
             if !requested.any(|next| is_same(next, members)) && !is_same(&listed(settings), members)
             {

@@ -4,7 +4,7 @@ mod arguments;
 mod syntax;
 mod table;
 
-pub use self::arguments::{Crash, CrashKind, Limits, MemberRole, Partition, StormKind};
+pub use self::arguments::{Crash, CrashKind, Limits, MemberRole, Mount, Partition, StormKind};
 use self::syntax::{
     AndCrash, Client, Lane, Number, Part, Server, ServerOrNothing, Syntax, Text, Time,
 };
@@ -102,6 +102,10 @@ faults! {
         FillDisk = "fill disk" { server: Server, "leaving" free: Number<u64>, "for" duration: Time, crash: AndCrash }
         /// Crashes a server and empties its disk.
         Wipe = "wipe" { server: Server, crash: Crash }
+        /// Restarts a server with an empty mount point in place of a volume, which returns later.
+        Unmount = "unmount" { server: Server, mount: Mount, "for" duration: Time, "and crash" crash: Crash }
+        /// Delays the writes of a server's config file, address file and `initialize` file.
+        StallFiles = "stall files" { server: Server, "for" duration: Time }
         /// Flips a durable bit, in a place where that cannot be mistaken for a torn write.
         FlipBit = "flip" { server: Server, file: Text, "at" offset: Number<usize>, "bit" bit: Number<u8>, crash: AndCrash }
         /// Makes a sector look as if its write had gone elsewhere.
@@ -210,6 +214,7 @@ fault_kinds! {
         StalledDisk = "stalled disk", 3, 1;
         StallAndReset = "stalled disk and reset", 6, 2;
         DiskError = "disk error", 3, 1;
+        EmptyMount = "empty mount point", 5, 1;
         Wipe = "wiped disk", 3, 3;
         BitFlip = "bit rot", 3, 3;
         PromiseLoss = "lost promise", 3, 3;
@@ -228,6 +233,8 @@ fault_kinds! {
     }
     Members {
         Reconfig = "members change", 4, 2;
+        UnreadyReconfig = "reconfiguration with an unready voter", 4, 2;
+        SlowFileWrites = "slow config file", 4, 2;
     }
     Clients {
         ClientPause = "client pause", 6, 1;

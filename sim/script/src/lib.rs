@@ -4,7 +4,7 @@
 
 pub mod draws;
 pub mod fault;
-pub mod hashed;
+
 pub mod members;
 pub mod names;
 pub mod options;

@@ -16,7 +16,7 @@ pub fn id(server: usize) -> ServerId {
     ServerId(u64::try_from(server + 1).expect("few servers"))
 }
 
-/// The text behind `server.N=`.
+/// The text after `server.N=`.
 fn line(server: usize, role: PeerRole) -> String {
     format!("{}:2888:3888:{role};0.0.0.0:2181", address(server))
 }
@@ -32,12 +32,12 @@ pub fn listed(settings: &Settings) -> Membership {
     Membership::parse(&grouped_lines(&roles, settings.groups)).expect("the lines are well formed")
 }
 
-/// The members that sit so.
+/// The member list with one role for each server.
 pub fn members_of(roles: &[MemberRole]) -> Membership {
     Membership::parse(&lines_of(roles)).expect("the lines are well formed")
 }
 
-/// What the first configuration files list; nothing for a server that stands alone.
+/// The members in the first config files; none for a standalone server.
 pub fn members(settings: &Settings) -> Membership {
     if settings.servers == 1 {
         Membership::default()

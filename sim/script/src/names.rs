@@ -4,16 +4,15 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 use sim_core::internal::Port;
 
-/// A machine by a name that stays when another one is left out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Machine {
     /// A server, from 0.
     Server(usize),
     /// A client, from 0.
     Client(usize),
-    /// The one who sends nonsense.
+    /// The source of malformed traffic.
     Hostile,
-    /// The one without manners.
+    /// The machine of misbehaving clients and probes.
     Misbehaving,
     /// A server of the Apache ensemble in a migration, from 0.
     Apache(usize),
@@ -54,22 +53,18 @@ impl fmt::Display for Machine {
             Machine::Server(index) => write!(f, "s{}", index + 1),
             Machine::Client(index) => write!(f, "c{}", index + 1),
             Machine::Hostile => f.write_str("hostile"),
-            Machine::Misbehaving => f.write_str("rude"),
+            Machine::Misbehaving => f.write_str("misbehaving"),
             Machine::Operator => f.write_str("operator"),
             Machine::Apache(index) => write!(f, "apache{}", index + 1),
         }
     }
 }
 
-/// A connection by a name that stays when others are left out: the `nth` that `from` dialled to
-/// that port of `to`, from 0.
+/// The `nth` connection, counted from 0, that `from` opened to this port of `to`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ConnName {
-    /// Who dialled.
     pub from: Machine,
-    /// Who was dialled.
     pub to: Machine,
-    /// Where.
     pub port: Port,
     /// The number of earlier connections with the same ends.
     pub nth: u32,

@@ -1,18 +1,17 @@
-//! Runs in words: a file that people write, read and review, and that cut-down failures end as.
+//! Scenario files: scripts that people write and review, and that the shrinker produces. See `docs/scenarios.md`.
 //!
 //! ```text
 //! # Rule: an acknowledged write is never lost.
 //! ensemble 3 servers 1 clients
 //! knob tick = 130000
-//! at 1ms c1 create /a "x"
+//! at 1ms: c1 create /a "x"
 //! when s2 durable 1.2: crash s2 lost back 300ms
 //! faults end at 3s
 //! expect pass
 //! ```
 //!
-//! Whatever the lines leave open is calm and regular: only `noise` lines leave anything to chance. Lines with `at`
-//! happen at their time; lines with `when` fire in order, as soon as their fact is true. A fact survives changes of the
-//! code that shift times, so anchors are what permanent scenarios use.
+//! Only `noise` lines add randomness. `at` lines happen at their time; `when` lines fire in order, each as soon as
+//! its condition holds.
 
 mod compat;
 mod fact;
@@ -27,52 +26,39 @@ use crate::fault::Fault;
 use crate::script::{Ask, Script};
 use serde::{Deserialize, Serialize};
 
-/// A run in words.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scenario {
-    /// The subject of the scenario, line by line.
+    /// The comment lines.
     pub title: Vec<String>,
-    /// The world, and the events at given times.
+    /// The settings and the `at` lines.
     pub script: Script,
-    /// The actions that follow facts, in order.
+    /// The `when` lines, in order.
     pub anchored: Vec<Anchored>,
     /// The expected end of the run.
     pub expect: Expect,
 }
 
-/// Something that happens once a fact is true.
+/// A `when` line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Anchored {
-    /// The awaited fact.
     pub fact: Fact,
-    /// What happens then.
     pub what: What,
 }
 
-/// Something that happens.
+/// A request or a fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum What {
-    /// A client asks for something.
-    Ask {
-        /// Which, from 0.
-        client: usize,
-        /// For what.
-        ask: Ask,
-    },
-    /// Something is done to the world.
+    Ask { client: usize, ask: Ask },
     Do(Fault),
 }
 
 /// How a scenario ends.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Expect {
-    /// No rule is broken.
     Pass,
-    /// A rule is broken: with a bug switched on, or where more is lost than can be survived.
+    /// For a run with a mutant, or beyond the fault budget.
     Violation {
-        /// What kind of rule.
         verdict: Verdict,
-        /// The rule.
         rule: String,
     },
 }
@@ -81,9 +67,8 @@ pub enum Expect {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
-    /// Nothing was broken.
     Pass,
-    /// A server broke a rule of the protocol, of durability, or panicked.
+    /// A server violated a protocol or durability rule, or panicked.
     Safety,
     /// A client saw an answer or an event that contradicts the history.
     History,

@@ -5,7 +5,6 @@ mod calm;
 mod counters;
 mod defaults;
 pub mod deployment;
-mod disk_faults;
 mod fault;
 mod focus;
 mod integrity;
@@ -161,10 +160,6 @@ pub struct Settings {
     pub faults: Vec<(FaultKind, u32)>,
     /// Mean time between two of them, or between two showers of them.
     pub fault_interval: Micros,
-    /// How many strike at least, where any do.
-    pub faults_least: u64,
-    /// How many operations clients have answered at least.
-    pub ops_least: u64,
     /// Mean time between two operations of a client.
     pub think: Micros,
     /// Operations a client has under way at most.
@@ -376,10 +371,8 @@ impl Settings {
             batch_max: rng.log_uniform(1, 64),
             input_cost: spread(rng, 2, 100),
             safety,
-            faults: fault::draw(rng, profile, servers),
+            faults: Vec::new(),
             fault_interval: fault_interval * shower,
-            faults_least: 0,
-            ops_least: 0,
             think: think.max(4_000),
             depth: usize::try_from(rng.range(1, 6)).expect("small"),
             burst: 0,
@@ -407,13 +400,9 @@ impl Settings {
             beyond: profile == Profile::Beyond,
             migration: None,
         };
-        settings.add_mishaps(seed);
+        settings.add_faults(seed, profile);
         settings.add_heartbeats(seed);
         settings.go_to_extremes(seed, profile);
-        disk_faults::add(seed, servers, &mut settings.faults);
-        if settings.beyond {
-            disk_faults::add_beyond(seed, &mut settings.faults);
-        }
         if let Some(mechanism) = mechanism {
             settings.faults = mechanism.draw_faults(rng, &settings);
         }
@@ -424,11 +413,11 @@ impl Settings {
             settings.weights = weights(seed, settings.voters());
             (settings.late, settings.marked) = late_and_marked(seed, servers);
         }
-        let changes = FaultKind::Reconfig;
+
         if settings.beyond {
-            settings.faults.retain(|(fault, _)| *fault != changes);
+            settings.faults.retain(|(kind, _)| !kind.changes_roles());
         }
-        settings.reconfigures = settings.faults.iter().any(|(fault, _)| *fault == changes);
+        settings.reconfigures = settings.changes_roles();
         if profile == Profile::Operator {
             settings.hand_to_operator(seed);
         }

@@ -1,10 +1,9 @@
-//! The words of a line, and the small values they stand for.
+//! Splits a scenario's line into words, and parses numbers, times and quoted bytes.
 
 use core::fmt;
 use core::str::FromStr;
 use sim_core::internal::Micros;
 
-/// Why a line says nothing.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct SyntaxError(pub(crate) String);
@@ -15,14 +14,13 @@ pub(crate) fn invalid<T>(what: impl fmt::Display) -> Parsed<T> {
     Err(SyntaxError(what.to_string()))
 }
 
-/// A word, or what stands between quotation marks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Word {
     Plain(String),
     Quoted(Vec<u8>),
 }
 
-/// The words of a line that are not yet taken.
+/// A cursor over the words of a line.
 #[derive(Clone, Debug)]
 pub struct Words {
     words: Vec<Word>,
@@ -92,7 +90,7 @@ impl Words {
     pub(crate) fn number<T: FromStr>(&mut self, what: &str) -> Parsed<T> {
         let word = self.word(what)?;
         word.parse()
-            .or_else(|_| invalid(format_args!("{word:?} is no {what}")))
+            .or_else(|_| invalid(format_args!("`{word}` is not a valid {what}")))
     }
 
     pub(crate) fn duration(&mut self, what: &str) -> Parsed<Micros> {
@@ -108,7 +106,7 @@ impl Words {
         self.taken == self.words.len()
     }
 
-    /// Nothing is left.
+    /// Fails if any word is left.
     pub(crate) fn end(&self) -> Parsed<()> {
         match self.words.get(self.taken) {
             None => Ok(()),
@@ -125,13 +123,13 @@ pub(crate) fn numbered(word: &str, letter: &str) -> Parsed<usize> {
         .and_then(|digits| digits.parse::<usize>().ok());
     match number.and_then(|number| number.checked_sub(1)) {
         Some(index) => Ok(index),
-        None => invalid(format_args!("{word:?} is not {letter}1, {letter}2, …")),
+        None => invalid(format_args!("`{word}` is not {letter}1, {letter}2, …")),
     }
 }
 
 /// `1.5ms`, `20us`, `3s`.
 pub(crate) fn duration(word: &str) -> Parsed<Micros> {
-    let wrong = || SyntaxError(format!("{word:?} is no time such as 20us, 1.5ms or 3s"));
+    let wrong = || SyntaxError(format!("`{word}` is not a time such as 20us, 1.5ms or 3s"));
     let (number, unit) = if let Some(number) = word.strip_suffix("us") {
         (number, 1)
     } else if let Some(number) = word.strip_suffix("ms") {
@@ -201,7 +199,7 @@ fn unquote(text: &str) -> Parsed<(Vec<u8>, &str)> {
                 Some((_, 'x')) => {
                     let digits = text.get(at + 2..at + 4).unwrap_or_default();
                     let Ok(byte) = u8::from_str_radix(digits, 16) else {
-                        return invalid(format_args!("\\x{digits} is no byte"));
+                        return invalid(format_args!("\\x{digits} is not a byte"));
                     };
                     bytes.push(byte);
                     letters.nth(1);

@@ -45,7 +45,7 @@ pub struct Direction {
 /// Something that real servers and clients can be made to do. Servers and clients count from 0,
 /// times are microseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Deed {
+pub enum Operation {
     /// A client asks for something.
     Ask {
         /// Which.
@@ -99,14 +99,14 @@ pub struct Plan {
     /// Lines of the servers' `zoo.cfg`, including line ends.
     pub lines: String,
     /// What happens when, in the order of time.
-    pub timed: Vec<(Micros, Deed)>,
-    /// Deeds that follow a fact, in order: a deed is done once its fact is true.
-    pub anchored: Vec<(Fact, Deed)>,
+    pub timed: Vec<(Micros, Operation)>,
+    /// The `when` lines, in order.
+    pub anchored: Vec<(Fact, Operation)>,
     /// When nothing more is done, and everything is healed.
     pub ends: Micros,
     /// How long service may take to come back then.
-    pub patience: Micros,
-    /// Faults that are milder here than in a simulated world.
+    pub recovery_timeout: Micros,
+    /// Faults that are milder here than in the simulator.
     pub milder: Vec<String>,
 }
 
@@ -133,40 +133,46 @@ impl Plan {
     /// # Errors
     /// The lines that real servers cannot play, with reasons.
     pub fn of(scenario: &Scenario, slower: u64) -> Result<Plan, Vec<String>> {
-        let mut wanting = Wanting::of(&scenario.script.knobs, slower);
-        wanting.knobs(&scenario.script.knobs);
+        let mut translator = Translator::of(&scenario.script.knobs, slower);
+        translator.knobs(&scenario.script.knobs);
         if scenario.expect != Expect::Pass {
-            wanting.refuse(
+            translator.refuse(
                 "expect",
-                "a rule is broken by a bug, and this build has none of those",
+                "real servers have no mutants that could violate a rule",
             );
         }
         let mut timed = Vec::new();
         for op in &scenario.script.ops {
             let (client, ask) = (op.client, op.ask.clone());
-            timed.push((op.at * slower, Deed::Ask { client, ask }));
+            timed.push((op.at * slower, Operation::Ask { client, ask }));
         }
         for injection in &scenario.script.faults {
-            let deed = wanting.deed(&injection.fault);
-            timed.extend(deed.map(|deed| (injection.at * slower, deed)));
+            let operation = translator.operation(&injection.fault);
+            timed.extend(operation.map(|operation| (injection.at * slower, operation)));
         }
         timed.sort_by_key(|(at, _)| *at);
         let mut anchored = Vec::new();
         for line in &scenario.anchored {
-            let deed = match &line.what {
-                What::Ask { client, ask } => Some(Deed::Ask {
+            let operation = match &line.what {
+                What::Ask { client, ask } => Some(Operation::Ask {
                     client: *client,
                     ask: ask.clone(),
                 }),
-                What::Do(fault) => wanting.deed(fault),
+                What::Do(fault) => translator.operation(fault),
             };
-            anchored.extend(deed.map(|deed| (line.fact, deed)));
+            anchored.extend(operation.map(|operation| (line.fact, operation)));
         }
-        if !wanting.refused.is_empty() {
-            return Err(wanting.refused);
+        if !translator.refused.is_empty() {
+            return Err(translator.refused);
         }
         let knobs = &scenario.script.knobs;
-        Ok(Plan::with(knobs, slower, timed, anchored, wanting.milder))
+        Ok(Plan::with(
+            knobs,
+            slower,
+            timed,
+            anchored,
+            translator.milder,
+        ))
     }
 }
 
@@ -184,12 +190,12 @@ impl Plan {
             safety: drawn.safety.min(LENGTH_MAX),
             ..Settings::default()
         };
-        let mut wanting = Wanting::of(&knobs, slower);
+        let mut translator = Translator::of(&knobs, slower);
         let mut timed = Vec::new();
         for op in script.ops.iter().filter(|op| op.at < knobs.safety) {
             if is_understood(&op.ask) {
                 let (client, ask) = (op.client, op.ask.clone());
-                timed.push((op.at * slower, Deed::Ask { client, ask }));
+                timed.push((op.at * slower, Operation::Ask { client, ask }));
             }
         }
         for injection in script
@@ -197,20 +203,20 @@ impl Plan {
             .iter()
             .filter(|injection| injection.at < knobs.safety)
         {
-            let deed = wanting.deed(&injection.fault);
-            timed.extend(deed.map(|deed| (injection.at * slower, deed)));
+            let operation = translator.operation(&injection.fault);
+            timed.extend(operation.map(|operation| (injection.at * slower, operation)));
         }
         timed.sort_by_key(|(at, _)| *at);
-        wanting.milder.sort();
-        wanting.milder.dedup();
-        Plan::with(&knobs, slower, timed, Vec::new(), wanting.milder)
+        translator.milder.sort();
+        translator.milder.dedup();
+        Plan::with(&knobs, slower, timed, Vec::new(), translator.milder)
     }
 
     fn with(
         knobs: &Settings,
         slower: u64,
-        timed: Vec<(Micros, Deed)>,
-        anchored: Vec<(Fact, Deed)>,
+        timed: Vec<(Micros, Operation)>,
+        anchored: Vec<(Fact, Operation)>,
         milder: Vec<String>,
     ) -> Plan {
         let limits = Micros::from(knobs.init_limit) + Micros::from(knobs.sync_limit);
@@ -225,7 +231,7 @@ impl Plan {
             timed,
             anchored,
             ends: knobs.safety * slower,
-            patience: tick * (4 * limits + 40) + 30_000_000 + 4 * session_timeout,
+            recovery_timeout: tick * (4 * limits + 40) + 30_000_000 + 4 * session_timeout,
             milder,
         }
     }
@@ -243,9 +249,9 @@ fn is_understood(ask: &Ask) -> bool {
     )
 }
 
-/// Lines of `zoo.cfg` for what differs from what servers are told anyway.
+/// The `zoo.cfg` lines for settings that differ from the defaults.
 fn lines(knobs: &Settings, tick: Micros) -> String {
-    let calm = Settings::default();
+    let defaults = Settings::default();
     // Log files are small, because the oracles read them often. Apache's servers support nodes with a time to live only
     // with `extendedTypesEnabled`.
     let mut lines = format!(
@@ -257,14 +263,14 @@ fn lines(knobs: &Settings, tick: Micros) -> String {
             writeln!(lines, "{name}={value}").expect("a string takes all");
         }
     };
-    line("initLimit", knobs.init_limit, calm.init_limit);
-    line("syncLimit", knobs.sync_limit, calm.sync_limit);
-    line("snapCount", knobs.snapshot_txns, calm.snapshot_txns);
+    line("initLimit", knobs.init_limit, defaults.init_limit);
+    line("syncLimit", knobs.sync_limit, defaults.sync_limit);
+    line("snapCount", knobs.snapshot_txns, defaults.snapshot_txns);
     lines
 }
 
-/// The plan's demands on real servers, and the refused lines.
-struct Wanting {
+/// Translates faults, and collects the lines that it must reject.
+struct Translator {
     slower: u64,
     servers: usize,
     clients: usize,
@@ -272,9 +278,9 @@ struct Wanting {
     milder: Vec<String>,
 }
 
-impl Wanting {
+impl Translator {
     fn of(knobs: &Settings, slower: u64) -> Self {
-        Wanting {
+        Translator {
             slower,
             servers: knobs.servers,
             clients: knobs.clients,
@@ -290,13 +296,13 @@ impl Wanting {
     fn knobs(&mut self, knobs: &Settings) {
         let as_value =
             |knobs: &Settings| serde_json::to_value(knobs).expect("knobs are plain data");
-        let (Value::Object(own), Value::Object(calm)) =
+        let (Value::Object(own), Value::Object(defaults)) =
             (as_value(knobs), as_value(&Settings::default()))
         else {
             unreachable!("knobs have names");
         };
         for (name, value) in &own {
-            if calm.get(name) != Some(value) && !KNOBS.contains(&name.as_str()) {
+            if defaults.get(name) != Some(value) && !KNOBS.contains(&name.as_str()) {
                 self.refuse(
                     format_args!("knob {name} = {value}"),
                     "only simulated runs have this setting",
@@ -309,23 +315,23 @@ impl Wanting {
         clippy::wildcard_enum_match_arm,
         reason = "what only a simulated world can do is told by its words"
     )]
-    fn deed(&mut self, fault: &Fault) -> Option<Deed> {
+    fn operation(&mut self, fault: &Fault) -> Option<Operation> {
         let slower = self.slower;
         match fault {
             Fault::Crash { server, crash } => self.kill((*server, false), crash, fault),
             Fault::Wipe { server, crash } => self.kill((*server, true), crash, fault),
-            Fault::Pause { server, duration } => Some(Deed::Pause {
+            Fault::Pause { server, duration } => Some(Operation::Pause {
                 server: *server,
                 length: duration * slower,
             }),
-            Fault::PauseClient { client, duration } => Some(Deed::PauseClient {
+            Fault::PauseClient { client, duration } => Some(Operation::PauseClient {
                 client: *client,
                 length: duration * slower,
             }),
             Fault::Partition {
                 partition,
                 duration,
-            } => Some(Deed::Block {
+            } => Some(Operation::Block {
                 ways: self.ways(partition),
                 length: duration * slower,
             }),
@@ -340,7 +346,12 @@ impl Wanting {
         }
     }
 
-    fn kill(&mut self, (server, wipes): (usize, bool), crash: &Crash, of: &Fault) -> Option<Deed> {
+    fn kill(
+        &mut self,
+        (server, wipes): (usize, bool),
+        crash: &Crash,
+        of: &Fault,
+    ) -> Option<Operation> {
         match crash.kind {
             CrashKind::Process => {}
             CrashKind::Power(Survival::Lost | Survival::Mixed | Survival::Torn) => {
@@ -356,7 +367,7 @@ impl Wanting {
                 return None;
             }
         }
-        Some(Deed::Kill {
+        Some(Operation::Kill {
             server,
             wipes,
             back: crash.restart_after.map(|after| after * self.slower),

@@ -9,21 +9,21 @@ pub(crate) fn ddmin<T: Clone>(items: Vec<T>, fails: &mut dyn FnMut(&[T]) -> bool
     let mut chunk = kept.len().div_ceil(2);
     loop {
         let mut start = 0;
-        let mut went = false;
+        let mut has_shrunk = false;
         while start < kept.len() {
             let end = (start + chunk).min(kept.len());
             let mut rest = kept[..start].to_vec();
             rest.extend_from_slice(&kept[end..]);
             if !rest.is_empty() && fails(&rest) {
                 kept = rest;
-                went = true;
+                has_shrunk = true;
             } else {
                 start = end;
             }
         }
         if chunk > 1 {
             chunk = chunk.div_ceil(2).min(kept.len().div_ceil(2)).max(1);
-        } else if !went {
+        } else if !has_shrunk {
             return kept;
         }
     }

@@ -1,86 +1,45 @@
-//! Setting knobs back to those of a calm world.
+//! Resets settings to their defaults.
 
 use super::Shrinker;
-use sim_script::script::Script;
+use super::ddmin::ddmin;
+use serde_json::Value;
 use sim_script::settings::Settings;
 
-/// Each sets one thing back.
-type Reset = fn(&mut Settings, &Settings);
-
-const RESETS: &[Reset] = &[
-    |knobs, calm| knobs.policy = calm.policy,
-    |knobs, calm| knobs.has_logins = calm.has_logins,
-    |knobs, calm| knobs.has_chroots = calm.has_chroots,
-    |knobs, calm| knobs.throttles = calm.throttles,
-    |knobs, _| knobs.memory_limits.clear(),
-    |knobs, calm| knobs.groups = calm.groups,
-    |knobs, calm| knobs.net = calm.net.clone(),
-    |knobs, calm| knobs.disk = calm.disk.clone(),
-    |knobs, calm| knobs.drift_ppm = calm.drift_ppm,
-    |knobs, calm| knobs.batch_max = calm.batch_max,
-    |knobs, calm| knobs.input_cost = calm.input_cost,
-    |knobs, calm| knobs.locality = calm.locality,
-    |knobs, calm| knobs.minority = calm.minority,
-    |knobs, calm| knobs.holding = calm.holding,
-    |knobs, calm| knobs.is_watched = calm.is_watched,
-    |knobs, calm| knobs.sharing = calm.sharing,
-    |knobs, calm| knobs.digests = calm.digests,
-    |knobs, calm| knobs.scrub_interval = calm.scrub_interval,
-    |knobs, calm| knobs.observers = calm.observers,
-    |knobs, calm| knobs.failover_timeout = calm.failover_timeout,
-    |knobs, calm| knobs.applies_ahead = calm.applies_ahead,
-    |knobs, calm| knobs.linearizable_reads = calm.linearizable_reads,
-    |knobs, calm| knobs.masters = calm.masters,
-    |knobs, calm| knobs.peer_proofs = calm.peer_proofs,
-    |knobs, calm| knobs.demands_proof = calm.demands_proof,
-    |knobs, calm| knobs.requests_max = calm.requests_max,
-    |knobs, calm| knobs.connects_max = calm.connects_max,
-    |knobs, calm| knobs.snapshots_kept = calm.snapshots_kept,
-    |knobs, calm| knobs.snapshot_log_bytes = calm.snapshot_log_bytes,
-    |knobs, calm| knobs.snapshot_txns = calm.snapshot_txns,
-    |knobs, calm| knobs.snapshot_nodes_per_txn = calm.snapshot_nodes_per_txn,
-    |knobs, calm| knobs.segment_bytes = calm.segment_bytes,
-    |knobs, calm| knobs.window_bytes_max = calm.window_bytes_max,
-    |knobs, calm| knobs.backlog_bytes_max = calm.backlog_bytes_max,
-    |knobs, calm| knobs.chunk_bytes = calm.chunk_bytes,
-    |knobs, calm| (knobs.counter_max, knobs.first_counter) = (calm.counter_max, calm.first_counter),
-    |knobs, calm| knobs.work.root_age = calm.work.root_age,
-    |knobs, calm| knobs.roaming = calm.roaming,
-    |knobs, calm| knobs.member_lists = calm.member_lists,
-    |knobs, calm| knobs.outstanding_max = calm.outstanding_max,
-    |knobs, calm| knobs.frame_bytes_max = calm.frame_bytes_max,
-    |knobs, calm| knobs.init_limit = calm.init_limit,
-    |knobs, calm| knobs.sync_limit = calm.sync_limit,
+/// The script's names and times depend on these settings.
+const KEPT: [&str; 6] = [
+    "servers",
+    "clients",
+    "tick",
+    "session_timeout",
+    "safety",
+    "migration",
 ];
 
 impl Shrinker<'_> {
+    /// Works on the settings as JSON, so that a new setting needs no code here.
     pub(super) fn reset_knobs(&mut self) {
-        let calm = Settings::default();
-        self.offer_with(|script| {
-            forget_draws(script);
-            RESETS
-                .iter()
-                .for_each(|reset| reset(&mut script.knobs, &calm));
+        let as_json =
+            |settings: &Settings| serde_json::to_value(settings).expect("settings are plain data");
+        let defaults = as_json(&Settings {
+            by_hand: true,
+            ..Settings::default()
         });
-        for reset in RESETS {
-            self.offer_with(|script| reset(&mut script.knobs, &calm));
-        }
-        self.offer_with(forget_draws);
+        let current = as_json(&self.best.knobs);
+        let names = current.as_object().expect("settings have names").keys();
+        let changed: Vec<&String> = names
+            .filter(|name| current[name] != defaults[name] && !KEPT.contains(&name.as_str()))
+            .collect();
+        // Stricter rules apply to a run without faults, and a script with faults must not turn into one.
+        let had_faults = !self.best.knobs.is_calm();
+        ddmin(changed.clone(), &mut |kept| {
+            let mut candidate: Value = current.clone();
+            for name in changed.iter().filter(|name| !kept.contains(name)) {
+                candidate[name] = defaults[name].clone();
+            }
+            let mut settings: Settings =
+                serde_json::from_value(candidate).expect("all values are valid");
+            settings.by_hand |= had_faults;
+            self.offer_with(|script| script.knobs = settings)
+        });
     }
-}
-
-/// What only says how a seed draws means nothing to a script.
-fn forget_draws(script: &mut Script) {
-    let calm = Settings::default();
-    script.knobs.faults = calm.faults;
-    script.knobs.fault_interval = calm.fault_interval;
-    script.knobs.think = calm.think;
-    script.knobs.depth = calm.depth;
-    script.knobs.burst = calm.burst;
-    script.knobs.work = calm.work;
-    script.knobs.together = calm.together;
-    script.knobs.probes = calm.probes;
-    script.knobs.adversary = calm.adversary;
-    // The faults of a shrunk run are chosen, not drawn.
-    script.knobs.by_hand = true;
 }

@@ -1,4 +1,4 @@
-//! Taking chance out of a run: whole domains first, then draw by draw.
+//! Removes randomness: whole domains first, then single draws.
 
 use super::Shrinker;
 use crate::shrink::ddmin::ddmin;
@@ -14,8 +14,8 @@ impl Shrinker<'_> {
         if self.silence() {
             return;
         }
-        let loud = self.loud();
-        ddmin(loud, &mut |kept| {
+        let enabled_domains = self.enabled_domains();
+        ddmin(enabled_domains, &mut |kept| {
             self.offer_with(|script| {
                 for domain in Domain::ALL {
                     if !kept.contains(&domain) {
@@ -24,13 +24,12 @@ impl Shrinker<'_> {
                 }
             })
         });
-        for domain in self.loud() {
+        for domain in self.enabled_domains() {
             self.shrink_domain(domain);
         }
     }
 
-    /// The domains in which something is left to chance.
-    fn loud(&self) -> Vec<Domain> {
+    fn enabled_domains(&self) -> Vec<Domain> {
         let rules = &self.best.noise.0;
         Domain::ALL
             .into_iter()

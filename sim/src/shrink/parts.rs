@@ -1,4 +1,4 @@
-//! Leaves out strikes, requests, clients and servers.
+//! Removes and simplifies faults, requests, clients and servers.
 
 use super::Shrinker;
 use crate::shrink::ddmin::ddmin;
@@ -43,6 +43,13 @@ impl Shrinker<'_> {
         for servers in 1..self.best.knobs.servers {
             let is_smaller = self.offer_with(|script| {
                 script.knobs.servers = servers;
+                script.knobs.observers = script.knobs.observers.min(servers - 1);
+                script.knobs.marked = script.knobs.marked.min(servers);
+                for injection in &mut script.faults {
+                    if let Fault::Reconfig { roles } = &mut injection.fault {
+                        roles.truncate(servers);
+                    }
+                }
                 // Votes that are left may weigh nothing, and then nobody could decide.
                 let voters = script.knobs.voters();
                 let weights = &mut script.knobs.weights;
@@ -63,7 +70,7 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Values and requests that say less.
+    /// Shortens data, multis and durations.
     pub(super) fn simplify(&mut self) {
         for index in 0..self.best.ops.len() {
             let mut simpler = self.best.ops[index].clone();
@@ -72,6 +79,11 @@ impl Shrinker<'_> {
             }
         }
         for index in 0..self.best.faults.len() {
+            self.offer_with(|script| {
+                if let Some(crash) = script.faults[index].fault.crash_mut() {
+                    crash.key = 0;
+                }
+            });
             for fault in shorter(&self.best.faults[index].fault) {
                 if self.offer_with(|script| script.faults[index].fault = fault) {
                     break;
@@ -108,7 +120,7 @@ fn times(script: &Script) -> Vec<u64> {
     times
 }
 
-/// Lets all operations and strikes from `from` on happen earlier, by `by`.
+/// Moves everything from `from` on earlier by `by`.
 fn move_up(script: &mut Script, from: u64, by: u64) {
     let at = script.ops.iter_mut().map(|op| &mut op.at);
     let at = at.chain(script.faults.iter_mut().map(|injection| &mut injection.at));
@@ -139,7 +151,7 @@ fn simplify(ask: &mut Ask) -> bool {
     true
 }
 
-/// The same kind of thing that lasts less long, the shortest first.
+/// Shorter versions of a fault, the shortest first.
 fn shorter(fault: &Fault) -> Vec<Fault> {
     let divided = [8, 2].into_iter().filter_map(|by| {
         let mut shorter = fault.clone();

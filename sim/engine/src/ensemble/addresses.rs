@@ -78,7 +78,7 @@ impl Ensemble {
         self.deployment.lost_name = None;
     }
 
-    fn restart(&mut self, server: usize, env: &mut Environment) {
+    pub(super) fn restart(&mut self, server: usize, env: &mut Environment) {
         let downtime = env.settings.tick / 4 * (server as u64 + 1);
         self.crash(server, Crash::process().back_after(downtime), env);
     }

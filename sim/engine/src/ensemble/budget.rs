@@ -3,7 +3,7 @@
 
 use super::Ensemble;
 use crate::environment::Environment;
-use sim_core::internal::LieKind;
+use sim_core::internal::{LieKind, SimDisk};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::names::server_name;
@@ -16,8 +16,17 @@ impl Ensemble {
         server: usize,
         env: &mut Environment,
     ) -> Result<bool, Violation> {
-        if self.hosts[server].refusal.is_some() || self.reconfigs.has_open_requests() {
+        if self.hosts[server].refusal.is_some() {
             return Ok(false);
+        }
+        // A leader may accept a request that is on its way before it can know of the loss.
+        for members in self.reconfigs.open_requests() {
+            if !self
+                .oracles
+                .has_quorum_without(server, members, &self.hosts)?
+            {
+                return Ok(false);
+            }
         }
         // Until a migration ends, the new ensemble has no leader that could repair a server.
         if env.settings.migration.is_some() && self.oracles.epochs() == 0 {
@@ -52,8 +61,27 @@ impl Ensemble {
         Ok(())
     }
 
-    /// Before a start, drops what a lying disk had reported as durable. No server can detect that, so the budget allows
-    /// it only if no quorum relies on the data.
+    /// Whether a disk may return to an earlier state. Its server cannot detect that, so no quorum may rely on the
+    /// difference.
+    pub(super) fn may_roll_back(
+        &mut self,
+        server: usize,
+        earlier: &SimDisk,
+        env: &mut Environment,
+    ) -> Result<bool, Violation> {
+        if self.oracles.relies_on(server, earlier, &self.hosts)? {
+            if !env.settings.beyond {
+                env.count("spared by the budget");
+                return Ok(false);
+            }
+            env.count("a lie that somebody relied on");
+            self.has_undetectable_damage = true;
+        }
+        self.has_lying_disk = true;
+        Ok(true)
+    }
+
+    /// Before a start, drops what a lying disk had reported as durable.
     pub(super) fn reveal_lost_writes(
         &mut self,
         server: usize,
@@ -62,15 +90,9 @@ impl Ensemble {
         let Some((actual, kind)) = self.hosts[server].disk.reveal_lie() else {
             return Ok(());
         };
-        if self.oracles.relies_on(server, &actual, &self.hosts)? {
-            if !env.settings.beyond {
-                env.count("spared by the budget");
-                return Ok(());
-            }
-            env.count("a lie that somebody relied on");
-            self.has_undetectable_damage = true;
+        if !self.may_roll_back(server, &actual, env)? {
+            return Ok(());
         }
-        self.has_lying_disk = true;
         self.hosts[server].disk = actual;
         self.oracles.on_damaged(server, false);
         if matches!(kind, LieKind::PhantomWrite | LieKind::LyingSync) {

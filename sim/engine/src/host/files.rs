@@ -2,7 +2,7 @@
 //!
 //! Real servers replace these files atomically, so a crash leaves a file stale, never half written.
 
-use super::{Context, Host, Step};
+use super::{Context, Host, Step, Waiting};
 use crate::net::Location;
 
 use replica::io::Input;
@@ -25,6 +25,9 @@ pub(super) struct Files {
     /// By server: the site that the operator has put into this server's config file.
     sites: Vec<u8>,
     address_history: Vec<u8>,
+    is_stalled: bool,
+    /// Updates that wait for the stall to end. A crash loses them.
+    pub(super) pending: Vec<Waiting>,
 }
 
 impl Files {
@@ -32,6 +35,8 @@ impl Files {
         Files {
             deployment,
             sites: vec![0; servers],
+            is_stalled: false,
+            pending: Vec::new(),
             address_history: Vec::new(),
         }
     }
@@ -130,6 +135,30 @@ impl Host {
             .clone_from(&self.files.address_history);
     }
 
+    pub(crate) fn stall_files(&mut self) {
+        self.files.is_stalled = true;
+    }
+
+    pub(crate) fn release_files(&mut self, cx: &mut Context<'_>) {
+        self.files.is_stalled = false;
+        self.inbox.extend(self.files.pending.drain(..));
+        self.wake(cx);
+    }
+
+    /// A member list with the host names that this server's operator uses.
+    pub(crate) fn with_known_hosts(&self, members: &Membership) -> Membership {
+        self.files.spelled_for(self.index, members)
+    }
+
+    pub(super) fn begin_file_update(&mut self, ticket: FileTicket, update: FileUpdate) {
+        let update = Waiting::File(ticket, update);
+        if self.files.is_stalled {
+            self.files.pending.push(update);
+        } else {
+            self.inbox.push_back(update);
+        }
+    }
+
     pub(super) fn update_file(
         &mut self,
         ticket: FileTicket,
@@ -174,6 +203,10 @@ impl Host {
             );
             Err(rule.violated(seen).server(self.index))
         };
+        Rule::DialledAddress.checked();
+        if self.files.sites[to] > 0 {
+            Rule::ReplacedAddress.checked();
+        }
         let now_at = cx.net.location(to);
         let is_observer = self
             .members

@@ -142,7 +142,7 @@ impl Host {
             }
             Output::Listen(ports) => cx.net.listen(self.index, ports),
             Output::UpdateFile { ticket, update } => {
-                self.inbox.push_back(super::Waiting::File(ticket, update));
+                self.begin_file_update(ticket, update);
             }
             Output::PeerKerberos(token) => self.tokens.push(token),
             Output::ClientKerberos(asked) => {

@@ -1,4 +1,4 @@
-//! Records what a host is told, in the order in which the shell on tokio tells it.
+//! Records a server's inputs, in the order in which the tokio shell would deliver them.
 
 use super::{Context, Host, Purpose, Step, Waiting};
 use recording::{RecordTo, Recorder, record};
@@ -23,7 +23,7 @@ pub(super) struct Records {
 }
 
 impl Clone for Records {
-    /// A world that branches off is not recorded.
+    /// A branch of a run is not recorded.
     fn clone(&self) -> Self {
         Records::default()
     }
@@ -78,7 +78,7 @@ impl Records {
         }
     }
 
-    /// The process is over, or is told something that is no input.
+    /// Ends the recording, because the process has stopped or a test hook has changed its state.
     pub(super) fn end(&mut self) {
         self.recorder = None;
         self.up.clear();
@@ -89,9 +89,9 @@ impl Records {
         self.up.insert(link);
     }
 
-    /// Keeps news that a shell tells after a batch: bytes that sockets took, and ended connections.
-    pub(super) fn keeps(&mut self, told: &SocketEvent, purpose: Option<Purpose>) -> bool {
-        let waits = match (&told.io, purpose) {
+    /// Defers the events that a shell delivers after a batch: sent bytes and closed connections.
+    pub(super) fn keeps(&mut self, event: &SocketEvent, purpose: Option<Purpose>) -> bool {
+        let waits = match (&event.io, purpose) {
             (SocketIo::Sent(_), _) | (SocketIo::Closed, Some(Purpose::Client(_))) => true,
             (SocketIo::Closed, Some(Purpose::Link(link))) => self.up.contains(&link),
             (SocketIo::Closed, None)
@@ -99,15 +99,15 @@ impl Records {
         };
         let keeps = waits && self.directory.is_some();
         if keeps {
-            self.late.push(told.clone());
+            self.late.push(event.clone());
         }
         keeps
     }
 
-    /// What was kept, ends last.
+    /// The deferred events, with the closes last.
     pub(super) fn take_late(&mut self) -> Vec<SocketEvent> {
         let mut late = std::mem::take(&mut self.late);
-        late.sort_by_key(|told| told.io == SocketIo::Closed);
+        late.sort_by_key(|event| event.io == SocketIo::Closed);
         late
     }
 }
@@ -118,16 +118,16 @@ impl Host {
         waiting: Waiting,
         cx: &mut Context<'_>,
     ) -> Result<Step, Violation> {
-        if let Waiting::Told(told) = &waiting {
-            let purpose = self.purposes.get(&told.conn).copied();
-            if self.records.keeps(told, purpose) {
+        if let Waiting::Told(event) = &waiting {
+            let purpose = self.purposes.get(&event.conn).copied();
+            if self.records.keeps(event, purpose) {
                 return Ok(Step::Alive);
             }
         }
         self.take_now(waiting, cx)
     }
 
-    /// Hands the kept news to the server, as a separate batch.
+    /// Delivers the deferred events as a separate batch.
     pub(super) fn after_batch(
         &mut self,
         mut step: Step,
@@ -135,9 +135,9 @@ impl Host {
     ) -> Result<Step, Violation> {
         let late = self.records.take_late();
         let any = !late.is_empty();
-        for told in late {
+        for event in late {
             if step == Step::Alive {
-                step = self.take_now(Waiting::Told(told), cx)?;
+                step = self.take_now(Waiting::Told(event), cx)?;
             }
         }
         if any && step == Step::Alive {

@@ -28,7 +28,7 @@ impl Host {
         self.clock.frozen = None;
     }
 
-    /// What the next process is told.
+    /// Takes effect at the next start.
     pub(crate) fn set_limits(&mut self, limits: &Limits) {
         let config = &mut self.config;
         config.init_limit = limits.init_limit;

@@ -124,10 +124,10 @@ impl Apache {
         }
     }
 
-    pub(super) fn told(&mut self, told: SocketEvent, cx: &mut Context<'_>) {
-        let (conn, server) = (told.conn, told.node - self.first_node);
+    pub(super) fn receive(&mut self, event: SocketEvent, cx: &mut Context<'_>) {
+        let (conn, server) = (event.conn, event.node - self.first_node);
         let leads = server == self.leader && matches!(self.phase, Phase::Syncing | Phase::Serving);
-        match told.io {
+        match event.io {
             SocketIo::Accepted(Port::Client) => self.accept_client(conn, server, cx),
             SocketIo::Accepted(Port::Quorum) if leads => {
                 self.learners.insert(conn, Learner::new(cx.queue.now()));

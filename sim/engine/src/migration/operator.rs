@@ -146,18 +146,18 @@ impl Operator {
         Ok(())
     }
 
-    pub(super) fn told(
+    pub(super) fn receive(
         &mut self,
-        told: SocketEvent,
+        event: SocketEvent,
         apache: &mut Apache,
         cx: &mut Handle<'_>,
     ) -> Result<(), Violation> {
         let mut commands = self.commands.iter_mut();
-        let Some((number, command)) = commands.find(|(_, command)| command.owns(told.conn)) else {
+        let Some((number, command)) = commands.find(|(_, command)| command.owns(event.conn)) else {
             return Ok(());
         };
         let number = *number;
-        command.told(told, cx);
+        command.receive(event, cx);
         self.advance(number, apache, cx)
     }
 
@@ -196,7 +196,7 @@ impl Operator {
                 // The command waits for a server that is down, so leaving that server out looks like a way forward.
                 options.new.retain(runs);
             } else {
-                arguments::slip(&mut options, self.setup, &mut self.rng);
+                arguments::add_mistake(&mut options, self.setup, &mut self.rng);
             }
             for (chance, event) in [
                 (20, OperatorEvent::Interrupt(self.started)),
@@ -247,7 +247,7 @@ impl Operator {
                     apache.stop(context!(cx));
                 }
             }
-            Err(error) => note(&format!("is told: {error}"), cx),
+            Err(error) => note(&format!("reads: {error}"), cx),
         }
         if let Err(
             Error::Refused(Obstacle::Diverged(server))

@@ -23,8 +23,12 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
             .collect(),
         FaultKind::ClientPause => {
             let client = draw.rng.index(settings.clients);
-            let longest = (settings.session_timeout.1 * 2).min(settings.safety / 4);
-            let duration = draw.log_uniform((settings.tick / 2).clamp(1, longest), longest);
+            let (shortest, longest) = settings.session_timeout;
+            let duration = if draw.rng.percent(50) {
+                draw.log_uniform(shortest * 2 / 3, longest * 3 / 2)
+            } else {
+                draw.duration()
+            };
             vec![Fault::PauseClient { client, duration }]
         }
         FaultKind::ClientReset => vec![Fault::Reset {

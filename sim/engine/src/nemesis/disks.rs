@@ -3,10 +3,10 @@
 use super::draw::Draw;
 use super::injector::HealAfter;
 use crate::handle::Handle;
-use crate::host::{LANES, Refusal};
+use crate::host::{LANES, Refusal, context};
 use sim_core::internal::{IoFault, LieKind, is_snapshot, metadata_file};
 use sim_oracles::violation::Violation;
-use sim_script::fault::{Crash, CrashKind, Fault, FaultKind};
+use sim_script::fault::{Crash, CrashKind, Fault, FaultKind, Mount};
 
 const FATAL_ERRORS: [IoFault; 3] = [IoFault::WriteError, IoFault::ShortWrite, IoFault::SyncError];
 const ERRORS: [IoFault; 11] = [
@@ -63,7 +63,7 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Result<Option<Vec<Fa
             server,
             background: draw.rng.percent(50),
             duration: draw.duration(),
-            crash: never(draw),
+            crash: None,
         },
         FaultKind::DiskError => Fault::DiskError {
             server,
@@ -74,14 +74,23 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Result<Option<Vec<Fa
             server,
             error: draw.rng.pick(&ERRORS),
             duration: draw.duration(),
-            crash: never(draw),
+            crash: None,
         },
         FaultKind::FilledVolume => Fault::FillDisk {
             server,
             free: draw.log_uniform(64, draw.settings.segment_bytes * 4),
             duration: draw.duration() * 3,
-            crash: never(draw),
+            crash: None,
         },
+        FaultKind::EmptyMount => {
+            let duration = draw.duration() * 2;
+            Fault::Unmount {
+                server,
+                mount: draw.rng.pick(&[Mount::Data, Mount::Log, Mount::Both]),
+                duration,
+                crash: draw.power_loss().back_after(duration / 8),
+            }
+        }
         FaultKind::Wipe => Fault::Wipe {
             server,
             crash: draw.power_loss(),
@@ -103,7 +112,7 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Result<Option<Vec<Fa
                 file: file.name,
                 offset,
                 bit: draw.uniform(0, 7),
-                crash: draw.rng.percent(50).then(|| draw.power_loss()),
+                crash: maybe_crash(draw),
             }
         }
         FaultKind::BadSector => {
@@ -124,7 +133,7 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Result<Option<Vec<Fa
         },
         FaultKind::LostSegment => Fault::LoseSegment {
             server,
-            crash: always(draw),
+            crash: Some(draw.power_loss()),
         },
         FaultKind::CorruptCopy => Fault::CorruptCopy {
             server,
@@ -133,7 +142,7 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Result<Option<Vec<Fa
                 .pick(&["promise", "manifest", "identity"])
                 .to_owned(),
             copy: draw.rng.index(2),
-            crash: always(draw),
+            crash: Some(draw.power_loss()),
         },
         FaultKind::LostCopies => Fault::CorruptCopies {
             server,
@@ -141,41 +150,30 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Result<Option<Vec<Fa
                 .rng
                 .pick(&["manifest", "manifest", "identity"])
                 .to_owned(),
-            crash: always(draw),
+            crash: Some(draw.power_loss()),
         },
         FaultKind::StrayFiles => Fault::AddStrayFiles {
             server,
             key: draw.rng.next_u64(),
-            crash: always(draw),
+            crash: Some(draw.power_loss()),
         },
         FaultKind::LyingDisk => lying_disk(server, draw.rng.pick(&LIES), draw),
         FaultKind::OldBackup if host.disk.lies() == Some(LieKind::OldBackup) => {
-            draw.rng.next_u64();
             Fault::RestoreBackup {
                 server,
-                crash: always(draw),
+                crash: Some(draw.power_loss()),
             }
         }
         FaultKind::OldBackup => lying_disk(server, LieKind::OldBackup, draw),
         FaultKind::SwappedDisks => Fault::SwapDisks {
             server,
             duration: draw.duration(),
-            with: draw.server(),
-            crash: always(draw),
+            with: draw.other_server(server),
+            crash: Some(draw.power_loss()),
         },
         _ => unreachable!("no arm draws `{}`", kind.name()),
     };
     Ok(Some(vec![fault]))
-}
-
-fn never(draw: &mut Draw<'_>) -> Option<Crash> {
-    draw.rng.percent(60);
-    None
-}
-
-fn always(draw: &mut Draw<'_>) -> Option<Crash> {
-    draw.rng.percent(60);
-    Some(draw.power_loss())
 }
 
 /// Recovery is what finds most damage. A server that keeps running often purges the damaged file first.
@@ -221,6 +219,10 @@ fn loses_data(fault: &Fault) -> bool {
     matches!(
         fault,
         Fault::Wipe { .. }
+            | Fault::Unmount {
+                mount: Mount::Both,
+                ..
+            }
             | Fault::FlipBit { .. }
             | Fault::LosePromise { .. }
             | Fault::MisdirectWrite { .. }
@@ -253,6 +255,12 @@ pub(super) fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Vi
         | Fault::StallQueue { .. }
         | Fault::DiskError { .. } => is_running,
         Fault::Wipe { .. } => ensemble.is_remembered_without(server, cx.env)?,
+        Fault::Unmount { .. } => {
+            host.unmounted.is_none()
+                && disk.lies().is_none()
+                && oracles.is_intact(server, host)?
+                && ensemble.is_remembered_without(server, cx.env)?
+        }
         Fault::LosePromise { .. } => disk.has_promise() && !oracles.has_forgotten(server),
         Fault::FlipBit {
             file, offset, bit, ..
@@ -283,6 +291,8 @@ pub(super) fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Vi
             is_stopped
                 && *with != server
                 && other.refusal.is_none()
+                && host.unmounted.is_none()
+                && other.unmounted.is_none()
                 && disk.lies().is_none()
                 && other.disk.lies().is_none()
                 && oracles.is_intact(server, host)?
@@ -344,7 +354,9 @@ pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Vio
 /// Does nothing if the crash has removed the file that the fault is aimed at.
 fn apply_after_crash(fault: &Fault, server: usize, cx: &mut Handle<'_>) -> HealAfter {
     let (host, oracles) = (&mut cx.ensemble.hosts[server], &mut cx.ensemble.oracles);
-    let (disk, now) = (&mut host.disk, cx.env.queue.now());
+    let disk = &mut host.disk;
+    // A stalled operation is scheduled ahead, so healing cannot release it.
+    let end = |duration: u64| (cx.env.queue.now() + duration).min(cx.env.settings.safety);
     match *fault {
         Fault::SlowDisk {
             times, duration, ..
@@ -352,12 +364,12 @@ fn apply_after_crash(fault: &Fault, server: usize, cx: &mut Handle<'_>) -> HealA
             host.slow_disk(times);
             return Some(duration);
         }
-        Fault::StallDisk { duration, .. } => host.stall_disk(0..LANES, now + duration),
+        Fault::StallDisk { duration, .. } => host.stall_disk(0..LANES, end(duration)),
         Fault::StallQueue {
             background,
             duration,
             ..
-        } => host.stall_disk(if background { 1..LANES } else { 0..1 }, now + duration),
+        } => host.stall_disk(if background { 1..LANES } else { 0..1 }, end(duration)),
         Fault::IoErrors {
             error, duration, ..
         } => {
@@ -369,6 +381,16 @@ fn apply_after_crash(fault: &Fault, server: usize, cx: &mut Handle<'_>) -> HealA
             return Some(duration);
         }
         Fault::Wipe { .. } => cx.ensemble.wipe(server),
+        Fault::Unmount {
+            mount, duration, ..
+        } => {
+            cx.ensemble.unmount(server, mount);
+            return Some(duration);
+        }
+        Fault::StallFiles { duration, .. } => {
+            host.stall_files();
+            return Some(duration);
+        }
         Fault::FlipBit { .. } => {}
         Fault::MisdirectWrite {
             ref file, offset, ..
@@ -422,6 +444,8 @@ pub(super) fn heal(fault: &Fault, cx: &mut Handle<'_>) {
     match *fault {
         Fault::SlowDisk { server, .. } => hosts[server].slow_disk(1),
         Fault::IoErrors { server, .. } => hosts[server].disk.set_io_fault(None),
+        Fault::Unmount { server, .. } => cx.ensemble.remount(server, cx.env),
+        Fault::StallFiles { server, .. } => hosts[server].release_files(context!(cx)),
         Fault::FillDisk { server, .. } => hosts[server].disk.unfill(),
         Fault::SwapDisks { server, with, .. } => cx.ensemble.swap_disks(server, with, None),
         _ => unreachable!("no arm heals `{fault}`"),

@@ -80,18 +80,27 @@ impl<'d> Draw<'d> {
         T::try_from(self.rng.log_uniform(low, high)).expect("the bounds fit")
     }
 
+    /// Half of all durations are near or beyond a timeout, where servers and clients react. Longer timeouts are drawn
+    /// less often, because they use up more of a run.
     pub(super) fn duration(&mut self) -> Micros {
-        let settings = self.settings;
-        if let Some(timeout) = settings.failover_timeout
-            && self.rng.percent(40)
-        {
-            return self.rng.range(timeout, timeout * 4).min(24_000_000);
+        let (settings, tick) = (self.settings, self.settings.tick);
+        let timeout = match self.rng.below(100) {
+            0..50 => return self.log_uniform(tick / 20, tick * 6),
+            50..80 => return self.beyond_leader_timeout(),
+            80..92 => tick * u64::from(settings.sync_limit),
+            92..97 => tick * u64::from(settings.init_limit),
+            _ => settings.session_timeout.1,
+        };
+        self.uniform(timeout * 9 / 10, timeout * 3 / 2)
+    }
+
+    /// Long enough for followers to give up on a silent leader.
+    pub(super) fn beyond_leader_timeout(&mut self) -> Micros {
+        let sync_timeout = self.settings.tick * u64::from(self.settings.sync_limit);
+        match self.settings.failover_timeout {
+            Some(timeout) => self.log_uniform(timeout, timeout * 6),
+            None => self.uniform(sync_timeout, sync_timeout * 2),
         }
-        let longest = (settings.tick * 24)
-            .min(settings.safety / 8)
-            .min(24_000_000);
-        self.rng
-            .log_uniform((settings.tick / 4).clamp(1, longest), longest)
     }
 
     pub(super) fn crash(&mut self, kind: CrashKind) -> Crash {

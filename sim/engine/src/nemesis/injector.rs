@@ -104,12 +104,8 @@ fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Violation> {
 
 fn record(fault: &Fault, kind: Option<FaultKind>, env: &mut Environment) {
     let words = fault.to_string();
-    env.trace_hash.push(
-        env.queue.now(),
-        50,
-        0,
-        sim_script::hashed::Hashed(fault).to_string().as_bytes(),
-    );
+    env.trace_hash
+        .push(env.queue.now(), 50, 0, words.as_bytes());
     if let Some(kind) = kind {
         env.count(kind.name());
     }

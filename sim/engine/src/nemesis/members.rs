@@ -3,16 +3,67 @@
 use super::draw::Draw;
 use super::injector::HealAfter;
 use crate::handle::Handle;
+use crate::host::Host;
 use sim_oracles::violation::Violation;
-use sim_script::fault::{Fault, FaultKind, MemberRole};
-use sim_script::members::{lines_of, members_of};
+use sim_script::fault::{Fault, FaultKind, MemberRole, Partition};
+use sim_script::members::members_of;
+use zab_core::Role;
 use zk_types::{Membership, ServerId};
 
 pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
     match kind {
         FaultKind::Reconfig => Some(vec![Fault::Reconfig { roles: roles(draw) }]),
+        FaultKind::UnreadyReconfig => unready_reconfig(draw),
+        FaultKind::SlowFileWrites => Some(slow_file_writes(draw)),
         _ => unreachable!("no arm draws `{}`", kind.name()),
     }
+}
+
+/// A reconfiguration in which every quorum needs a server that is down, wiped or behind.
+fn unready_reconfig(draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
+    let leader = draw.ensemble.leader()?;
+    let is_unready = |server: &usize| {
+        *server != leader && !matches!(draw.ensemble.role(*server), Some(Role::Following { .. }))
+    };
+    let unready: Vec<usize> = (0..draw.settings.servers).filter(is_unready).collect();
+    let server = draw
+        .any(&unready)
+        .unwrap_or_else(|| draw.other_server(leader));
+    let mut faults = Vec::new();
+    if unready.is_empty() {
+        let (crash, duration) = (draw.any_crash(), draw.duration());
+        faults.push(match draw.rng.below(4) {
+            0 => Fault::Crash { server, crash },
+            1 => Fault::Wipe { server, crash },
+            2 => Fault::StallDisk { server, duration },
+            _ => Fault::Partition {
+                partition: Partition::Isolate(server),
+                duration,
+            },
+        });
+    }
+    let mut roles = vec![MemberRole::Observer; draw.settings.servers];
+    roles[server] = MemberRole::Voter(1);
+    roles[draw.server()] = MemberRole::Voter(1);
+    faults.push(Fault::Reconfig { roles });
+    Some(faults)
+}
+
+/// Stalls a server's files, gives it reasons to write them, and may crash it before it has.
+fn slow_file_writes(draw: &mut Draw<'_>) -> Vec<Fault> {
+    let (server, duration) = (draw.server(), draw.duration() * 2);
+    let mut faults = vec![Fault::StallFiles { server, duration }];
+    if draw.settings.changes_roles() {
+        faults.push(Fault::Reconfig { roles: roles(draw) });
+    }
+    if draw.rng.percent(50) {
+        faults.push(Fault::CrashAtOutput {
+            server,
+            outputs: draw.log_uniform(1, 200),
+            crash: draw.any_crash().back_after(duration / 4),
+        });
+    }
+    faults
 }
 
 /// Most servers vote, and at least one does.
@@ -39,7 +90,7 @@ pub(super) fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Vi
     let ensemble = &mut *cx.ensemble;
     let can_reconfigure = cx.env.settings.reconfigures && ensemble.leader().is_some();
     let is_settled = ensemble.deployment.moved.is_none();
-    let can_move = |server| is_settled && cx.env.net.location(server).site < 4;
+    let can_move = |server| is_settled && cx.env.net.location(server).site < u8::MAX;
     Ok(match *fault {
         Fault::Suggest { server, .. } => ensemble.is_looking(server),
         Fault::Reconfig { ref roles } => {
@@ -49,11 +100,11 @@ pub(super) fn is_possible(fault: &Fault, cx: &mut Handle<'_>) -> Result<bool, Vi
             can_reconfigure
                 && has_voter
                 && roles.len() == ensemble.hosts.len()
-                && ensemble
+                && !ensemble
                     .oracles
-                    .may_reconfigure_to(&members_of(roles), &ensemble.hosts)?
+                    .relies_on_hidden_damage(&members_of(roles), &ensemble.hosts)?
         }
-        Fault::RestateMembers | Fault::ChangePorts { .. } => is_settled && can_reconfigure,
+        Fault::RestateMembers | Fault::ChangePorts { .. } => can_reconfigure,
         Fault::MoveAll => (0..ensemble.hosts.len()).all(can_move),
         Fault::Move { server } => can_move(server),
         Fault::CorrectAddresses => !is_settled,
@@ -67,11 +118,11 @@ pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Vio
         Fault::Suggest { server, leader } => cx
             .ensemble
             .step(server, cx.env, |host, cx| host.suggest(leader, cx))?,
-        Fault::Reconfig { ref roles } => reconfigure(cx, |_| lines_of(roles))?,
-        Fault::RestateMembers => reconfigure(cx, Membership::to_string)?,
-        Fault::ChangePorts { quorum } => reconfigure(cx, |members| {
-            with_ports(members.clone(), quorum).to_string()
-        })?,
+        Fault::Reconfig { ref roles } => {
+            reconfigure(cx, |leader, _| leader.with_known_hosts(&members_of(roles)))?
+        }
+        Fault::RestateMembers => reconfigure(cx, |_, members| members)?,
+        Fault::ChangePorts { quorum } => reconfigure(cx, |_, members| with_ports(members, quorum))?,
         Fault::MoveAll => cx.ensemble.move_all(cx.env),
         Fault::Move { server } => cx.ensemble.move_server(server, cx.env),
         Fault::CorrectAddresses => cx.ensemble.correct_addresses(cx.env),
@@ -84,11 +135,15 @@ pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Vio
 /// Asks the leader for the member list that `change` makes from its current one.
 fn reconfigure(
     cx: &mut Handle<'_>,
-    change: impl FnOnce(&Membership) -> String,
+    change: impl FnOnce(&Host, Membership) -> Membership,
 ) -> Result<(), Violation> {
     let leader = cx.ensemble.leader().expect("the fault is possible");
     let replica = cx.ensemble.hosts[leader].replica().expect("a leader runs");
-    let lines = change(replica.known_members().0);
+    let lines = change(
+        &cx.ensemble.hosts[leader],
+        replica.known_members().0.clone(),
+    )
+    .to_string();
     cx.ensemble
         .step(leader, cx.env, |host, cx| host.propose_members(&lines, cx))
 }

@@ -58,10 +58,10 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
             bytes: draw.log_uniform(1, 20_000),
         },
         FaultKind::Fin => Fault::Close {
-            conn: (draw.conn(|_| true)?, draw.rng.pick(&SIDES)).0,
+            conn: draw.conn(|_| true)?,
         },
         FaultKind::HalfOpen => Fault::Blackhole {
-            conn: (draw.conn(|_| true)?, draw.rng.pick(&SIDES)).0,
+            conn: draw.conn(|_| true)?,
         },
         FaultKind::BackPressure => Fault::StallReader {
             conn: draw.conn(|_| true)?,

@@ -44,8 +44,7 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
         }],
         FaultKind::LeaderPause => vec![Fault::Pause {
             server: draw.ensemble.leader()?,
-            duration: (draw.rng.range(1, 4) * u64::from(settings.sync_limit) * settings.tick)
-                .min(settings.safety / 8),
+            duration: draw.beyond_leader_timeout(),
         }],
         FaultKind::PauseOfAll => {
             let duration = draw.duration();

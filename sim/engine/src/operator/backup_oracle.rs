@@ -51,16 +51,19 @@ impl Restoring {
             let seen = format!("after {name} restored {top}, {path} {what}");
             Err(Rule::RestoredTree.violated(seen).server(self.server))
         };
+        Rule::RestoredTree.checked();
         let applied = live.last_zxid();
         if self.since > 0 && applied < ledger.entries()[self.since - 1].record.zxid {
             return violation("the tree", "lacks writes from before the restore");
         }
+        Rule::RestoreScope.checked();
         let is_outside = |path: &&String| {
             !is_within(path, &self.target) && !is_within(path, MARKERS) && !self.is_on_the_way(path)
         };
         if let Some(path) = by_itself.iter().find(is_outside) {
             return Err(self.violation(Rule::RestoreScope, &format!("changed {path}")));
         }
+        Rule::RestoreMarker.checked();
         let is_covered = |path: String| is_within(&path, &self.target);
         if live.incomplete_restores().any(is_covered) && !has_markers(&by_others) {
             return Err(self.violation(Rule::RestoreMarker, "completed and left a marker"));
@@ -73,6 +76,10 @@ impl Restoring {
                 .filter(|path| is_ephemeral(live, path))
                 .cloned(),
         );
+        for _ in paths.iter().filter(|path| by_others.contains(*path)) {
+            Rule::RestoredTree
+                .excused("because a client owns the znode or wrote it during the restore");
+        }
         let is_disturbed = |path: &str| by_others.iter().any(|other| is_within(other, path));
         let (before, after) = (sequence_counters(&self.backup), sequence_counters(live));
         let reuses_names = |source: &str, path: &str| after[path].wrapping_sub(before[source]) < 0;
@@ -117,6 +124,11 @@ impl Restoring {
     pub(super) fn check_marked(&self, live: &Tree, ledger: &Ledger) -> Result<bool, Violation> {
         let meanwhile = self.meanwhile(ledger);
         let is_marked = live.incomplete_restores().any(|path| path == self.target);
+        if has_markers(&meanwhile.by_others) {
+            Rule::RestoreMarker.excused("because another restore changed the markers meanwhile");
+        } else if !meanwhile.by_itself.is_empty() {
+            Rule::RestoreMarker.checked();
+        }
         if meanwhile.by_itself.is_empty() || is_marked || has_markers(&meanwhile.by_others) {
             return Ok(is_marked);
         }
@@ -128,6 +140,7 @@ impl Restoring {
 
     /// Runs a dry run to its end on a tree that stands still, and counts the differences independently.
     pub(super) fn check_dry_run(&self, mut machine: Restore, live: &Tree) -> Result<(), Violation> {
+        Rule::RestoreScope.checked();
         let counts = loop {
             match machine.poll_output() {
                 Some(Output::ReadTree { .. }) => machine.handle(Instant::ZERO, Input::Tree(live)),
@@ -158,13 +171,16 @@ impl Restoring {
         if (counts.created, counts.deleted) == (created, deleted) && counts.changed >= changed {
             return Ok(());
         }
-        let seen =
-            format!("counts {counts:?} in a dry run, and not {created}, {changed} and {deleted}");
+        let seen = format!(
+            "counts {} created, {} changed and {} deleted znodes in a dry run, instead of {created}, {changed} and {deleted}",
+            counts.created, counts.changed, counts.deleted
+        );
         Err(self.violation(Rule::RestoreScope, &seen))
     }
 
     /// The restore has reported a failure.
     pub(super) fn check_failed(&self, failure: &Failure, ledger: &Ledger) -> Result<(), Violation> {
+        Rule::FailedRestore.checked();
         let claims_no_change = failure.to_string().ends_with("nothing was changed");
         if !claims_no_change || self.meanwhile(ledger).by_itself.is_empty() {
             return Ok(());

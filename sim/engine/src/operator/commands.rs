@@ -184,7 +184,7 @@ impl Operator {
                     run.probed = Some(address);
                 }
                 Output::AskEnsemble(address) => run.terminal.ask_ensemble(&address, cx.env),
-                Output::Log(text) => note(format!("is told: {text}"), cx.env),
+                Output::Log(text) => note(format!("reads: {text}"), cx.env),
                 Output::Listed(_) => {}
                 Output::Finished(result) => return self.finish_command(run, result, cx),
                 _ => unreachable!("the simulator is built with its version of ops-core"),
@@ -233,6 +233,7 @@ impl Operator {
             let server = usize::try_from(id.0 - 1).expect("few servers");
             cx.env.count("operator: vote given");
             run.intent.check_vote(id, first)?;
+            Rule::CaughtUpVoter.checked();
             if caught_up != Some(client_address(server)) {
                 let seen = format!("`members {}` gives server {id} a vote", run.intent);
                 return Err(Rule::CaughtUpVoter.violated(seen));
@@ -240,10 +241,10 @@ impl Operator {
         }
         // A list without voters is rejected, and needs no fault budget.
         if next.voters().next().is_some() && run.terminal.login() == Login::Super {
-            if !cx
+            if cx
                 .ensemble
                 .oracles
-                .may_reconfigure_to(&next, &cx.ensemble.hosts)?
+                .relies_on_hidden_damage(&next, &cx.ensemble.hosts)?
             {
                 let now = Instant::from_micros(cx.env.queue.now());
                 let reason = format!("the fault budget holds back {}", one_line(&next));

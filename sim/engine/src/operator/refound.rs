@@ -28,6 +28,7 @@ impl Operator {
             .ensemble
             .oracles
             .knows_of_a_loss(server, &cx.ensemble.hosts)?;
+        Rule::Refound.checked();
         match Wal::refound(&mut copy, me) {
             Ok(()) if is_foreign || is_incomplete => {
                 let seen = format!("server {me} accepts the disk of {}", server_name(server));
@@ -96,10 +97,14 @@ impl Operator {
         server: usize,
         cx: &mut Handle<'_>,
     ) -> Result<bool, Violation> {
-        let is_away = cx.ensemble.hosts.iter().any(|host| host.refusal.is_some());
+        let is_away = cx
+            .ensemble
+            .hosts
+            .iter()
+            .any(|host| host.refusal.is_some() || host.unmounted.is_some());
         Ok(!is_away
             && cx.ensemble.hosts.len() > 1
-            && !cx.ensemble.reconfigs.has_open_requests()
+            && cx.ensemble.reconfigs.open_requests().next().is_none()
             && cx.ensemble.hosts[server].may_be_refounded()
             && cx
                 .ensemble
@@ -109,12 +114,12 @@ impl Operator {
 
     fn stop_for_a_while(&mut self, server: usize, cx: &mut Handle<'_>) {
         let rng = &mut self.rng;
-        let fate = Crash {
+        let crash = Crash {
             kind: CrashKind::Power(Survival::Lost),
             key: rng.next_u64(),
             restart_after: Some(rng.range(1, 4 * cx.env.settings.tick)),
         };
-        cx.ensemble.crash(server, fate, cx.env);
+        cx.ensemble.crash(server, crash, cx.env);
     }
 
     /// The survivor's disk after the command, which may be interrupted and repeated. `None` if the disk fails.
@@ -132,6 +137,7 @@ impl Operator {
             disk = after_power_loss(&disk, rng);
             result = Wal::refound(&mut disk, me);
         }
+        Rule::Refound.checked();
         match result {
             Ok(()) if Wal::is_new(&mut disk.clone(), me).is_ok_and(|is_new| !is_new) => {
                 Ok(Some(disk))

@@ -191,10 +191,10 @@ impl Operator {
     ) -> Result<bool, Violation> {
         if let Expectation::Valid(base, next) = &raw.expectation {
             if !cx.env.injects_faults()
-                || !cx
+                || cx
                     .ensemble
                     .oracles
-                    .may_reconfigure_to(next, &cx.ensemble.hosts)?
+                    .relies_on_hidden_damage(next, &cx.ensemble.hosts)?
             {
                 return Ok(false);
             }
@@ -229,6 +229,11 @@ impl Operator {
                     (true, 1) => &[Unimplemented],
                     (true, _) => *codes,
                 };
+                if FAULTS.contains(code) {
+                    rule.checked();
+                } else {
+                    rule.excused("because the request failed before it was validated");
+                }
                 if FAULTS.contains(code) && !codes.contains(code) {
                     let seen = format!("a request with {fault} was rejected with {code}");
                     return Err(rule.violated(seen));

@@ -33,7 +33,7 @@ impl Operator {
         }
         let rng = &mut self.rng;
         let template = templates[rng.index(templates.len())].clone();
-        let fate = Crash {
+        let crash = Crash {
             restart_after: Some(rng.range(1, 4 * cx.env.settings.tick)),
             ..Crash::lost()
         };
@@ -42,7 +42,7 @@ impl Operator {
         }
         cx.env.inject(Fault::Wipe {
             server,
-            crash: fate,
+            crash: crash,
         });
         let own_line = format!("server.{me}={}:2888:3888:observer;2181", address(server));
         let file = Membership::parse(&format!("{own_line}\n{template}")).expect("valid lines");

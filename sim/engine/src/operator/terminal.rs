@@ -126,8 +126,8 @@ impl Terminal {
 
     /// Takes network events and due timers. Returns the answer once the call has ended.
     pub(super) fn poll(&mut self, inbox: &[SocketEvent], env: &mut Environment) -> Option<Answer> {
-        for told in inbox {
-            self.told(told, env);
+        for event in inbox {
+            self.receive(event, env);
         }
         let now = env.queue.now();
         if self.client_deadline().is_some_and(|due| due <= now) {
@@ -181,11 +181,11 @@ impl Terminal {
         self.answer = Some(answer);
     }
 
-    fn told(&mut self, told: &SocketEvent, env: &mut Environment) {
+    fn receive(&mut self, event: &SocketEvent, env: &mut Environment) {
         if let Some((Call::Status(conn, request, text), _)) = &mut self.call
-            && *conn == told.conn
+            && *conn == event.conn
         {
-            match &told.io {
+            match &event.io {
                 SocketIo::Connected => env.net.send(*conn, Side::Dialler, request.to_vec()),
                 SocketIo::Bytes(bytes) => text.extend_from_slice(bytes),
                 SocketIo::Closed => {
@@ -205,10 +205,10 @@ impl Terminal {
         let Some(session) = self.session.as_mut() else {
             return;
         };
-        if session.conn != Some(told.conn) {
+        if session.conn != Some(event.conn) {
             return;
         }
-        let input = match &told.io {
+        let input = match &event.io {
             SocketIo::Connected => {
                 session.is_up = true;
                 Input::Connected

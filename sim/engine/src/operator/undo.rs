@@ -41,9 +41,15 @@ impl Operator {
             return Ok(());
         };
         let violation = |what: &str| {
-            let seen = format!("a backup of {moment:?} from {} {what}", server_name(server));
+            let moment = match moment {
+                Moment::Zxid(zxid) => format!("zxid {zxid}"),
+                Moment::Time(time) => format!("time {}", time.0),
+                Moment::Latest | _ => "the latest state".to_owned(),
+            };
+            let seen = format!("a backup of {moment} from {} {what}", server_name(server));
             Rule::PointInTimeBackup.violated(seen).server(server)
         };
+        Rule::PointInTimeBackup.checked();
         if copy.durable_version() != version {
             return Err(violation("changes the disk"));
         }

@@ -408,11 +408,11 @@ mod tests {
     use sim_oracles::collections::SortedSet;
     use sim_script::draws::Stream;
     use sim_script::script::Ask;
-    use sim_script::settings::patterns::Recipes;
+    use sim_script::settings::patterns::Patterns;
 
     fn weights(known: Vec<Pattern>) -> sim_script::settings::WorkWeights {
         sim_script::settings::WorkWeights {
-            recipes: Recipes {
+            recipes: Patterns {
                 percent: 100,
                 known,
             },

@@ -1,4 +1,4 @@
-//! A world in the middle of its run, from which any number of runs go on.
+//! Checkpoints of a run.
 
 use super::{Phase, World};
 use crate::report::Report;
@@ -7,19 +7,17 @@ use sim_oracles::rule::Tally;
 use sim_oracles::violation::Violation;
 use sim_script::options::Options;
 
-/// A world in the middle of its run. A clone costs far less than the way there; both go on to the
-/// same events.
+/// A run in progress. Cloning it is much cheaper than replaying it, and every clone has the same future.
 #[derive(Clone)]
 pub struct Snapshot {
     options: Options,
     rules: Tally,
     world: World,
-    /// The rule that was broken on the way.
     violation: Option<Violation>,
 }
 
 impl Snapshot {
-    /// The world of a seed after that many events, or at its end if it comes before.
+    /// Runs a seed for this many events, or to its end.
     pub fn of(options: &Options, events: u64) -> Self {
         let mut snapshot = Snapshot {
             options: options.clone(),

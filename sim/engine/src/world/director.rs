@@ -1,30 +1,24 @@
-//! The source of clients' requests and of strikes against a world: the seed, or a script.
+//! Takes operations and faults from the seed or from a script.
 
 use super::{Event, Handle, World, lend};
 use crate::host::context;
-use sim_core::internal::{Micros, Rng};
+use sim_core::internal::Rng;
 use sim_oracles::violation::Violation;
 use sim_script::draws::Stream;
 use sim_script::fault::FaultKind;
 use sim_script::script::{Ask, Op, Script};
 use std::sync::Arc;
 
-/// The source of clients' requests and of strikes.
 #[derive(Clone, Debug)]
 pub(crate) enum Director {
-    /// The seed.
     Seed,
-    /// A script, played so far.
+    /// A script, and how many of its operations and faults have been played.
     Script {
         script: Arc<Script>,
         ops: usize,
         faults: usize,
     },
 }
-
-/// How much longer faults go on where too little has happened, and how often at most.
-const PROLONGED_BY: Micros = 30_000_000;
-const PROLONGED_MAX: u32 = 12;
 
 impl Director {
     pub(crate) fn of(script: Arc<Script>) -> Self {
@@ -37,7 +31,7 @@ impl Director {
 }
 
 impl World {
-    /// Makes due what is drawn or written down first.
+    /// Schedules the first operations and faults.
     pub(crate) fn direct(&mut self) {
         match &self.director {
             Director::Seed => {
@@ -57,29 +51,7 @@ impl World {
         }
     }
 
-    /// Lets faults go on for a while where too little was asked for or broken so far. In a script
-    /// it is written down how long they go on.
-    pub(crate) fn prolong(&mut self) -> bool {
-        let is_drawn = matches!(self.director, Director::Seed) && !self.env.settings.by_hand;
-        let answered: u64 = self
-            .workload
-            .clients
-            .iter()
-            .map(|client| client.answered)
-            .sum();
-        let is_enough = answered >= self.env.settings.ops_least
-            && (self.env.settings.faults.is_empty()
-                || self.nemesis.injected >= self.env.settings.faults_least);
-        if !is_drawn || is_enough || self.prolonged == PROLONGED_MAX {
-            return false;
-        }
-        self.prolonged += 1;
-        self.env.settings.safety += PROLONGED_BY;
-        self.env.queue.at(self.env.settings.safety, Event::Look);
-        true
-    }
-
-    /// A client thinks of something to ask for.
+    /// Draws a client's next operations.
     pub(crate) fn think(&mut self, index: usize) -> Result<(), Violation> {
         let now = self.env.queue.now();
         if self.workload.advance_recipe(index, self.env.phase) {
@@ -104,7 +76,7 @@ impl World {
 
     /// The next fault is due. Where clients send bursts, it waits until their requests are somewhere on their way.
     pub(crate) fn draw_fault(&mut self) -> Result<(), Violation> {
-        if self.env.settings.faults.is_empty() {
+        if self.nemesis.postpones(lend!(self)) {
             return Ok(());
         }
         let has_burst = std::mem::take(&mut self.has_burst);
@@ -173,7 +145,6 @@ impl World {
         }
     }
 
-    /// What the script asks for next.
     pub(crate) fn scripted_op(&mut self) -> Result<(), Violation> {
         let Director::Script { script, ops, .. } = &mut self.director else {
             return Ok(());
@@ -184,7 +155,6 @@ impl World {
         self.submit(op.client, op.ask)
     }
 
-    /// What the script does next.
     pub(crate) fn scripted_fault(&mut self) -> Result<(), Violation> {
         let Director::Script { script, faults, .. } = &mut self.director else {
             return Ok(());

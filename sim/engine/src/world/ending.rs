@@ -27,9 +27,6 @@ pub(super) struct Ending {
 impl World {
     /// Starts the next phase of the run as soon as the current one is complete.
     pub(super) fn look(&mut self) -> Result<(), Violation> {
-        if self.env.injects_faults() && self.prolong() {
-            return Ok(());
-        }
         self.ensemble.restore_name_if_needed(&self.env);
         match self.env.phase {
             Phase::Faults => self.end_faults(),

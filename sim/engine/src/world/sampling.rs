@@ -1,4 +1,4 @@
-//! Shows the world to the recorder after each step.
+//! Samples the state of servers and clients for the trace.
 
 use crate::host::Host;
 use crate::workload::client::SimClient;

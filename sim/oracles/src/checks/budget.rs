@@ -18,15 +18,28 @@ impl Oracles {
         Ok(rules.iter().all(|rule| !rule.votes(server)) || rules.iter().all(bears))
     }
 
-    /// Whether a quorum of these members has all its data. A leader cannot know of a disk that was just lost, and a
-    /// reconfiguration that depends on it would never commit.
-    pub fn may_reconfigure_to(
+    /// Whether these members seem to have a quorum with its data only because of damage that no server has found yet. No
+    /// leader could know that it must reject them.
+    pub fn relies_on_hidden_damage(
         &mut self,
         members: &Membership,
         hosts: &[impl Server],
     ) -> Result<bool, Violation> {
+        let (rule, lost) = (QuorumRule::of(members), self.lost_servers(hosts)?);
+        let seem_intact = (0..hosts.len()).filter(|server| self.durability.is_member(*server));
+        let seem_intact = seem_intact.fold(0, |set, server| set | bit(server));
+        Ok(rule.is_quorum(rule.voters & seem_intact) && !rule.is_quorum(rule.voters & !lost))
+    }
+
+    /// Whether a quorum of these members has its data, not counting `server`.
+    pub fn has_quorum_without(
+        &mut self,
+        server: usize,
+        members: &Membership,
+        hosts: &[impl Server],
+    ) -> Result<bool, Violation> {
         let rule = QuorumRule::of(members);
-        Ok(rule.is_quorum(rule.voters & !self.lost_servers(hosts)?))
+        Ok(rule.is_quorum(rule.voters & !self.lost_servers(hosts)? & !bit(server)))
     }
 
     /// The servers that have lost data, or are about to.

@@ -142,3 +142,12 @@ pub struct Limits {
     pub chunk_bytes: u32,
     pub outstanding_max: u32,
 }
+
+/// The directories that are on one volume.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Mount {
+    Data,
+    Log,
+    Both,
+}

@@ -10,7 +10,7 @@ type Renames = &'static [(&'static str, &'static str)];
 const RENAMED_KNOBS: Renames = &[];
 
 /// Knobs that only steered the draws of a seed, and so had no effect on a scenario.
-const REMOVED_KNOBS: &[&str] = &[];
+const REMOVED_KNOBS: &[&str] = &["faults_least", "ops_least"];
 
 const RENAMED_KINDS: Renames = &[
     ("rot", "bit-flip"),

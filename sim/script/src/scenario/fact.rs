@@ -1,4 +1,4 @@
-//! What a line may wait for: facts of the protocol and of its clients, true or not at any moment.
+//! The conditions of `when` lines.
 
 use crate::names::{client_name, server_name};
 use crate::words::{Parsed, Words, invalid, numbered};
@@ -6,23 +6,13 @@ use core::fmt;
 
 use zk_types::{Epoch, Zxid};
 
-/// Something that a line waits for. Servers and clients count from 0.
+/// Servers and clients count from 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fact {
     /// The server's disk holds the record, whatever happens to the process.
-    Durable {
-        /// The server.
-        server: usize,
-        /// Up to which record.
-        zxid: Zxid,
-    },
+    Durable { server: usize, zxid: Zxid },
     /// The server has applied the record.
-    Applied {
-        /// Which.
-        server: usize,
-        /// Up to which record.
-        zxid: Zxid,
-    },
+    Applied { server: usize, zxid: Zxid },
     /// The server leads and serves.
     Leads(usize),
     /// The server follows and serves.
@@ -34,18 +24,13 @@ pub enum Fact {
     /// The client is served.
     Connected(usize),
     /// So many requests of the client were answered.
-    Answered {
-        /// The client.
-        client: usize,
-        /// How many.
-        count: u64,
-    },
+    Answered { client: usize, count: u64 },
 }
 
 impl Fact {
     pub(super) fn read(words: &mut Words) -> Parsed<Self> {
-        let who = words.word("who")?;
-        let what = words.word("what")?;
+        let who = words.word("a server or a client")?;
+        let what = words.word("a condition")?;
         if who.starts_with('c') {
             let client = numbered(&who, "c")?;
             return match what.as_str() {
@@ -55,7 +40,7 @@ impl Fact {
                     count: words.number("count")?,
                 }),
                 _ => invalid(format_args!(
-                    "a client is connected or answered, not {what:?}"
+                    "a client is connected or answered, not `{what}`"
                 )),
             };
         }
@@ -74,7 +59,7 @@ impl Fact {
             "looks" => Ok(Fact::Looks(server)),
             "down" => Ok(Fact::IsDown(server)),
             _ => invalid(format_args!(
-                "a server is durable, applied, leads, follows, looks or is down, not {what:?}"
+                "a server is durable, applied, leads, follows, looks or is down, not `{what}`"
             )),
         }
     }
@@ -104,6 +89,6 @@ fn zxid(word: &str) -> Parsed<Zxid> {
     });
     match parts {
         Some((epoch, counter)) => Ok(Zxid::new(Epoch(epoch), counter)),
-        None => invalid(format_args!("{word:?} is no zxid such as 1.2")),
+        None => invalid(format_args!("`{word}` is not a zxid such as 1.2")),
     }
 }

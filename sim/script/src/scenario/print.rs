@@ -11,10 +11,10 @@ impl Scenario {
     /// The text of the scenario, in the form that [`Scenario::read`] reads.
     ///
     /// # Errors
-    /// What a client asks for in it has no words.
+    /// If the scenario language cannot express one of the requests.
     pub fn print(&self) -> Result<String, String> {
         let mut lines: Vec<String> = self.title.iter().map(|line| format!("# {line}")).collect();
-        self.print_world(&mut lines);
+        self.print_settings(&mut lines);
         let script = &self.script;
         let (mut ops, mut faults) = (
             script.ops.iter().peekable(),
@@ -61,24 +61,25 @@ impl Scenario {
         Ok(lines.join("\n"))
     }
 
-    fn print_world(&self, lines: &mut Vec<String>) {
+    fn print_settings(&self, lines: &mut Vec<String>) {
         let script = &self.script;
         let knobs = &script.knobs;
         let (servers, clients) = (knobs.servers, knobs.clients);
         lines.push(format!("ensemble {servers} servers {clients} clients"));
-        let calm = Settings {
+        let defaults = Settings {
             servers,
             clients,
             safety: knobs.safety,
             by_hand: true,
             ..Settings::default()
         };
-        let (Value::Object(calm), Value::Object(own)) = (as_value(&calm), as_value(knobs)) else {
+        let (Value::Object(defaults), Value::Object(own)) = (as_value(&defaults), as_value(knobs))
+        else {
             unreachable!("knobs have names");
         };
         for (name, value) in own
             .iter()
-            .filter(|(name, value)| calm.get(*name) != Some(value))
+            .filter(|(name, value)| defaults.get(*name) != Some(value))
         {
             lines.push(format!("knob {name} = {value}"));
         }

@@ -58,7 +58,7 @@ pub(super) fn read(verb: &str, words: &mut Words) -> Parsed<Option<ClientRequest
 }
 
 /// Prints a request in the form that [`read`] reads; `None` for requests with words elsewhere, or without words.
-#[expect(clippy::wildcard_enum_match_arm, reason = "others have other words")]
+#[expect(clippy::wildcard_enum_match_arm, reason = "the rest is in `requests`")]
 pub(super) fn print(request: &ClientRequest) -> Option<String> {
     Some(match request {
         ClientRequest::CheckWatches { path, kind } => {
@@ -93,7 +93,7 @@ fn kind(words: &mut Words) -> Parsed<WatcherType> {
     let name = words.word("a kind of watch")?;
     match KINDS.into_iter().find(|(word, _)| *word == name) {
         Some((_, kind)) => Ok(kind),
-        None => invalid(format_args!("no watch is of kind {name:?}")),
+        None => invalid(format_args!("unknown watch type `{name}`")),
     }
 }
 
@@ -105,10 +105,10 @@ fn print_kind(kind: WatcherType) -> Option<&'static str> {
 /// The permissions of everybody, from their letters.
 fn perms(words: &mut Words) -> Parsed<Perms> {
     let mut perms = Perms(0);
-    for letter in words.word("rights")?.chars() {
+    for letter in words.word("a list of permissions")?.chars() {
         match PERMS.into_iter().find(|(known, _)| *known == letter) {
             Some((_, right)) => perms = perms | right,
-            None => return invalid(format_args!("{letter:?} is no right")),
+            None => return invalid(format_args!("`{letter}` is not a permission")),
         }
     }
     Ok(perms)
@@ -143,7 +143,7 @@ fn part(words: &mut Words) -> Parsed<MultiReadOp> {
     match verb.as_str() {
         "get" => Ok(MultiReadOp::GetData { path }),
         "ls" => Ok(MultiReadOp::GetChildren { path }),
-        _ => invalid(format_args!("reads have no {verb:?}")),
+        _ => invalid(format_args!("a multi-read cannot contain `{verb}`")),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Scenarios from text.
+//! Parses scenario files.
 
 use super::compat;
 use super::{Anchored, Expect, Fact, Scenario, Verdict, What, requests};
@@ -11,13 +11,12 @@ use crate::words::{Parsed, SyntaxError, Words, duration, invalid, numbered};
 use serde_json::Value;
 use sim_core::internal::{Domain, NoiseRules, Rule};
 
-/// A line of a scenario that says nothing.
+/// An invalid line in a scenario.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {what}")]
 pub struct ReadError {
-    /// Which, from 1.
+    /// Counted from 1; 0 for an error in the scenario as a whole.
     pub line: usize,
-    /// Why.
     pub what: String,
 }
 
@@ -28,7 +27,7 @@ impl Scenario {
     /// Reads a scenario.
     ///
     /// # Errors
-    /// The first line that says nothing.
+    /// The first invalid line.
     pub fn read(text: &str) -> Result<Scenario, ReadError> {
         let mut scenario = Scenario {
             title: Vec::new(),
@@ -49,26 +48,27 @@ impl Scenario {
                 .read_line(line.trim())
                 .map_err(|SyntaxError(what)| ReadError { line: number, what })?;
         }
-        scenario.knows_everybody()?;
+        scenario.check_names()?;
         scenario.script.ops.sort_by_key(|op| op.at);
         scenario.script.faults.sort_by_key(|injection| injection.at);
         Ok(scenario)
     }
 
     /// Checks that the named servers and clients exist.
-    fn knows_everybody(&self) -> Result<(), ReadError> {
+    fn check_names(&self) -> Result<(), ReadError> {
         let knobs = &self.script.knobs;
-        let asking = self.script.ops.iter().map(|op| op.client);
-        let done = self.script.faults.iter().map(|injection| &injection.fault);
-        let (mut clients, mut actions) = (asking.collect::<Vec<_>>(), done.collect::<Vec<_>>());
+        let submitting = self.script.ops.iter().map(|op| op.client);
+        let injected = self.script.faults.iter().map(|injection| &injection.fault);
+        let (mut clients, mut faults) =
+            (submitting.collect::<Vec<_>>(), injected.collect::<Vec<_>>());
         for anchored in &self.anchored {
             match &anchored.what {
                 What::Ask { client, .. } => clients.push(*client),
-                What::Do(fault) => actions.push(fault),
+                What::Do(fault) => faults.push(fault),
             }
         }
-        let servers = actions.iter().flat_map(|fault| fault.servers());
-        let stranger = if let Some(client) = clients.iter().find(|client| **client >= knobs.clients)
+        let servers = faults.iter().flat_map(|fault| fault.servers());
+        let unknown = if let Some(client) = clients.iter().find(|client| **client >= knobs.clients)
         {
             client_name(*client)
         } else if let Some(server) = servers.into_iter().find(|server| *server >= knobs.servers) {
@@ -78,7 +78,7 @@ impl Scenario {
         };
         Err(ReadError {
             line: 0,
-            what: format!("there is no {stranger}"),
+            what: format!("there is no {unknown}"),
         })
     }
 
@@ -96,7 +96,7 @@ impl Scenario {
             "seed" => self.read_seed(rest),
             "at" | "when" => {
                 let Some((moment, what)) = rest.split_once(": ") else {
-                    return invalid("a colon and what happens then are missing");
+                    return invalid("expected a colon, and then a request or a fault");
                 };
                 if verb == "at" {
                     self.read_at(moment, what)
@@ -108,11 +108,11 @@ impl Scenario {
                 let words = &mut Words::of(rest)?;
                 words.expect("end")?;
                 words.expect("at")?;
-                self.script.knobs.safety = words.duration("when")?;
+                self.script.knobs.safety = words.duration("a time")?;
                 words.end()
             }
             "expect" => self.read_expect(rest),
-            _ => invalid(format_args!("no line begins with {verb:?}")),
+            _ => invalid(format_args!("unknown statement `{verb}`")),
         }
     }
 
@@ -144,10 +144,15 @@ impl Scenario {
         let Value::Object(mut knobs) = knobs else {
             unreachable!("knobs have names");
         };
-        if knobs.insert(name.to_owned(), value).is_none() {
-            let names: Vec<&String> = knobs.keys().filter(|known| *known != name).collect();
+        if knobs.insert(name.to_owned(), value).is_none() && name != "migration" {
+            let names: Vec<&str> = knobs
+                .keys()
+                .map(String::as_str)
+                .filter(|known| *known != name)
+                .collect();
             return invalid(format_args!(
-                "there is no knob {name:?}; there are {names:?}"
+                "there is no knob `{name}`; the knobs are {}",
+                names.join(", ")
             ));
         }
         self.script.knobs = serde_json::from_value(Value::Object(knobs))

@@ -1,4 +1,4 @@
-//! What clients ask for, in words.
+//! The syntax of common requests.
 
 use super::rare;
 use crate::script::Ask;
@@ -9,9 +9,8 @@ use zk_types::{Acl, Perms};
 /// Data of a text this long or longer is written as a piece and how often it is repeated.
 const REPEATED_BYTES_MIN: usize = 40;
 
-/// Reads what a client asks for.
 pub(super) fn read(words: &mut Words) -> Parsed<Ask> {
-    let verb = words.word("what is asked for")?;
+    let verb = words.word("a request")?;
     let request = match verb.as_str() {
         "close" => return Ok(Ask::Close),
         "create" => ClientRequest::Create(create(words)?),
@@ -70,14 +69,14 @@ pub(super) fn read(words: &mut Words) -> Parsed<Ask> {
         }
         other => match rare::read(other, words)? {
             Some(request) => request,
-            None => return invalid(format_args!("no client asks for {verb:?}")),
+            None => return invalid(format_args!("unknown request `{verb}`")),
         },
     };
     Ok(Ask::Request(request))
 }
 
-/// As [`read`] reads it; an error for what has no words.
-#[expect(clippy::wildcard_enum_match_arm, reason = "what is rare has no words")]
+/// Fails for a request that has no syntax.
+#[expect(clippy::wildcard_enum_match_arm, reason = "the rest is in `rare`")]
 pub(super) fn print(ask: &Ask) -> Result<String, String> {
     let Ask::Request(request) = ask else {
         return Ok("close".to_owned());
@@ -126,7 +125,7 @@ pub(super) fn print(ask: &Ask) -> Result<String, String> {
         }
         other => {
             let words = rare::print(other);
-            return words.ok_or_else(|| format!("there are no words for {other:?}"));
+            return words.ok_or_else(|| "scenarios cannot express one of the requests".to_owned());
         }
     };
     Ok(words)
@@ -171,7 +170,7 @@ fn create(words: &mut Words) -> Parsed<Create> {
 
 fn print_create(create: &Create) -> Result<String, String> {
     if create.acl != [Acl::world(Perms::ALL)] {
-        return Err(format!("there are no words for {:?}", create.acl));
+        return Err("scenarios can only create znodes with the open ACL".to_owned());
     }
     let mode = match create.mode {
         CreateMode::Persistent => String::new(),
@@ -207,7 +206,7 @@ fn part(words: &mut Words) -> Parsed<MultiOp> {
             path: words.word("a path")?,
             version: version(words)?,
         },
-        _ => return invalid(format_args!("a multi has no {verb:?}")),
+        _ => return invalid(format_args!("a multi cannot contain `{verb}`")),
     })
 }
 
@@ -251,7 +250,7 @@ fn print_watch(watch: Option<Watcher>) -> Result<&'static str, String> {
     match watch {
         None => Ok(""),
         Some(Watcher::Own) => Ok(" watching"),
-        Some(Watcher::Session) => Err("there are no words for a session's watch".to_owned()),
+        Some(Watcher::Session) => Err("scenarios cannot express a session's watch".to_owned()),
     }
 }
 
@@ -266,11 +265,11 @@ fn data(words: &mut Words) -> Parsed<Option<Vec<u8>>> {
                 1
             };
             if bytes.len().saturating_mul(times) > 1 << 20 {
-                return Err(SyntaxError("no node holds so much".to_owned()));
+                return Err(SyntaxError("the data exceeds 1 MiB".to_owned()));
             }
             Ok(Some(bytes.repeat(times)))
         }
-        _ => invalid("data are null or stand in quotation marks"),
+        _ => invalid("expected null or quoted data"),
     }
 }
 

@@ -66,8 +66,6 @@ impl Default for Settings {
             safety: 60_000_000,
             faults: Vec::new(),
             fault_interval: 1_000_000,
-            faults_least: 0,
-            ops_least: 0,
             think: 100_000,
             depth: 4,
             burst: 0,

@@ -1,12 +1,12 @@
 //! The addresses and config files of a run.
 
-use super::{FaultKind, MemberLists, Settings};
+use super::{MemberLists, Settings};
 use crate::draws::Stream;
 use crate::settings::security::PeerAuth;
 use serde::{Deserialize, Serialize};
 use sim_core::internal::Rng;
 
-/// The entities of the two streams of draws.
+/// Separates these draws from the other settings.
 const KNOBS: u64 = 0xde9;
 
 /// How the servers of a run are deployed.
@@ -44,15 +44,13 @@ pub enum Layout {
 }
 
 impl Settings {
-    /// Draws the deployment. A run with a special layout has no other reconfigurations: an operator who moves addresses
-    /// and members at once can leave a stopped server with no way to find the rest.
+    /// Draws the deployment. Behind a firewall no server changes its role, because the firewall's rules would have to
+    /// change with it.
     pub fn add_deployment(&mut self, seed: u64) {
         use Layout::{Copy, Firewall, Move, MovingPorts, Names, Nat, TwoNetworks, Wildcards};
         let rng = &mut Rng::new(seed, Stream::Swarm, KNOBS);
         self.deployment.is_writable = rng.percent(60);
-        let is_other = |(fault, _): &(FaultKind, u32)| *fault != FaultKind::Reconfig;
-        let is_majority = self.voters() >= 3 && self.weights.is_empty() && self.groups == 1;
-        if !is_majority || !self.faults.iter().any(is_other) || !rng.percent(25) {
+        if self.servers < 2 || self.faults.is_empty() || !rng.percent(25) {
             return;
         }
         let layout = rng.pick(&[
@@ -71,10 +69,12 @@ impl Settings {
         } else {
             layout
         };
-        self.faults.retain(is_other);
-        self.reconfigures = matches!(layout, Wildcards | MovingPorts)
+        if self.deployment.layout == Firewall {
+            self.faults.retain(|(kind, _)| !kind.changes_roles());
+        }
+        self.reconfigures |= matches!(layout, Wildcards | MovingPorts)
             || (matches!(layout, Copy | Move) && rng.percent(70));
-        self.masters = self.observers > 0 && (self.masters || layout == Firewall);
+        self.masters = self.masters || self.deployment.layout == Firewall;
         self.member_lists = MemberLists::Ignored;
         if self.peer_proofs == PeerAuth::Ticket {
             // Tickets name the addresses of the first site.

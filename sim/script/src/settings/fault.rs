@@ -1,80 +1,86 @@
-//! The kinds of faults, and which of them a seed knows.
+//! Draws the kinds of fault that a run has.
 
-use super::FaultKind;
+use super::Settings;
+use super::apart::Apart;
+use crate::fault::{Family, FaultKind};
 use crate::options::Profile;
 use sim_core::internal::Rng;
 
-/// Kinds of faults that a world knows at least, if it knows any.
-const KINDS_LEAST: usize = 3;
-
-/// Draws which faults a seed knows, with their weights.
-pub(super) fn draw(rng: &mut Rng, profile: Profile, servers: usize) -> Vec<(FaultKind, u32)> {
-    let fault_free = profile == Profile::Quiet || rng.percent(9);
-    let share = u32::try_from(rng.range(10, 90)).expect("small");
-    let mut chosen = Vec::new();
-    for fault in [
-        FaultKind::ProcessCrash,
-        FaultKind::PowerLoss,
-        FaultKind::PowerLossOfAll,
-        FaultKind::CrashAtEffect,
-        FaultKind::CrashAtFile,
-        FaultKind::CrashInRecovery,
-        FaultKind::CrashStorm,
-        FaultKind::Pause,
-        FaultKind::LeaderPause,
-        FaultKind::Partition,
-        FaultKind::OneWay,
-        FaultKind::IsolateLeader,
-        FaultKind::IsolatePort,
-        FaultKind::IsolateClients,
-        FaultKind::Clog,
-        FaultKind::Reset,
-        FaultKind::Cut,
-        FaultKind::SlowDisk,
-        FaultKind::StalledDisk,
-        FaultKind::StallAndReset,
-        FaultKind::DiskError,
-        FaultKind::Wipe,
-        FaultKind::BitFlip,
-        FaultKind::PromiseLoss,
-        FaultKind::WallJump,
-        FaultKind::ClientPause,
-        FaultKind::ClientReset,
-        FaultKind::MalformedTraffic,
-        FaultKind::MisbehavingClients,
-    ] {
-        // The draw happens for all kinds, so that a new kind shifts no other draw.
-        let wanted = rng.percent(share);
-        let always = profile == Profile::Hostile && fault == FaultKind::MalformedTraffic;
-        if always || (wanted && !fault_free && servers >= fault.servers_min()) {
-            let weight = if always { 60 } else { fault.weight() };
-            chosen.push((fault, weight));
-        }
-    }
-    // One kind alone may be impossible most of the time, or let no ensemble last.
-    if !fault_free {
-        for fault in [
-            FaultKind::Reset,
-            FaultKind::ProcessCrash,
-            FaultKind::Partition,
-        ] {
-            let is_chosen = chosen.iter().any(|(known, _)| *known == fault);
-            if chosen.len() < KINDS_LEAST && !is_chosen && servers >= fault.servers_min() {
-                chosen.push((fault, fault.weight()));
-            }
-        }
-    }
-    chosen
-}
+/// A run with faults is filled up to three kinds with these, because a single kind may rarely have a target.
+const FALLBACKS: [FaultKind; 3] = [
+    FaultKind::Reset,
+    FaultKind::ProcessCrash,
+    FaultKind::Partition,
+];
 
 impl FaultKind {
     /// Whether a run with these settings has a target for this kind.
-    pub(crate) fn fits(self, settings: &super::Settings) -> bool {
+    pub(crate) fn fits(self, settings: &Settings) -> bool {
         // The clients of these faults do not authenticate.
         let is_anonymous = matches!(
             self,
             FaultKind::SessionStorm | FaultKind::WatchAvalanche | FaultKind::Pipeline
         );
         settings.servers >= self.servers_min() && !(is_anonymous && settings.demands_proof)
+    }
+
+    pub(crate) fn changes_roles(self) -> bool {
+        matches!(self, FaultKind::Reconfig | FaultKind::UnreadyReconfig)
+    }
+}
+
+impl Settings {
+    /// Whether the nemesis adds, removes, promotes and demotes members.
+    pub fn changes_roles(&self) -> bool {
+        self.faults.iter().any(|(kind, _)| kind.changes_roles())
+    }
+
+    /// Each run has a random subset of all kinds, so that no kind always hides the effect of another (swarm testing).
+    pub(super) fn add_faults(&mut self, seed: u64, profile: Profile) {
+        let rng = &mut Apart::Faults.rng(seed);
+        if profile != Profile::Quiet && !rng.percent(6) {
+            let share = rng.range(5, 70);
+            for &kind in FaultKind::ALL {
+                if rng.below(100) < share {
+                    self.set_weight(kind, kind.weight());
+                }
+            }
+            for kind in FALLBACKS {
+                if self.faults.len() < FALLBACKS.len() {
+                    self.set_weight(kind, kind.weight());
+                }
+            }
+        }
+        if profile == Profile::Hostile {
+            self.set_weight(FaultKind::MalformedTraffic, 60);
+        }
+        if self.beyond {
+            self.add_disk_damage(rng);
+        }
+    }
+
+    /// Disks lie in only half of the runs, because few rules can be checked after undetectable damage.
+    fn add_disk_damage(&mut self, rng: &mut Rng) {
+        let may_lie = rng.percent(50);
+        for &kind in FaultKind::ALL {
+            let is_power_loss = matches!(kind, FaultKind::PowerLoss | FaultKind::PowerLossOfAll);
+            if (is_power_loss || kind.family() == Family::Disks) && rng.percent(70) {
+                self.set_weight(kind, rng.pick(&[4, 8, 16]));
+            }
+        }
+        self.faults.retain(|(kind, _)| {
+            may_lie
+                || !matches!(
+                    kind,
+                    FaultKind::LyingDisk | FaultKind::OldBackup | FaultKind::EmptyMount
+                )
+        });
+    }
+
+    fn set_weight(&mut self, kind: FaultKind, weight: u32) {
+        self.faults.retain(|(other, _)| *other != kind);
+        if kind.fits(self) {
+            self.faults.push((kind, weight));
+        }
     }
 }

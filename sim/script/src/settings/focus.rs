@@ -48,7 +48,7 @@ const MECHANISMS: &[Mechanism] = &[
     Mechanism {
         name: "reconfiguration",
         defaults_percent: 50,
-        faults: &[Reconfig, CrashAtEffect, IsolateLeader, Partition, StalledDisk, SlowPeer, Wipe, PowerLossOfAll],
+        faults: &[Reconfig, UnreadyReconfig, SlowFileWrites, CrashAtEffect, IsolateLeader, Partition, StalledDisk, SlowPeer, Wipe, PowerLossOfAll],
         applies: |it| it.servers >= 3 && it.has_fault(Reconfig),
         patterns: &[],
     },
@@ -76,7 +76,7 @@ const MECHANISMS: &[Mechanism] = &[
     Mechanism {
         name: "lost disks",
         defaults_percent: 60,
-        faults: &[Wipe, PromiseLoss, IsolateLeader, Partition, Pause, StalledDisk, CrashAtEffect, OldBackup, Reconfig],
+        faults: &[Wipe, EmptyMount, PromiseLoss, IsolateLeader, Partition, Pause, StalledDisk, CrashAtEffect, OldBackup, Reconfig],
         applies: |it| it.voters() >= 3,
         patterns: &[],
     },
@@ -153,7 +153,7 @@ const MECHANISMS: &[Mechanism] = &[
     Mechanism {
         name: "addresses",
         defaults_percent: 60,
-        faults: &[ProcessCrash, Partition, Wipe, NameChanged, ConnectHangs, Reconfig],
+        faults: &[ProcessCrash, Partition, Wipe, SlowFileWrites, NameChanged, ConnectHangs, Reconfig],
         applies: |it| it.deployment.layout != Layout::Plain,
         patterns: &[],
     },

@@ -156,6 +156,7 @@ fn is_supported(fault: FaultKind) -> bool {
         FaultKind::MalformedTraffic,
         FaultKind::MisbehavingClients,
         FaultKind::Reconfig,
+        FaultKind::UnreadyReconfig,
     ];
     !unsupported.contains(&fault)
 }

@@ -1,7 +1,7 @@
 //! Settings with a separate stream of draws, so that they shift no other draw: further kinds of faults, and limits at
 //! their smallest or largest values.
 
-use super::{FaultKind, Settings};
+use super::Settings;
 use crate::options::Profile;
 use crate::settings::apart::Apart;
 
@@ -28,46 +28,6 @@ pub(super) fn snapshot_nodes_per_txn(seed: u64) -> u32 {
 }
 
 impl Settings {
-    /// Adds a random subset of mishaps where there are faults.
-    pub(super) fn add_mishaps(&mut self, seed: u64) {
-        let rng = &mut Apart::Mishaps.rng(seed);
-        let share = u32::try_from(rng.range(0, 60)).expect("small");
-        if self.faults.is_empty() {
-            return;
-        }
-        for fault in [
-            FaultKind::SlowPeer,
-            FaultKind::BandwidthCap,
-            FaultKind::Swizzle,
-            FaultKind::Bridge,
-            FaultKind::Ring,
-            FaultKind::CutOneWay,
-            FaultKind::Fin,
-            FaultKind::HalfOpen,
-            FaultKind::ConnectRefused,
-            FaultKind::ConnectHangs,
-            FaultKind::BackPressure,
-            FaultKind::NameLost,
-            FaultKind::NameChanged,
-            FaultKind::VmMigration,
-            FaultKind::PauseOfAll,
-            FaultKind::SlowCpu,
-            FaultKind::LeapSecond,
-            FaultKind::FrozenWall,
-            FaultKind::ChangedLimits,
-            FaultKind::ReconnectHerd,
-            FaultKind::SessionStorm,
-            FaultKind::WatchAvalanche,
-            FaultKind::Pipeline,
-            FaultKind::Reconfig,
-            FaultKind::Misapply,
-        ] {
-            if rng.percent(share) && fault.fits(self) {
-                self.faults.push((fault, fault.weight()));
-            }
-        }
-    }
-
     /// The runs with the defaults all have fast failover, so many of the others do not.
     pub(super) fn add_heartbeats(&mut self, seed: u64) {
         let rng = &mut Apart::Failover.rng(seed);

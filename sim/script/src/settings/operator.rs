@@ -1,6 +1,6 @@
 //! How a run of the profile `operator` differs from one of `lite`.
 
-use super::{FaultKind, Settings};
+use super::Settings;
 use crate::draws::Stream;
 use sim_core::internal::Rng;
 
@@ -18,8 +18,7 @@ pub fn servers(seed: u64) -> usize {
 impl Settings {
     /// Leaves reconfigurations to the operator. In a few runs they are disabled.
     pub fn hand_to_operator(&mut self, seed: u64) {
-        let by_nemesis = FaultKind::Reconfig;
-        self.faults.retain(|(fault, _)| *fault != by_nemesis);
+        self.faults.retain(|(kind, _)| !kind.changes_roles());
         let rng = &mut Rng::new(seed, Stream::Operator, 2);
         self.reconfigures = rng.percent(95);
         self.deployment.is_writable = rng.percent(60);

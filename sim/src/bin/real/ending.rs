@@ -4,7 +4,7 @@ use super::client::RealClient;
 use super::monitor::Mode;
 use super::runner::Runner;
 use client_core::{ClientRequest, Create, CreateMode, CreateReply, MultiOp, Watcher};
-use sim::real::{Blob, Deed, LogFile};
+use sim::real::{Blob, LogFile, Operation};
 use sim::{Ask, Fact, Micros, Verdict};
 use sim_oracles::rule::Rule;
 use std::collections::BTreeSet;
@@ -53,7 +53,7 @@ impl Failure {
 impl Runner {
     /// Waits for recovery, then probes and inspects the servers.
     pub(crate) fn ending(&mut self, paths: &BTreeSet<String>) -> Result<Option<Failure>, String> {
-        let until = self.clock.now() + self.plan.patience;
+        let until = self.clock.now() + self.plan.recovery_timeout;
         if let Some(failure) = self.wait(until)? {
             return Ok(Some(failure));
         }
@@ -127,13 +127,13 @@ impl Runner {
 }
 
 /// The paths of nodes that clients ask to change.
-pub(crate) fn paths<'d>(deeds: impl Iterator<Item = &'d Deed>) -> BTreeSet<String> {
+pub(crate) fn paths<'d>(deeds: impl Iterator<Item = &'d Operation>) -> BTreeSet<String> {
     let mut paths = BTreeSet::from(["/".to_owned()]);
-    for deed in deeds {
-        if let Deed::Ask {
+    for operation in deeds {
+        if let Operation::Ask {
             ask: Ask::Request(request),
             ..
-        } = deed
+        } = operation
         {
             paths.extend(paths_of(request));
         }

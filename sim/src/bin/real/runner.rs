@@ -5,7 +5,7 @@ use super::clock::Clock;
 use super::ending::{Failure, logs_of, paths};
 use super::launcher::{Launcher, Layout};
 use super::monitor::{Mode, Monitor};
-use sim::real::{Deed, Direction, Evidence, Leadership, Plan, Target, durable};
+use sim::real::{Direction, Evidence, Leadership, Operation, Plan, Target, durable};
 use sim::{Fact, Micros};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -90,22 +90,22 @@ impl Runner {
         }
         let timed = std::mem::take(&mut self.plan.timed);
         let anchored = std::mem::take(&mut self.plan.anchored);
-        let deeds = timed.iter().map(|(_, deed)| deed);
-        let paths = paths(deeds.chain(anchored.iter().map(|(_, deed)| deed)));
+        let deeds = timed.iter().map(|(_, operation)| operation);
+        let paths = paths(deeds.chain(anchored.iter().map(|(_, operation)| operation)));
         let (mut timed, mut anchored) = (timed.into_iter().peekable(), anchored.into_iter());
         let mut next = anchored.next();
         while self.clock.now() < self.plan.ends {
             self.poll()?;
             let now = self.clock.now();
-            while let Some((_, deed)) = timed.next_if(|(at, _)| *at <= now) {
-                self.perform(&deed)?;
+            while let Some((_, operation)) = timed.next_if(|(at, _)| *at <= now) {
+                self.perform(&operation)?;
             }
-            while let Some((fact, deed)) = next.take() {
+            while let Some((fact, operation)) = next.take() {
                 if !self.is_true(&fact)? {
-                    next = Some((fact, deed));
+                    next = Some((fact, operation));
                     break;
                 }
-                self.perform(&deed)?;
+                self.perform(&operation)?;
                 next = anchored.next();
             }
         }
@@ -246,16 +246,18 @@ impl Runner {
         })
     }
 
-    fn perform(&mut self, deed: &Deed) -> Result<(), String> {
+    fn perform(&mut self, operation: &Operation) -> Result<(), String> {
         let now = self.clock.now();
-        match deed {
-            Deed::Ask { client, ask } => self.clients[*client].execute(ask, now, &mut self.capture),
-            Deed::Kill {
+        match operation {
+            Operation::Ask { client, ask } => {
+                self.clients[*client].execute(ask, now, &mut self.capture)
+            }
+            Operation::Kill {
                 server,
                 wipes,
                 back,
             } => self.kill(*server, *wipes, *back)?,
-            Deed::Pause { server, length } => {
+            Operation::Pause { server, length } => {
                 if self.is_running[*server] && !self.is_paused[*server] {
                     self.log(&format!("s{} is paused", server + 1));
                     self.launcher.control("stop", *server)?;
@@ -263,11 +265,11 @@ impl Runner {
                     self.due.push((now + length, Repair::Continue(*server)));
                 }
             }
-            Deed::PauseClient { client, length } => {
+            Operation::PauseClient { client, length } => {
                 self.log(&format!("c{} is paused", client + 1));
                 self.clients[*client].pause_until(now + length);
             }
-            Deed::Block { ways, length } => {
+            Operation::Block { ways, length } => {
                 self.log(&format!("{} directions are blocked", ways.len()));
                 self.due
                     .push((now + length, Repair::Unblock(self.blocks.len())));

@@ -1,6 +1,6 @@
 //! The plans of scenarios for real servers.
 
-use crate::real::{Deed, Direction, Plan};
+use crate::real::{Direction, Operation, Plan};
 use sim_core::internal::Port;
 use sim_script::names::Machine;
 use sim_script::scenario::Scenario;
@@ -10,15 +10,15 @@ fn plan(lines: &str, slower: u64) -> Result<Plan, Vec<String>> {
     Plan::of(&Scenario::read(&text).expect("a scenario"), slower)
 }
 
-fn deeds(lines: &str) -> Vec<Deed> {
+fn deeds(lines: &str) -> Vec<Operation> {
     let plan = plan(lines, 1).expect("they can");
-    let anchored = plan.anchored.into_iter().map(|(_, deed)| deed);
-    let timed = plan.timed.into_iter().map(|(_, deed)| deed);
+    let anchored = plan.anchored.into_iter().map(|(_, operation)| operation);
+    let timed = plan.timed.into_iter().map(|(_, operation)| operation);
     timed.chain(anchored).collect()
 }
 
 fn ways(line: &str) -> Vec<(Machine, Machine, Option<Port>)> {
-    let Some(Deed::Block { ways, length }) = deeds(line).pop() else {
+    let Some(Operation::Block { ways, length }) = deeds(line).pop() else {
         panic!("nothing is blocked by {line}");
     };
     assert_eq!(length, 2_000_000);
@@ -30,7 +30,7 @@ fn ways(line: &str) -> Vec<(Machine, Machine, Option<Port>)> {
 
 #[test]
 fn a_crash_is_a_kill_and_power_that_goes_is_milder() {
-    let kill = |wipes, back| Deed::Kill {
+    let kill = |wipes, back| Operation::Kill {
         server: 1,
         wipes,
         back,
@@ -88,7 +88,7 @@ fn slower_servers_have_slower_clients_and_later_faults() {
     assert_eq!(times(&three), [3_000_000, 9_000_000]);
     assert_eq!((one.ends * 3, one.tick * 3), (three.ends, three.tick));
     assert_eq!(one.session_timeout * 3, three.session_timeout);
-    let Deed::Pause { length, .. } = &three.timed[0].1 else {
+    let Operation::Pause { length, .. } = &three.timed[0].1 else {
         panic!("a pause was wanted");
     };
     assert_eq!(*length, 6_000_000);

@@ -24,7 +24,7 @@ pub(super) fn correct(setup: Setup, servers: usize, rng: &mut Rng) -> Options {
 }
 
 /// Makes a mistake in about every other command line.
-pub(super) fn slip(options: &mut Options, setup: Setup, rng: &mut Rng) {
+pub(super) fn add_mistake(options: &mut Options, setup: Setup, rng: &mut Rng) {
     let Options { new, old, down, .. } = options;
     let (one_new, one_old) = (rng.index(new.len()), rng.index(old.len()));
     let alias_of_next =

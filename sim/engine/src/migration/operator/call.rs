@@ -38,14 +38,14 @@ impl Call {
         }
     }
 
-    pub(super) fn told(&mut self, told: SocketEvent, cx: &mut Handle<'_>) {
+    pub(super) fn receive(&mut self, event: SocketEvent, cx: &mut Handle<'_>) {
         let mut out = Vec::new();
-        match (told.io, &self.request) {
+        match (event.io, &self.request) {
             (SocketIo::Closed, _) => self.ends_at = cx.env.queue.now(),
             (SocketIo::Connected, Output::Ask { word, .. }) => out.extend(word.bytes()),
             (SocketIo::Bytes(bytes), Output::Ask { .. }) => self.received.extend(bytes),
             (SocketIo::Connected, _) => {
-                let server = cx.env.net.ends(told.conn).map_or(0, |(_, to, _)| to);
+                let server = cx.env.net.ends(event.conn).map_or(0, |(_, to, _)| to);
                 self.tap = Some(cx.env.taps.len());
                 cx.env
                     .taps
@@ -68,7 +68,7 @@ impl Call {
                 .up(when, &out)
                 .expect("the operator sends frames");
         }
-        cx.env.net.send(told.conn, Side::Dialler, out);
+        cx.env.net.send(event.conn, Side::Dialler, out);
     }
 
     fn on_bytes(&mut self, mut bytes: &[u8], out: &mut Vec<u8>, cx: &mut Handle<'_>) {

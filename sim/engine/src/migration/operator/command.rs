@@ -42,12 +42,12 @@ impl Command {
         self.calls.contains_key(&conn)
     }
 
-    pub(super) fn told(&mut self, told: SocketEvent, cx: &mut Handle<'_>) {
+    pub(super) fn receive(&mut self, event: SocketEvent, cx: &mut Handle<'_>) {
         let call = self
             .calls
-            .get_mut(&told.conn)
+            .get_mut(&event.conn)
             .expect("the command owns the connection");
-        call.told(told, cx);
+        call.receive(event, cx);
     }
 
     pub(super) fn kill(self, cx: &mut Handle<'_>) {
@@ -111,6 +111,7 @@ impl Command {
 
     /// The command must have seen every client that was connected all the time.
     fn old_servers_are_drained(&self, apache: &Apache) -> Result<(), Violation> {
+        Rule::OldServersDrained.checked();
         let Some((client, server)) = apache.client_since(self.started) else {
             return Ok(());
         };

@@ -119,6 +119,7 @@ impl Intent {
 
     /// The command is about to give this server a vote.
     pub(super) fn check_vote(&self, id: ServerId, first: &Membership) -> Result<(), Violation> {
+        Rule::IntendedRoles.checked();
         if self.member(first) == Some((id, Participant)) {
             return Ok(());
         }
@@ -136,6 +137,7 @@ impl Intent {
         last: &Membership,
         output: &str,
     ) -> Result<(), Violation> {
+        Rule::IntendedRoles.checked();
         let is_absent = |server: &usize| last.get(id_of(*server)).is_none();
         let has_address = |line: &Line| {
             let member = last.get(id_of(line.server));

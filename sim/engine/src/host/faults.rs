@@ -1,4 +1,4 @@
-//! What is planned against a server, and taken back.
+//! Planned crashes and disk faults of one server.
 
 use super::Host;
 use sim_core::internal::{IoFault, Micros};
@@ -7,34 +7,33 @@ use sim_script::settings::Settings;
 use std::ops::Range;
 
 impl Host {
-    /// Dies before the effect that is this many after the next.
-    pub(crate) fn crash_at_output(&mut self, effects: u64, fate: Crash) {
-        self.dies_after = Some((effects, fate));
+    pub(crate) fn crash_at_output(&mut self, outputs: u64, crash: Crash) {
+        self.dies_after = Some((outputs, crash));
     }
 
     /// Dies after `times` operations on files whose names begin with `kind`.
-    pub(crate) fn crash_at_file(&mut self, kind: &str, times: u64, fate: Crash) {
-        self.dies_at_file = Some((kind.to_owned(), times, fate));
+    pub(crate) fn crash_at_file(&mut self, kind: &str, times: u64, crash: Crash) {
+        self.dies_at_file = Some((kind.to_owned(), times, crash));
     }
 
-    /// Dies `effects` effects after the next start without such a plan.
-    pub(crate) fn crash_after_start(&mut self, effects: u64, fate: Crash) {
-        self.dies_again.push_back((effects, fate));
+    /// Counts the outputs from the next start that has no such crash planned.
+    pub(crate) fn crash_after_start(&mut self, outputs: u64, crash: Crash) {
+        self.dies_again.push_back((outputs, crash));
     }
 
     /// Dies `operations` operations into the next recovery.
-    pub(crate) fn crash_in_recovery(&mut self, operations: u32, fate: Crash) {
+    pub(crate) fn crash_in_recovery(&mut self, operations: u32, crash: Crash) {
         self.disk.crash_after(Some(operations));
-        self.dies_in_recovery = Some(fate);
+        self.dies_in_recovery = Some(crash);
     }
 
-    /// Dies by `fate` when an operation of the disk fails.
-    pub(crate) fn fail_disk(&mut self, trouble: IoFault, fate: Crash) {
-        self.disk.set_io_fault(Some(trouble));
-        self.disk_fate = Some(fate);
+    /// The server stops with `crash` when a disk operation fails.
+    pub(crate) fn fail_disk(&mut self, error: IoFault, crash: Crash) {
+        self.disk.set_io_fault(Some(error));
+        self.disk_fate = Some(crash);
     }
 
-    /// The fate of a server whose disk failed an operation or is unusable.
+    /// How a server stops whose disk has failed or is unusable.
     pub(super) fn fate_of_disk(&mut self, kind: CrashKind, settings: &Settings) -> Crash {
         let planned = self.disk_fate.take().filter(|_| kind == CrashKind::Disk);
         planned.unwrap_or(Crash {
@@ -54,7 +53,6 @@ impl Host {
         self.disk_stalled_until[lanes].fill(until);
     }
 
-    /// Cancels all plans against the server.
     pub(crate) fn cancel_faults(&mut self) {
         self.dies_after = None;
         self.dies_at_file = None;

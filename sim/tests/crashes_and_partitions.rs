@@ -1,5 +1,4 @@
-//! Streams, machines and processes that break, one kind at a time, on an ensemble whose every answer
-//! is judged and which has to serve again afterwards.
+//! Single crashes, partitions and broken connections.
 
 use sim::{
     ConnName, Crash, CrashKind, Fault, Machine, Partition, Port, Report, Side, Sizes, Stage,
@@ -8,7 +7,7 @@ use sim::{
 
 const SECOND: u64 = 1_000_000;
 
-/// Work goes on for a while under what is done, and everybody is served afterwards.
+/// Runs the workload during these faults, and checks that service returns.
 fn survives(seed: u64, breaks: impl FnOnce(&mut Stage) -> Vec<Fault>) -> Report {
     let sizes = Sizes {
         snapshot_txns: 40,
@@ -61,7 +60,7 @@ fn links_that_are_reset_are_dialled_again() {
 }
 
 #[test]
-fn of_a_message_that_is_cut_off_nothing_is_taken() {
+fn a_partial_message_is_ignored() {
     for bytes in [0, 1, 5, 40] {
         survives(2, |stage| {
             let conn = following(stage);
@@ -72,7 +71,7 @@ fn of_a_message_that_is_cut_off_nothing_is_taken() {
 }
 
 #[test]
-fn a_follower_that_hears_its_leader_no_more_comes_back() {
+fn a_follower_rejoins_after_a_one_way_partition() {
     survives(3, |stage| {
         let partition = Partition::OneWay {
             from: Machine::Server(stage.leader()),
@@ -114,7 +113,7 @@ fn clients_that_are_cut_off_from_a_server_are_served_by_another() {
 }
 
 #[test]
-fn two_halves_that_do_not_hear_each_other_agree_later() {
+fn two_halves_converge_after_a_partition() {
     survives(6, |stage| {
         let side = vec![Machine::Server(stage.leader()), Machine::Client(0)];
         let partition = Partition::Between(side);
@@ -143,7 +142,7 @@ fn paths_that_clog_in_one_order_and_clear_in_another_lose_nothing() {
 }
 
 #[test]
-fn who_stood_still_for_longer_than_anybody_waits_joins_again() {
+fn servers_rejoin_after_long_pauses() {
     survives(8, |stage| {
         let (leader, follower) = (stage.leader(), stage.follower());
         let pause = |(server, duration)| Fault::Pause { server, duration };
@@ -248,7 +247,7 @@ fn a_server_that_lost_its_promise_counts_again_when_all_others_follow() {
 }
 
 #[test]
-fn a_bit_that_flips_in_an_old_record_is_missed() {
+fn a_flipped_bit_in_an_old_record_is_detected() {
     let report = survives(15, |stage| {
         let server = stage.follower();
         let (file, offset) = stage.old_sector(server);

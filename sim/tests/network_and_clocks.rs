@@ -1,5 +1,4 @@
-//! Mishaps of networks, machines and clients, each by itself, on an ensemble whose every answer is
-//! judged and which has to serve again afterwards.
+//! Single faults of networks, clocks and clients.
 
 use client_core::{ClientRequest, Create, CreateMode, CreateReply};
 use sim::{
@@ -19,7 +18,7 @@ fn create(path: &str) -> ClientRequest {
     })
 }
 
-fn happens(stage: &mut Stage, fault: Fault) {
+fn inject(stage: &mut Stage, fault: Fault) {
     assert!(stage.inject(fault));
 }
 
@@ -42,22 +41,22 @@ fn of_client(stage: &Stage) -> ConnName {
     }
 }
 
-/// Work goes on for a while under a mishap, and everybody is served afterwards.
+/// Runs the workload during a fault, and checks that service returns.
 fn survives(seed: u64, fault: impl FnOnce(&mut Stage) -> Fault) -> Report {
     let mut stage = Stage::new(seed, Sizes::default());
     stage.work_ms(500);
     let fault = fault(&mut stage);
-    happens(&mut stage, fault);
+    inject(&mut stage, fault);
     stage.work_ms(4_000);
     stage.finish()
 }
 
 #[test]
-fn a_link_that_is_gone_unseen_is_given_up_and_replaced() {
-    let halve = |stage: &mut Stage| Fault::Blackhole {
+fn a_half_open_link_is_replaced() {
+    let blackhole = |stage: &mut Stage| Fault::Blackhole {
         conn: following(stage),
     };
-    let report = survives(1, halve);
+    let report = survives(1, blackhole);
     assert!(report.faults["bytes swallowed"] > 0);
     let lose = |side| {
         move |stage: &mut Stage| Fault::BlackholeAfter {
@@ -83,7 +82,7 @@ fn a_closed_link_is_dialled_again() {
 }
 
 #[test]
-fn a_reader_that_stands_still_holds_up_nobody_else() {
+fn a_stalled_reader_blocks_no_other_client() {
     for side in [Side::Dialler, Side::Accepter] {
         let stall = |stage: &mut Stage| Fault::StallReader {
             conn: of_client(stage),
@@ -106,7 +105,7 @@ fn a_client_whose_dials_fail_goes_to_another_server() {
             dials,
             duration: 60 * SECOND,
         };
-        happens(&mut stage, fault);
+        inject(&mut stage, fault);
         stage.disconnect(0);
         stage.pass_ms(20_000);
         let now = stage.server_of(0).expect("it is served again");
@@ -125,7 +124,7 @@ fn a_follower_that_cannot_dial_its_leader_comes_back_when_it_can() {
         instead: None,
         duration: 3 * SECOND,
     };
-    happens(&mut stage, fault);
+    inject(&mut stage, fault);
     stage.kill(from);
     stage.start(from);
     stage.work_ms(2_000);
@@ -135,7 +134,7 @@ fn a_follower_that_cannot_dial_its_leader_comes_back_when_it_can() {
 }
 
 #[test]
-fn whoever_finds_another_server_under_a_name_is_served_or_turned_away() {
+fn a_name_may_resolve_to_the_wrong_server() {
     let mut stage = Stage::new(9, Sizes::default());
     let (follower, leader) = (stage.follower(), stage.leader());
     let other = (0..3).find(|server| ![follower, leader].contains(server));
@@ -146,7 +145,7 @@ fn whoever_finds_another_server_under_a_name_is_served_or_turned_away() {
             instead: other,
             duration: 5 * SECOND,
         };
-        happens(&mut stage, fault);
+        inject(&mut stage, fault);
     }
     stage.kill(follower);
     stage.start(follower);
@@ -158,7 +157,7 @@ fn whoever_finds_another_server_under_a_name_is_served_or_turned_away() {
 }
 
 #[test]
-fn a_leader_that_sees_two_halves_goes_on_and_so_does_a_ring() {
+fn service_survives_a_bridge_and_a_ring() {
     let sizes = Sizes {
         servers: 5,
         ..Sizes::default()
@@ -242,7 +241,7 @@ fn a_server_that_starts_twice_while_its_clock_stands_still_gives_no_session_id_t
     let mut stage = Stage::new(20, Sizes::default());
     let server = stage.follower();
     let duration = 120 * SECOND;
-    happens(&mut stage, Fault::FreezeClock { server, duration });
+    inject(&mut stage, Fault::FreezeClock { server, duration });
     for _ in 0..2 {
         stage.kill(server);
         stage.start(server);
@@ -254,7 +253,7 @@ fn a_server_that_starts_twice_while_its_clock_stands_still_gives_no_session_id_t
             server,
             count,
         };
-        happens(&mut stage, storm);
+        inject(&mut stage, storm);
         stage.pass_ms(2_500);
         assert!(stage.sessions().0 >= 50);
         // A server gives no id of an open session anyway: all of these end.
@@ -265,7 +264,7 @@ fn a_server_that_starts_twice_while_its_clock_stands_still_gives_no_session_id_t
 }
 
 #[test]
-fn all_servers_stand_still_together_and_go_on() {
+fn all_servers_may_pause_together() {
     let mut stage = Stage::new(16, Sizes::default());
     for server in 0..3 {
         let duration = 6 * SECOND;
@@ -288,7 +287,7 @@ fn servers_start_again_one_by_one_with_other_limits() {
             chunk_bytes: 100,
             outstanding_max: 5,
         };
-        happens(&mut stage, Fault::SetLimits { server, limits });
+        inject(&mut stage, Fault::SetLimits { server, limits });
         stage.work_ms(1_000);
         stage.kill(server);
         stage.work_ms(500);
@@ -312,7 +311,7 @@ fn sessions_that_fall_silent_together_end_together() {
         server,
         count,
     };
-    happens(&mut stage, storm);
+    inject(&mut stage, storm);
     stage.pass_ms(2_500);
     assert_eq!(stage.sessions().0, before + 200);
     stage.pass_ms(15_000);
