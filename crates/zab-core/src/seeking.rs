@@ -117,7 +117,12 @@ impl Seeking {
         }
         let configs = cx.store.configs();
         // An observer that was away may not know yet that another observer has a vote now, and leads.
-        let asks_all = cx.votes(cx.me) || self.asked_times >= VOTERS_FIRST;
+        let asks_all = cx.votes(cx.me)
+            || zk_types::mutant!(
+                "observer-asks-only-voters",
+                self.asked_times >= VOTERS_FIRST,
+                false
+            );
         let members = configs.members().iter().map(|(id, _)| id);
         let voters = cx.voters().iter().chain(configs.listed().iter().copied());
         let observes = |id| !cx.votes(id) && configs.members().get(id).is_some();

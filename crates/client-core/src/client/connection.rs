@@ -69,7 +69,7 @@ impl Client {
             if let Phase::Handshaking { since, .. } = self.phase {
                 let lease = &mut self.session.lease;
                 lease.on_handshake(since, self.session.timeout);
-                if asked == SessionId::NONE {
+                if zk_types::mutant!("resume-extends-the-lease", asked == SessionId::NONE, true) {
                     lease.on_creation(since, self.session.timeout);
                 }
             }

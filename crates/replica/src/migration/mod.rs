@@ -512,7 +512,11 @@ impl Migrator {
                     verdict,
                     // Every earlier transaction is applied. The observer may have read later ones already, and
                     // waiting for those would hold back other clients' refusals.
-                    after: Zxid::ZERO,
+                    after: zk_types::mutant!(
+                        "migration-resume-delays-refusals",
+                        Zxid::ZERO,
+                        self.observer.last()
+                    ),
                 })
             }
             PeerOutput::Synced => match self.pending.on_synced() {

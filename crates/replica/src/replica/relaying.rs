@@ -187,8 +187,10 @@ impl Replica {
             Relay::Reply { to, bytes } if is_from_leader => {
                 // Ahead of the leader's later messages: if the commit of a session's next write overtook a refusal, reads
                 // between the two would see that write.
+                let place =
+                    zk_types::mutant!("commit-overtakes-a-relayed-refusal", 0, self.work.len());
                 self.work
-                    .push_front(Work::Zab(ZabInput::ToLearner { to, bytes }));
+                    .insert(place, Work::Zab(ZabInput::ToLearner { to, bytes }));
                 // An answer may name a record that the observer has to apply first.
                 self.work
                     .push_front(Work::Zab(ZabInput::HurryObserver { observer: to }));

@@ -321,8 +321,14 @@ impl Wal {
             Next::Preparing(next) => next.bytes,
             Next::None | Next::Naming(_) | Next::Ready(_) => 0,
         };
-        self.room
-            .space(snapshot, self.log_bytes_since_snapshot().max(preparing))
+        self.room.space(
+            snapshot,
+            self.log_bytes_since_snapshot().max(zk_types::mutant!(
+                "no-room-for-a-waiting-segment",
+                preparing,
+                0
+            )),
+        )
     }
 }
 

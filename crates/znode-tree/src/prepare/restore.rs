@@ -91,7 +91,13 @@ impl Preparation<'_> {
             self.set_data_as(path, data, wanted.version, txns);
         }
         self.set_acl_as(wanted, txns);
-        if is_new && wanted.created < 0 {
+        if is_new
+            && zk_types::mutant!(
+                "restore-drops-an-overflowed-counter",
+                wanted.created < 0,
+                false
+            )
+        {
             // The counter has overflowed, and one step covers less than half of its range: two reach -2 at most.
             self.raise_counter(path, i32::MAX, txns)?;
             self.raise_counter(path, wanted.created.min(-2), txns)?;
