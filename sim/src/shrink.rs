@@ -132,9 +132,19 @@ struct Shrinker<'m> {
 impl Shrinker<'_> {
     fn run(&mut self) {
         self.drop_tail();
-        if !self.silence() {
-            self.find_silent_neighbour();
+        self.silence();
+        self.run_rounds();
+        let (own, report) = (self.best.clone(), self.report.clone());
+        if own.noise != NoiseRules::silent() && self.find_silent_neighbour() {
+            self.run_rounds();
+            // The time may run out before the other seed is as small.
+            if self.best.ops.len() + self.best.faults.len() > own.ops.len() + own.faults.len() {
+                (self.best, self.report) = (own, report);
+            }
         }
+    }
+
+    fn run_rounds(&mut self) {
         for _ in 0..ROUNDS_MAX {
             let before = self.best.clone();
             self.shrink_faults();
@@ -202,11 +212,11 @@ impl Shrinker<'_> {
     }
 
     /// Looks for another seed that violates the same rule without noise, which gives a much shorter scenario.
-    fn find_silent_neighbour(&mut self) {
+    fn find_silent_neighbour(&mut self) -> bool {
         let mut events = 0;
         for seed in (self.best.seed..u64::MAX).skip(1) {
             if events > NEIGHBOUR_EVENTS || !(self.has_time)() {
-                return;
+                break;
             }
             let options = Options {
                 seed,
@@ -221,9 +231,11 @@ impl Shrinker<'_> {
             }
             script.noise = NoiseRules::silent();
             if self.offer(script) {
-                return self.drop_tail();
+                self.drop_tail();
+                return true;
             }
         }
+        false
     }
 }
 

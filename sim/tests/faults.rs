@@ -60,6 +60,8 @@ fn every_kind_is_injected_and_survived() {
         });
         assert!(is_injected, "{}", kind.name());
         stage.work_ms(200);
+        // Healing cannot end a disk stall early.
+        stage.pass_ms(6_000);
         assert!(stage.finish().faults[kind.name()] > 0);
     }
 }

@@ -138,6 +138,7 @@ impl World {
     }
 
     pub(crate) fn verdict(&self) -> Result<(), Violation> {
+        Rule::Termination.checked();
         let moves = &self.workload.misbehaving.moves;
         let is_healthy = self.recovery.is_some() || !self.env.settings.beyond;
 

@@ -13,6 +13,7 @@ pub enum Machine {
     /// The source of malformed traffic.
     Hostile,
     /// The machine of misbehaving clients and probes.
+    #[serde(rename = "Rude")]
     Misbehaving,
     /// A server of the Apache ensemble in a migration, from 0.
     Apache(usize),

@@ -7,9 +7,11 @@ use super::Ensemble;
 use crate::environment::Environment;
 use crate::net::{Location, Net};
 use sim_core::internal::Port;
+use sim_oracles::quorum_model::{QuorumRule, bit};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::fault::Crash;
+use sim_script::members::id;
 use sim_script::names::server_name;
 use sim_script::settings::deployment::Layout;
 use zab_core::Role;
@@ -109,10 +111,18 @@ impl Ensemble {
                 .server(server))
         };
         if self.deployment.moved == Some(server) && self.deployment.is_copy {
+            let members = self.members();
+            let needs_no_admission = || {
+                members.get(id(server)).is_none() || QuorumRule::of(&members).is_quorum(bit(server))
+            };
             if !host.has_address_history() {
                 self.deployment.is_copy = false;
                 Rule::CopyRejected
                     .excused("because the moved server's disk records no earlier address");
+            } else if serves && needs_no_admission() {
+                self.deployment.is_copy = false;
+                Rule::CopyRejected
+                    .excused("because the moved server is not a member, or is a quorum by itself");
             } else if serves {
                 return violation(
                     Rule::CopyRejected,
