@@ -353,6 +353,9 @@ pub(crate) fn all_agree(rules: &[&QuorumRule], set: Servers) -> bool {
     rules.iter().all(|rule| rule.is_quorum(set))
 }
 
+pub fn is_quorum_alone(server: usize, members: &Membership) -> bool {
+    QuorumRule::of(members).is_quorum(bit(server))
+}
 #[cfg(test)]
 mod tests {
     use super::*;

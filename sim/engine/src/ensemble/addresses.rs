@@ -7,7 +7,7 @@ use super::Ensemble;
 use crate::environment::Environment;
 use crate::net::{Location, Net};
 use sim_core::internal::Port;
-use sim_oracles::quorum_model::{QuorumRule, bit};
+use sim_oracles::quorum_model::is_quorum_alone;
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::fault::Crash;
@@ -112,9 +112,8 @@ impl Ensemble {
         };
         if self.deployment.moved == Some(server) && self.deployment.is_copy {
             let members = self.members();
-            let needs_no_admission = || {
-                members.get(id(server)).is_none() || QuorumRule::of(&members).is_quorum(bit(server))
-            };
+            let needs_no_admission =
+                || members.get(id(server)).is_none() || is_quorum_alone(server, &members);
             if !host.has_address_history() {
                 self.deployment.is_copy = false;
                 Rule::CopyRejected
