@@ -308,7 +308,11 @@ impl Store {
             "applies-ahead-without-limit",
             self.ahead_bytes < self.ahead_bytes_max,
             true
-        ) && self.configs.at() <= self.durable
+        ) && mutant!(
+            "reconfig-applied-ahead",
+            self.configs.at() <= self.durable,
+            true
+        )
     }
 
     /// Whether delivery may run ahead of the disk and some committed records are not yet durable here.

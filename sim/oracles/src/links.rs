@@ -43,6 +43,8 @@ pub(crate) struct Links {
     last_leader: Option<ServerId>,
     /// Servers in whose name a FOLLOWERINFO may have arrived.
     informed: Servers,
+    /// Voters that asked to follow during the current election. Like a vote, that outlives the link.
+    waiting: Servers,
     /// Learners that this leader rejected because they promised a later epoch.
     locked_out: SortedSet<usize>,
     /// Since when this leader has lacked a quorum of the members in force, or of the joint configuration.
@@ -90,6 +92,7 @@ impl Links {
             looking_since: 0,
             last_leader: None,
             informed: bit(server),
+            waiting: 0,
             locked_out: SortedSet::new(),
             no_quorum_since: None,
             no_joint_quorum_since: None,
@@ -278,6 +281,11 @@ impl Links {
     }
 
     pub(crate) fn end_step(&mut self) {
+        self.waiting = if self.role == Role::Looking {
+            self.waiting_voters()
+        } else {
+            0
+        };
         if self.step.ended_term.is_some() {
             self.locked_out = SortedSet::new();
         }
@@ -299,7 +307,7 @@ impl Links {
         if !self.impostors.is_empty() {
             return Servers::MAX;
         }
-        self.with_learners(Link::may_promise) & !bit(self.server)
+        self.waiting | self.with_learners(Link::may_promise) & !bit(self.server)
     }
 
     /// Whether `leader` has answered a FOLLOWERINFO of this server with an epoch.

@@ -3,9 +3,10 @@
 
 use crate::collections::{SortedMap, SortedSet};
 use crate::image::{Image, LogPoint};
+use sim_script::members::id;
 use sim_script::names::{server_name, zxid_name};
 use std::fmt;
-use zk_types::{Membership, ServerId};
+use zk_types::{Membership, PeerRole, ServerId};
 
 /// A set of servers, as a bit mask.
 pub(crate) type Servers = u32;
@@ -125,6 +126,9 @@ pub(crate) struct QuorumModel {
     members: SortedMap<u64, Membership>,
     /// By server: the version in its config file, which applies until its log has a configuration record.
     files: Vec<u64>,
+    /// Servers that vote according to their own list. A removed server's config file keeps its own line, so that list can
+    /// differ from the configuration of the same version.
+    lists_itself: Servers,
     /// Whether an operator has run `refound`.
     pub(crate) is_refounded: bool,
     /// The records that name the members of a refounded ensemble. They are in force as soon as they are in a log.
@@ -140,6 +144,7 @@ impl QuorumModel {
             known_before: vec![Vec::new(); servers],
             members: SortedMap::new(),
             files: vec![0; servers],
+            lists_itself: 0,
             is_refounded: false,
             refoundings: SortedSet::new(),
         }
@@ -160,6 +165,9 @@ impl QuorumModel {
             current: current.version(),
             pending: pending.map(Membership::version),
         };
+        let own = current.get(id(server));
+        let votes = own.is_some_and(|own| own.role == PeerRole::Participant && own.weight > 0);
+        self.lists_itself = self.lists_itself & !bit(server) | Servers::from(votes) << server;
         if self.known[server] == known {
             return;
         }
@@ -228,6 +236,10 @@ impl QuorumModel {
     /// Whether this record introduced a configuration, and does not merely repeat one.
     pub(crate) fn is_version(&self, zxid: u64) -> bool {
         self.named.contains_key(&zxid)
+    }
+
+    pub(crate) fn votes_by_its_file(&self, server: usize) -> bool {
+        self.lists_itself & bit(server) != 0 && self.known[server].current == self.files[server]
     }
 
     pub(crate) fn has_changed_in_step(&self, server: usize) -> bool {

@@ -1,4 +1,4 @@
-//! Feeds the oracles of silent leaders and slow disks.
+//! Silent leaders and slow disks.
 
 use super::Oracles;
 use crate::peer_frames::RECORD_OVERHEAD_BYTES;

@@ -35,10 +35,16 @@ impl Links {
             return Ok(());
         }
         let next = zab.committed.0 + 1;
+        // Some runs start epochs at a high counter, so the record after a marker may be the pending one.
+        let deciding = if zab.committed.is_marker() {
+            known
+        } else {
+            known.up_to(next)
+        };
         let acked = self.acknowledgers(next, zab, Link::is_open);
         self.require(
             Rule::PromptCommit,
-            !quorums.is_quorum(known.up_to(next), acked),
+            !quorums.is_quorum(deciding, acked),
             || {
                 format!(
                     "has not committed {}, which a quorum has acknowledged",

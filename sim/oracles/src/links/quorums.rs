@@ -228,6 +228,11 @@ impl Links {
             .known_in_step(self.server)
             .flat_map(|known| quorums.rules_known(known));
         let has_weight = rules.any(|rule| rule.has_weight(self.server));
+        if !has_weight && quorums.votes_by_its_file(self.server) {
+            Rule::EligibleLeader
+                .excused("because this removed server's config file still lists it as a voter");
+            return Ok(());
+        }
         let has_data = [self.standing, Some(zab.standing)]
             .iter()
             .any(|standing| matches!(standing, Some(Standing::Fresh | Standing::Member)));
