@@ -106,7 +106,7 @@ pub(crate) enum Step {
 
 #[derive(Clone)]
 enum Waiting {
-    Told(SocketEvent),
+    Socket(SocketEvent),
     Disk { id: TaskId, bytes: Vec<u8> },
     DiskFull(FreeSpace),
     File(replica::FileTicket, replica::FileUpdate),
@@ -461,7 +461,7 @@ impl Host {
             self.paused = false;
             let start = self.start_name();
             let place = |waiting: &Waiting| match waiting {
-                Waiting::Told(told) => {
+                Waiting::Socket(told) => {
                     let conn = u64::try_from(told.conn).expect("a count fits");
                     let key = (start, conn);
                     cx.noise.range(Domain::Wakeup, key, 0, 1_000)

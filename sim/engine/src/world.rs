@@ -290,7 +290,7 @@ impl World {
             migration.receive(told, lend!(self))?;
             self.run_effects()?;
         } else if let Some(host) = self.ensemble.hosts.get_mut(told.node) {
-            host.told(told, context!(self));
+            host.on_socket_event(told, context!(self));
         } else if told.side == Side::Dialler && self.env.net.operator_conns.contains(&told.conn) {
             self.operator.receive(told);
         } else {

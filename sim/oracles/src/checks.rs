@@ -64,7 +64,7 @@ pub struct Oracles {
     /// When each server started.
     starts: Vec<Vec<Micros>>,
     pub service: Service,
-    /// The sessions that somebody has tried to evict.
+    /// The sessions that an operator has tried to evict.
     pub evicted: SortedSet<i64>,
     /// Whether the servers migrate from an Apache ensemble, and what that ensemble has committed.
     migrates: bool,

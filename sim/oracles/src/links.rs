@@ -204,7 +204,7 @@ impl Links {
                         }
                     }
                     Role::LeadingPrepare { epoch: Some(_) } => {
-                        self.check_bootstrap_wait(zab, quorums)?
+                        self.check_bootstrap_wait(zab, quorums)?;
                     }
                     Role::Leading { .. } => self.last_leader = None,
                     Role::FollowingPrepare { leader } | Role::Following { leader, .. } => {
@@ -224,7 +224,7 @@ impl Links {
                 self.locked_out.insert(index_of(*learner));
             }
             Notice::Protocol(Note::LeaderAbandoned { .. }) | Notice::Diverged => {
-                self.step.has_reported_cause = true
+                self.step.has_reported_cause = true;
             }
             Notice::Protocol(Note::IllegalMessage { from, what }) => {
                 return self

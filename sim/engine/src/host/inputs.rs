@@ -13,12 +13,12 @@ use sim_trace::trace::Recorder;
 use wal::FreeSpace;
 
 impl Host {
-    pub(crate) fn told(&mut self, told: SocketEvent, cx: &mut Context<'_>) {
-        if told.process == self.process && self.replica.is_some() {
-            if let SocketIo::Accepted(Port::Election | Port::Quorum) = told.io {
-                self.add_peer_link(told.conn, told.side, cx);
+    pub(crate) fn on_socket_event(&mut self, event: SocketEvent, cx: &mut Context<'_>) {
+        if event.process == self.process && self.replica.is_some() {
+            if let SocketIo::Accepted(Port::Election | Port::Quorum) = event.io {
+                self.add_peer_link(event.conn, event.side, cx);
             }
-            self.inbox.push_back(Waiting::Told(told));
+            self.inbox.push_back(Waiting::Socket(event));
             self.wake(cx);
         }
     }
@@ -85,7 +85,7 @@ impl Host {
                     .record(|recorder| recorder.disk_heard(self.index, id));
                 self.handle(Input::DiskDone { id, bytes }, cx)
             }
-            Waiting::Told(SocketEvent { conn, side, io, .. }) => {
+            Waiting::Socket(SocketEvent { conn, side, io, .. }) => {
                 let purpose = self.purposes.get(&conn).copied();
                 cx.notes.record(|recorder| match &io {
                     SocketIo::Bytes(bytes) => {

@@ -118,7 +118,7 @@ impl Host {
         waiting: Waiting,
         cx: &mut Context<'_>,
     ) -> Result<Step, Violation> {
-        if let Waiting::Told(event) = &waiting {
+        if let Waiting::Socket(event) = &waiting {
             let purpose = self.purposes.get(&event.conn).copied();
             if self.records.keeps(event, purpose) {
                 return Ok(Step::Alive);
@@ -137,7 +137,7 @@ impl Host {
         let any = !late.is_empty();
         for event in late {
             if step == Step::Alive {
-                step = self.take_now(Waiting::Told(event), cx)?;
+                step = self.take_now(Waiting::Socket(event), cx)?;
             }
         }
         if any && step == Step::Alive {

@@ -139,7 +139,7 @@ impl Link {
             PeerMessage::FollowerInfo { standing } => self.standing = Some(standing),
             PeerMessage::LeaderInfo { .. } => self.has_epoch = true,
             PeerMessage::AckEpoch { ref segments, .. } => {
-                self.await_plan(segments.last().copied().unwrap_or_default(), now)
+                self.await_plan(segments.last().copied().unwrap_or_default(), now);
             }
             PeerMessage::SnapDone { last } => self.await_plan(last, now),
             PeerMessage::Trunc { to } => self.sent = to,
@@ -163,7 +163,7 @@ impl Link {
                 self.confirm(zxid);
             }
             PeerMessage::UpToDate { committed } => {
-                (self.stage, self.committed) = (Stage::Serving, committed)
+                (self.stage, self.committed) = (Stage::Serving, committed);
             }
             PeerMessage::Commit { zxid } => self.committed = zxid,
             PeerMessage::Ping { round, committed } => {

@@ -216,10 +216,10 @@ rules! {
             "every change to an undamaged disk";
         NoUnderclaim D11 Safety "no underclaim"
             "a record states all that was durable before it was written, so a server cannot steer corruption away from its log"
-            "every append to a disk that was not harmed";
+            "every append to a disk that was not damaged";
         AccurateScrub D12 Safety "accurate scrub"
             "the scrub reports only corrupt files"
-            "every report, on a disk that was never harmed";
+            "every report, on a disk that was never damaged";
         Quarantine D13 Safety "quarantine"
             "a snapshot that the scrub reported is sent to nobody"
             "every read for a learner";
