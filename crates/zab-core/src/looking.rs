@@ -61,6 +61,10 @@ impl Looking {
 
     fn begin(&mut self, cx: &mut Context, now: Instant) -> Next {
         cx.passed_over = cx.passed_over.filter(|until| now < *until);
+        // With short ticks, every election can end before the resend timer gets to do this.
+        if now >= cx.out_of_reach.1 {
+            cx.out_of_reach.0 = ServerSet::EMPTY;
+        }
         self.election = election(cx);
         self.finalizing = None;
         cx.notify_all(self.election.vote(), PeerState::Looking);
