@@ -21,9 +21,9 @@ pub use sim_engine::run::{
     run_with_hash_salt,
 };
 pub use sim_engine::scenario::{Outcome, run_scenario};
-pub use sim_engine::stage::{Sizes, Stage};
+pub use sim_engine::stage::{Stage, StageOptions};
 pub use sim_engine::sweep::{Boundary, CrashRun, Place, Sweep, SweepCounts, Unsynced};
-pub use sim_engine::world::checkpoint::Snapshot;
+pub use sim_engine::world::checkpoint::Checkpoint;
 pub use sim_oracles::liveness::{Distribution, Recoveries, Recovery};
 pub use sim_script::fault::{
     Crash, CrashKind, Fault, Injection, Limits, MemberRole, Partition, StormKind,
@@ -32,5 +32,7 @@ pub use sim_script::names::{ConnName, Machine};
 pub use sim_script::options::{Options, Profile, Tracing};
 pub use sim_script::scenario::{Anchored, Expect, Fact, ReadError, Scenario, Verdict, What};
 pub use sim_script::script::{Ask, Op, Script};
-pub use sim_script::settings::{DiskKnobs, FaultKind, Locality, Minority, Settings, WorkWeights};
+pub use sim_script::settings::{
+    DiskSettings, FaultKind, Locality, ReadOnly, Settings, WorkWeights,
+};
 pub use sim_trace::{replay, story, trace, view};

@@ -58,7 +58,7 @@ impl Shrunk {
     }
 }
 
-/// How much there is to read in a run.
+/// The size of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Size {
     /// Operations of clients.
@@ -179,7 +179,7 @@ impl Shrinker<'_> {
         is_same
     }
 
-    /// As [`Shrinker::offer`], of the best one changed.
+    /// Offers a modified copy of the best script.
     fn offer_with(&mut self, change: impl FnOnce(&mut Script)) -> bool {
         let mut candidate = self.best.clone();
         change(&mut candidate);
@@ -198,8 +198,8 @@ impl Shrinker<'_> {
         let last = last_op.max(last_fault) + 1_000;
         let tick = self.best.knobs.tick;
         for after in [1_000, tick, tick * 4, tick * 20] {
-            if last + after < self.best.knobs.safety
-                && self.offer_with(|script| script.knobs.safety = last + after)
+            if last + after < self.best.knobs.faults_end
+                && self.offer_with(|script| script.knobs.faults_end = last + after)
             {
                 break;
             }

@@ -1,12 +1,14 @@
 //! Damage beyond the fault budget: service may stop, but no reply may be wrong.
 
 use crate::disks::power_loss;
-use sim::{Crash, CrashKind, Fault, IoFault, Options, Profile, Report, Sizes, Stage, Tracing};
+use sim::{
+    Crash, CrashKind, Fault, IoFault, Options, Profile, Report, Stage, StageOptions, Tracing,
+};
 
 fn damaged(seed: u64, damage: impl Fn(&mut Stage, usize)) -> Report {
-    let sizes = Sizes {
+    let sizes = StageOptions {
         beyond: true,
-        ..Sizes::default()
+        ..StageOptions::default()
     };
     let mut stage = Stage::new(seed, sizes);
     stage.work_ms(3_000);
@@ -39,7 +41,7 @@ fn service_stops_when_most_disks_are_wiped() {
 }
 
 #[test]
-fn where_most_promises_are_lost_nobody_leads() {
+fn no_leader_is_elected_when_most_promises_are_lost() {
     let crash = back_soon();
     let report = damaged(2, |stage, server| {
         assert!(stage.inject(Fault::LosePromise { server, crash }));
@@ -48,7 +50,7 @@ fn where_most_promises_are_lost_nobody_leads() {
 }
 
 #[test]
-fn where_most_logs_miss_a_record_nobody_leads() {
+fn no_leader_is_elected_when_most_logs_miss_a_record() {
     let report = damaged(3, |stage, server| {
         let (file, offset) = stage.old_sector(server);
         assert!(stage.inject(Fault::MisdirectWrite {
@@ -62,7 +64,7 @@ fn where_most_logs_miss_a_record_nobody_leads() {
 }
 
 #[test]
-fn where_no_disk_has_space_writes_end_and_come_back_with_it() {
+fn writes_stop_while_all_disks_are_full() {
     let report = damaged(4, |stage, server| {
         let error = IoFault::Full;
         let duration = 1_500_000;

@@ -9,7 +9,7 @@ fn sources(names: &[&str]) -> String {
     names.iter().map(read).collect()
 }
 
-fn is_there(scenario: &str) -> bool {
+fn is_present(scenario: &str) -> bool {
     let Some((file, test)) = scenario.split_once("::") else {
         let scenarios = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios");
         return scenarios.join(scenario).is_file();
@@ -26,7 +26,7 @@ fn is_there(scenario: &str) -> bool {
 }
 
 #[test]
-fn every_kind_of_fault_has_a_counter_a_scenario_and_a_demand() {
+fn every_kind_of_fault_has_a_counter_a_test_and_a_reaction() {
     let catalogue = sim::catalogue();
     assert!(catalogue.len() > 60, "{}", catalogue.len());
     for kind in catalogue {
@@ -34,7 +34,11 @@ fn every_kind_of_fault_has_a_counter_a_scenario_and_a_demand() {
         assert!(!kind.scenarios.is_empty(), "{kind:?}");
         assert!(kind.reaction.starts_with(['B', 'D', 'W', 'X']), "{kind:?}");
         for scenario in &kind.scenarios {
-            assert!(is_there(scenario), "{}: there is no {scenario}", kind.name);
+            assert!(
+                is_present(scenario),
+                "{}: there is no {scenario}",
+                kind.name
+            );
         }
     }
 }

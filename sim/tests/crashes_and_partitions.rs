@@ -1,7 +1,7 @@
 //! Single crashes, partitions and broken connections.
 
 use sim::{
-    ConnName, Crash, CrashKind, Fault, Machine, Partition, Port, Report, Side, Sizes, Stage,
+    ConnName, Crash, CrashKind, Fault, Machine, Partition, Port, Report, Side, Stage, StageOptions,
     Survival,
 };
 
@@ -9,12 +9,12 @@ const SECOND: u64 = 1_000_000;
 
 /// Runs the workload during these faults, and checks that service returns.
 fn survives(seed: u64, breaks: impl FnOnce(&mut Stage) -> Vec<Fault>) -> Report {
-    let sizes = Sizes {
+    let sizes = StageOptions {
         snapshot_txns: 40,
         // The first segments of a log are shorter than the rest, and shorter ones are not kept as
         // spares.
         segment_bytes: Some(4_096),
-        ..Sizes::default()
+        ..StageOptions::default()
     };
     let mut stage = Stage::new(seed, sizes);
     stage.work_ms(2_000);
@@ -37,7 +37,7 @@ fn times(report: &Report, what: &str) -> u64 {
     report.faults.get(what).copied().unwrap_or_default()
 }
 
-/// The connection by which a follower follows.
+/// A follower's connection to its leader.
 fn following(stage: &mut Stage) -> ConnName {
     ConnName {
         from: Machine::Server(stage.follower()),
@@ -158,7 +158,7 @@ fn servers_rejoin_after_long_pauses() {
 }
 
 #[test]
-fn a_server_may_die_between_any_two_effects() {
+fn a_server_may_crash_between_any_two_outputs() {
     for outputs in 0..12 {
         survives(9, |stage| {
             let crash = back_soon(CrashKind::Power(Survival::Torn));
@@ -172,7 +172,7 @@ fn a_server_may_die_between_any_two_effects() {
 }
 
 #[test]
-fn a_server_may_die_with_any_file_it_writes() {
+fn a_server_may_crash_while_writing_any_file() {
     for prefix in ["log.", "spare.", "manifest", "snapshot"] {
         let report = survives(10, |stage| {
             let crash = back_soon(CrashKind::Power(Survival::Mixed));
@@ -188,7 +188,7 @@ fn a_server_may_die_with_any_file_it_writes() {
 }
 
 #[test]
-fn a_server_may_die_again_and_again_while_it_recovers() {
+fn a_server_may_crash_repeatedly_during_recovery() {
     for operations in [0, 3, 9, 20] {
         survives(11, |stage| {
             let server = stage.follower();
@@ -221,7 +221,7 @@ fn all_processes_may_die_at_once() {
 }
 
 #[test]
-fn a_disk_that_crawls_or_stalls_costs_time_and_nothing_else() {
+fn a_slow_or_stalled_disk_only_causes_delays() {
     survives(13, |stage| {
         vec![
             Fault::SlowDisk {
@@ -238,7 +238,7 @@ fn a_disk_that_crawls_or_stalls_costs_time_and_nothing_else() {
 }
 
 #[test]
-fn a_server_that_lost_its_promise_counts_again_when_all_others_follow() {
+fn a_server_that_lost_its_promise_is_readmitted() {
     survives(14, |stage| {
         let crash = back_soon(CrashKind::Process);
         let server = stage.follower();
@@ -263,7 +263,7 @@ fn a_flipped_bit_in_an_old_record_is_detected() {
 }
 
 #[test]
-fn a_bit_that_flips_in_a_snapshot_costs_that_snapshot_alone() {
+fn a_flipped_bit_invalidates_only_its_snapshot() {
     let report = survives(16, |stage| {
         let server = stage.follower();
         let file = stage.snapshot_of(server).expect("there is one by now");

@@ -1,7 +1,7 @@
 //! Single disk faults.
 
 use client_core::{ClientRequest, Create, CreateMode, CreateReply, Response};
-use sim::{Crash, Fault, IoFault, LieKind, Report, Sizes, Stage};
+use sim::{Crash, Fault, IoFault, LieKind, Report, Stage, StageOptions};
 use zk_types::{Acl, Perms};
 
 const NODE: &str = "/acknowledged";
@@ -20,14 +20,14 @@ fn create() -> ClientRequest {
 fn prepare(seed: u64, snapshot_txns: u32) -> Stage {
     prepare_with(
         seed,
-        Sizes {
+        StageOptions {
             snapshot_txns,
-            ..Sizes::default()
+            ..StageOptions::default()
         },
     )
 }
 
-fn prepare_with(seed: u64, sizes: Sizes) -> Stage {
+fn prepare_with(seed: u64, sizes: StageOptions) -> Stage {
     let mut stage = Stage::new(seed, sizes);
     stage.work_ms(2_000);
     stage.ask(0, create()).expect("all is well");
@@ -35,7 +35,7 @@ fn prepare_with(seed: u64, sizes: Sizes) -> Stage {
     stage
 }
 
-/// Everybody serves again, the node is there, and no rule was broken.
+/// Checks that all servers serve again, and that the znode exists.
 fn finish(mut stage: Stage) -> Report {
     stage.settle();
     let exists = ClientRequest::Exists {
@@ -103,7 +103,7 @@ fn a_server_stops_when_an_operation_fails_and_comes_back() {
 }
 
 #[test]
-fn a_lost_disk_of_snapshots_stops_a_server_until_it_is_back() {
+fn a_server_stops_while_its_snapshot_disk_is_missing() {
     let mut stage = prepare(6, 20);
     let leader = stage.leader();
     assert!(stage.inject(Fault::IoErrors {
@@ -120,10 +120,10 @@ fn a_lost_disk_of_snapshots_stops_a_server_until_it_is_back() {
 
 #[test]
 fn snapshots_wait_for_space_and_nobody_stops() {
-    let sizes = Sizes {
+    let sizes = StageOptions {
         snapshot_txns: 20,
         segment_bytes: Some(1 << 20),
-        ..Sizes::default()
+        ..StageOptions::default()
     };
     let mut stage = prepare_with(7, sizes);
     let leader = stage.leader();
@@ -143,7 +143,7 @@ fn snapshots_wait_for_space_and_nobody_stops() {
 }
 
 #[test]
-fn a_log_that_has_room_does_not_wait_for_snapshots_that_have_none() {
+fn a_full_snapshot_disk_does_not_block_the_log() {
     let mut stage = prepare(7, 20);
     let deaths = stage.noted("dies");
     for server in 0..3 {
@@ -161,7 +161,7 @@ fn a_log_that_has_room_does_not_wait_for_snapshots_that_have_none() {
 }
 
 #[test]
-fn space_that_is_missing_at_a_sync_stops_a_server() {
+fn running_out_of_space_in_a_sync_stops_a_server() {
     let mut stage = prepare(8, 20);
     let leader = stage.leader();
     assert!(stage.inject(Fault::IoErrors {
@@ -210,7 +210,7 @@ fn one_corrupt_copy_of_metadata_is_repaired() {
 }
 
 #[test]
-fn a_server_without_a_manifest_is_brought_up_again() {
+fn a_server_without_a_manifest_is_resynchronised() {
     let mut stage = prepare(11, 10_000);
     let follower = stage.follower();
     let file = "manifest".to_owned();
@@ -288,7 +288,7 @@ fn a_server_that_cannot_read_its_log_stops_until_it_has_another_disk() {
 }
 
 #[test]
-fn a_snapshot_that_is_cut_off_is_replaced_by_an_older_one_or_by_the_leaders() {
+fn a_truncated_snapshot_is_replaced() {
     for permille in [0, 500, 999] {
         let mut stage = prepare(16, 20);
         let follower = stage.follower();

@@ -1,7 +1,7 @@
 //! What clients see of a silent leader, and of a bad disk.
 
 use crate::one_bad_server::create;
-use sim::{Fault, Machine, Partition, Sizes, Stage};
+use sim::{Fault, Machine, Partition, Stage, StageOptions};
 
 const MS: u64 = 1_000;
 const TIMEOUT: u64 = 400 * MS;
@@ -9,20 +9,20 @@ const SYNC_LIMIT: u64 = 3_000 * MS;
 /// Time for an election, and for a client to reconnect.
 const SLACK: u64 = 300 * MS;
 
-fn stage(servers: usize, observers: usize, masters: bool) -> Stage {
-    seeded_stage(17, servers, observers, masters)
+fn stage(servers: usize, observers: usize, observer_masters: bool) -> Stage {
+    seeded_stage(17, servers, observers, observer_masters)
 }
 
-fn seeded_stage(seed: u64, servers: usize, observers: usize, masters: bool) -> Stage {
-    let sizes = Sizes {
+fn seeded_stage(seed: u64, servers: usize, observers: usize, observer_masters: bool) -> Stage {
+    let sizes = StageOptions {
         servers,
         observers,
-        masters,
+        observer_masters,
         clients: 6,
         snapshot_txns: 20,
         sync_limit: Some(15),
         failover_ms: Some(TIMEOUT / MS),
-        ..Sizes::default()
+        ..StageOptions::default()
     };
     let mut stage = Stage::new(seed, sizes);
     stage.settle();
@@ -52,10 +52,11 @@ fn isolate(server: usize, duration: u64) -> Fault {
 
 #[test]
 fn everybody_follows_a_new_leader_soon_after_the_old_one_falls_silent() {
-    for (servers, observers, masters) in [(3, 0, false), (5, 0, false), (4, 1, false), (4, 1, true)]
+    for (servers, observers, observer_masters) in
+        [(3, 0, false), (5, 0, false), (4, 1, false), (4, 1, true)]
     {
         for silence in [pause, isolate] {
-            let mut stage = stage(servers, observers, masters);
+            let mut stage = stage(servers, observers, observer_masters);
             let (old, followed) = (stage.leader(), stage.noted("is following"));
             assert!(stage.inject(silence(old, SYNC_LIMIT)));
             stage.pass_ms((TIMEOUT + SLACK) / MS);

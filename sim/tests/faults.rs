@@ -1,6 +1,6 @@
 //! The tables of faults: their syntax, their documentation, and that every kind can be injected.
 
-use sim::{Fault, FaultKind, Scenario, Sizes, Stage};
+use sim::{Fault, FaultKind, Scenario, Stage, StageOptions};
 
 fn read(line: &str) -> Fault {
     let scenario =
@@ -45,13 +45,13 @@ fn the_manual_lists_every_fault() {
 #[test]
 fn every_kind_is_injected_and_survived() {
     for kind in FaultKind::ALL {
-        let sizes = Sizes {
+        let sizes = StageOptions {
             servers: kind.servers_min().max(3),
             reconfigures: true,
             diverges: true,
             snapshot_txns: 150,
             segment_bytes: Some(4_096),
-            ..Sizes::default()
+            ..StageOptions::default()
         };
         let mut stage = Stage::new(1, sizes);
         let is_injected = (0..50).any(|_| {
@@ -71,9 +71,9 @@ fn a_server_refuses_to_start_without_one_of_its_volumes() {
     for mount in ["data", "log"] {
         let mut stage = Stage::new(
             1,
-            Sizes {
+            StageOptions {
                 snapshot_txns: 20,
-                ..Sizes::default()
+                ..StageOptions::default()
             },
         );
         stage.work_ms(2_000);

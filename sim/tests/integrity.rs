@@ -1,12 +1,12 @@
 //! Servers that diverge, and files that become corrupt while their server runs.
 
-use sim::{Crash, Fault, Sizes, Stage};
+use sim::{Crash, Fault, Stage, StageOptions};
 
 /// A run with some history.
-fn prepare(sizes: Sizes) -> Stage {
+fn prepare(sizes: StageOptions) -> Stage {
     let mut stage = Stage::new(
         1,
-        Sizes {
+        StageOptions {
             diverges: true,
             ..sizes
         },
@@ -15,11 +15,11 @@ fn prepare(sizes: Sizes) -> Stage {
     stage
 }
 
-fn with_snapshots() -> Sizes {
-    Sizes {
+fn with_snapshots() -> StageOptions {
+    StageOptions {
         snapshot_txns: 20,
         window_bytes_max: 1_000,
-        ..Sizes::default()
+        ..StageOptions::default()
     }
 }
 
@@ -31,7 +31,7 @@ fn misapply(stage: &mut Stage, server: usize) {
 
 #[test]
 fn a_misapplied_write_is_healed_on_a_follower_and_on_the_leader() {
-    for sizes in [Sizes::default(), with_snapshots()] {
+    for sizes in [StageOptions::default(), with_snapshots()] {
         let mut stage = prepare(sizes);
         for (times, choose) in [
             (1, Stage::follower as fn(&mut Stage) -> usize),
@@ -71,9 +71,9 @@ fn a_server_may_lose_power_while_it_sets_its_files_aside() {
 
 #[test]
 fn a_scrubbed_server_restarts_without_its_corrupt_files() {
-    let mut stage = prepare(Sizes {
+    let mut stage = prepare(StageOptions {
         scrub_ms: Some(500),
-        ..Sizes::default()
+        ..StageOptions::default()
     });
     let server = stage.follower();
     let (file, offset) = stage.old_sector(server);

@@ -1,6 +1,6 @@
 //! Reconfigurations.
 
-use sim::{Fault, MemberRole, Sizes, Stage};
+use sim::{Fault, MemberRole, Stage, StageOptions};
 
 const VOTES: MemberRole = MemberRole::Voter(1);
 
@@ -13,10 +13,10 @@ fn change(stage: &mut Stage, roles: &[MemberRole]) {
 
 #[test]
 fn an_ensemble_grows_and_shrinks_while_clients_write() {
-    let sizes = Sizes {
+    let sizes = StageOptions {
         servers: 5,
         reconfigures: true,
-        ..Sizes::default()
+        ..StageOptions::default()
     };
     let mut stage = Stage::new(1, sizes);
     let (out, observes) = (MemberRole::Absent, MemberRole::Observer);
@@ -36,9 +36,9 @@ fn an_ensemble_grows_and_shrinks_while_clients_write() {
 
 #[test]
 fn a_leader_that_leaves_is_replaced_at_once() {
-    let sizes = Sizes {
+    let sizes = StageOptions {
         reconfigures: true,
-        ..Sizes::default()
+        ..StageOptions::default()
     };
     for seed in 0..5 {
         let mut stage = Stage::new(seed, sizes);
@@ -55,10 +55,10 @@ fn a_leader_that_leaves_is_replaced_at_once() {
 
 #[test]
 fn members_may_change_while_a_server_is_cut_off_or_dies() {
-    let sizes = Sizes {
+    let sizes = StageOptions {
         servers: 4,
         reconfigures: true,
-        ..Sizes::default()
+        ..StageOptions::default()
     };
     for seed in 0..10 {
         let mut stage = Stage::new(seed, sizes);
@@ -77,11 +77,11 @@ fn members_may_change_while_a_server_is_cut_off_or_dies() {
 
 #[test]
 fn observers_find_another_server_when_the_one_they_follow_is_cut_off_or_dies() {
-    let sizes = Sizes {
+    let sizes = StageOptions {
         servers: 5,
         observers: 2,
-        masters: true,
-        ..Sizes::default()
+        observer_masters: true,
+        ..StageOptions::default()
     };
     for seed in 3..7 {
         let mut stage = Stage::new(seed, sizes);
@@ -108,13 +108,13 @@ fn stop(stage: &mut Stage, server: usize) {
     stage.pass_ms(100);
 }
 
-/// Server 0, seated as `first`, knows only servers 1 and 2. While it is down, the members become `seats`, and server 3
-/// comes to lead.
+/// Server 0 has the role `first`, and knows only servers 1 and 2. While it is down, the ensemble is reconfigured and server
+/// 3 becomes the leader.
 fn after_a_missed_reconfiguration(seed: u64, first: MemberRole, roles: [MemberRole; 4]) -> Stage {
-    let sizes = Sizes {
+    let sizes = StageOptions {
         servers: 4,
         reconfigures: true,
-        ..Sizes::default()
+        ..StageOptions::default()
     };
     let mut stage = Stage::new(seed, sizes);
     stage.settle();

@@ -2,7 +2,8 @@
 
 use client_core::{ClientRequest, Create, CreateMode, CreateReply};
 use sim::{
-    ConnName, Dials, Fault, Limits, Machine, Partition, Port, Report, Side, Sizes, Stage, StormKind,
+    ConnName, Dials, Fault, Limits, Machine, Partition, Port, Report, Side, Stage, StageOptions,
+    StormKind,
 };
 use zk_types::{Acl, Perms};
 
@@ -22,7 +23,7 @@ fn inject(stage: &mut Stage, fault: Fault) {
     assert!(stage.inject(fault));
 }
 
-/// The connection by which a follower follows.
+/// A follower's connection to its leader.
 fn following(stage: &mut Stage) -> ConnName {
     ConnName {
         from: Machine::Server(stage.follower()),
@@ -32,7 +33,7 @@ fn following(stage: &mut Stage) -> ConnName {
     }
 }
 
-fn of_client(stage: &Stage) -> ConnName {
+fn client_conn(stage: &Stage) -> ConnName {
     ConnName {
         from: Machine::Client(0),
         to: Machine::Server(stage.server_of(0).expect("it is served")),
@@ -43,7 +44,7 @@ fn of_client(stage: &Stage) -> ConnName {
 
 /// Runs the workload during a fault, and checks that service returns.
 fn survives(seed: u64, fault: impl FnOnce(&mut Stage) -> Fault) -> Report {
-    let mut stage = Stage::new(seed, Sizes::default());
+    let mut stage = Stage::new(seed, StageOptions::default());
     stage.work_ms(500);
     let fault = fault(&mut stage);
     inject(&mut stage, fault);
@@ -68,7 +69,7 @@ fn a_half_open_link_is_replaced() {
     assert!(survives(2, lose(Side::Dialler)).faults["bytes swallowed"] > 0);
     assert!(survives(3, lose(Side::Accepter)).faults["bytes swallowed"] > 0);
     let half_open = |stage: &mut Stage| Fault::Blackhole {
-        conn: of_client(stage),
+        conn: client_conn(stage),
     };
     survives(4, half_open);
 }
@@ -85,7 +86,7 @@ fn a_closed_link_is_dialled_again() {
 fn a_stalled_reader_blocks_no_other_client() {
     for side in [Side::Dialler, Side::Accepter] {
         let stall = |stage: &mut Stage| Fault::StallReader {
-            conn: of_client(stage),
+            conn: client_conn(stage),
             side,
             duration: 2 * SECOND,
         };
@@ -97,7 +98,7 @@ fn a_stalled_reader_blocks_no_other_client() {
 #[test]
 fn a_client_whose_dials_fail_goes_to_another_server() {
     for dials in [Dials::Refused, Dials::Ignored] {
-        let mut stage = Stage::new(7, Sizes::default());
+        let mut stage = Stage::new(7, StageOptions::default());
         let server = stage.server_of(0).expect("it is served");
         let fault = Fault::FailDials {
             server,
@@ -116,7 +117,7 @@ fn a_client_whose_dials_fail_goes_to_another_server() {
 
 #[test]
 fn a_follower_that_cannot_dial_its_leader_comes_back_when_it_can() {
-    let mut stage = Stage::new(8, Sizes::default());
+    let mut stage = Stage::new(8, StageOptions::default());
     let (from, to) = (stage.follower(), stage.leader());
     let fault = Fault::Misresolve {
         from: Machine::Server(from),
@@ -135,7 +136,7 @@ fn a_follower_that_cannot_dial_its_leader_comes_back_when_it_can() {
 
 #[test]
 fn a_name_may_resolve_to_the_wrong_server() {
-    let mut stage = Stage::new(9, Sizes::default());
+    let mut stage = Stage::new(9, StageOptions::default());
     let (follower, leader) = (stage.follower(), stage.leader());
     let other = (0..3).find(|server| ![follower, leader].contains(server));
     for from in [Machine::Server(follower), Machine::Client(0)] {
@@ -158,9 +159,9 @@ fn a_name_may_resolve_to_the_wrong_server() {
 
 #[test]
 fn service_survives_a_bridge_and_a_ring() {
-    let sizes = Sizes {
+    let sizes = StageOptions {
         servers: 5,
-        ..Sizes::default()
+        ..StageOptions::default()
     };
     let mut stage = Stage::new(10, sizes);
     let leader = stage.leader();
@@ -190,7 +191,7 @@ fn service_survives_a_bridge_and_a_ring() {
 }
 
 #[test]
-fn slow_machines_and_narrow_paths_delay_and_lose_nothing() {
+fn slow_machines_and_low_bandwidth_only_cause_delays() {
     let duration = 3 * SECOND;
     let machine = Machine::Server;
     let slow = |stage: &mut Stage| Fault::Delay {
@@ -215,18 +216,18 @@ fn slow_machines_and_narrow_paths_delay_and_lose_nothing() {
 }
 
 #[test]
-fn a_wall_clock_that_stands_still_or_goes_back_stops_nothing() {
+fn service_survives_a_frozen_or_rewound_wall_clock() {
     let freeze = |stage: &mut Stage| Fault::FreezeClock {
         server: stage.leader(),
         duration: 3 * SECOND,
     };
     survives(14, freeze);
-    let mut stage = Stage::new(15, Sizes::default());
+    let mut stage = Stage::new(15, StageOptions::default());
     let server = stage.leader();
     let by_ms = -1_000;
     stage.inject(Fault::JumpClock { server, by_ms });
     stage.work_ms(2_000);
-    // A machine that moves: it stands still past every limit, and its clock shows another time.
+    // A VM migration: a pause beyond every timeout, and a clock jump.
     let duration = 6 * SECOND;
     stage.inject(Fault::Pause { server, duration });
     let by_ms = 60_000;
@@ -237,8 +238,8 @@ fn a_wall_clock_that_stands_still_or_goes_back_stops_nothing() {
 }
 
 #[test]
-fn a_server_that_starts_twice_while_its_clock_stands_still_gives_no_session_id_twice() {
-    let mut stage = Stage::new(20, Sizes::default());
+fn restarts_with_a_frozen_clock_reuse_no_session_id() {
+    let mut stage = Stage::new(20, StageOptions::default());
     let server = stage.follower();
     let duration = 120 * SECOND;
     inject(&mut stage, Fault::FreezeClock { server, duration });
@@ -256,7 +257,7 @@ fn a_server_that_starts_twice_while_its_clock_stands_still_gives_no_session_id_t
         inject(&mut stage, storm);
         stage.pass_ms(2_500);
         assert!(stage.sessions().0 >= 50);
-        // A server gives no id of an open session anyway: all of these end.
+        // The ids of open sessions are never reused anyway, so close them all.
         stage.pass_ms(15_000);
         assert!(stage.sessions().0 < 50);
     }
@@ -265,7 +266,7 @@ fn a_server_that_starts_twice_while_its_clock_stands_still_gives_no_session_id_t
 
 #[test]
 fn all_servers_may_pause_together() {
-    let mut stage = Stage::new(16, Sizes::default());
+    let mut stage = Stage::new(16, StageOptions::default());
     for server in 0..3 {
         let duration = 6 * SECOND;
         stage.inject(Fault::Pause { server, duration });
@@ -275,8 +276,8 @@ fn all_servers_may_pause_together() {
 }
 
 #[test]
-fn servers_start_again_one_by_one_with_other_limits() {
-    let mut stage = Stage::new(17, Sizes::default());
+fn a_rolling_restart_may_change_the_limits() {
+    let mut stage = Stage::new(17, StageOptions::default());
     for (server, snapshot_txns) in [(0, 3), (1, 50), (2, 7)] {
         let limits = Limits {
             init_limit: 5,
@@ -300,7 +301,7 @@ fn servers_start_again_one_by_one_with_other_limits() {
 
 #[test]
 fn sessions_that_fall_silent_together_end_together() {
-    let mut stage = Stage::new(18, Sizes::default());
+    let mut stage = Stage::new(18, StageOptions::default());
     stage.pass_ms(2_000);
     let (before, _) = stage.sessions();
     let server = stage.follower();

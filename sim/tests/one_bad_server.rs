@@ -1,7 +1,7 @@
 //! One faulty follower neither stops commits nor causes elections.
 
 use client_core::{ClientRequest, Create, CreateMode, CreateReply};
-use sim::{Fault, Machine, Partition, Port, Sizes, Stage};
+use sim::{Fault, Machine, Partition, Port, Stage, StageOptions};
 use zk_types::{Acl, Perms};
 
 const SECOND: u64 = 1_000_000;
@@ -18,9 +18,9 @@ pub(crate) fn create(path: String) -> ClientRequest {
     })
 }
 
-/// Does something to one follower again and again, while a client of another server writes.
-fn the_others_go_on(mut disturb: impl FnMut(&mut Stage, usize, usize)) {
-    let mut stage = Stage::new(17, Sizes::default());
+/// Injects a fault into one follower repeatedly, while a client of another server writes.
+fn assert_others_keep_serving(mut disturb: impl FnMut(&mut Stage, usize, usize)) {
+    let mut stage = Stage::new(17, StageOptions::default());
     let leader = stage.leader();
     let (served, mut servers) = (stage.server_of(0), 0..3);
     let bad = servers.find(|server| *server != leader && Some(*server) != served);
@@ -51,8 +51,8 @@ fn partition(stage: &mut Stage, partition: Partition) {
 }
 
 #[test]
-fn a_server_that_starts_and_dies_again_and_again_disturbs_nobody() {
-    the_others_go_on(|stage, _, bad| {
+fn a_server_in_a_crash_loop_disturbs_nobody() {
+    assert_others_keep_serving(|stage, _, bad| {
         stage.kill(bad);
         stage.start(bad);
     });
@@ -60,7 +60,7 @@ fn a_server_that_starts_and_dies_again_and_again_disturbs_nobody() {
 
 #[test]
 fn a_server_with_a_slow_disk_disturbs_nobody() {
-    the_others_go_on(|stage, _, server| {
+    assert_others_keep_serving(|stage, _, server| {
         let (times, duration) = (1_000, SECOND / 2);
         assert!(stage.inject(Fault::SlowDisk {
             server,
@@ -71,8 +71,8 @@ fn a_server_with_a_slow_disk_disturbs_nobody() {
 }
 
 #[test]
-fn a_server_whose_disk_does_nothing_disturbs_nobody() {
-    the_others_go_on(|stage, _, server| {
+fn a_server_with_a_stalled_disk_disturbs_nobody() {
+    assert_others_keep_serving(|stage, _, server| {
         let duration = SECOND / 2;
         assert!(stage.inject(Fault::StallDisk { server, duration }));
     });
@@ -80,7 +80,7 @@ fn a_server_whose_disk_does_nothing_disturbs_nobody() {
 
 #[test]
 fn a_follower_that_cannot_receive_disturbs_nobody() {
-    the_others_go_on(|stage, leader, bad| {
+    assert_others_keep_serving(|stage, leader, bad| {
         let (from, to) = (Machine::Server(leader), Machine::Server(bad));
         partition(stage, Partition::OneWay { from, to });
     });
@@ -88,7 +88,7 @@ fn a_follower_that_cannot_receive_disturbs_nobody() {
 
 #[test]
 fn a_follower_that_cannot_send_disturbs_nobody() {
-    the_others_go_on(|stage, leader, bad| {
+    assert_others_keep_serving(|stage, leader, bad| {
         let (from, to) = (Machine::Server(bad), Machine::Server(leader));
         partition(stage, Partition::OneWay { from, to });
     });
@@ -96,12 +96,12 @@ fn a_follower_that_cannot_send_disturbs_nobody() {
 
 #[test]
 fn a_server_that_is_cut_off_now_and_then_disturbs_nobody() {
-    the_others_go_on(|stage, _, bad| partition(stage, Partition::Isolate(bad)));
+    assert_others_keep_serving(|stage, _, bad| partition(stage, Partition::Isolate(bad)));
 }
 
 #[test]
-fn a_server_that_stands_still_now_and_then_disturbs_nobody() {
-    the_others_go_on(|stage, _, server| {
+fn a_server_that_pauses_repeatedly_disturbs_nobody() {
+    assert_others_keep_serving(|stage, _, server| {
         let duration = SECOND / 2;
         assert!(stage.inject(Fault::Pause { server, duration }));
     });
@@ -112,7 +112,7 @@ fn a_candidate_that_cannot_be_reached_is_passed_over() {
     // With equal logs it is elected before the others, who find that out at different times.
     let best = 2;
     for apart_ms in [300, 500, 700] {
-        let mut stage = Stage::new(17, Sizes::default());
+        let mut stage = Stage::new(17, StageOptions::default());
         stage.settle();
         for server in 0..best {
             stage.kill(server);

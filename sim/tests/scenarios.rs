@@ -1,7 +1,7 @@
-//! Small worlds driven by hand, one fault each.
+//! Short scripted runs with one fault each.
 
 use client_core::{ClientError, ClientRequest, Create, CreateMode, CreateReply, Response};
-use sim::{Locality, Minority, Sizes, Stage};
+use sim::{Locality, ReadOnly, Stage, StageOptions};
 use zk_types::{Acl, ErrorCode, Perms};
 
 fn create(path: &str, mode: CreateMode) -> ClientRequest {
@@ -27,17 +27,17 @@ fn sync() -> ClientRequest {
     }
 }
 
-fn is_there(stage: &mut Stage, client: usize, path: &str) -> bool {
-    insist(stage, client, &sync());
-    let response = insist(stage, client, &exists(path));
+fn is_present(stage: &mut Stage, client: usize, path: &str) -> bool {
+    retry(stage, client, &sync());
+    let response = retry(stage, client, &exists(path));
     let Response::Exists(found) = response else {
         panic!("{response:?} answers an exists");
     };
     found.is_some()
 }
 
-/// Asks until the answer is not lost with a connection.
-fn insist(stage: &mut Stage, client: usize, request: &ClientRequest) -> Response {
+/// Retries a request after each connection loss.
+fn retry(stage: &mut Stage, client: usize, request: &ClientRequest) -> Response {
     for _ in 0..20 {
         if let Ok(response) = stage.ask(client, request.clone()) {
             return response;
@@ -48,7 +48,7 @@ fn insist(stage: &mut Stage, client: usize, request: &ClientRequest) -> Response
 
 #[test]
 fn an_isolated_leader_is_replaced_and_nothing_acknowledged_is_lost() {
-    let mut stage = Stage::new(1, Sizes::default());
+    let mut stage = Stage::new(1, StageOptions::default());
     stage
         .ask(0, create("/before", CreateMode::Persistent))
         .unwrap();
@@ -56,13 +56,13 @@ fn an_isolated_leader_is_replaced_and_nothing_acknowledged_is_lost() {
     stage.isolate(old);
     stage.work_ms(8_000);
     stage.settle();
-    assert!(is_there(&mut stage, 1, "/before"));
+    assert!(is_present(&mut stage, 1, "/before"));
     stage.finish();
 }
 
 #[test]
-fn an_ensemble_that_loses_all_power_at_once_remembers_what_it_acknowledged() {
-    let mut stage = Stage::new(2, Sizes::default());
+fn acknowledged_writes_survive_a_power_loss_of_all_servers() {
+    let mut stage = Stage::new(2, StageOptions::default());
     stage.work_ms(2_000);
     stage
         .ask(0, create("/before", CreateMode::Persistent))
@@ -75,15 +75,15 @@ fn an_ensemble_that_loses_all_power_at_once_remembers_what_it_acknowledged() {
         stage.start(server);
     }
     stage.settle();
-    insist(&mut stage, 1, &sync());
-    assert!(is_there(&mut stage, 1, "/before"));
+    retry(&mut stage, 1, &sync());
+    assert!(is_present(&mut stage, 1, "/before"));
     stage.finish();
 }
 
 #[test]
 fn a_follower_that_dies_while_it_catches_up_catches_up_later() {
     for effects in [5, 20, 60, 150] {
-        let mut stage = Stage::new(3, Sizes::default());
+        let mut stage = Stage::new(3, StageOptions::default());
         let follower = stage.follower();
         stage.cut_power(follower);
         stage.work_ms(3_000);
@@ -98,7 +98,7 @@ fn a_follower_that_dies_while_it_catches_up_catches_up_later() {
 
 #[test]
 fn a_wiped_server_of_a_minority_joins_again() {
-    let mut stage = Stage::new(4, Sizes::default());
+    let mut stage = Stage::new(4, StageOptions::default());
     stage.work_ms(2_000);
     let follower = stage.follower();
     stage.cut_power(follower);
@@ -106,11 +106,11 @@ fn a_wiped_server_of_a_minority_joins_again() {
     stage.work_ms(1_000);
     stage.start(follower);
     stage.settle();
-    // Now that it counts again, another one may go.
+    // It votes again, so the ensemble survives the loss of another server.
     stage.pass_ms(2_000);
     let other = (0..3).find(|server| *server != follower).unwrap();
     stage.kill(other);
-    insist(
+    retry(
         &mut stage,
         0,
         &create("/after", CreateMode::PersistentSequential),
@@ -121,11 +121,11 @@ fn a_wiped_server_of_a_minority_joins_again() {
 }
 
 #[test]
-fn a_server_far_behind_is_brought_up_by_a_snapshot() {
-    let sizes = Sizes {
+fn a_server_far_behind_catches_up_from_a_snapshot() {
+    let sizes = StageOptions {
         snapshot_txns: 20,
         window_bytes_max: 512,
-        ..Sizes::default()
+        ..StageOptions::default()
     };
     let mut stage = Stage::new(5, sizes);
     let follower = stage.follower();
@@ -139,34 +139,34 @@ fn a_server_far_behind_is_brought_up_by_a_snapshot() {
 
 #[test]
 fn the_ephemerals_of_a_silent_client_go_with_its_session() {
-    let mut stage = Stage::new(6, Sizes::default());
+    let mut stage = Stage::new(6, StageOptions::default());
     stage
         .ask(0, create("/mine", CreateMode::Ephemeral))
         .unwrap();
-    assert!(is_there(&mut stage, 1, "/mine"));
+    assert!(is_present(&mut stage, 1, "/mine"));
     stage.freeze(0);
     stage.pass_ms(8_000);
-    assert!(!is_there(&mut stage, 1, "/mine"));
+    assert!(!is_present(&mut stage, 1, "/mine"));
     stage.finish();
 }
 
 #[test]
 fn a_session_moves_to_another_server_with_its_ephemerals() {
-    let mut stage = Stage::new(7, Sizes::default());
+    let mut stage = Stage::new(7, StageOptions::default());
     stage
         .ask(0, create("/mine", CreateMode::Ephemeral))
         .unwrap();
     let first = stage.server_of(0);
     for _ in 0..10 {
         stage.disconnect(0);
-        insist(&mut stage, 0, &exists("/mine"));
+        retry(&mut stage, 0, &exists("/mine"));
         if stage.server_of(0) != first {
             break;
         }
     }
     assert_ne!(stage.server_of(0), first);
-    insist(&mut stage, 0, &create("/also-mine", CreateMode::Ephemeral));
-    assert!(is_there(&mut stage, 1, "/mine"));
+    retry(&mut stage, 0, &create("/also-mine", CreateMode::Ephemeral));
+    assert!(is_present(&mut stage, 1, "/mine"));
     stage.finish();
 }
 
@@ -174,9 +174,9 @@ fn a_session_moves_to_another_server_with_its_ephemerals() {
 fn a_read_after_a_sync_sees_what_another_client_wrote_before() {
     let mut stage = Stage::new(
         8,
-        Sizes {
+        StageOptions {
             clients: 3,
-            ..Sizes::default()
+            ..StageOptions::default()
         },
     );
     for round in 0..20 {
@@ -184,18 +184,18 @@ fn a_read_after_a_sync_sees_what_another_client_wrote_before() {
         stage
             .ask(round % 3, create(&path, CreateMode::Persistent))
             .unwrap();
-        assert!(is_there(&mut stage, (round + 1) % 3, &path));
+        assert!(is_present(&mut stage, (round + 1) % 3, &path));
     }
     stage.finish();
 }
 
 #[test]
-fn a_server_that_stands_alone_remembers_across_a_power_loss() {
+fn a_standalone_server_keeps_its_data_across_a_power_loss() {
     let mut stage = Stage::new(
         9,
-        Sizes {
+        StageOptions {
             servers: 1,
-            ..Sizes::default()
+            ..StageOptions::default()
         },
     );
     stage
@@ -204,15 +204,15 @@ fn a_server_that_stands_alone_remembers_across_a_power_loss() {
     stage.cut_power(0);
     stage.start(0);
     stage.settle();
-    insist(&mut stage, 1, &sync());
-    assert!(is_there(&mut stage, 1, "/before"));
+    retry(&mut stage, 1, &sync());
+    assert!(is_present(&mut stage, 1, "/before"));
     stage.finish();
 }
 
-fn local(locality: Locality) -> Sizes {
-    Sizes {
+fn local(locality: Locality) -> StageOptions {
+    StageOptions {
         locality,
-        ..Sizes::default()
+        ..StageOptions::default()
     }
 }
 
@@ -220,7 +220,7 @@ fn local(locality: Locality) -> Sizes {
 fn move_away(stage: &mut Stage, client: usize, home: Option<usize>) {
     for _ in 0..20 {
         stage.disconnect(client);
-        insist(stage, client, &exists("/"));
+        retry(stage, client, &exists("/"));
         if stage.server_of(client) != home {
             return;
         }
@@ -231,8 +231,8 @@ fn move_away(stage: &mut Stage, client: usize, home: Option<usize>) {
 #[test]
 fn a_local_session_writes_and_is_known_to_nobody_else() {
     let mut stage = Stage::new(10, local(Locality::Local));
-    insist(&mut stage, 0, &create("/a", CreateMode::Persistent));
-    assert!(is_there(&mut stage, 1, "/a"));
+    retry(&mut stage, 0, &create("/a", CreateMode::Persistent));
+    assert!(is_present(&mut stage, 1, "/a"));
     assert_eq!(stage.sessions(), (0, 2));
     let refused = stage.ask(0, create("/mine", CreateMode::Ephemeral));
     let code = ErrorCode::EphemeralOnLocalSession;
@@ -241,28 +241,28 @@ fn a_local_session_writes_and_is_known_to_nobody_else() {
 }
 
 #[test]
-fn a_session_that_wants_an_ephemeral_node_becomes_known_to_all_and_may_move() {
+fn creating_an_ephemeral_makes_a_local_session_global() {
     let mut stage = Stage::new(11, local(Locality::UntilEphemeral));
     for client in [0, 1] {
-        insist(&mut stage, client, &exists("/"));
+        retry(&mut stage, client, &exists("/"));
     }
     assert_eq!(stage.sessions(), (0, 2));
-    insist(&mut stage, 0, &create("/mine", CreateMode::Ephemeral));
+    retry(&mut stage, 0, &create("/mine", CreateMode::Ephemeral));
     assert_eq!(stage.sessions(), (1, 1));
     let home = stage.server_of(0);
     move_away(&mut stage, 0, home);
-    assert!(is_there(&mut stage, 1, "/mine"));
+    assert!(is_present(&mut stage, 1, "/mine"));
     stage.freeze(0);
     stage.pass_ms(8_000);
-    assert!(!is_there(&mut stage, 1, "/mine"));
+    assert!(!is_present(&mut stage, 1, "/mine"));
     stage.finish();
 }
 
 #[test]
-fn a_local_session_ends_with_the_silence_of_its_client() {
+fn a_local_session_expires() {
     let mut stage = Stage::new(12, local(Locality::UntilEphemeral));
     for client in [0, 1] {
-        insist(&mut stage, client, &exists("/"));
+        retry(&mut stage, client, &exists("/"));
     }
     stage.freeze(0);
     stage.pass_ms(8_000);
@@ -271,19 +271,19 @@ fn a_local_session_ends_with_the_silence_of_its_client() {
 }
 
 #[test]
-fn what_is_left_of_an_ensemble_is_read_and_written_again_once_it_is_whole() {
-    let sizes = Sizes {
-        minority: Minority::Readable,
-        ..Sizes::default()
+fn a_minority_is_read_only_until_the_quorum_returns() {
+    let sizes = StageOptions {
+        read_only: ReadOnly::On,
+        ..StageOptions::default()
     };
     let mut stage = Stage::new(13, sizes);
-    insist(&mut stage, 0, &create("/a", CreateMode::Persistent));
+    retry(&mut stage, 0, &create("/a", CreateMode::Persistent));
     let survivor = stage.leader();
     for server in (0..3).filter(|server| *server != survivor) {
         stage.kill(server);
     }
     stage.pass_ms(8_000);
-    let response = insist(&mut stage, 0, &exists("/a"));
+    let response = retry(&mut stage, 0, &exists("/a"));
     assert!(matches!(response, Response::Exists(Some(_))));
     let refused = stage.ask(0, create("/b", CreateMode::Persistent));
     let code = ErrorCode::NotReadOnly;
@@ -293,6 +293,6 @@ fn what_is_left_of_an_ensemble_is_read_and_written_again_once_it_is_whole() {
     }
     stage.settle();
     stage.pass_ms(2_000);
-    insist(&mut stage, 0, &create("/c", CreateMode::Persistent));
+    retry(&mut stage, 0, &create("/c", CreateMode::Persistent));
     stage.finish();
 }

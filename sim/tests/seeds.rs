@@ -1,6 +1,6 @@
 //! Runs a few seeds of every profile, and checks that runs are deterministic.
 
-use sim::{Options, Profile, Report, Snapshot, Tracing};
+use sim::{Checkpoint, Options, Profile, Report, Tracing};
 use sim_oracles::rule::Rule;
 
 fn options(seed: u64, profile: Profile) -> Options {
@@ -94,7 +94,7 @@ fn a_run_resumed_from_a_checkpoint_has_the_same_events() {
         let options = options(seed, Profile::Lite);
         let whole = sim::run(&options);
         for part in [0, 1, 2, 3] {
-            let snapshot = Snapshot::of(&options, whole.events * part / 4);
+            let snapshot = Checkpoint::of(&options, whole.events * part / 4);
             assert_eq!(snapshot.clone().finish(), whole);
             assert_eq!(snapshot.finish(), whole);
         }

@@ -1,12 +1,11 @@
-//! Failing runs are cut down to what makes them fail.
+//! Shrinking of failed runs.
 
 use sim::{NoiseRules, Scenario, Script, Tracing, Verdict};
 use std::fmt::Write as _;
 
-/// A run that says that nothing is broken on purpose, in which a client stands still for so long
-/// that its session ends: judges of a calm world do not let that pass.
-fn not_as_calm_as_it_says() -> Script {
-    let mut text = String::from("ensemble 1 servers 2 clients\nknob by_hand = false\n");
+/// A run that claims to be fault-free, but pauses a client until its session expires.
+fn script_with_undeclared_fault() -> Script {
+    let mut text = String::from("ensemble 1 servers 2 clients\nknob has_scripted_faults = false\n");
     for number in 0..40 {
         let (client, at) = (number % 2 + 1, 2_000 + number * 50);
         writeln!(text, "at {at}ms: c{client} create /n{number} \"x\"").expect("a string takes all");
@@ -25,7 +24,7 @@ fn not_as_calm_as_it_says() -> Script {
 
 #[test]
 fn a_shrunk_run_is_minimal_and_violates_the_same_rule() {
-    let script = not_as_calm_as_it_says();
+    let script = script_with_undeclared_fault();
     let whole = sim::run_script(&script, Tracing::Off);
     assert_ne!(whole.verdict, Verdict::Pass);
     let shrunk = sim::shrink(script, &mut || true, &mut |_| true).expect("it fails");

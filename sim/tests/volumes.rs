@@ -1,18 +1,18 @@
-//! Volumes that are small beside what is written to them.
+//! Volumes that are smaller than the total of the data written.
 
 use client_core::{ClientRequest, Create, CreateMode, CreateReply};
-use sim::{Fault, IoFault, Report, Sizes, Stage, Volume};
+use sim::{Fault, IoFault, Report, Stage, StageOptions, Volume};
 use zk_types::{Acl, Perms};
 
 const NODE: &str = "/large";
 const DATA_BYTES: usize = 40_000;
 
 fn prepare(seed: u64, servers: usize, volume: Volume) -> Stage {
-    let sizes = Sizes {
+    let sizes = StageOptions {
         servers,
         volume,
         segment_bytes: Some(65_536),
-        ..Sizes::default()
+        ..StageOptions::default()
     };
     let mut stage = Stage::new(seed, sizes);
     let create = ClientRequest::Create(Create {
@@ -26,7 +26,6 @@ fn prepare(seed: u64, servers: usize, volume: Volume) -> Stage {
     stage
 }
 
-/// Overwrites one node so many times.
 fn overwrite(stage: &mut Stage, times: usize) {
     for _ in 0..times {
         let set = ClientRequest::SetData {
@@ -44,7 +43,7 @@ fn times(report: &Report, what: &str) -> u64 {
 }
 
 #[test]
-fn a_volume_takes_many_times_its_length_in_writes() {
+fn a_volume_accepts_many_times_its_size_in_writes() {
     let volume = Volume {
         bytes: Some(400_000),
         copies_on_write: false,

@@ -4,7 +4,7 @@ use client_core::{
     AddWatchMode, ClientError, ClientRequest, Create, CreateMode, CreateReply, Response, Watcher,
     WatcherType,
 };
-use sim::{Sizes, Stage};
+use sim::{Stage, StageOptions};
 use zk_types::{Acl, ErrorCode, Perms};
 
 fn create(path: &str, mode: CreateMode) -> ClientRequest {
@@ -42,7 +42,7 @@ fn read_features(stage: &mut Stage) {
 
 #[test]
 fn pagination_requires_reading_the_features_first() {
-    let mut stage = Stage::new(21, Sizes::default());
+    let mut stage = Stage::new(21, StageOptions::default());
     let page = || ClientRequest::GetChildrenPage {
         path: "/".to_owned(),
         names_max: 2,
@@ -56,8 +56,8 @@ fn pagination_requires_reading_the_features_first() {
 }
 
 #[test]
-fn containers_and_ttl_nodes_go_by_themselves_and_others_stay() {
-    let mut stage = Stage::new(11, Sizes::default());
+fn only_containers_and_ttl_znodes_are_reaped() {
+    let mut stage = Stage::new(11, StageOptions::default());
     for (path, mode) in [
         ("/container", CreateMode::Container),
         ("/container/child", CreateMode::Persistent),
@@ -75,8 +75,8 @@ fn containers_and_ttl_nodes_go_by_themselves_and_others_stay() {
 }
 
 #[test]
-fn an_access_list_takes_effect_for_the_next_request() {
-    let mut stage = Stage::new(12, Sizes::default());
+fn an_acl_takes_effect_for_the_next_request() {
+    let mut stage = Stage::new(12, StageOptions::default());
     let path = "/closed".to_owned();
     let asked = create(&path, CreateMode::Persistent);
     stage.ask(0, asked).expect("it is created");
@@ -106,7 +106,7 @@ fn an_access_list_takes_effect_for_the_next_request() {
 
 #[test]
 fn a_watch_is_known_until_it_is_removed() {
-    let mut stage = Stage::new(13, Sizes::default());
+    let mut stage = Stage::new(13, StageOptions::default());
     let path = "/watched".to_owned();
     let kind = WatcherType::PersistentRecursive;
     let add = ClientRequest::AddWatch {
@@ -120,7 +120,7 @@ fn a_watch_is_known_until_it_is_removed() {
     };
     let remove = ClientRequest::RemoveWatches { path, kind };
     stage.ask(0, add).expect("it is set");
-    // Watches are set again on another connection, on whichever server that leads to.
+    // The client restores its watches on the next connection.
     stage.disconnect(0);
     stage.pass_ms(2_000);
     stage.ask(0, check.clone()).expect("it is known");
@@ -132,7 +132,7 @@ fn a_watch_is_known_until_it_is_removed() {
 
 #[test]
 fn pages_list_what_was_there_all_the_time() {
-    let mut stage = Stage::new(14, Sizes::default());
+    let mut stage = Stage::new(14, StageOptions::default());
     let top = create("/top", CreateMode::Persistent);
     stage.ask(0, top).expect("it is created");
     for _ in 0..7 {

@@ -13,7 +13,7 @@ use zk_types::SessionId;
 /// `sessions` has one entry for each client.
 pub(crate) fn step(sessions: &[SessionId], cx: &mut Handle<'_>) -> Result<(), Violation> {
     let Handle { env, ensemble } = cx;
-    let rng = &mut Rng::new(env.noise.seed(), Stream::Watcher, env.queue.now());
+    let rng = &mut Rng::new(env.noise.seed(), Stream::Console, env.queue.now());
     let pause = rng.log_uniform(env.settings.tick / 4, 8 * env.settings.tick);
     env.queue.after(pause, Event::Console);
     for replica in ensemble.hosts.iter().filter_map(Host::replica) {

@@ -33,7 +33,7 @@ impl Ensemble {
     pub(crate) fn new(env: &Environment) -> Self {
         let settings = &env.settings;
         let mut oracles = Oracles::new(settings);
-        (0..settings.marked).for_each(|server| oracles.on_marked_new(server));
+        (0..settings.initialized_servers).for_each(|server| oracles.on_marked_new(server));
         Ensemble {
             hosts: (0..settings.servers)
                 .map(|server| Host::new(&env.noise, server, settings))
@@ -49,9 +49,9 @@ impl Ensemble {
     /// Schedules the first start of every server.
     pub(crate) fn begin(&self, env: &mut Environment) {
         for server in 0..self.hosts.len() {
-            let is_late = server + env.settings.late >= self.hosts.len();
+            let is_late = server + env.settings.late_servers >= self.hosts.len();
             let latest = if is_late {
-                env.settings.safety / 3
+                env.settings.faults_end / 3
             } else {
                 env.settings.tick
             };
@@ -142,7 +142,7 @@ impl Ensemble {
     ) -> Result<(), Violation> {
         let host = &self.hosts[server];
         // A server that crashes in the middle of a step had no chance to close anything.
-        let is_open = |conn| step == Step::Alive && host.keeps(conn);
+        let is_open = |conn| step == Step::Alive && host.is_reading(conn);
         self.oracles.check_unauthenticated(server, is_open)?;
         self.hosts[server].check_step(context!(env, self))?;
         if step == Step::Alive {
@@ -150,7 +150,7 @@ impl Ensemble {
                 .check_client_ports(server, env.queue.now(), &self.hosts)?;
         }
         self.check_addresses(server, env)?;
-        if let Step::Dies(crash) = step {
+        if let Step::Crashes(crash) = step {
             env.count("deaths at an effect");
             self.stop(server, crash, env);
         }
@@ -165,7 +165,7 @@ impl Ensemble {
     }
 
     fn stop(&mut self, server: usize, crash: Crash, env: &mut Environment) {
-        self.hosts[server].die(crash, context!(env, self));
+        self.hosts[server].crash(crash, context!(env, self));
         if let Some(delay) = crash.restart_after {
             self.start_after(server, delay, env);
         }
@@ -195,7 +195,7 @@ impl Ensemble {
             self.oracles
                 .check_recovery(server, &*host, replica.findings())?;
         }
-        if matches!(step, Step::Dies(crash) if crash.kind == CrashKind::Refusal) {
+        if matches!(step, Step::Crashes(crash) if crash.kind == CrashKind::Refusal) {
             env.count("refused to start");
             self.replace_unusable_disk(server, env)?;
         }
@@ -215,7 +215,7 @@ impl Ensemble {
 
     /// Gives a stopped server an empty disk without an `initialize` file.
     pub(crate) fn wipe(&mut self, server: usize) {
-        self.hosts[server].is_marked = false;
+        self.hosts[server].has_initialize_file = false;
         self.replace_disk(server);
     }
 

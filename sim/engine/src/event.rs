@@ -84,9 +84,7 @@ pub(crate) enum HostEvent {
     Timer,
     /// The operation under way in a lane is done.
     Disk(usize),
-    /// The process starts.
     Start,
-    /// The process goes on after a pause.
     Resume,
 }
 
@@ -94,11 +92,10 @@ pub(crate) enum HostEvent {
 pub(crate) enum ClientEvent {
     /// Its deadline may have come.
     Timer,
-    /// The client's next step to prove that servers serve it.
+    /// The client's next step in checking that it is served.
     HealthCheck,
     /// The client opens a new session, since the last session is over.
     NewSession,
-    /// It goes on after a pause.
     Resume,
 }
 

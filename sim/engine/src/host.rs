@@ -12,11 +12,11 @@ mod mounts;
 mod notices;
 mod observation;
 mod outputs;
-mod peer_proofs;
+mod peer_auth;
 mod records;
 mod security;
+mod text;
 mod tuning;
-mod words;
 
 use self::config::config;
 use self::disk_lanes::LaneState;
@@ -25,7 +25,7 @@ use self::files::Files;
 pub(crate) use self::mounts::Unmounted;
 use self::records::Records;
 pub(crate) use self::security::{logins, origin};
-use self::words::words;
+use self::text::crash_text;
 use crate::event::Event;
 use crate::event::HostEvent;
 use crate::net::AddressChanges;
@@ -90,9 +90,9 @@ pub(crate) use context;
 /// Why a server must refuse to start from its disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Refusal {
-    /// It is another server's.
+    /// The disk belongs to another server.
     Foreign,
-    /// The disk no longer says to which server it belongs.
+    /// The disk's identity file is lost.
     Lost,
 }
 
@@ -100,8 +100,7 @@ pub(crate) enum Refusal {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
     Alive,
-    /// The server reached the effect before which it was planned to die.
-    Dies(Crash),
+    Crashes(Crash),
 }
 
 #[derive(Clone)]
@@ -120,19 +119,17 @@ enum Purpose {
     Link(LinkId),
 }
 
-/// One server.
 #[derive(Clone)]
 pub(crate) struct Host {
     index: usize,
     config: Config,
-    /// The members in its configuration file; none for a server that stands alone.
+    /// The members in its config file; empty for a standalone server.
     members: Membership,
     files: Files,
     /// The members that the server reported last. A read-only config file keeps an older list until the operator replaces
     /// it.
     reported: Membership,
-    /// Whether its operator marked its disk as new, and it has not served since.
-    pub(crate) is_marked: bool,
+    pub(crate) has_initialize_file: bool,
     replica: Option<Replica>,
     /// Counts starts.
     pub(crate) process: u64,
@@ -142,15 +139,14 @@ pub(crate) struct Host {
     inbox: VecDeque<Waiting>,
     /// Tokens that the Kerberos library answers after this batch.
     tokens: Vec<PeerKerberosToken>,
-    /// The directory for lack of which the server asked to be stopped.
+    /// The full directory because of which the server asked to be stopped.
     out_of_space: Option<Directory>,
     run_due: bool,
     busy_until: Micros,
     timer_due: Option<Micros>,
     clock: Clock,
     paused: bool,
-    /// The factor by which the server computes too slowly.
-    cpu_slow: u64,
+    cpu_slowdown: u64,
     purposes: SortedMap<ConnNumber, Purpose>,
     conns: SortedMap<ConnId, ConnNumber>,
     /// The network forgets a connection before the server has read its last bytes.
@@ -158,22 +154,21 @@ pub(crate) struct Host {
     links: SortedMap<LinkId, (ConnNumber, Side)>,
     accepted: u64,
     clients: u64,
-    dies_after: Option<(u64, Crash)>,
-    /// The remaining operations on files with this prefix, before the server dies.
-    dies_at_file: Option<(String, u64, Crash)>,
-    /// The planned deaths after the next starts.
-    dies_again: VecDeque<(u64, Crash)>,
-    dies_in_recovery: Option<Crash>,
+    crash_at_output: Option<(u64, Crash)>,
+    /// A file prefix, and the operations on such files that remain before the crash.
+    crash_at_file: Option<(String, u64, Crash)>,
+    /// One planned crash for each of the next starts.
+    crashes_after_start: VecDeque<(u64, Crash)>,
+    crash_in_recovery: Option<Crash>,
     /// How the server stops when a disk operation fails.
-    disk_fate: Option<Crash>,
-    /// The reason why the server refuses its disk, if it does.
+    crash_on_disk_error: Option<Crash>,
     pub(crate) refusal: Option<Refusal>,
-    disk_slow: u64,
+    disk_slowdown: u64,
     /// By lane.
     disk_stalled_until: [Micros; LANES],
-    /// The number of runs since the start.
-    runs: u64,
-    /// The number of effects so far, through all starts.
+    /// The number of batches since the start.
+    batches: u64,
+    /// The number of outputs so far that are crash points, over all starts.
     pub(crate) effects: u64,
     records: Records,
     restores: admin::Restores,
@@ -191,10 +186,10 @@ impl Host {
         Host {
             index,
             config: config(index, settings),
-            members: files.spelled_for(index, &members(settings)),
+            members: files.as_configured_at(index, &members(settings)),
             files,
             reported: Membership::default(),
-            is_marked: index < settings.marked,
+            has_initialize_file: index < settings.initialized_servers,
             replica: None,
             process: 0,
             disk: SimDisk::with(settings.disk.volume),
@@ -213,22 +208,22 @@ impl Host {
                 frozen: None,
             },
             paused: false,
-            cpu_slow: 1,
+            cpu_slowdown: 1,
             purposes: SortedMap::new(),
             conns: SortedMap::new(),
             peer_links: SortedMap::new(),
             links: SortedMap::new(),
             accepted: 0,
             clients: 0,
-            dies_after: None,
-            dies_at_file: None,
-            dies_again: VecDeque::new(),
-            dies_in_recovery: None,
-            disk_fate: None,
+            crash_at_output: None,
+            crash_at_file: None,
+            crashes_after_start: VecDeque::new(),
+            crash_in_recovery: None,
+            crash_on_disk_error: None,
             refusal: None,
-            disk_slow: 1,
+            disk_slowdown: 1,
             disk_stalled_until: [0; LANES],
-            runs: 0,
+            batches: 0,
             effects: 0,
             records: Records::default(),
             restores: admin::Restores::default(),
@@ -245,12 +240,11 @@ impl Host {
         self.config.hash_salt = salt;
     }
 
-    /// The running server.
     pub(crate) fn replica(&self) -> Option<&Replica> {
         self.replica.as_ref()
     }
 
-    /// How many inputs wait, and how many operations its disk has to do.
+    /// The numbers of pending inputs and disk operations.
     pub(crate) fn queues(&self) -> (usize, usize) {
         let operations = self
             .lanes
@@ -270,14 +264,14 @@ impl Host {
         let now = cx.queue.now();
         self.process += 1;
         self.clock.boot = now;
-        self.runs = 0;
-        let key = (self.name(), self.process);
-        let benign = self.process << 8 | self.name();
+        self.batches = 0;
+        let key = (self.noise_key(), self.process);
+        let benign = self.process << 8 | self.noise_key();
         self.config.seed = cx.noise.key(Domain::Server, key, benign);
         let (local, wall) = (self.clock.local(now), self.clock.wall(now));
         let mut server = replica::Settings::from(self.config.clone());
         server.members = self.members.clone();
-        server.is_new = self.is_marked;
+        server.is_new = self.has_initialize_file;
         config::configure(&mut server, self.index, cx.settings);
         self.read_files(&mut server, cx);
         if let Some(Unmounted::Directory(missing)) = self.unmounted {
@@ -310,8 +304,8 @@ impl Host {
             Err(_) if self.disk.failed() == Some(DiskError::Died) => {
                 cx.notes
                     .add(now, name, "dies within its recovery".to_owned());
-                let fate = self.dies_in_recovery.take().unwrap_or(Crash::lost());
-                return Ok(Step::Dies(fate));
+                let crash = self.crash_in_recovery.take().unwrap_or(Crash::lost());
+                return Ok(Step::Crashes(crash));
             }
             Err(error)
                 if self.disk.failed().is_some()
@@ -324,11 +318,11 @@ impl Host {
                     .excused("because the disk fails, is foreign, or is damaged beyond the budget");
                 let words = format!("refuses to start: {error}");
                 cx.notes.add(now, name, words);
-                let fate = self.fate_of_disk(CrashKind::Refusal, cx.settings);
-                return Ok(Step::Dies(fate));
+                let crash = self.disk_crash(CrashKind::Refusal, cx.settings);
+                return Ok(Step::Crashes(crash));
             }
             Err(StartError::Recovery(error @ RecoveryError::Damaged { .. }))
-                if self.is_alone_by_its_file()
+                if self.config_omits_other_voters()
                     && !cx.oracles.names_another_voter(self.index, &self.disk)? =>
             {
                 Rule::Restart.excused("because the damaged server knows no other voter");
@@ -336,10 +330,10 @@ impl Host {
                 cx.notes.add(now, name, words);
                 if let Some(members) = cx.oracles.write_file(self.index) {
                     let members = with_others(members, cx.settings.servers);
-                    self.members = self.files.spelled_for(self.index, &members);
+                    self.members = self.files.as_configured_at(self.index, &members);
                 }
-                let fate = self.fate_of_disk(CrashKind::Refusal, cx.settings);
-                return Ok(Step::Dies(fate));
+                let crash = self.disk_crash(CrashKind::Refusal, cx.settings);
+                return Ok(Step::Crashes(crash));
             }
             Err(error) => {
                 let seen = format!("{name} cannot start: {error}");
@@ -350,20 +344,20 @@ impl Host {
         self.replica = Some(replica);
         cx.net.up(self.index, self.process);
         cx.trace_hash
-            .push(now, 20, self.name(), &self.process.to_be_bytes());
-        cx.notes.tell(
+            .push(now, 20, self.noise_key(), &self.process.to_be_bytes());
+        cx.notes.add_as(
             Kind::Start,
             now,
             name,
             format!("starts, number {}", self.process),
         );
         self.busy_until = now;
-        self.dies_in_recovery = None;
-        if let Some(plan) = self.dies_again.pop_front() {
-            self.dies_after = Some(plan);
+        self.crash_in_recovery = None;
+        if let Some(plan) = self.crashes_after_start.pop_front() {
+            self.crash_at_output = Some(plan);
         }
         cx.notes.record(Recorder::handles_all);
-        let mut step = self.effects(cx)?;
+        let mut step = self.apply_outputs(cx)?;
         if step == Step::Alive {
             step = self.handle(Input::BatchEnd, cx)?;
         }
@@ -374,23 +368,23 @@ impl Host {
         self.members.is_empty()
     }
 
-    /// Whether others vote, and the configuration file names none of them. If the disk has lost their names as well, the
-    /// server cannot know that others have a copy of its data: a person has to say so.
-    fn is_alone_by_its_file(&self) -> bool {
+    /// Whether the config file names none of the other voters. If the disk has lost their names too, only an operator knows
+    /// that the data has other copies.
+    fn config_omits_other_voters(&self) -> bool {
         let me = self.config.me;
         let has_others = |members: &Membership| members.voters().any(|(id, _)| id != me);
         !has_others(&self.members) && has_others(&self.reported)
     }
 
-    /// The server gets an empty disk. If the members ever changed, its configuration file lists the present ones from now
-    /// on, as the program writes them: by the first file it might be alone, and found another ensemble.
+    /// After a reconfiguration the config file gets the current members, as the binary would write them. With the original
+    /// file the server might be the only voter, and bootstrap a second ensemble.
     pub(crate) fn replace_disk(&mut self, present: Option<&Membership>, servers: usize) {
         self.disk.wipe();
         self.files.wipe();
         if let Some(members) = present {
             self.members = self
                 .files
-                .spelled_for(self.index, &with_others(members, servers));
+                .as_configured_at(self.index, &with_others(members, servers));
         }
     }
 
@@ -399,7 +393,7 @@ impl Host {
     }
 
     /// Ends the process, and perhaps the machine.
-    pub(crate) fn die(&mut self, fate: Crash, cx: &mut Context<'_>) {
+    pub(crate) fn crash(&mut self, crash: Crash, cx: &mut Context<'_>) {
         let now = cx.queue.now();
         self.replica = None;
         cx.oracles.service.reset(self.index, now, self.clock.rate);
@@ -416,15 +410,15 @@ impl Host {
         self.conns.clear();
         self.links.clear();
         self.peer_links.clear();
-        self.dies_after = None;
-        self.dies_at_file = None;
+        self.crash_at_output = None;
+        self.crash_at_file = None;
         let running: Vec<DiskOp> = self
             .lanes
             .iter_mut()
             .filter_map(|lane| std::mem::take(lane).running?.partial_op())
             .collect();
-        let rng = &mut Rng::new(fate.key, Stream::Crash, 0);
-        match fate.kind {
+        let rng = &mut Rng::new(crash.key, Stream::Crash, 0);
+        match crash.kind {
             CrashKind::Process | CrashKind::Disk | CrashKind::Refusal => {
                 self.disk.process_died(&running, rng);
                 cx.net.process_down(self.index);
@@ -434,22 +428,24 @@ impl Host {
                 cx.net.power_off(self.index);
             }
         }
-        cx.trace_hash
-            .push(now, 21, self.name(), format!("{:?}", fate.kind).as_bytes());
-        cx.notes.tell(
+        cx.trace_hash.push(
+            now,
+            21,
+            self.noise_key(),
+            format!("{:?}", crash.kind).as_bytes(),
+        );
+        cx.notes.add_as(
             Kind::Crash,
             now,
             server_name(self.index),
-            format!("dies: {}", words(fate.kind)),
+            format!("dies: {}", crash_text(crash.kind)),
         );
     }
 
-    /// Moves the wall clock.
     pub(crate) fn jump_wall(&mut self, by_ms: i64) {
         self.clock.wall_offset_ms += by_ms;
     }
 
-    /// Stops the process from running, without ending it.
     pub(crate) fn pause(&mut self) {
         self.paused = self.replica.is_some();
     }
@@ -459,10 +455,10 @@ impl Host {
     pub(crate) fn resume(&mut self, cx: &mut Context<'_>) {
         if self.paused {
             self.paused = false;
-            let start = self.start_name();
+            let start = self.process_key();
             let place = |waiting: &Waiting| match waiting {
-                Waiting::Socket(told) => {
-                    let conn = u64::try_from(told.conn).expect("a count fits");
+                Waiting::Socket(event) => {
+                    let conn = u64::try_from(event.conn).expect("a count fits");
                     let key = (start, conn);
                     cx.noise.range(Domain::Wakeup, key, 0, 1_000)
                 }
@@ -476,8 +472,6 @@ impl Host {
             self.wake(cx);
         }
     }
-
-    // Time.
 
     fn wake(&mut self, cx: &mut Context<'_>) {
         if !self.run_due && self.is_active() {
@@ -500,17 +494,17 @@ impl Host {
         }
     }
 
-    /// Whether a timer event is the one that was asked for last.
+    /// Whether a timer event has not been superseded.
     pub(crate) fn is_timer_current(&self, now: Micros) -> bool {
         self.timer_due == Some(now)
     }
 
-    fn name(&self) -> u64 {
+    fn noise_key(&self) -> u64 {
         u64::try_from(self.index).expect("few servers")
     }
 
-    /// This start of this server, where something is left to chance.
-    fn start_name(&self) -> u64 {
-        self.name() << 32 | self.process
+    /// The noise key of the running process.
+    fn process_key(&self) -> u64 {
+        self.noise_key() << 32 | self.process
     }
 }

@@ -87,7 +87,7 @@ impl Migration {
         }
     }
 
-    /// News for an old server or for the operator.
+    /// Delivers a socket event to an old server or the operator.
     pub(crate) fn receive(
         &mut self,
         event: SocketEvent,

@@ -54,7 +54,8 @@ impl Nemesis {
                 .at(self.rng.below(settings.tick), Event::DrawFault);
         }
         if settings.deployment.layout != Layout::Plain {
-            env.queue.at(settings.safety / 10, Event::ChangeAddresses);
+            env.queue
+                .at(settings.faults_end / 10, Event::ChangeAddresses);
         }
         if let Some(interval) = settings.adversary {
             env.queue.at(interval, Event::Suggest);
@@ -107,7 +108,7 @@ impl Nemesis {
         }
         let settings = &cx.env.settings;
         self.awaits_service =
-            cx.ensemble.leader().is_none() && cx.env.queue.now() < settings.safety / 2;
+            cx.ensemble.leader().is_none() && cx.env.queue.now() < settings.faults_end / 2;
         // Clients need a moment to connect to the new ensemble.
         let longest = if self.awaits_service {
             settings.tick / 4
@@ -126,7 +127,7 @@ impl Nemesis {
         let mean = settings.fault_interval;
         let delay = if !was_injected {
             mean / 4
-        } else if rng.percent(settings.together) {
+        } else if rng.percent(settings.grouped_faults_percent) {
             rng.log_uniform(1_000, settings.tick)
         } else if rng.percent(10) {
             mean + rng.range(settings.tick, settings.tick * 4)
@@ -161,7 +162,7 @@ impl Nemesis {
 
     /// Makes the next change that the run's address layout calls for.
     pub(crate) fn change_addresses(&mut self, cx: &mut Handle<'_>) {
-        let (rng, length) = (&mut self.address_rng, cx.env.settings.safety);
+        let (rng, length) = (&mut self.address_rng, cx.env.settings.faults_end);
         cx.env
             .queue
             .after(rng.range(length / 40, length / 4), Event::ChangeAddresses);

@@ -40,7 +40,6 @@ impl Net {
         &self.machines
     }
 
-    /// The node of a machine.
     pub(crate) fn node(&self, machine: Machine) -> Option<Node> {
         self.machines.iter().position(|known| *known == machine)
     }
@@ -66,7 +65,6 @@ impl Net {
         })
     }
 
-    /// Where a machine is now.
     pub(crate) fn location(&self, node: Node) -> Location {
         Location {
             server: node,

@@ -1,5 +1,5 @@
-//! The operator of the profile `operator`. It runs the real `ops-core` machines while faults strike, and makes mistakes.
-//! The rules O1 to O11 of `oracles.md` judge the results.
+//! The operator of the profile `operator` runs the real `ops-core` state machines under faults, and makes mistakes. Rules
+//! O1 to O11 check the results.
 
 mod backup;
 mod backup_oracle;
@@ -113,7 +113,7 @@ impl Operator {
         }
         let now = cx.env.queue.now();
         if cx.env.injects_faults() && now >= self.acts_at {
-            let mean = cx.env.settings.safety / 30;
+            let mean = cx.env.settings.faults_end / 30;
             self.acts_at = now + self.rng.range(1, 2 * mean);
             self.draw_action()(self, cx)?;
         }

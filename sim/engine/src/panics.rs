@@ -1,4 +1,4 @@
-//! Panics of what is being judged are findings, told with their place and without noise.
+//! Catches panics of the code under test, so that they are reported as violations instead of printed.
 
 use std::cell::{Cell, RefCell};
 use std::panic::{AssertUnwindSafe, catch_unwind, set_hook, take_hook};
@@ -11,7 +11,7 @@ thread_local! {
 
 static HOOK: Once = Once::new();
 
-/// Runs `body`; a panic in it comes back as its message and place.
+/// Runs `body`, and returns the message and location of any panic.
 pub(crate) fn catch<T>(body: impl FnOnce() -> T) -> Result<T, String> {
     HOOK.call_once(install);
     CATCHING.set(CATCHING.get() + 1);
@@ -50,8 +50,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_caught_panic_tells_its_message_and_place() {
-        let told = catch(|| -> () { panic!("no {}", 7) }).unwrap_err();
-        assert!(told.starts_with("no 7 at "), "{told}");
+    fn a_caught_panic_has_its_message_and_location() {
+        let message = catch(|| -> () { panic!("no {}", 7) }).unwrap_err();
+        assert!(message.starts_with("no 7 at "), "{message}");
     }
 }

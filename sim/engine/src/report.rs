@@ -9,7 +9,6 @@ use sim_trace::story::command;
 use sim_trace::trace::Trace;
 use std::collections::BTreeMap;
 
-/// The results of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Report {
     pub seed: u64,
@@ -22,7 +21,6 @@ pub struct Report {
     /// Hash over every event; equal for equal seeds, whatever the build.
     pub trace_hash: u128,
     pub events: u64,
-    /// Simulated time, in milliseconds.
     pub sim_ms: u64,
     /// Operations that clients completed.
     pub client_ops: u64,

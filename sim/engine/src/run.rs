@@ -20,7 +20,6 @@ use std::path::Path;
 use std::sync::Arc;
 use zk_types::Record;
 
-/// Runs a seed to its verdict.
 pub fn run(options: &Options) -> Report {
     record(options).0
 }
@@ -150,7 +149,7 @@ fn difference(options: &Options, window: Range<u64>) -> Vec<String> {
 
 /// A seed's settings, in one line.
 pub fn drawn(options: &Options) -> String {
-    Settings::draw(options.seed, options.profile).words()
+    Settings::draw(options.seed, options.profile).describe()
 }
 
 /// Runs a seed, and records the processes of its servers in directories below `directory`.
@@ -181,13 +180,13 @@ pub(crate) fn report(
     world: &mut World,
     outcome: &Result<(), Violation>,
 ) -> Report {
-    let drawn = world.env.settings.words();
+    let drawn = world.env.settings.describe();
     let violation = outcome.as_ref().err();
     let signature = outcome.as_ref().err().map(Violation::signature);
     let (verdict, rule, story) = match outcome {
         Ok(()) => (Verdict::Pass, None, Vec::new()),
         Err(violation) => {
-            let story = story::tell(options, &drawn, violation, &world.env.notes);
+            let story = story::lines(options, &drawn, violation, &world.env.notes);
             (violation.verdict, Some(violation.rule.to_string()), story)
         }
     };

@@ -14,7 +14,6 @@ use sim_script::scenario::{Anchored, Expect, Scenario, Verdict, What};
 use std::sync::Arc;
 use zab_core::Role;
 
-/// The results of a scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
     pub report: Report,
@@ -24,7 +23,6 @@ pub struct Outcome {
     pub surprise: Option<String>,
 }
 
-/// Plays a scenario to its end.
 pub fn run_scenario(scenario: &Scenario) -> Outcome {
     let script = &scenario.script;
     let options = Options {

@@ -13,7 +13,7 @@ use sim_script::fault::{Crash, CrashKind, Fault, MemberRole, Partition};
 use sim_script::options::{Options, Profile, Tracing};
 use sim_script::script::Ask;
 use sim_script::settings::security::PeerAuth;
-use sim_script::settings::{Locality, Minority, Settings};
+use sim_script::settings::{Locality, ReadOnly, Settings};
 use sim_trace::story;
 
 /// How long a step may wait for what it asks for, in simulated milliseconds.
@@ -27,31 +27,26 @@ pub struct Stage {
     options: Options,
 }
 
-/// The sizes of a [`Stage`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Sizes {
+pub struct StageOptions {
     /// Servers, 1 to 5.
     pub servers: usize,
     /// The number of observers; the last servers are the observers.
     pub observers: usize,
-    /// Whether followers may feed observers.
-    pub masters: bool,
-    /// Whether members may change.
+    pub observer_masters: bool,
     pub reconfigures: bool,
-    /// How many servers, the first ones, have disks that are marked as new.
-    pub marked: usize,
+    /// The first N servers have an `initialize` file.
+    pub initialized_servers: usize,
     pub clients: usize,
     /// Transactions between snapshots.
     pub snapshot_txns: u32,
     /// Bytes of a segment of the log; as drawn if `None`.
     pub segment_bytes: Option<u64>,
-    /// The kind of the disks' volumes.
     pub volume: Volume,
     /// Bytes of log that a leader keeps in memory for learners.
     pub window_bytes_max: usize,
     pub locality: Locality,
-    /// What servers without a quorum do.
-    pub minority: Minority,
+    pub read_only: ReadOnly,
     /// Whether faults have no budget.
     pub beyond: bool,
     /// `syncLimit`, in ticks of 200 ms; as drawn if `None`.
@@ -64,21 +59,21 @@ pub struct Sizes {
     pub diverges: bool,
 }
 
-impl Default for Sizes {
+impl Default for StageOptions {
     fn default() -> Self {
-        Sizes {
+        StageOptions {
             servers: 3,
             observers: 0,
-            masters: false,
+            observer_masters: false,
             reconfigures: false,
-            marked: 0,
+            initialized_servers: 0,
             clients: 2,
             snapshot_txns: 10_000,
             segment_bytes: None,
             volume: Volume::default(),
             window_bytes_max: 1 << 20,
             locality: Locality::Global,
-            minority: Minority::Silent,
+            read_only: ReadOnly::Off,
             beyond: false,
             sync_limit: None,
             failover_ms: None,
@@ -89,22 +84,22 @@ impl Default for Sizes {
 }
 
 impl Stage {
-    /// An ensemble that has elected a leader, with clients that are connected and ask nothing.
-    pub fn new(seed: u64, sizes: Sizes) -> Self {
+    /// Starts an ensemble, and waits until it has a leader and its idle clients are connected.
+    pub fn new(seed: u64, sizes: StageOptions) -> Self {
         let mut settings = Settings::draw(seed, Profile::Quiet);
         settings.servers = sizes.servers;
         settings.observers = sizes.observers;
-        settings.masters = sizes.masters;
-        settings.peer_proofs = PeerAuth::Nothing;
+        settings.observer_masters = sizes.observer_masters;
+        settings.peer_auth = PeerAuth::Off;
         settings.weights = Vec::new();
         settings.reconfigures = sizes.reconfigures;
-        (settings.late, settings.marked) = (0, sizes.marked);
+        (settings.late_servers, settings.initialized_servers) = (0, sizes.initialized_servers);
         settings.clients = sizes.clients;
         settings.snapshot_txns = sizes.snapshot_txns;
         settings.segment_bytes = sizes.segment_bytes.unwrap_or(settings.segment_bytes);
         settings.disk.volume = sizes.volume;
         settings.locality = sizes.locality;
-        settings.minority = sizes.minority;
+        settings.read_only = sizes.read_only;
         settings.beyond = sizes.beyond;
         settings.snapshot_log_bytes = 0;
         settings.window_bytes_max = sizes.window_bytes_max;
@@ -116,7 +111,7 @@ impl Stage {
         settings.outstanding_max = 1_000;
         settings.requests_max = 0;
         settings.connects_max = 0;
-        settings.demands_proof = false;
+        settings.requires_auth = false;
         settings.has_defaults = false;
         settings.tick = 200_000;
         settings.failover_timeout = sizes.failover_ms.map(|ms| ms * 1_000);
@@ -129,10 +124,10 @@ impl Stage {
         }
         settings.session_timeout = (1_000_000, 4_000_000);
         settings.net.latency_max = settings.net.latency_max.min(4_000);
-        settings.think = 10_000;
+        settings.think_time = 10_000;
         settings.work.close = 0;
-        settings.safety = Micros::MAX / 4;
-        settings.by_hand = true;
+        settings.faults_end = Micros::MAX / 4;
+        settings.has_scripted_faults = true;
         let mut world = World::with(seed, settings, Tracing::Off);
         for client in &mut world.workload.clients {
             client.mode = ClientMode::Rest;
@@ -153,7 +148,6 @@ impl Stage {
         stage
     }
 
-    /// Lets time pass.
     pub fn pass_ms(&mut self, ms: u64) {
         let end = self.world.env.queue.now() + ms * 1_000;
         while self.world.env.queue.now() < end {
@@ -162,12 +156,12 @@ impl Stage {
         }
     }
 
-    /// The time, in microseconds since the world began.
+    /// The time since the run began.
     pub fn now(&self) -> u64 {
         self.world.env.queue.now()
     }
 
-    /// Lets every client ask for whatever the workload draws, for a while.
+    /// Runs the random workload for this long.
     pub fn work_ms(&mut self, ms: u64) {
         self.aim(ClientMode::Work);
         self.pass_ms(ms);
@@ -190,12 +184,11 @@ impl Stage {
         });
     }
 
-    /// A server that does not lead.
     pub fn follower(&mut self) -> usize {
         (self.leader() + 1) % self.world.env.settings.servers
     }
 
-    /// Asks, and waits for the answer.
+    /// Sends a request, and waits for its reply.
     ///
     /// # Errors
     /// The error that the client received.
@@ -220,7 +213,7 @@ impl Stage {
         Some(self.world.env.taps[tap].server)
     }
 
-    /// How many sessions every server knows, and how many one alone.
+    /// The numbers of global and local sessions.
     ///
     /// # Panics
     /// When a server is down.
@@ -326,7 +319,6 @@ impl Stage {
         self.world.ensemble.hosts[server].edit_members(roles);
     }
 
-    /// Starts a server that is down.
     pub fn start(&mut self, server: usize) {
         self.world
             .ensemble
@@ -390,8 +382,8 @@ impl Stage {
         match outcome {
             Ok(value) => value,
             Err(violation) => {
-                let drawn = self.world.env.settings.words();
-                let story = story::tell(&self.options, &drawn, &violation, &self.world.env.notes);
+                let drawn = self.world.env.settings.describe();
+                let story = story::lines(&self.options, &drawn, &violation, &self.world.env.notes);
                 panic!("\n{}", story.join("\n"))
             }
         }

@@ -36,20 +36,19 @@ const SECTIONS: [(u64, &str); 7] = [
 /// How long a crashed server stays down: the server is back before its peers notice, or after the peers have gone on.
 const DOWN: [Micros; 2] = [5_000, 400_000];
 
-/// The fate of writes that were not durable when a server crashed.
+/// What happens to unsynced writes in a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Unsynced {
-    /// The power went, and the writes with it.
+    /// A power loss drops them.
     Lost,
-    /// The power went, and each sector is at any of its versions, perhaps in part.
+    /// A power loss leaves each sector at any of its versions, or torn.
     Torn,
     /// The process died; the page cache still has the writes, but none is durable yet.
     Kept,
 }
 
 impl Unsynced {
-    /// Every outcome.
     pub const ALL: [Unsynced; 3] = [Unsynced::Lost, Unsynced::Torn, Unsynced::Kept];
 
     fn kind(self) -> CrashKind {
@@ -82,7 +81,7 @@ impl FromStr for Unsynced {
     }
 }
 
-/// Where in a step of a server it crashes.
+/// The crash point within a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Place {
@@ -105,7 +104,6 @@ pub struct Boundary {
     pub at: Micros,
     /// The crashing server, from 0.
     pub server: usize,
-    /// Where in its step.
     pub place: Place,
     /// Counts steps of the base run.
     #[serde(skip)]
@@ -170,13 +168,10 @@ pub struct SweepCounts {
     pub runs: u64,
 }
 
-/// The crash sweep.
 #[derive(Clone, Debug)]
 pub struct Sweep {
     script: Arc<Script>,
-    /// Whether everything is recorded.
     pub trace: Tracing,
-    /// Which outcomes are run.
     pub outcomes: Vec<Unsynced>,
 }
 
@@ -198,7 +193,7 @@ impl Sweep {
     /// Every place to crash in the base run.
     ///
     /// # Errors
-    /// When the base run itself breaks a rule, or lacks what it is there for.
+    /// If the base run violates a rule, or misses a situation that it must cover.
     pub fn boundaries(&self) -> Result<Vec<Boundary>, String> {
         let mut found = Vec::new();
         let mut rolls = false;
@@ -226,8 +221,7 @@ impl Sweep {
         }
     }
 
-    /// Crashes at every boundary that `chosen` names, each outcome for itself, the server back soon
-    /// and late. `each` is shown every crash, and says whether to go on.
+    /// Runs each outcome and downtime at every `chosen` boundary, until `each` returns false.
     ///
     /// # Errors
     /// As [`Sweep::boundaries`].
@@ -313,7 +307,7 @@ impl Boundary {
     fn crash(&self, unsynced: Unsynced, down: Micros) -> Crash {
         Crash {
             kind: unsynced.kind(),
-            // Another part of a torn write is left each time.
+            // Each crash tears a write differently.
             key: self.number << 1 | u64::from(down == DOWN[0]),
             restart_after: Some(down),
         }

@@ -49,7 +49,7 @@ pub(crate) struct World {
     ops: Log<Op>,
     /// Whether the clients have sent the burst of requests that precedes the next fault.
     pub(crate) has_burst: bool,
-    /// How long after healing the first leader served, and when all was well.
+    /// The times from healing to the first serving leader, and to full recovery.
     pub(crate) recovery: Option<Micros>,
     pub(crate) stages: Recovery,
     ending: ending::Ending,
@@ -153,7 +153,6 @@ impl World {
         )
     }
 
-    /// Starts everything.
     pub(crate) fn begin(&mut self) -> Result<(), Violation> {
         self.ensemble.begin(&mut self.env);
         if let Some(migration) = &mut self.migration {
@@ -163,10 +162,10 @@ impl World {
             self.workload.clients[index].start(&mut self.env.taps, context!(self))?;
         }
         self.direct();
-        if self.env.settings.is_watched {
+        if self.env.settings.has_console {
             self.env.queue.at(self.env.settings.tick, Event::Console);
         }
-        self.env.queue.at(self.env.settings.safety, Event::Look);
+        self.env.queue.at(self.env.settings.faults_end, Event::Look);
         self.flush()
     }
 
@@ -258,18 +257,18 @@ impl World {
                 self.env.queue.at(time, Event::Net(event, name));
             }
 
-            let Some(told) = self.env.net.socket_events.pop_front() else {
+            let Some(event) = self.env.net.socket_events.pop_front() else {
                 return Ok(());
             };
-            self.told(told)?;
+            self.deliver_socket_event(event)?;
         }
     }
 
-    fn told(&mut self, told: SocketEvent) -> Result<(), Violation> {
+    fn deliver_socket_event(&mut self, event: SocketEvent) -> Result<(), Violation> {
         let now = self.env.queue.now();
-        let node = u64::try_from(told.node).expect("few machines");
-        let conn = told.conn.to_be_bytes();
-        let (kind, bytes): (u8, &[u8]) = match &told.io {
+        let node = u64::try_from(event.node).expect("few machines");
+        let conn = event.conn.to_be_bytes();
+        let (kind, bytes): (u8, &[u8]) = match &event.io {
             SocketIo::Bytes(bytes) => (10, bytes),
             SocketIo::Accepted(_) => (11, &conn),
             SocketIo::Connected => (12, &conn),
@@ -277,24 +276,24 @@ impl World {
             SocketIo::Closed => (14, &conn),
         };
         self.env.trace_hash.push(now, kind, node, bytes);
-        if let SocketIo::Bytes(bytes) = &told.io {
+        if let SocketIo::Bytes(bytes) = &event.io {
             self.env
                 .notes
-                .record(|r| r.arrived(told.conn, told.side.other(), bytes.len()));
+                .record(|r| r.arrived(event.conn, event.side.other(), bytes.len()));
         }
         if let Some(migration) = self
             .migration
             .as_mut()
-            .filter(|migration| migration.has(told.node))
+            .filter(|migration| migration.has(event.node))
         {
-            migration.receive(told, lend!(self))?;
+            migration.receive(event, lend!(self))?;
             self.run_effects()?;
-        } else if let Some(host) = self.ensemble.hosts.get_mut(told.node) {
-            host.on_socket_event(told, context!(self));
-        } else if told.side == Side::Dialler && self.env.net.operator_conns.contains(&told.conn) {
-            self.operator.receive(told);
+        } else if let Some(host) = self.ensemble.hosts.get_mut(event.node) {
+            host.on_socket_event(event, context!(self));
+        } else if event.side == Side::Dialler && self.env.net.operator_conns.contains(&event.conn) {
+            self.operator.receive(event);
         } else {
-            self.workload.receive(told, lend!(self))?;
+            self.workload.receive(event, lend!(self))?;
         }
         Ok(())
     }

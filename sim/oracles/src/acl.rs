@@ -53,7 +53,7 @@ pub struct Caller {
 }
 
 impl Caller {
-    pub fn has_scheme(&self, scheme: &str) -> bool {
+    pub(crate) fn has_scheme(&self, scheme: &str) -> bool {
         self.ids.iter().any(|own| own.scheme == scheme)
     }
 
@@ -126,7 +126,7 @@ impl Acl {
     }
 
     /// The entries in a reply to `getACL`: only callers with ADMIN see password hashes.
-    pub fn shown_to(&self, caller: &Caller) -> Vec<(i32, Id)> {
+    pub(crate) fn shown_to(&self, caller: &Caller) -> Vec<(i32, Id)> {
         let mut entries = self.0.to_vec();
         if !self.allows(perms::ADMIN, caller) {
             for (_, to) in entries.iter_mut().filter(|(_, to)| to.scheme == "digest") {

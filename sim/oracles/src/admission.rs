@@ -10,7 +10,7 @@ use crate::wire::{Exchange, Request, Tap};
 
 /// Checks every reply against the model of authentication. `may_throttle` says whether servers are configured to fail
 /// requests that waited too long.
-pub fn check_admission(taps: &[Tap], may_throttle: bool) -> Result<(), Violation> {
+pub(crate) fn check_admission(taps: &[Tap], may_throttle: bool) -> Result<(), Violation> {
     let mut nonces = SortedSet::new();
     for tap in taps {
         let mut is_rejected = false;

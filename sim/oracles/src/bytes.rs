@@ -79,7 +79,7 @@ impl<'a> Bytes<'a> {
         self.list(Bytes::word)
     }
 
-    pub fn texts(&mut self) -> Result<Vec<SmolStr>, Malformed> {
+    pub(crate) fn texts(&mut self) -> Result<Vec<SmolStr>, Malformed> {
         self.list(Bytes::text)
     }
 

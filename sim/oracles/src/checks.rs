@@ -92,8 +92,7 @@ impl Oracles {
             scrubs: vec![Scrub::default(); servers],
             leaders: SortedMap::new(),
             roles: vec![None; servers],
-            unauthenticated: (settings.peer_proofs != PeerAuth::Nothing)
-                .then(Unauthenticated::default),
+            unauthenticated: (settings.peer_auth != PeerAuth::Off).then(Unauthenticated::default),
             starts: vec![Vec::new(); servers],
             service: Service::new(settings),
             evicted: SortedSet::new(),

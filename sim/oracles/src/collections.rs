@@ -63,7 +63,7 @@ impl<K, V> SortedMap<K, V> {
         self.0.iter().map(|(_, value)| value)
     }
 
-    pub fn values_mut(&mut self) -> impl DoubleEndedIterator<Item = &mut V> {
+    pub(crate) fn values_mut(&mut self) -> impl DoubleEndedIterator<Item = &mut V> {
         self.0.iter_mut().map(|(_, value)| value)
     }
 
@@ -178,7 +178,7 @@ fn within<'i, T, Q: ?Sized>(
 }
 
 impl<'m, K, V> Entry<'m, K, V> {
-    pub fn or_insert_with(self, value: impl FnOnce() -> V) -> &'m mut V {
+    pub(crate) fn or_insert_with(self, value: impl FnOnce() -> V) -> &'m mut V {
         let (Ok(at) | Err(at)) = self.place;
         if self.place.is_err() {
             self.entries.insert(at, (self.key, value()));

@@ -62,12 +62,12 @@ impl Ledger {
     }
 
     /// A leader has applied its log through one record, and proposed through another.
-    pub fn leads_with(&mut self, applied: u64, proposed: u64) {
+    pub(crate) fn leads_with(&mut self, applied: u64, proposed: u64) {
         self.in_flight.entry(applied).or_insert(proposed);
     }
 
     /// The last record that the leader may have prepared before it applied this one.
-    pub fn last_prepared_before(&self, zxid: u64) -> u64 {
+    pub(crate) fn last_prepared_before(&self, zxid: u64) -> u64 {
         let end_of_epoch = zxid | u64::from(u32::MAX);
         let mut later = self.in_flight.range(zxid..=end_of_epoch);
         later.next().map_or(end_of_epoch, |(_, proposed)| *proposed)
@@ -88,7 +88,7 @@ impl Ledger {
     }
 
     /// Starts an empty ledger with the old history of a migration. The new history continues from `chain`.
-    pub fn import(
+    pub(crate) fn import(
         &mut self,
         old: impl Iterator<Item = (Record, Micros, Option<State>)>,
         chain: Chain,
@@ -127,7 +127,7 @@ impl Ledger {
     }
 
     /// A server has loaded the state at `zxid` instead of applying records.
-    pub fn jumped(&mut self, server: usize, zxid: Zxid) -> Result<(), Violation> {
+    pub(crate) fn jumped(&mut self, server: usize, zxid: Zxid) -> Result<(), Violation> {
         let position = match self.find(zxid) {
             Some(index) => index + 1,
             None if zxid == Zxid::ZERO => 0,

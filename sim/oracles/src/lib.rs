@@ -3,7 +3,7 @@
 #![allow(missing_docs, reason = "only the simulator uses this crate")]
 
 pub mod acl;
-pub mod admission;
+mod admission;
 pub mod bytes;
 pub mod checks;
 pub mod clients;
@@ -21,14 +21,14 @@ mod links;
 pub mod liveness;
 pub mod log_matching;
 pub mod login;
-pub mod memory;
+mod memory;
 pub mod model;
 pub mod observation;
 pub mod peer_auth;
 pub mod peer_frames;
-pub mod query;
+mod query;
 pub mod quorum_model;
-pub mod reads;
+mod reads;
 pub mod reconfig;
 pub mod replication;
 pub mod rule;
@@ -36,7 +36,7 @@ pub mod service;
 pub mod sessions;
 #[cfg(test)]
 mod synthetic;
-pub mod timeline;
+mod timeline;
 pub mod txn;
 pub mod violation;
 pub mod watches;

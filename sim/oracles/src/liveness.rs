@@ -80,7 +80,7 @@ pub struct Distribution(Vec<u64>);
 impl Distribution {
     /// Pairs of a percentile and its time. A percentile is left out if there are too few runs to distinguish it from
     /// the maximum.
-    pub fn percentiles(&self) -> Vec<(usize, u64)> {
+    pub(crate) fn percentiles(&self) -> Vec<(usize, u64)> {
         let is_distinct = |percent: &usize| self.0.len() * (100 - percent) >= 100;
         let distinct = [50, 90, 99].into_iter().filter(is_distinct);
         distinct

@@ -8,13 +8,18 @@ use xxhash_rust::xxh3::Xxh3Default;
 
 /// By zxid, the hash of the history up to the zxid, and the first server with that history.
 #[derive(Clone, Debug, Default)]
-pub struct Chains {
+pub(crate) struct Chains {
     known: SortedMap<u64, (u64, usize)>,
 }
 
 impl Chains {
     /// Servers that have the same zxid must have the same records up to it.
-    pub fn check_history(&mut self, server: usize, zxid: u64, chain: u64) -> Result<(), Violation> {
+    pub(crate) fn check_history(
+        &mut self,
+        server: usize,
+        zxid: u64,
+        chain: u64,
+    ) -> Result<(), Violation> {
         let (known, other) = *self.known.entry(zxid).or_insert((chain, server));
         if other != server {
             Rule::LogMatching.checked();
@@ -36,7 +41,7 @@ impl Chains {
     }
 
     /// The hash of the history up to a zxid that was seen somewhere.
-    pub fn get(&self, zxid: u64) -> Option<u64> {
+    pub(crate) fn get(&self, zxid: u64) -> Option<u64> {
         if zxid == 0 {
             return Some(0);
         }
@@ -64,7 +69,7 @@ pub fn follows(last: u64, next: u64) -> bool {
 }
 
 /// Whether a zxid is the first of its epoch.
-pub fn is_marker(zxid: u64) -> bool {
+pub(crate) fn is_marker(zxid: u64) -> bool {
     zxid & 0xffff_ffff == 0
 }
 

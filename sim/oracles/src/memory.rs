@@ -41,7 +41,7 @@ impl DataLimits {
     }
 
     /// A transaction has changed what the tree counts as from `before` to `after`, and the model has applied it.
-    pub fn check_growth(
+    pub(crate) fn check_growth(
         self,
         model: &Model,
         zxid: u64,
@@ -65,7 +65,7 @@ impl DataLimits {
     }
 
     /// Whether the limit may refuse a write in the state after `state`.
-    pub fn may_refuse(
+    pub(crate) fn may_refuse(
         self,
         model: &Model,
         state: u64,
@@ -93,12 +93,12 @@ impl DataLimits {
 }
 
 /// What the tree counts as after everything through `state`, without data that servers write by themselves.
-pub fn bytes_at(model: &Model, state: u64) -> usize {
+pub(crate) fn bytes_at(model: &Model, state: u64) -> usize {
     tree_bytes(model.within(String::new(), state))
 }
 
 /// Whether servers write the data of this node by themselves.
-pub fn is_self_written(path: &str) -> bool {
+pub(crate) fn is_self_written(path: &str) -> bool {
     path == CONFIG || path.starts_with(QUOTAS) && path.ends_with("/zookeeper_stats")
 }
 
@@ -123,7 +123,7 @@ fn tree_bytes<'n>(nodes: impl Iterator<Item = (&'n str, &'n Node)>) -> usize {
 }
 
 /// Checks the memory share of watches. Only watches on very long paths fill it, and those never fire.
-pub fn check_watch_share(taps: &[Tap], share: Option<usize>) -> Result<(), Violation> {
+pub(crate) fn check_watch_share(taps: &[Tap], share: Option<usize>) -> Result<(), Violation> {
     let share = share.unwrap_or(usize::MAX);
     let watch_bytes = |request: &Request| {
         if let Request::Exists { path, watch: true } = request

@@ -8,7 +8,7 @@ use sim_core::internal::ConnNumber;
 use sim_script::names::server_name;
 
 /// The first bytes of every packet. As the length of a frame it would be too long.
-pub const MAGIC: [u8; 8] = 0x5F24_3501_3501_EDCC_u64.to_be_bytes();
+pub(crate) const MAGIC: [u8; 8] = 0x5F24_3501_3501_EDCC_u64.to_be_bytes();
 
 pub const IN_PROGRESS: i32 = 0;
 pub const SUCCESS: i32 = 1;
@@ -41,14 +41,14 @@ pub fn check_intrusion(server: usize, sent: &[u8]) -> Result<Option<&[u8]>, Viol
 
 /// Accepted connections that begin without authentication. A server must close them at once.
 #[derive(Clone, Debug, Default)]
-pub struct Unauthenticated {
+pub(crate) struct Unauthenticated {
     begun: SortedSet<ConnNumber>,
     due: Vec<ConnNumber>,
 }
 
 impl Unauthenticated {
     /// A server reads bytes from a peer that connected to it.
-    pub fn read(&mut self, conn: ConnNumber, bytes: &[u8]) {
+    pub(crate) fn read(&mut self, conn: ConnNumber, bytes: &[u8]) {
         if !bytes.is_empty() && self.begun.insert(conn) && bytes[0] != MAGIC[0] {
             Rule::PeerAuthentication.checked();
             self.due.push(conn);
@@ -56,7 +56,7 @@ impl Unauthenticated {
     }
 
     /// The server's step is over.
-    pub fn check_closed(
+    pub(crate) fn check_closed(
         &mut self,
         server: usize,
         is_open: impl Fn(ConnNumber) -> bool,

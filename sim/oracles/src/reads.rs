@@ -13,7 +13,7 @@ use crate::wire::{Request, stat};
 
 /// Who reads, and in which state.
 #[derive(Clone, Copy)]
-pub struct Reader<'t> {
+pub(crate) struct Reader<'t> {
     pub timeline: &'t Timeline,
     pub session: i64,
     pub caller: &'t Caller,
@@ -21,7 +21,7 @@ pub struct Reader<'t> {
 }
 
 /// The data of a path that announces extensions, and is no node.
-pub fn announcement(request: &Request) -> Option<&'static [u8]> {
+pub(crate) fn announcement(request: &Request) -> Option<&'static [u8]> {
     let Request::GetData { path, .. } = request else {
         return None;
     };
@@ -34,7 +34,12 @@ pub fn announcement(request: &Request) -> Option<&'static [u8]> {
 
 impl<'t> Reader<'t> {
     /// Whether a reply has the right error, or the right contents.
-    pub fn is_right(&self, request: &Request, error: i32, body: &[u8]) -> Result<bool, Malformed> {
+    pub(crate) fn is_right(
+        &self,
+        request: &Request,
+        error: i32,
+        body: &[u8],
+    ) -> Result<bool, Malformed> {
         let bytes = &mut Bytes(body);
         if let Some(data) = announcement(request) {
             return Ok(error == 0 && bytes.buffer()? == Some(data));
@@ -50,7 +55,7 @@ impl<'t> Reader<'t> {
 
     /// The error that a read must get.
     #[expect(clippy::wildcard_enum_match_arm, reason = "other reads cannot fail")]
-    pub fn outcome(&self, request: &Request) -> Result<(), i32> {
+    pub(crate) fn outcome(&self, request: &Request) -> Result<(), i32> {
         match request {
             Request::Exists { path, .. }
             | Request::GetData { path, .. }

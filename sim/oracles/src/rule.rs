@@ -92,7 +92,7 @@ impl Rule {
         self.row().title
     }
 
-    pub fn sentence(self) -> &'static str {
+    pub(crate) fn sentence(self) -> &'static str {
         self.row().sentence
     }
 

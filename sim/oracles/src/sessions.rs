@@ -35,7 +35,7 @@ pub struct Term {
 }
 
 /// A session that moved cannot write through its old server.
-pub fn check_moves(timeline: &Timeline, moves: &[Move]) -> Result<(), Violation> {
+pub(crate) fn check_moves(timeline: &Timeline, moves: &[Move]) -> Result<(), Violation> {
     for moved in moves {
         let id = |server: usize| u64::try_from(server + 1).expect("few servers");
         let mut arrived = false;
@@ -160,13 +160,13 @@ fn shortest_resumed(
 }
 
 /// The servers of local sessions.
-pub struct LocalServers<'h> {
+pub(crate) struct LocalServers<'h> {
     /// The times of the servers' starts: a start ends the server's local sessions.
-    pub starts: &'h [Vec<Micros>],
+    pub(crate) starts: &'h [Vec<Micros>],
     /// Which servers received a snapshot, and when.
-    pub snapshots: &'h [(usize, Micros)],
+    pub(crate) snapshots: &'h [(usize, Micros)],
     /// How many microseconds the clock of each server shows in a second.
-    pub clock_rates: Vec<u64>,
+    pub(crate) clock_rates: Vec<u64>,
 }
 
 impl LocalServers<'_> {
@@ -179,7 +179,7 @@ impl LocalServers<'_> {
 /// A local session is resumed only at its own server. The server must resume the session unless the client closed it,
 /// it expired, or the server restarted. A server that asked the leader to make a session global and then took a
 /// snapshot cannot know whether the session became global and ended before the snapshot, and must refuse it.
-pub fn check_local_sessions(
+pub(crate) fn check_local_sessions(
     timeline: &Timeline,
     taps: &[Tap],
     homes: &LocalServers<'_>,

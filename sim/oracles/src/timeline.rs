@@ -52,7 +52,7 @@ pub(crate) const QUOTA_CHANGING: &str =
     "because a quota had just changed; all but the quota was checked";
 
 /// Builds a timeline, and compares each transaction with its request.
-pub struct Replay<'l> {
+pub(crate) struct Replay<'l> {
     pub timeline: Timeline,
     ledger: &'l Ledger,
     rest: slice::Iter<'l, Committed>,
@@ -60,7 +60,7 @@ pub struct Replay<'l> {
 }
 
 impl<'l> Replay<'l> {
-    pub fn new(ledger: &'l Ledger, writes: &'l Writes<'l>, locality: Locality) -> Self {
+    pub(crate) fn new(ledger: &'l Ledger, writes: &'l Writes<'l>, locality: Locality) -> Self {
         Replay {
             timeline: Timeline {
                 moments: Vec::with_capacity(ledger.entries().len()),
@@ -78,7 +78,7 @@ impl<'l> Replay<'l> {
     }
 
     /// Replays the records through `zxid`.
-    pub fn reach(&mut self, zxid: u64) -> Result<(), Violation> {
+    pub(crate) fn reach(&mut self, zxid: u64) -> Result<(), Violation> {
         let is_next = |next: &Committed| next.record.zxid.0 <= zxid;
         while let Some(next) = self.rest.as_slice().first().filter(|next| is_next(next)) {
             self.rest.next();
@@ -88,7 +88,7 @@ impl<'l> Replay<'l> {
     }
 
     /// Replays the remaining records.
-    pub fn end(mut self) -> Result<Timeline, Violation> {
+    pub(crate) fn end(mut self) -> Result<Timeline, Violation> {
         for next in self.rest {
             self.timeline.add(&next.record, self.ledger, self.writes)?;
         }
@@ -158,7 +158,7 @@ impl Timeline {
     }
 
     /// Whether `zxid` is the successful transaction of this request.
-    pub fn is_transaction_of(&self, zxid: u64, session: Option<i64>, xid: i32) -> bool {
+    pub(crate) fn is_transaction_of(&self, zxid: u64, session: Option<i64>, xid: i32) -> bool {
         let entry = self
             .find(zxid)
             .and_then(|index| self.moments[index].entry.as_ref());
@@ -170,12 +170,12 @@ impl Timeline {
     }
 
     /// The node at `path` after everything through `zxid`.
-    pub fn node_at(&self, path: &str, zxid: u64) -> Option<&Node> {
+    pub(crate) fn node_at(&self, path: &str, zxid: u64) -> Option<&Node> {
         self.last.node_at(path, zxid)
     }
 
     /// Whether some clients may not read a node at this transaction, and so miss its events.
-    pub fn is_hidden(&self, path: &str, zxid: u64) -> bool {
+    pub(crate) fn is_hidden(&self, path: &str, zxid: u64) -> bool {
         let hides = |acl: &Acl| !acl.allows(perms::READ, &Caller::default());
         let is_hidden = |effect: &Effect| {
             let is_child = split(&effect.path).is_some_and(|(parent, _)| parent == path);
@@ -190,7 +190,7 @@ impl Timeline {
     }
 
     /// Whether a leader may still go by an older quota at this zxid.
-    pub fn are_quotas_changing(&self, zxid: u64) -> bool {
+    pub(crate) fn are_quotas_changing(&self, zxid: u64) -> bool {
         self.quota_changes.iter().any(|span| span.contains(&zxid))
     }
 

@@ -70,7 +70,7 @@ pub fn check(
 }
 
 /// A server has exactly the watches that wait on its open connections: the watches of a closed connection are gone.
-pub fn check_no_leak(
+pub(crate) fn check_no_leak(
     server: usize,
     counts: (usize, usize),
     waiting: &[usize],

@@ -328,7 +328,7 @@ pub struct WireStat {
 
 impl WireStat {
     /// All fields as numbers, in the order of the wire.
-    pub fn fields(&self) -> [i64; 11] {
+    pub(crate) fn fields(&self) -> [i64; 11] {
         [
             self.czxid.cast_signed(),
             self.mzxid.cast_signed(),

@@ -6,7 +6,6 @@ use std::net::{IpAddr, Ipv4Addr};
 use zk_types::PeerRole;
 use zk_types::{Membership, ServerId};
 
-/// The address of a machine.
 pub fn address(node: usize) -> IpAddr {
     let low = u8::try_from(node + 1).expect("few machines");
     IpAddr::V4(Ipv4Addr::new(10, 0, 0, low))
@@ -21,14 +20,14 @@ fn line(server: usize, role: PeerRole) -> String {
     format!("{}:2888:3888:{role};0.0.0.0:2181", address(server))
 }
 
-/// The members of the configuration files.
+/// The members in the first config files.
 pub fn listed(settings: &Settings) -> Membership {
-    let seat = |server: usize| match settings.weights.get(server) {
+    let role = |server: usize| match settings.weights.get(server) {
         _ if server >= settings.voters() => MemberRole::Observer,
         Some(weight) => MemberRole::Voter(*weight),
         None => MemberRole::Voter(1),
     };
-    let roles: Vec<MemberRole> = (0..settings.servers).map(seat).collect();
+    let roles: Vec<MemberRole> = (0..settings.servers).map(role).collect();
     Membership::parse(&grouped_lines(&roles, settings.groups)).expect("the lines are well formed")
 }
 
@@ -60,17 +59,17 @@ pub fn with_others(members: &Membership, servers: usize) -> Membership {
     Membership::parse(&format!("{others}{members}")).expect("the lines are well formed")
 }
 
-/// The lines of a list of members; servers with other weights than 1 are one group.
-pub fn lines_of(roles: &[MemberRole]) -> String {
+/// A member list as text. If any weight is not 1, the voters form one group.
+pub(crate) fn lines_of(roles: &[MemberRole]) -> String {
     grouped_lines(roles, 1)
 }
 
-/// The same, with the voters dealt out to `groups` groups.
+/// Assigns the voters to `groups` groups in turn.
 fn grouped_lines(roles: &[MemberRole], groups: usize) -> String {
     let mut text = String::new();
     let mut voters = Vec::new();
-    for (server, seat) in roles.iter().enumerate() {
-        let role = match seat {
+    for (server, member) in roles.iter().enumerate() {
+        let role = match member {
             MemberRole::Absent => continue,
             MemberRole::Observer => PeerRole::Observer,
             MemberRole::Voter(weight) => {

@@ -22,7 +22,6 @@ pub enum Machine {
 }
 
 impl Machine {
-    /// The index of the server, for a server.
     pub fn server(self) -> Option<usize> {
         match self {
             Machine::Server(server) => Some(server),

@@ -1,17 +1,14 @@
-//! What to run.
+//! The seed and profile that select a run.
 
 use core::fmt;
 use core::str::FromStr;
 use serde::{Deserialize, Serialize};
 
-/// One run of the simulator, completely.
+/// Determines a run completely.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// Decides everything.
     pub seed: u64,
-    /// Which kind of world the seed is drawn from.
     pub profile: Profile,
-    /// Whether every event is recorded.
     pub trace: Tracing,
 }
 
@@ -26,7 +23,7 @@ impl Options {
     }
 }
 
-/// Which kind of world a seed is drawn from.
+/// A family of runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Profile {
@@ -36,12 +33,11 @@ pub enum Profile {
     Quiet,
     /// Shorter, with few clients: many seeds in little time.
     Lite,
-    /// As `Swarm`, with constant nonsense on all ports.
+    /// As `Swarm`, with constant malformed traffic on all ports.
     Hostile,
     /// As `Swarm`, and no budget: any number of disks may be damaged, wiped, or lie.
     Beyond,
-    /// As `Lite`, with clients that share locks, queues and groups. There are no scripts of these worlds: what clients
-    /// ask for depends on the answers.
+    /// As `Lite`, with clients that share locks, queues and groups. Requests depend on replies, so there is no script.
     Recipes,
     /// A live migration from a model of an Apache ensemble, with an operator who makes mistakes.
     Migration,
@@ -53,7 +49,6 @@ pub enum Profile {
 }
 
 impl Profile {
-    /// Every profile.
     pub const ALL: [Profile; 9] = [
         Profile::Focus,
         Profile::Swarm,
@@ -88,7 +83,6 @@ impl fmt::Display for Profile {
     }
 }
 
-/// A name that is no profile.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "there is no profile {0:?}; there are focus, swarm, quiet, lite, hostile, beyond, recipes, migration and operator"
@@ -106,11 +100,11 @@ impl FromStr for Profile {
     }
 }
 
-/// Whether every event is written down.
+/// How much of a run is recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tracing {
-    /// No: only the chain and the story.
+    /// Only the trace hash and the story.
     Off,
-    /// Yes, with its causes, in [`crate::Report::trace`].
+    /// Every event, with its causes.
     Full,
 }

@@ -19,8 +19,7 @@ const APACHE_END: u8 = b'B';
 /// Bytes before the transaction in a record of Vivarium's.
 const ORIGIN_BYTES: usize = 16;
 
-/// The last record in the log files of a server, synced or not; a process that is killed leaves
-/// them as they are.
+/// The last record in a server's log files, synced or not: killing a process loses neither.
 pub fn durable(target: Target, files: &[LogFile]) -> Zxid {
     let records = records(target, files);
     records.last().map_or(Zxid::ZERO, |record| record.zxid)
@@ -39,7 +38,7 @@ pub(super) fn committed(target: Target, logs: &[Vec<LogFile>]) -> Result<Vec<Rec
     }
 }
 
-/// All records in the log files of a server, by zxid, those included that were cut since.
+/// All records in a server's log files by zxid, including truncated ones.
 fn records(target: Target, files: &[LogFile]) -> Vec<Record> {
     let mut records: Vec<Record> = match target {
         Target::Vivarium => of_segments(files),

@@ -16,7 +16,7 @@ use std::fmt::Write as _;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Target {
-    /// Ours, as processes.
+    /// Vivarium processes.
     Vivarium,
     /// Apache ZooKeeper's servers, to test the oracles.
     Apache,
@@ -42,15 +42,14 @@ pub struct Direction {
     pub port: Option<Port>,
 }
 
-/// Something that real servers and clients can be made to do. Servers and clients count from 0,
-/// times are microseconds.
+/// A request or fault for real servers. Servers and clients count from 0, and times are in microseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
-    /// A client asks for something.
+    /// A client sends a request.
     Ask {
-        /// Which.
+        /// The client.
         client: usize,
-        /// For what.
+        /// The request.
         ask: Ask,
     },
     /// A process is killed.
@@ -62,23 +61,23 @@ pub enum Operation {
         /// When the server starts again; `None` for not before everything is healed.
         back: Option<Micros>,
     },
-    /// A process stands still.
+    /// A server is paused.
     Pause {
         /// The server.
         server: usize,
         /// How long.
         length: Micros,
     },
-    /// A client stands still.
+    /// A client is paused.
     PauseClient {
-        /// Which.
+        /// The client.
         client: usize,
         /// How long.
         length: Micros,
     },
-    /// Nothing passes.
+    /// A partition.
     Block {
-        /// Where.
+        /// The blocked paths.
         ways: Vec<Direction>,
         /// How long.
         length: Micros,
@@ -98,11 +97,11 @@ pub struct Plan {
     pub session_timeout: Micros,
     /// Lines of the servers' `zoo.cfg`, including line ends.
     pub lines: String,
-    /// What happens when, in the order of time.
+    /// The operations, sorted by time.
     pub timed: Vec<(Micros, Operation)>,
     /// The `when` lines, in order.
     pub anchored: Vec<(Fact, Operation)>,
-    /// When nothing more is done, and everything is healed.
+    /// When the operations end and all faults are healed.
     pub ends: Micros,
     /// How long service may take to come back then.
     pub recovery_timeout: Micros,
@@ -119,11 +118,11 @@ const KNOBS: [&str; 9] = [
     "sync_limit",
     "session_timeout",
     "snapshot_txns",
-    "safety",
-    "by_hand",
+    "faults_end",
+    "has_scripted_faults",
 ];
 
-/// The shortest tick of a run that was drawn, and how long one goes on at most.
+/// The shortest tick and the longest duration of a seeded run.
 const TICK_MIN: Micros = 400_000;
 const LENGTH_MAX: Micros = 40_000_000;
 
@@ -187,12 +186,12 @@ impl Plan {
             clients: drawn.clients,
             tick,
             session_timeout: (tick * 4, tick * 10),
-            safety: drawn.safety.min(LENGTH_MAX),
+            faults_end: drawn.faults_end.min(LENGTH_MAX),
             ..Settings::default()
         };
         let mut translator = Translator::of(&knobs, slower);
         let mut timed = Vec::new();
-        for op in script.ops.iter().filter(|op| op.at < knobs.safety) {
+        for op in script.ops.iter().filter(|op| op.at < knobs.faults_end) {
             if is_understood(&op.ask) {
                 let (client, ask) = (op.client, op.ask.clone());
                 timed.push((op.at * slower, Operation::Ask { client, ask }));
@@ -201,7 +200,7 @@ impl Plan {
         for injection in script
             .faults
             .iter()
-            .filter(|injection| injection.at < knobs.safety)
+            .filter(|injection| injection.at < knobs.faults_end)
         {
             let operation = translator.operation(&injection.fault);
             timed.extend(operation.map(|operation| (injection.at * slower, operation)));
@@ -230,14 +229,14 @@ impl Plan {
             lines: lines(knobs, tick),
             timed,
             anchored,
-            ends: knobs.safety * slower,
+            ends: knobs.faults_end * slower,
             recovery_timeout: tick * (4 * limits + 40) + 30_000_000 + 4 * session_timeout,
             milder,
         }
     }
 }
 
-/// Whether Apache's servers understand what is asked for, as ours do.
+/// Whether Apache handles a request as Vivarium does.
 fn is_understood(ask: &Ask) -> bool {
     !matches!(
         ask,
@@ -313,13 +312,14 @@ impl Translator {
 
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "what only a simulated world can do is told by its words"
+        reason = "all other faults exist only in the simulator"
     )]
     fn operation(&mut self, fault: &Fault) -> Option<Operation> {
         let slower = self.slower;
         match fault {
-            Fault::Crash { server, crash } => self.kill((*server, false), crash, fault),
-            Fault::Wipe { server, crash } => self.kill((*server, true), crash, fault),
+            Fault::Crash { server, crash } | Fault::Wipe { server, crash } => {
+                self.kill(*server, crash, fault)
+            }
             Fault::Pause { server, duration } => Some(Operation::Pause {
                 server: *server,
                 length: duration * slower,
@@ -346,12 +346,8 @@ impl Translator {
         }
     }
 
-    fn kill(
-        &mut self,
-        (server, wipes): (usize, bool),
-        crash: &Crash,
-        of: &Fault,
-    ) -> Option<Operation> {
+    fn kill(&mut self, server: usize, crash: &Crash, of: &Fault) -> Option<Operation> {
+        let wipes = matches!(of, Fault::Wipe { .. });
         match crash.kind {
             CrashKind::Process => {}
             CrashKind::Power(Survival::Lost | Survival::Mixed | Survival::Torn) => {

@@ -1,4 +1,4 @@
-//! Leaving out as much of a list as can be left out.
+//! Delta debugging of a list.
 
 /// The items that are left of `items` when no single item can be removed; `fails` says whether a list still fails.
 pub(crate) fn ddmin<T: Clone>(items: Vec<T>, fails: &mut dyn FnMut(&[T]) -> bool) -> Vec<T> {

@@ -11,7 +11,7 @@ const KEPT: [&str; 6] = [
     "clients",
     "tick",
     "session_timeout",
-    "safety",
+    "faults_end",
     "migration",
 ];
 
@@ -21,7 +21,7 @@ impl Shrinker<'_> {
         let as_json =
             |settings: &Settings| serde_json::to_value(settings).expect("settings are plain data");
         let defaults = as_json(&Settings {
-            by_hand: true,
+            has_scripted_faults: true,
             ..Settings::default()
         });
         let current = as_json(&self.best.knobs);
@@ -30,7 +30,7 @@ impl Shrinker<'_> {
             .filter(|name| current[name] != defaults[name] && !KEPT.contains(&name.as_str()))
             .collect();
         // Stricter rules apply to a run without faults, and a script with faults must not turn into one.
-        let had_faults = !self.best.knobs.is_calm();
+        let had_faults = !self.best.knobs.is_fault_free();
         ddmin(changed.clone(), &mut |kept| {
             let mut candidate: Value = current.clone();
             for name in changed.iter().filter(|name| !kept.contains(name)) {
@@ -38,7 +38,7 @@ impl Shrinker<'_> {
             }
             let mut settings: Settings =
                 serde_json::from_value(candidate).expect("all values are valid");
-            settings.by_hand |= had_faults;
+            settings.has_scripted_faults |= had_faults;
             self.offer_with(|script| script.knobs = settings)
         });
     }

@@ -44,13 +44,13 @@ impl Shrinker<'_> {
             let is_smaller = self.offer_with(|script| {
                 script.knobs.servers = servers;
                 script.knobs.observers = script.knobs.observers.min(servers - 1);
-                script.knobs.marked = script.knobs.marked.min(servers);
+                script.knobs.initialized_servers = script.knobs.initialized_servers.min(servers);
                 for injection in &mut script.faults {
                     if let Fault::Reconfig { roles } = &mut injection.fault {
                         roles.truncate(servers);
                     }
                 }
-                // Votes that are left may weigh nothing, and then nobody could decide.
+                // The remaining voters might all have weight 0.
                 let voters = script.knobs.voters();
                 let weights = &mut script.knobs.weights;
                 if weights.iter().take(voters).all(|weight| *weight == 0) {
@@ -92,7 +92,7 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Moves what happens closer together.
+    /// Shortens the gaps between operations and faults.
     pub(super) fn close_gaps(&mut self) {
         let mut index = 0;
         while let Some(at) = times(&self.best).get(index).copied() {
@@ -127,7 +127,7 @@ fn move_up(script: &mut Script, from: u64, by: u64) {
     for time in at.filter(|time| **time >= from) {
         *time -= by;
     }
-    script.knobs.safety = script.knobs.safety.saturating_sub(by).max(1_000);
+    script.knobs.faults_end = script.knobs.faults_end.saturating_sub(by).max(1_000);
 }
 
 /// Whether there was something to make simpler.

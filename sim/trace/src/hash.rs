@@ -8,7 +8,6 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 /// Events between two checkpoints.
 pub(crate) const CHECKPOINT: u64 = 1_024;
 
-/// A single hash over all events, in order.
 #[derive(Clone, Debug, Default)]
 pub struct TraceHash {
     value: u128,
@@ -74,12 +73,10 @@ impl TraceHash {
         }
     }
 
-    /// The hash so far.
     pub fn value(&self) -> u128 {
         self.value
     }
 
-    /// How many events it covers.
     pub fn events(&self) -> u64 {
         self.events
     }

@@ -41,12 +41,12 @@ impl Notes {
         } else {
             Kind::Note
         };
-        self.tell(kind, time, who, what);
+        self.add_as(kind, time, who, what);
     }
 
     /// Adds a note, and traces it as an event of this kind.
-    pub fn tell(&mut self, kind: Kind, time: Micros, who: String, what: String) {
-        self.record(|recorder| recorder.tell(kind, &who, &what));
+    pub fn add_as(&mut self, kind: Kind, time: Micros, who: String, what: String) {
+        self.record(|recorder| recorder.add_note(kind, &who, &what));
         if self.kept.len() == NOTES_MAX {
             self.kept.drain(..NOTES_MAX / 2);
         }

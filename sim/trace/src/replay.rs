@@ -33,7 +33,6 @@ pub struct Replay {
     breakpoints: Vec<Breakpoint>,
 }
 
-/// The result of a command.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Answer {
     pub text: String,
@@ -63,7 +62,6 @@ impl Replay {
         }
     }
 
-    /// The current event.
     pub fn at(&self) -> EventId {
         self.at
     }

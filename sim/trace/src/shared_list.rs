@@ -22,7 +22,6 @@ impl<T> Default for Log<T> {
 }
 
 impl<T: Clone> Log<T> {
-    /// Adds an entry.
     pub fn push(&mut self, entry: T) {
         if self.last.len() == CHUNK {
             let full = std::mem::replace(&mut self.last, Arc::new(Vec::with_capacity(CHUNK)));

@@ -13,7 +13,7 @@ pub const RULE_PREFIX: &str = "rule: ";
 pub const COMMAND_PREFIX: &str = "cargo xtask simulate";
 
 /// The setup, the rule, the observation, the preceding notes, and the command that reproduces the run.
-pub fn tell(options: &Options, drawn: &str, violation: &Violation, notes: &Notes) -> Vec<String> {
+pub fn lines(options: &Options, drawn: &str, violation: &Violation, notes: &Notes) -> Vec<String> {
     let mut story = vec![
         format!("seed {} ({}): {drawn}", options.seed, options.profile),
         format!("{RULE_PREFIX}{}", violation.rule),

@@ -23,7 +23,6 @@ pub type LaneId = u16;
 /// All events of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trace {
-    /// The identity of the run, and the result.
     pub header: Header,
     /// Servers first, then clients, then the environment.
     pub lanes: Vec<Lane>,
@@ -41,7 +40,6 @@ pub struct Trace {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Header {
     pub seed: u64,
-    /// The profile's name.
     pub profile: String,
     /// The run's settings, in one line.
     pub drawn: String,
@@ -82,31 +80,24 @@ pub struct TraceEvent {
     pub step: u64,
     pub lane: LaneId,
     pub kind: Kind,
-    /// The description.
     pub words: String,
     /// The other end of a message.
     pub peer: Option<LaneId>,
     /// The first and the last transaction concerned.
     pub zxids: Option<(u64, u64)>,
-    /// The session that it concerns.
     pub session: Option<i64>,
-    /// The node that it concerns.
     pub path: Option<String>,
     /// The state of its lane afterwards, where that differs from before.
     pub state: Option<State>,
-    /// The earlier events that caused the event.
     pub causes: Vec<EventId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Kind {
-    /// A message leaves.
     Sent,
-    /// A message is read.
     Received,
     /// A message that was sent will not be read.
     Dropped,
-    /// A connection was closed.
     Lost,
     /// A disk operation completed.
     Disk,
@@ -118,15 +109,11 @@ pub enum Kind {
     Committed,
     /// A server has applied a transaction.
     Applied,
-    /// A server's role changed.
     Became,
     /// A server or its machine dies.
     Crash,
-    /// A server starts.
     Start,
-    /// A process is paused.
     Pause,
-    /// A paused process resumes.
     Resume,
     /// A machine is cut off from others.
     Cut,
@@ -176,7 +163,6 @@ impl Kind {
         Kind::Violation,
     ];
 
-    /// The kind's name in texts.
     pub fn name(self) -> &'static str {
         match self {
             Kind::Sent => "sent",
@@ -247,7 +233,7 @@ impl TraceEvent {
     }
 
     /// The event's zxid or range of zxids, as text.
-    pub(crate) fn zxid_words(&self) -> Option<String> {
+    pub(crate) fn zxid_text(&self) -> Option<String> {
         let (first, last) = self.zxids?;
         Some(if first == last {
             zxid_name(last)
@@ -260,9 +246,7 @@ impl TraceEvent {
 /// An interval in which a server was down, paused or partitioned.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Band {
-    /// The lane of the server.
     pub lane: LaneId,
-    /// The event at the beginning.
     pub from: EventId,
     /// The event at the end; `None` for a band that did not end.
     pub to: Option<EventId>,
@@ -307,7 +291,6 @@ impl Trace {
         Some((id, known[found].state.as_ref().expect("it was just seen")))
     }
 
-    /// The state of a lane before an event.
     pub(crate) fn state_before(&self, lane: LaneId, id: EventId) -> Option<(EventId, &State)> {
         self.state_at(lane, id.checked_sub(1)?)
     }

@@ -1,4 +1,4 @@
-//! What an operator does to a server, through its admin port and its config file.
+//! Operator actions on a server's admin port and config file.
 
 use super::{Context, Host, Step};
 use replica::io::{Input, RestoreError};

@@ -1,13 +1,13 @@
-//! What a server of a seed is told before it starts.
+//! Builds a server's configuration from the run's settings.
 
-use super::{peer_proofs, security};
+use super::{peer_auth, security};
 use replica::{
     Config, ConnectLimits, FourLetterWords, Limits, LocalSessions, ReadOnlyMode, ReaperRules,
     ReconfigRules, SessionRules,
 };
 use sim_script::members::id;
 use sim_script::settings::migration::Setup;
-use sim_script::settings::{Locality, Minority, Settings};
+use sim_script::settings::{Locality, ReadOnly, Settings};
 use std::time::Duration;
 
 pub(super) fn config(index: usize, settings: &Settings) -> Config {
@@ -37,9 +37,9 @@ pub(super) fn config(index: usize, settings: &Settings) -> Config {
                 Locality::Local => LocalSessions::Always,
                 Locality::UntilEphemeral => LocalSessions::UntilEphemeral,
             },
-            read_only: match settings.minority {
-                Minority::Silent => ReadOnlyMode::Off,
-                Minority::Readable => ReadOnlyMode::On,
+            read_only: match settings.read_only {
+                ReadOnly::Off => ReadOnlyMode::Off,
+                ReadOnly::On => ReadOnlyMode::On,
             },
         },
         reaper: ReaperRules {
@@ -82,7 +82,7 @@ pub(super) fn configure(server: &mut replica::Settings, index: usize, settings: 
     server.holds_connections = settings.holding.is_on_at(index);
     server.shares_status = settings.shares_status(index);
     server.linearizable_reads = settings.linearizable_reads;
-    server.observer_masters = settings.masters;
+    server.observer_masters = settings.observer_masters;
     let failover_timeout = settings.failover_timeout;
     server.failover_timeout = failover_timeout.map(Duration::from_micros);
     server.applies_ahead_of_disk = settings.applies_ahead;
@@ -90,7 +90,7 @@ pub(super) fn configure(server: &mut replica::Settings, index: usize, settings: 
     server.memory_limit = settings.memory_limits.get(index).copied();
     server.first_counter = settings.first_counter;
     server.root_age = settings.work.root_age;
-    server.peer_auth = peer_proofs::rules(settings.peer_proofs);
+    server.peer_auth = peer_auth::rules(settings.peer_auth);
     security::configure(server, settings);
     if !settings.has_defaults {
         // Runs have few observers, which reach no higher limit.

@@ -2,7 +2,7 @@
 
 use super::{Context, Host, HostEvent, Step, Waiting};
 use crate::event::Event;
-use crate::host::words::{op_name, op_words};
+use crate::host::text::{op_name, op_text};
 use sim_core::internal::{DiskError, Domain, Micros, is_sync};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
@@ -27,7 +27,7 @@ pub(crate) const CUT: &str = "cut";
 /// Chunks of a leader's snapshot that may wait, short chunks included.
 const STAGED_MAX: usize = 40;
 
-/// Length of a copy in a file with two copies.
+/// The length of one copy of the promise or the manifest.
 const COPY_BYTES: usize = 4096;
 
 #[derive(Clone, Default)]
@@ -79,11 +79,11 @@ impl Host {
                 self.retry(lane, running, cx)?;
                 return Ok(Step::Alive);
             }
-            let words = format!("cannot {}: {failure}", op_words(&running.task.op));
+            let words = format!("cannot {}: {failure}", op_text(&running.task.op));
             cx.notes.add(cx.queue.now(), server_name(self.index), words);
             self.lanes[lane].running = Some(running);
-            let crash = self.fate_of_disk(CrashKind::Disk, cx.settings);
-            return Ok(Step::Dies(crash));
+            let crash = self.disk_crash(CrashKind::Disk, cx.settings);
+            return Ok(Step::Crashes(crash));
         }
         self.count_inversion(&running);
         let Running {
@@ -96,16 +96,16 @@ impl Host {
             self.disk.finish(&task.op, last_write)
         };
         if let Some(crash) = self.planned_crash(lane, &task.op) {
-            return Ok(Step::Dies(crash));
+            return Ok(Step::Crashes(crash));
         }
         cx.trace_hash.push(
             cx.queue.now(),
             22,
-            self.name(),
+            self.noise_key(),
             op_name(&task.op).as_bytes(),
         );
         cx.notes.record(|recorder| {
-            recorder.disk_done(self.index, lane, op_words(&task.op), task.id);
+            recorder.disk_done(self.index, lane, op_text(&task.op), task.id);
         });
         let buffer = &mut self.lanes[lane].buffer;
         if let DiskOp::Write { bytes, .. } = task.op {
@@ -145,9 +145,9 @@ impl Host {
             settings.other
         };
         let lane_name = u64::try_from(lane).expect("a few lanes");
-        let key = (self.start_name() << 2 | lane_name, self.lanes[lane].begun);
+        let key = (self.process_key() << 2 | lane_name, self.lanes[lane].begun);
         self.lanes[lane].begun += 1;
-        let takes = cx.noise.range(Domain::Disk, key, low, high) * self.disk_slow;
+        let takes = cx.noise.range(Domain::Disk, key, low, high) * self.disk_slowdown;
         let done = (now + takes).max(self.disk_stalled_until[lane]);
         self.lanes[lane].running = Some(Running {
             task,
@@ -283,7 +283,7 @@ impl Host {
             // These match only a plan without a file prefix.
             DiskOp::SyncDirectory { .. } | DiskOp::Read { .. } => "",
         };
-        let (kind, left, crash) = self.dies_at_file.as_mut()?;
+        let (kind, left, crash) = self.crash_at_file.as_mut()?;
         let is_match = if kind == CUT {
             cuts
         } else {

@@ -8,34 +8,37 @@ use std::ops::Range;
 
 impl Host {
     pub(crate) fn crash_at_output(&mut self, outputs: u64, crash: Crash) {
-        self.dies_after = Some((outputs, crash));
+        self.crash_at_output = Some((outputs, crash));
     }
 
-    /// Dies after `times` operations on files whose names begin with `kind`.
+    /// Crashes after `times` operations on files whose names begin with `kind`.
     pub(crate) fn crash_at_file(&mut self, kind: &str, times: u64, crash: Crash) {
-        self.dies_at_file = Some((kind.to_owned(), times, crash));
+        self.crash_at_file = Some((kind.to_owned(), times, crash));
     }
 
     /// Counts the outputs from the next start that has no such crash planned.
     pub(crate) fn crash_after_start(&mut self, outputs: u64, crash: Crash) {
-        self.dies_again.push_back((outputs, crash));
+        self.crashes_after_start.push_back((outputs, crash));
     }
 
-    /// Dies `operations` operations into the next recovery.
+    /// Crashes after this many disk operations of the next recovery.
     pub(crate) fn crash_in_recovery(&mut self, operations: u32, crash: Crash) {
         self.disk.crash_after(Some(operations));
-        self.dies_in_recovery = Some(crash);
+        self.crash_in_recovery = Some(crash);
     }
 
     /// The server stops with `crash` when a disk operation fails.
     pub(crate) fn fail_disk(&mut self, error: IoFault, crash: Crash) {
         self.disk.set_io_fault(Some(error));
-        self.disk_fate = Some(crash);
+        self.crash_on_disk_error = Some(crash);
     }
 
-    /// How a server stops whose disk has failed or is unusable.
-    pub(super) fn fate_of_disk(&mut self, kind: CrashKind, settings: &Settings) -> Crash {
-        let planned = self.disk_fate.take().filter(|_| kind == CrashKind::Disk);
+    /// The crash that follows a failed or unusable disk.
+    pub(super) fn disk_crash(&mut self, kind: CrashKind, settings: &Settings) -> Crash {
+        let planned = self
+            .crash_on_disk_error
+            .take()
+            .filter(|_| kind == CrashKind::Disk);
         planned.unwrap_or(Crash {
             kind,
             key: 0,
@@ -45,21 +48,21 @@ impl Host {
 
     /// Makes the disk this many times slower.
     pub(crate) fn slow_disk(&mut self, times: u64) {
-        self.disk_slow = times;
+        self.disk_slowdown = times;
     }
 
-    /// Lets these lanes of the disk answer nothing before `until`.
+    /// These lanes complete no operation before `until`.
     pub(crate) fn stall_disk(&mut self, lanes: Range<usize>, until: Micros) {
         self.disk_stalled_until[lanes].fill(until);
     }
 
     pub(crate) fn cancel_faults(&mut self) {
-        self.dies_after = None;
-        self.dies_at_file = None;
-        self.dies_again.clear();
-        self.dies_in_recovery = None;
-        self.disk_fate = None;
-        self.disk_slow = 1;
+        self.crash_at_output = None;
+        self.crash_at_file = None;
+        self.crashes_after_start.clear();
+        self.crash_in_recovery = None;
+        self.crash_on_disk_error = None;
+        self.disk_slowdown = 1;
         self.disk.crash_after(None);
         self.disk.stop_faults();
     }

@@ -1,4 +1,4 @@
-//! A server's files beside its disk, and the addresses that it dials and listens on.
+//! A server's files outside its simulated disk, and the addresses that it dials and listens on.
 //!
 //! Real servers replace these files atomically, so a crash leaves a file stale, never half written.
 
@@ -41,13 +41,12 @@ impl Files {
         }
     }
 
-    /// The disk is replaced.
     pub(super) fn wipe(&mut self) {
         self.address_history.clear();
     }
 
     /// A list as the operator writes it into the config file of server `me`. Its ports stay.
-    pub(super) fn spelled_for(&self, me: usize, list: &Membership) -> Membership {
+    pub(super) fn as_configured_at(&self, me: usize, list: &Membership) -> Membership {
         let mut spelled = list.clone();
         for (id, member) in list.iter() {
             let server = index_of(id);
@@ -92,7 +91,7 @@ impl Host {
         for location in moved {
             self.files.sites[location.server] = location.site;
         }
-        let corrected = self.files.spelled_for(self.index, &self.members);
+        let corrected = self.files.as_configured_at(self.index, &self.members);
         for (id, member) in corrected.iter() {
             if moved.iter().any(|location| location.server == index_of(id)) {
                 self.members = std::mem::take(&mut self.members).with_member(id, member.clone());
@@ -147,7 +146,7 @@ impl Host {
 
     /// A member list with the host names that this server's operator uses.
     pub(crate) fn with_known_hosts(&self, members: &Membership) -> Membership {
-        self.files.spelled_for(self.index, members)
+        self.files.as_configured_at(self.index, members)
     }
 
     pub(super) fn begin_file_update(&mut self, ticket: FileTicket, update: FileUpdate) {
@@ -175,7 +174,7 @@ impl Host {
                 self.members = members;
             }
             FileUpdate::AddressHistory(bytes) => self.files.address_history = bytes,
-            FileUpdate::RemoveInitialize => self.is_marked = false,
+            FileUpdate::RemoveInitialize => self.has_initialize_file = false,
             other => unreachable!("a host has every file: {other:?}"),
         }
         self.handle(Input::FileUpdated { ticket, outcome }, cx)

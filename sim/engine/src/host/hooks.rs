@@ -8,7 +8,7 @@ use sim_script::names::server_name;
 use zk_types::ServerId;
 
 impl Host {
-    /// Tells a server that looks for a leader whom to follow.
+    /// Forces an election result on a looking server.
     pub(crate) fn suggest(
         &mut self,
         leader: usize,

@@ -43,15 +43,15 @@ impl Host {
                 break;
             };
             taken += 1;
-            if let Step::Dies(crash) = self.take(waiting, cx)? {
-                return Ok(Step::Dies(crash));
+            if let Step::Crashes(crash) = self.take(waiting, cx)? {
+                return Ok(Step::Crashes(crash));
             }
         }
-        let key = (self.start_name(), self.runs);
-        self.runs += 1;
+        let key = (self.process_key(), self.batches);
+        self.batches += 1;
         let (low, high) = cx.settings.input_cost;
         let cost = cx.noise.range(Domain::Cost, key, low, high);
-        self.busy_until = now + cost * (taken + 1) * self.cpu_slow;
+        self.busy_until = now + cost * (taken + 1) * self.cpu_slowdown;
         let step = self.drain(cx)?;
         self.finish_step(step, cx)
     }
@@ -75,14 +75,15 @@ impl Host {
             Waiting::DiskFull(free) => {
                 self.out_of_space
                     .take_if(|directory| *directory == free.directory);
-                cx.notes
-                    .record(|recorder| recorder.disk_heard(self.index, FreeSpace::TASK));
+                cx.notes.record(|recorder| {
+                    recorder.disk_completion_received(self.index, FreeSpace::TASK)
+                });
                 cx.oracles.on_out_of_space(self.index);
                 self.handle(Input::DiskFull(free), cx)
             }
             Waiting::Disk { id, bytes } => {
                 cx.notes
-                    .record(|recorder| recorder.disk_heard(self.index, id));
+                    .record(|recorder| recorder.disk_completion_received(self.index, id));
                 self.handle(Input::DiskDone { id, bytes }, cx)
             }
             Waiting::Socket(SocketEvent { conn, side, io, .. }) => {
@@ -199,7 +200,7 @@ impl Host {
     pub(super) fn drain(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
         let now = cx.queue.now();
         cx.notes.record(Recorder::handles_all);
-        let step = self.effects(cx)?;
+        let step = self.apply_outputs(cx)?;
         if step != Step::Alive {
             return Ok(step);
         }
@@ -221,7 +222,7 @@ impl Host {
     ) -> Result<Step, Violation> {
         if step == Step::Alive {
             cx.oracles.on_batch_end(self.index, cx.queue.now());
-            self.ask_kerberos();
+            self.answer_kerberos_tokens();
             self.set_timer(cx);
             if !self.inbox.is_empty() {
                 self.wake(cx);
@@ -247,6 +248,6 @@ impl Host {
             let seen = format!("{} panicked: {panic}", server_name(self.index));
             return Err(Rule::NoServerPanic.violated(seen).server(self.index));
         }
-        self.effects(cx)
+        self.apply_outputs(cx)
     }
 }

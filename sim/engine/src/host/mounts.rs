@@ -99,6 +99,6 @@ impl Host {
             }
         };
         cx.notes.add(now, name, text);
-        Ok(Step::Dies(Crash::process().back_after(cx.settings.tick)))
+        Ok(Step::Crashes(Crash::process().back_after(cx.settings.tick)))
     }
 }

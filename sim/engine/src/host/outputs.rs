@@ -16,7 +16,7 @@ use sim_trace::trace::Kind;
 use wal::{Directory, Lane};
 
 impl Host {
-    pub(super) fn effects(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
+    pub(super) fn apply_outputs(&mut self, cx: &mut Context<'_>) -> Result<Step, Violation> {
         if let Some(replica) = &self.replica {
             let (current, pending) = replica.known_members();
             cx.oracles.on_members(self.index, current, pending);
@@ -35,19 +35,19 @@ impl Host {
             };
             self.records.output(&output);
             if is_crash_point(&output) {
-                match &mut self.dies_after {
-                    Some((0, crash)) => return Ok(Step::Dies(*crash)),
+                match &mut self.crash_at_output {
+                    Some((0, crash)) => return Ok(Step::Crashes(*crash)),
                     Some((left, _)) => *left -= 1,
                     None => {}
                 }
                 self.effects += 1;
             }
             self.show_output(&output, cx)?;
-            self.effect(output, cx)?;
+            self.apply_output(output, cx)?;
         }
     }
 
-    /// Logs a notice that is no part of the trace hash.
+    /// Logs a notice that is not part of the trace hash.
     fn notice(&mut self, notice: Notice, cx: &mut Context<'_>) {
         if matches!(notice, Notice::Audit(_) | Notice::SessionsExpired { .. }) {
             return;
@@ -60,9 +60,9 @@ impl Host {
         }
     }
 
-    fn effect(&mut self, output: Output, cx: &mut Context<'_>) -> Result<(), Violation> {
+    fn apply_output(&mut self, output: Output, cx: &mut Context<'_>) -> Result<(), Violation> {
         let now = cx.queue.now();
-        let name = self.name();
+        let name = self.noise_key();
         match output {
             Output::ClientSend { conn, bytes } => {
                 cx.trace_hash.push(now, 30, name, &bytes);
@@ -173,7 +173,7 @@ impl Host {
 
     fn record_sending(&self, conn: ConnNumber, side: Side, bytes: &[u8], cx: &mut Context<'_>) {
         cx.notes.record(|recorder| {
-            recorder.sent(self.index, (conn, side), cx.net.ends(conn), bytes);
+            recorder.sent(self.index, conn, side, cx.net.ends(conn), bytes);
         });
     }
 
@@ -215,13 +215,14 @@ impl Host {
 
     fn event(&mut self, notice: &Notice, words: String, cx: &mut Context<'_>) {
         let now = cx.queue.now();
-        cx.trace_hash.push(now, 35, self.name(), words.as_bytes());
+        cx.trace_hash
+            .push(now, 35, self.noise_key(), words.as_bytes());
         let kind = if matches!(notice, Notice::Role(_)) {
             Kind::Became
         } else {
             Kind::Note
         };
-        cx.notes.tell(kind, now, server_name(self.index), words);
+        cx.notes.add_as(kind, now, server_name(self.index), words);
     }
 }
 

@@ -90,7 +90,7 @@ impl Records {
     }
 
     /// Defers the events that a shell delivers after a batch: sent bytes and closed connections.
-    pub(super) fn keeps(&mut self, event: &SocketEvent, purpose: Option<Purpose>) -> bool {
+    pub(super) fn defers(&mut self, event: &SocketEvent, purpose: Option<Purpose>) -> bool {
         let waits = match (&event.io, purpose) {
             (SocketIo::Sent(_), _) | (SocketIo::Closed, Some(Purpose::Client(_))) => true,
             (SocketIo::Closed, Some(Purpose::Link(link))) => self.up.contains(&link),
@@ -120,7 +120,7 @@ impl Host {
     ) -> Result<Step, Violation> {
         if let Waiting::Socket(event) = &waiting {
             let purpose = self.purposes.get(&event.conn).copied();
-            if self.records.keeps(event, purpose) {
+            if self.records.defers(event, purpose) {
                 return Ok(Step::Alive);
             }
         }

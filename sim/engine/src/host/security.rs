@@ -130,7 +130,7 @@ fn auth_rules(policy: Policy) -> AuthRules {
 
 impl Host {
     /// Whether the server still reads from a connection.
-    pub(crate) fn keeps(&self, conn: ConnNumber) -> bool {
+    pub(crate) fn is_reading(&self, conn: ConnNumber) -> bool {
         self.purposes.contains_key(&conn)
     }
 }

@@ -1,4 +1,4 @@
-//! Changes of a running machine, and settings that a new process reads.
+//! Faults of a server's CPU, wall clock, tree and configured limits.
 
 use super::Host;
 use sim_core::internal::Micros;
@@ -8,7 +8,7 @@ use zk_types::WallTime;
 impl Host {
     /// Makes computing this many times slower.
     pub(crate) fn slow_cpu(&mut self, times: u64) {
-        self.cpu_slow = times;
+        self.cpu_slowdown = times;
     }
 
     /// The running server sets the `mtime` of `/zookeeper` to `mark` with its next transaction.
@@ -18,7 +18,6 @@ impl Host {
         replica.hooks().misapply_next_write(WallTime(mark));
     }
 
-    /// The wall clock stands still.
     pub(crate) fn freeze_wall(&mut self, now: Micros) {
         self.clock.frozen = Some(self.clock.wall(now));
     }

@@ -56,7 +56,7 @@ pub(super) struct Apache {
     proposed: State,
     /// Uncommitted proposals of the last leader that served. Each server has logged a prefix of them.
     orphans: Vec<Logged>,
-    /// How many of them the leader has that is syncing.
+    /// How many of them the syncing leader has logged.
     adopted: usize,
     pipeline: VecDeque<Work>,
     leases: SortedMap<SessionId, Lease>,

@@ -79,7 +79,7 @@ impl Operator {
         if self.will_abort {
             let at = self
                 .rng
-                .range(cx.env.settings.tick * 4, cx.env.settings.safety / 4);
+                .range(cx.env.settings.tick * 4, cx.env.settings.faults_end / 4);
             cx.env.queue.after(at, OperatorEvent::Abort.into());
         } else {
             self.plan(cx.env.settings.tick * 4, cx);
@@ -90,7 +90,7 @@ impl Operator {
     fn plan(&mut self, not_before: Micros, cx: &mut Handle<'_>) {
         let redirects = (0..self.is_at_old.len()).map(OperatorEvent::Redirect);
         for event in redirects.chain([OperatorEvent::Run]) {
-            let delay = not_before + self.rng.below(cx.env.settings.safety / 3);
+            let delay = not_before + self.rng.below(cx.env.settings.faults_end / 3);
             cx.env.queue.after(delay, event.into());
         }
     }
@@ -230,7 +230,7 @@ impl Operator {
         let Some(command) = self.commands.get_mut(&number) else {
             return Ok(());
         };
-        let result = command.advance((self.node, apache), &mut self.rng, cx)?;
+        let result = command.advance(self.node, apache, &mut self.rng, cx)?;
         if command.has_requested_cutover {
             // A client between two connections is invisible to the command, and would lose its writes.
             self.point_all_at_new(cx);

@@ -356,7 +356,7 @@ fn apply_after_crash(fault: &Fault, server: usize, cx: &mut Handle<'_>) -> HealA
     let (host, oracles) = (&mut cx.ensemble.hosts[server], &mut cx.ensemble.oracles);
     let disk = &mut host.disk;
     // A stalled operation is scheduled ahead, so healing cannot release it.
-    let end = |duration: u64| (cx.env.queue.now() + duration).min(cx.env.settings.safety);
+    let end = |duration: u64| (cx.env.queue.now() + duration).min(cx.env.settings.faults_end);
     match *fault {
         Fault::SlowDisk {
             times, duration, ..

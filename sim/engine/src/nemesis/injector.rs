@@ -113,7 +113,7 @@ fn record(fault: &Fault, kind: Option<FaultKind>, env: &mut Environment) {
     match fault {
         Fault::Suggest { server, .. } => env
             .notes
-            .record(|recorder| recorder.tell(Kind::Note, &server_name(*server), &words)),
+            .record(|recorder| recorder.add_note(Kind::Note, &server_name(*server), &words)),
         Fault::Probes { .. } => env.count("probes"),
         _ => env.note("fault", words),
     }

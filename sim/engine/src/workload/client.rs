@@ -29,7 +29,7 @@ use sim_script::draws::Stream;
 use sim_script::names::client_name;
 use sim_script::policy::SASL_USERS;
 use sim_script::script::Ask;
-use sim_script::settings::{MemberLists, Minority, Settings};
+use sim_script::settings::{MemberLists, ReadOnly, Settings};
 use sim_trace::trace::ClientState;
 use std::time::Duration;
 use zk_types::{Instant, SessionId};
@@ -199,11 +199,11 @@ impl SimClient {
 
     /// Draws the client's requests for this moment.
     pub(crate) fn draw(&mut self, now: Micros, settings: &Settings) -> Vec<Ask> {
-        let hurry = self.is_late(now, settings.think) && self.is_up;
+        let hurry = self.is_late(now, settings.think_time) && self.is_up;
         let depth = if hurry {
-            settings.depth * CATCH_UP_DEPTH
+            settings.pipeline_depth * CATCH_UP_DEPTH
         } else {
-            settings.depth
+            settings.pipeline_depth
         };
         self.draw_below(depth, settings)
     }
@@ -276,7 +276,7 @@ impl SimClient {
     }
 
     fn think(&self, domain: Domain, key: Key, event: ClientEvent, cx: &mut Context<'_>) {
-        let think = self.think_time(cx.settings.think);
+        let think = self.think_time(cx.settings.think_time);
         let pause = cx.noise.range_or(domain, key, 1, think * 2, think);
         cx.queue.after(pause, Event::Client(self.index, event));
     }
@@ -310,7 +310,7 @@ impl SimClient {
             }
             ClientEvent::NewSession if self.paused => {
                 let event = Event::Client(self.index, ClientEvent::NewSession);
-                cx.queue.after(cx.settings.think, event);
+                cx.queue.after(cx.settings.think_time, event);
                 Ok(())
             }
             ClientEvent::NewSession => self.begin_new_session(taps, cx),
@@ -497,9 +497,9 @@ fn machine(noise: &Noise, index: usize, generation: u64, settings: &Settings) ->
         backoff_max: Duration::from_micros(settings.tick * 2),
         auths: credentials(index, settings),
         chroot: zk_types::ZnodePath::parse(settings.chroot(index)).ok(),
-        read_only_servers: match settings.minority {
-            Minority::Silent => ReadOnlyServers::Refused,
-            Minority::Readable => ReadOnlyServers::Accepted,
+        read_only_servers: match settings.read_only {
+            ReadOnly::Off => ReadOnlyServers::Refused,
+            ReadOnly::On => ReadOnlyServers::Accepted,
         },
         // A client that keeps trying may reconnect after its session has expired.
         unreachable: match index % 2 {
@@ -521,13 +521,13 @@ fn machine(noise: &Noise, index: usize, generation: u64, settings: &Settings) ->
 fn credentials(index: usize, settings: &Settings) -> Vec<Auth> {
     let policy = settings.policy();
     let mut choices = Vec::new();
-    if policy.required.digest || (settings.has_logins && !settings.demands_proof) {
+    if policy.required.digest || (settings.has_logins && !settings.requires_auth) {
         choices.push(Auth {
             scheme: "digest".to_owned(),
             auth: b"client:password".to_vec(),
         });
     }
-    if policy.required.sasl || (settings.has_logins && !settings.demands_proof && policy.has_sasl) {
+    if policy.required.sasl || (settings.has_logins && !settings.requires_auth && policy.has_sasl) {
         let (user, password) = SASL_USERS[index / 2 % 2];
         choices.push(Auth::sasl(user, password));
     }

@@ -36,7 +36,7 @@ impl Hostile {
         Hostile {
             node,
             servers: settings.servers,
-            requires_authentication: settings.peer_proofs != PeerAuth::Nothing,
+            requires_authentication: settings.peer_auth != PeerAuth::Off,
             plans: SortedMap::new(),
         }
     }

@@ -43,7 +43,7 @@ impl Draw<'_> {
             Pattern::Wide => self.wide(),
             Pattern::Access => self.access(),
             Pattern::Quota => self.quota(),
-            Pattern::Mortal => self.mortal(),
+            Pattern::Expiring => self.expiring(),
             Pattern::Watching => self.watching(),
             Pattern::Inspection => self.inspection(),
         }
@@ -297,8 +297,8 @@ impl Draw<'_> {
         ])]
     }
 
-    fn mortal(&mut self) -> Vec<ClientRequest> {
-        let top = format!("/mortal{}", self.rng.below(6));
+    fn expiring(&mut self) -> Vec<ClientRequest> {
+        let top = format!("/expiring{}", self.rng.below(6));
         let child = format!("{top}/c");
         let data = self.data();
         match self.rng.below(8) {
@@ -317,7 +317,7 @@ impl Draw<'_> {
             }
             3 => {
                 let mode = CreateMode::TtlSequential(1_000);
-                let path = "/mortal-".to_owned();
+                let path = "/expiring-".to_owned();
                 vec![ClientRequest::Create(node(path, mode, data))]
             }
             4 => vec![persistent(child.clone()), delete(child, None)],

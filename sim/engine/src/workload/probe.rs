@@ -18,7 +18,7 @@ use sim_oracles::violation::Violation;
 use sim_oracles::wire::Tap;
 use sim_script::draws::Stream;
 use sim_script::fault::Fault;
-use sim_script::settings::{Minority, Settings};
+use sim_script::settings::{ReadOnly, Settings};
 use std::collections::VecDeque;
 
 /// All probes of a run.
@@ -75,7 +75,7 @@ impl Probes {
         for _ in 0..rng.range(1, 4) {
             let session = Session {
                 timeout_ms: 4_000,
-                accepts_read_only: settings.minority == Minority::Readable,
+                accepts_read_only: settings.read_only == ReadOnly::On,
                 last_xid: rng.pick(&[0, 0, i32::MAX - 10_000]),
                 ..Session::default()
             };

@@ -9,17 +9,17 @@ use sim_script::options::Options;
 
 /// A run in progress. Cloning it is much cheaper than replaying it, and every clone has the same future.
 #[derive(Clone)]
-pub struct Snapshot {
+pub struct Checkpoint {
     options: Options,
     rules: Tally,
     world: World,
     violation: Option<Violation>,
 }
 
-impl Snapshot {
+impl Checkpoint {
     /// Runs a seed for this many events, or to its end.
     pub fn of(options: &Options, events: u64) -> Self {
-        let mut snapshot = Snapshot {
+        let mut snapshot = Checkpoint {
             options: options.clone(),
             rules: Tally::default(),
             world: World::new(options),

@@ -36,7 +36,8 @@ impl World {
         match &self.director {
             Director::Seed => {
                 for index in 0..self.workload.clients.len() {
-                    let pause = self.workload.clients[index].draw_pause(0, self.env.settings.think);
+                    let pause =
+                        self.workload.clients[index].draw_pause(0, self.env.settings.think_time);
                     self.env.queue.after(pause, Event::Think(index));
                 }
                 self.nemesis.begin(&mut self.env);
@@ -58,7 +59,7 @@ impl World {
             while let Some(ask) = self.workload.next_recipe_request(index) {
                 self.submit(index, ask)?;
             }
-            let pause = self.workload.clients[index].draw_pause(now, self.env.settings.think);
+            let pause = self.workload.clients[index].draw_pause(now, self.env.settings.think_time);
             self.env.queue.after(pause, Event::Think(index));
             return Ok(());
         }
@@ -66,7 +67,7 @@ impl World {
             return Ok(());
         }
         let client = &mut self.workload.clients[index];
-        let pause = client.draw_pause(now, self.env.settings.think);
+        let pause = client.draw_pause(now, self.env.settings.think_time);
         self.env.queue.after(pause, Event::Think(index));
         for ask in client.draw(now, &self.env.settings) {
             self.submit(index, ask)?;
@@ -74,7 +75,7 @@ impl World {
         Ok(())
     }
 
-    /// The next fault is due. Where clients send bursts, it waits until their requests are somewhere on their way.
+    /// Injects the next fault. After a burst of requests, it waits until they are in flight.
     pub(crate) fn draw_fault(&mut self) -> Result<(), Violation> {
         if self.nemesis.postpones(lend!(self)) {
             return Ok(());

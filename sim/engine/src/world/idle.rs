@@ -46,7 +46,7 @@ pub(super) fn check(
     }
     let all_share = (0..settings.servers).all(|server| settings.shares_status(server));
     // Figures take seconds to arrive, so only runs with a console wait for them.
-    check_complete_views(&ensemble.hosts, all_share, settings.is_watched)?;
+    check_complete_views(&ensemble.hosts, all_share, settings.has_console)?;
     check_data_limit(ensemble, settings)
 }
 

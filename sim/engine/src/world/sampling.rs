@@ -20,7 +20,7 @@ impl World {
             recorder.cuts(|from, to, port| net.is_blocked(from, to, port));
         }
         let lanes = if all {
-            (0..recorder.world()).collect()
+            (0..recorder.global_lane()).collect()
         } else {
             recorder.touched()
         };

@@ -131,7 +131,7 @@ impl Oracles {
         self.divergence.wrong != 0
     }
 
-    pub fn has_misapplied(&self) -> bool {
+    pub(crate) fn has_misapplied(&self) -> bool {
         self.divergence.misapplied > 0
     }
 
@@ -144,7 +144,7 @@ impl Oracles {
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "no other notice counts")]
-    pub fn check_digest_notice(
+    pub(crate) fn check_digest_notice(
         &mut self,
         server: usize,
         observed: &Observation<'_>,

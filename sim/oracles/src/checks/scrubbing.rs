@@ -40,7 +40,7 @@ impl Oracles {
         self.scrubs[server].has_cause = true;
     }
 
-    pub fn check_scrub_notice(
+    pub(crate) fn check_scrub_notice(
         &mut self,
         server: usize,
         observed: &Observation<'_>,

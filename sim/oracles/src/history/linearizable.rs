@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 
 /// A read shows a state at least as new as any that a client was shown before the read was sent. H4 checks that the
 /// reply matches the state of its zxid. States before `first` belong to the old ensemble of a migration.
-pub fn reads_are_linearizable(taps: &[Tap], first: u64) -> Result<(), Violation> {
+pub(crate) fn reads_are_linearizable(taps: &[Tap], first: u64) -> Result<(), Violation> {
     let mut unanswered = vec![VecDeque::new(); taps.len()];
     // Frames with the same place in the order of events are concurrent.
     let (mut now, mut shown, mut shown_before) = (0, 0, 0);

@@ -9,7 +9,7 @@ const SECTOR_BYTES: usize = 512;
 impl Image {
     /// A position in a record that a later record states as durable, so that recovery must report its loss. `choose(n)`
     /// returns a number below `n`.
-    pub fn position_in_proven_record(
+    pub(crate) fn position_in_proven_record(
         &self,
         mut choose: impl FnMut(usize) -> usize,
     ) -> Option<(File, usize)> {
@@ -25,7 +25,7 @@ impl Image {
     }
 
     /// Whether a position is in a record whose loss would be noticed.
-    pub fn is_in_proven_record(&self, file: &File, offset: usize) -> bool {
+    pub(crate) fn is_in_proven_record(&self, file: &File, offset: usize) -> bool {
         let proven = self
             .positions
             .iter()

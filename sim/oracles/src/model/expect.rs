@@ -44,13 +44,18 @@ impl Model {
     }
 
     /// The same in the state after `state`.
-    pub fn expect_at(&self, state: u64, writer: Writer<'_>, request: &Request) -> (Change, Answer) {
+    pub(crate) fn expect_at(
+        &self,
+        state: u64,
+        writer: Writer<'_>,
+        request: &Request,
+    ) -> (Change, Answer) {
         let outcome = self.scratch(state, writer).one(request);
         outcome.unwrap_or_else(|code| (Change::Error(code), Answer::Error(code)))
     }
 
     /// The nodes that a write changes in the state after `state`, unless it fails.
-    pub fn changes_at(
+    pub(crate) fn changes_at(
         &self,
         state: u64,
         writer: Writer<'_>,

@@ -57,14 +57,6 @@ impl Tally {
         self.checks[rule as usize]
     }
 
-    /// The rules that were checked at least once.
-    pub fn checked_rules(&self) -> impl Iterator<Item = Rule> {
-        Rule::ALL
-            .iter()
-            .copied()
-            .filter(|rule| self.checked(*rule) > 0)
-    }
-
     /// The reasons for which a rule was excused, with their counts.
     pub fn excuses(&self, rule: Rule) -> impl Iterator<Item = (&'static str, u64)> {
         let excuses = self
@@ -111,7 +103,7 @@ mod tests {
         let mut tally = Tally::take();
         tally.merge(&tally.clone());
         assert_eq!(tally.checked(Rule::Recovery), 2);
-        assert!(tally.checked_rules().eq([Rule::Recovery]));
+        assert_eq!(tally.checked(Rule::SlowDisk), 0);
         assert!(tally.excuses(Rule::SlowDisk).eq([("because", 2)]));
         assert_eq!(Tally::take(), Tally::default());
     }

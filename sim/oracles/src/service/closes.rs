@@ -230,7 +230,7 @@ impl Service {
             > 1
         {
             Some("because the server may have missed a leader during the hold")
-        } else if self.settings.masters
+        } else if self.settings.observer_masters
             && connection
                 .pending
                 .iter()

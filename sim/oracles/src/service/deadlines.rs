@@ -5,7 +5,7 @@ use super::{ClientPort, Process, RoleChange};
 use crate::rule::Rule;
 use crate::violation::Violation;
 use sim_core::internal::{ConnNumber, Micros, SECOND};
-use sim_script::settings::{Minority, Settings};
+use sim_script::settings::{ReadOnly, Settings};
 use zab_core::Role;
 
 /// How long a connection over a limit waits for a free slot.
@@ -68,7 +68,7 @@ impl ClientPort {
     }
 
     pub(super) fn may_be_read_only(&self, settings: &Settings, now: Micros) -> bool {
-        settings.minority == Minority::Readable
+        settings.read_only == ReadOnly::On
             && matches!(self.role, None | Some(Role::Looking))
             && self
                 .clock
@@ -81,7 +81,7 @@ impl ClientPort {
         now: Micros,
         process: &impl Process,
     ) {
-        let is_eligible = settings.minority == Minority::Readable
+        let is_eligible = settings.read_only == ReadOnly::On
             && self.role == Some(Role::Looking)
             && !self.is_dismissing
             && process.has_its_data();

@@ -7,7 +7,21 @@ use serde_json::{Value, json};
 /// Pairs of an old name and today's name.
 type Renames = &'static [(&'static str, &'static str)];
 
-const RENAMED_KNOBS: Renames = &[];
+const RENAMED_KNOBS: Renames = &[
+    ("by_hand", "has_scripted_faults"),
+    ("demands_proof", "requires_auth"),
+    ("depth", "pipeline_depth"),
+    ("is_watched", "has_console"),
+    ("late", "late_servers"),
+    ("marked", "initialized_servers"),
+    ("masters", "observer_masters"),
+    ("minority", "read_only"),
+    ("peer_proofs", "peer_auth"),
+    ("safety", "faults_end"),
+    ("sharing", "status_sharing"),
+    ("think", "think_time"),
+    ("together", "grouped_faults_percent"),
+];
 
 /// Knobs that only steered the draws of a seed, and so had no effect on a scenario.
 const REMOVED_KNOBS: &[&str] = &["faults_least", "ops_least"];

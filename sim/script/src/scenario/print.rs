@@ -49,7 +49,7 @@ impl Scenario {
             };
             lines.push(format!("when {}: {words}", anchored.fact));
         }
-        lines.push(format!("faults end at {}", Time(script.knobs.safety)));
+        lines.push(format!("faults end at {}", Time(script.knobs.faults_end)));
         lines.push(match &self.expect {
             Expect::Pass => "expect pass".to_owned(),
             Expect::Violation { verdict, rule } => {
@@ -69,8 +69,8 @@ impl Scenario {
         let defaults = Settings {
             servers,
             clients,
-            safety: knobs.safety,
-            by_hand: true,
+            faults_end: knobs.faults_end,
+            has_scripted_faults: true,
             ..Settings::default()
         };
         let (Value::Object(defaults), Value::Object(own)) = (as_value(&defaults), as_value(knobs))

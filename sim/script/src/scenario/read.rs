@@ -42,7 +42,7 @@ impl Scenario {
             anchored: Vec::new(),
             expect: Expect::Pass,
         };
-        scenario.script.knobs.by_hand = true;
+        scenario.script.knobs.has_scripted_faults = true;
         for (number, line) in (1..).zip(text.lines()) {
             scenario
                 .read_line(line.trim())
@@ -108,7 +108,7 @@ impl Scenario {
                 let words = &mut Words::of(rest)?;
                 words.expect("end")?;
                 words.expect("at")?;
-                self.script.knobs.safety = words.duration("a time")?;
+                self.script.knobs.faults_end = words.duration("a time")?;
                 words.end()
             }
             "expect" => self.read_expect(rest),

@@ -1,7 +1,6 @@
 //! The request patterns that a run draws from.
 
 use serde::{Deserialize, Serialize};
-use sim_core::internal::Rng;
 
 /// A request pattern. To add one, add it here and to `ALL`, and implement it in the engine's `workload/patterns.rs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -26,7 +25,8 @@ pub enum Pattern {
     /// Set and remove quotas.
     Quota,
     /// Create containers and TTL znodes.
-    Mortal,
+    #[serde(alias = "mortal")]
+    Expiring,
     /// Add, check and remove watches.
     Watching,
     /// Read identities, ephemerals, ACLs and several znodes at once.
@@ -44,7 +44,7 @@ impl Pattern {
         Pattern::Wide,
         Pattern::Access,
         Pattern::Quota,
-        Pattern::Mortal,
+        Pattern::Expiring,
         Pattern::Watching,
         Pattern::Inspection,
     ];
@@ -56,17 +56,4 @@ pub struct Patterns {
     /// The share of operations that follow a pattern.
     pub percent: u32,
     pub known: Vec<Pattern>,
-}
-
-impl Patterns {
-    pub fn draw(rng: &mut Rng) -> Self {
-        let percent = rng.pick(&[0, 10, 30, 60]);
-        let share = u32::try_from(rng.range(10, 90)).expect("small");
-        let mut known: Vec<Pattern> = Pattern::ALL.to_vec();
-        known.retain(|_| rng.percent(share));
-        if known.is_empty() {
-            known.push(rng.pick(&Pattern::ALL));
-        }
-        Patterns { percent, known }
-    }
 }

@@ -19,7 +19,7 @@ impl Trace {
     }
 
     /// The cone of the violation; empty in a run that passed.
-    pub fn violation_cone(&self) -> BTreeSet<EventId> {
+    pub(crate) fn violation_cone(&self) -> BTreeSet<EventId> {
         self.violation
             .map(|violation| self.cone(violation))
             .unwrap_or_default()
@@ -133,8 +133,8 @@ mod tests {
         let mut recorder = Recorder::new(1, 0);
         for step in 0..length {
             recorder.step(step);
-            recorder.tell(Kind::Crash, "s1", "");
-            recorder.tell(Kind::Start, "s1", "");
+            recorder.add_note(Kind::Crash, "s1", "");
+            recorder.add_note(Kind::Start, "s1", "");
         }
         recorder.trace().clone()
     }

@@ -12,7 +12,6 @@ use zk_types::RecordBody;
 const CAUSES_MAX: usize = 4;
 
 impl Recorder {
-    /// Ends the trace.
     pub fn finish(&mut self, violation: Option<&Violation>, ledger: &Ledger) -> Trace {
         if let Some(violation) = violation {
             self.violation(violation);
@@ -31,7 +30,7 @@ impl Recorder {
             .collect();
         let mut causes = Vec::new();
         let lanes: Vec<LaneId> = if who.is_empty() {
-            (0..self.world()).collect()
+            (0..self.global_lane()).collect()
         } else {
             who.clone()
         };
@@ -57,7 +56,7 @@ impl Recorder {
         let here = self.touched();
         let last = self.trace.events.last().map(|event| event.lane);
         last.filter(|lane| here.contains(lane))
-            .unwrap_or(self.world())
+            .unwrap_or(self.global_lane())
     }
 
     /// A lane's last events that are in this step or concern these transactions.
@@ -169,7 +168,7 @@ mod tests {
     fn a_crash_ends_a_pause_and_lasts_until_the_start() {
         let mut recorder = Recorder::new(1, 0);
         for kind in [Kind::Pause, Kind::Crash, Kind::Start] {
-            recorder.tell(kind, "s1", "");
+            recorder.add_note(kind, "s1", "");
         }
         let shown: Vec<_> = bands(&recorder.trace)
             .into_iter()

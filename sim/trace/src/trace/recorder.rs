@@ -76,13 +76,11 @@ impl Recorder {
         }
     }
 
-    /// The trace so far.
     #[cfg(test)]
     pub fn trace(&self) -> &Trace {
         &self.trace
     }
 
-    /// The next step of the run begins.
     pub fn step(&mut self, now: Micros) {
         self.now = now;
         self.step += 1;
@@ -92,14 +90,14 @@ impl Recorder {
     }
 
     /// Records an event that has only a description.
-    pub fn tell(&mut self, kind: Kind, who: &str, words: &str) {
-        let lane = self.trace.lane(who).unwrap_or(self.world());
+    pub fn add_note(&mut self, kind: Kind, who: &str, words: &str) {
+        let lane = self.trace.lane(who).unwrap_or(self.global_lane());
         let id = self.push(lane, kind, words.to_owned());
         if kind == Kind::Crash {
             let server = usize::from(lane);
             self.disk_asked.retain(|(of, _), _| *of != server);
             self.disk_done.retain(|(of, _), _| *of != server);
-            self.add_cause(id, self.latest_of(self.world(), Kind::Fault));
+            self.add_cause(id, self.latest_of(self.global_lane(), Kind::Fault));
         } else if kind == Kind::Start {
             self.add_cause(id, self.latest_of(lane, Kind::Crash));
         }
@@ -108,11 +106,11 @@ impl Recorder {
 
     // Messages.
 
-    /// A server or client sends bytes.
     pub fn sent(
         &mut self,
         from: Node,
-        (conn, side): (ConnNumber, Side),
+        conn: ConnNumber,
+        side: Side,
         ends: Option<(Node, Node, Port)>,
         bytes: &[u8],
     ) {
@@ -123,10 +121,10 @@ impl Recorder {
             Side::Dialler => accepter,
             Side::Accepter => dialler,
         };
-        if dialler.max(accepter) >= usize::from(self.world()) {
+        if dialler.max(accepter) >= usize::from(self.global_lane()) {
             return;
         }
-        self.streams.connected(conn, (dialler, accepter));
+        self.streams.connected(conn, dialler, accepter);
         for (end, description) in self.streams.sent(conn, side, port, bytes) {
             let is_ack = description.words.starts_with("ack ");
             let lane = self.lane_of(from);
@@ -188,7 +186,7 @@ impl Recorder {
         let crash = self.latest_of(peer, Kind::Crash);
         self.add_cause(
             id,
-            crash.or_else(|| self.latest_of(self.world(), Kind::Fault)),
+            crash.or_else(|| self.latest_of(self.global_lane(), Kind::Fault)),
         );
         self.handles(vec![id]);
     }
@@ -229,8 +227,7 @@ impl Recorder {
         self.handles(vec![event]);
     }
 
-    /// A server receives the result of a disk task.
-    pub fn disk_heard(&mut self, server: usize, id: TaskId) {
+    pub fn disk_completion_received(&mut self, server: usize, id: TaskId) {
         let event = self.disk_done.remove(&(server, id));
         self.handles(event.into_iter().collect());
     }
@@ -280,7 +277,6 @@ impl Recorder {
         self.current.clone_from(&self.batch);
     }
 
-    /// A server applied a record.
     pub fn applied(&mut self, server: usize, zxid: u64) {
         let lane = self.lane_of(server);
         let id = self.push(lane, Kind::Applied, format!("applies {}", zxid_name(zxid)));
@@ -395,12 +391,12 @@ impl Recorder {
     }
 
     /// The environment's lane, which is the last one.
-    pub fn world(&self) -> LaneId {
+    pub fn global_lane(&self) -> LaneId {
         LaneId::try_from(self.trace.lanes.len() - 1).expect("few lanes")
     }
 
     fn lane_of(&self, node: Node) -> LaneId {
-        LaneId::try_from(node).map_or(self.world(), |lane| lane.min(self.world()))
+        LaneId::try_from(node).map_or(self.global_lane(), |lane| lane.min(self.global_lane()))
     }
 
     fn handles(&mut self, events: Vec<EventId>) {
@@ -520,10 +516,10 @@ mod tests {
         ];
         let ends = Some((0, 1, Port::Quorum));
         recorder.step(5);
-        recorder.sent(0, (3, Side::Dialler), ends, &commit);
+        recorder.sent(0, 3, Side::Dialler, ends, &commit);
         recorder.step(9);
         recorder.received(1, 3, Side::Dialler, commit.len());
-        recorder.sent(1, (3, Side::Accepter), ends, &commit);
+        recorder.sent(1, 3, Side::Accepter, ends, &commit);
         let events = &recorder.trace.events;
         let causes: Vec<&[EventId]> = events.iter().map(|event| &*event.causes).collect();
         assert_eq!(causes, [&[][..], &[0], &[1]]);

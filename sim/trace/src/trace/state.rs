@@ -3,19 +3,15 @@
 use serde::{Deserialize, Serialize};
 use sim_script::names::{server_name, zxid_name};
 
-/// The state of a lane at one moment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum State {
     Server(Box<ServerState>),
     Client(ClientState),
 }
 
-/// The state of a server at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerState {
-    /// Whether a process runs.
     pub is_up: bool,
-    /// Whether that process is paused.
     pub is_paused: bool,
     /// How often the server has started.
     pub process: u64,
@@ -23,11 +19,9 @@ pub struct ServerState {
     pub role: String,
     /// The id of the server's leader.
     pub leader: Option<u64>,
-    /// The protocol phase.
     pub phase: String,
     /// The voter state.
     pub standing: String,
-    /// The epoch that it promised.
     pub accepted: u32,
     /// The epoch of its last record.
     pub current: u32,
@@ -39,7 +33,6 @@ pub struct ServerState {
     pub on_disk: u64,
     /// The highest commit point known to the server.
     pub committed: u64,
-    /// The last applied record.
     pub applied: u64,
     /// The record before the first record in memory.
     pub window_start: u64,
@@ -49,9 +42,7 @@ pub struct ServerState {
     pub round: u64,
     /// A leader's learners, each as text.
     pub learners: Vec<String>,
-    /// Sessions that it knows.
     pub sessions: usize,
-    /// Nodes of its tree.
     pub nodes: usize,
     /// Inputs that wait to be handled.
     pub inputs: usize,
@@ -59,10 +50,8 @@ pub struct ServerState {
     pub disk_operations: usize,
 }
 
-/// The state of a client at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientState {
-    /// The connection state.
     pub connection: String,
     /// The server of the client's connection, counted from 0.
     pub server: Option<usize>,
@@ -70,7 +59,6 @@ pub struct ClientState {
     pub session: i64,
     /// Requests that wait for an answer.
     pub pending: usize,
-    /// Whether the client is paused.
     pub is_paused: bool,
 }
 
@@ -100,7 +88,6 @@ impl State {
             .collect()
     }
 
-    /// The whole state in one line.
     pub fn line(&self) -> String {
         match self {
             State::Server(server) => server.line(),
@@ -119,8 +106,7 @@ impl ServerState {
         }
     }
 
-    /// The role, in a few words.
-    pub(crate) fn role_words(&self) -> String {
+    pub(crate) fn role_text(&self) -> String {
         match self.leader {
             Some(leader) => format!("{} s{leader}", self.role),
             None => self.role.clone(),
@@ -134,7 +120,7 @@ impl ServerState {
         vec![
             ("status", self.status().to_owned()),
             ("start", self.process.to_string()),
-            ("role", self.role_words()),
+            ("role", self.role_text()),
             ("phase", self.phase.clone()),
             ("standing", self.standing.clone()),
             ("accepted epoch", self.accepted.to_string()),
@@ -162,7 +148,7 @@ impl ServerState {
         format!(
             "{}{} e{}/{} log {} disk {} commit {} applied {} queues {}/{}",
             if self.is_paused { "paused, " } else { "" },
-            self.role_words(),
+            self.role_text(),
             self.accepted,
             self.current,
             zxid_name(self.logged),

@@ -11,7 +11,6 @@ use std::collections::VecDeque;
 const LENGTH_BYTES: usize = 4;
 const CHECKSUM_BYTES: usize = 4;
 
-/// The connections with messages.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Streams {
     conns: SortedMap<ConnNumber, Connection>,
@@ -40,9 +39,8 @@ struct Direction {
 }
 
 impl Streams {
-    /// Notes the ends of a connection.
-    pub(super) fn connected(&mut self, conn: ConnNumber, ends: (Node, Node)) {
-        self.ends.insert(conn, ends);
+    pub(super) fn connected(&mut self, conn: ConnNumber, dialler: Node, accepter: Node) {
+        self.ends.insert(conn, (dialler, accepter));
     }
 
     /// The dialling and the dialled machine.

@@ -15,7 +15,6 @@ impl Trace {
         text
     }
 
-    /// One event in one line.
     pub fn line(&self, id: EventId) -> String {
         let Some(event) = self.event(id) else {
             return format!("there is no event #{id}");
@@ -43,7 +42,6 @@ impl Trace {
         line
     }
 
-    /// The name of a lane.
     pub fn name(&self, lane: super::LaneId) -> &str {
         self.lanes
             .get(usize::from(lane))

@@ -1,4 +1,4 @@
-//! A page with a run and everything needed to view the run: no network, no further files.
+//! A self-contained HTML page that shows a run.
 
 use crate::trace::{Header, LaneKind, State, Trace};
 use serde::Serialize;
@@ -13,7 +13,6 @@ const SCRIPT: [&str; 4] = [
     include_str!("page/main.js"),
 ];
 
-/// A page for browsers.
 pub fn page(trace: &Trace) -> String {
     let header = &trace.header;
     let title = match &header.rule {
@@ -132,7 +131,7 @@ impl<'c> Data<'c> {
                 .collect(),
             zxids: events
                 .iter()
-                .map(|event| strings.maybe(event.zxid_words().as_deref()))
+                .map(|event| strings.maybe(event.zxid_text().as_deref()))
                 .collect(),
             session: events
                 .iter()

@@ -4,12 +4,9 @@ use crate::trace::{EventId, Kind, LaneId, LaneKind, ServerState, State, Trace, T
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-/// Whether colours are wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Paint {
-    /// Escape codes of terminals.
     Colours,
-    /// Text alone.
     Plain,
 }
 
@@ -30,7 +27,6 @@ const GUTTER: usize = 22;
 const CELL_MIN: usize = 4;
 const CELL_MAX: usize = 8;
 
-/// Draws a ladder.
 pub fn ladder(trace: &Trace, options: &Ladder) -> String {
     let cone = trace.violation_cone();
     let rows = rows(trace, &cone, options);

@@ -26,7 +26,7 @@ pub(super) struct Connection {
     /// The session that the handshake asked for, and its timeout.
     session: Option<(SessionId, i32)>,
     granted_at: Option<Micros>,
-    heard: Micros,
+    last_seen: Micros,
 }
 
 impl Apache {
@@ -59,14 +59,14 @@ impl Apache {
             frames: FrameDecoder::for_requests(FRAME_BYTES_MAX_DEFAULT),
             session: None,
             granted_at: None,
-            heard: cx.queue.now(),
+            last_seen: cx.queue.now(),
         };
         self.connections.insert(conn, connection);
     }
 
     pub(super) fn close_idle_connections(&mut self, cx: &mut Context<'_>) {
         let since = cx.queue.now().saturating_sub(cx.settings.session_timeout.1);
-        self.close_connections(|open| open.heard < since, cx);
+        self.close_connections(|open| open.last_seen < since, cx);
     }
 
     fn close_connections(&mut self, matches: impl Fn(&Connection) -> bool, cx: &mut Context<'_>) {
@@ -83,7 +83,7 @@ impl Apache {
         cx: &mut Context<'_>,
     ) {
         while let Some(open) = self.connections.get_mut(&conn) {
-            open.heard = cx.queue.now();
+            open.last_seen = cx.queue.now();
             let (server, session) = (open.server, open.session);
             let frame = match open.frames.next(&mut bytes).expect("clients send frames") {
                 None => return,
@@ -97,7 +97,9 @@ impl Apache {
             match session {
                 _ if self.phase != Phase::Serving => self.close(conn, cx),
                 None => self.on_handshake(conn, &frame, cx),
-                Some(session) => self.on_request(conn, session, &frame, cx),
+                Some((session, timeout_ms)) => {
+                    self.on_request(conn, session, timeout_ms, &frame, cx)
+                }
             }
         }
     }
@@ -110,7 +112,7 @@ impl Apache {
         let open = self.connections.get_mut(&conn).expect("it is connected");
         if request.session != SessionId::NONE {
             open.session = Some((request.session, timeout_ms));
-            return self.resume(conn, (request.session, timeout_ms), cx);
+            return self.resume(conn, request.session, timeout_ms, cx);
         }
         self.sessions_opened += 1;
         let id = i64::try_from(open.server + 1).expect("few servers");
@@ -118,7 +120,8 @@ impl Apache {
         open.session = Some((session, timeout_ms));
         self.propose(
             Some(conn),
-            (session, 0),
+            session,
+            0,
             &Op::CreateSession { timeout_ms },
             cx,
         );
@@ -127,7 +130,8 @@ impl Apache {
     fn on_request(
         &mut self,
         conn: ConnNumber,
-        (session, timeout_ms): (SessionId, i32),
+        session: SessionId,
+        timeout_ms: i32,
         frame: &[u8],
         cx: &mut Context<'_>,
     ) {
@@ -136,7 +140,7 @@ impl Apache {
         let request =
             Request::decode(header.opcode, body, usize::MAX).expect("clients send requests");
         if let Request::Write(op) = &request {
-            self.propose(Some(conn), (session, header.xid.0), op, cx);
+            self.propose(Some(conn), session, header.xid.0, op, cx);
         } else if let Request::GetData { path, .. } = &request {
             let path = path.as_deref().unwrap_or_default().to_owned();
             self.enqueue(Work::Read(conn, header.xid, Some(path)), cx);

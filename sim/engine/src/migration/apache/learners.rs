@@ -1,4 +1,4 @@
-//! The old leader's quorum port: observers are synchronised, told of commits, and forward their clients' requests.
+//! The old leader's quorum port, on which observers synchronise, receive commits and forward requests.
 
 use super::{Apache, Phase};
 use crate::host::Context;
@@ -23,7 +23,7 @@ const NO_ZXID: Zxid = Zxid(u64::MAX);
 pub(super) struct Learner {
     unread: Vec<u8>,
     stage: Stage,
-    heard: Micros,
+    last_seen: Micros,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,7 +43,7 @@ impl Learner {
         Learner {
             unread: Vec::new(),
             stage: Stage::Connected,
-            heard: now,
+            last_seen: now,
         }
     }
 }
@@ -56,7 +56,7 @@ impl Apache {
         cx: &mut Context<'_>,
     ) {
         let learner = self.learner(conn);
-        learner.heard = cx.queue.now();
+        learner.last_seen = cx.queue.now();
         let mut unread = std::mem::take(&mut learner.unread);
         unread.extend_from_slice(bytes);
         let mut rest = &unread[..];
@@ -94,9 +94,12 @@ impl Apache {
                     self.touch(session, timeout_ms, cx.queue.now());
                 }
             }
-            (Kind::Revalidate, Stage::Serving) => self.resume(conn, read_session(reader), cx),
+            (Kind::Revalidate, Stage::Serving) => {
+                let (session, timeout_ms) = read_session(reader);
+                self.resume(conn, session, timeout_ms, cx);
+            }
             (Kind::Request, Stage::Serving) => {
-                let client = read_session(reader);
+                let (session, cxid) = read_session(reader);
                 let opcode = reader.int("type").ok().and_then(OpCode::from_code);
                 let opcode = opcode.expect("a learner forwards known requests");
                 if opcode == OpCode::Sync {
@@ -104,7 +107,7 @@ impl Apache {
                 }
                 let op = decode_op(opcode, reader.rest(), usize::MAX);
                 let op = op.expect("a learner forwards well-formed requests");
-                self.propose(Some(conn), client, &op, cx);
+                self.propose(Some(conn), session, cxid, &op, cx);
             }
             (kind, stage) => panic!("a learner sent {kind:?} in the stage {stage:?}"),
         }
@@ -178,7 +181,7 @@ impl Apache {
         let timeout = cx.settings.tick * u64::from(cx.settings.init_limit);
         for conn in self.learners.keys().copied().collect::<Vec<_>>() {
             let learner = &self.learners[&conn];
-            if cx.queue.now() > learner.heard + timeout {
+            if cx.queue.now() > learner.last_seen + timeout {
                 self.close(conn, cx);
             } else if learner.stage == Stage::Serving {
                 send(conn, Kind::Ping, self.committed.tree.last_zxid(), None, cx);

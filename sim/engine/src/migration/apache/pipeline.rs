@@ -37,7 +37,7 @@ impl Work {
 #[derive(Clone, Copy)]
 pub(super) struct Lease {
     timeout_ms: i32,
-    heard: Micros,
+    last_seen: Micros,
     /// The connection that may write for the session.
     owner: Option<ConnNumber>,
 }
@@ -46,12 +46,12 @@ impl Apache {
     /// A new leader gives every session its whole timeout.
     pub(super) fn renew_leases(&mut self, now: Micros) {
         let lease = |(session, timeout_ms): (&SessionId, &i32)| {
-            let (timeout_ms, heard, owner) = (*timeout_ms, now, None);
+            let (timeout_ms, last_seen, owner) = (*timeout_ms, now, None);
             (
                 *session,
                 Lease {
                     timeout_ms,
-                    heard,
+                    last_seen,
                     owner,
                 },
             )
@@ -61,14 +61,15 @@ impl Apache {
 
     pub(super) fn touch(&mut self, session: SessionId, timeout_ms: i32, now: Micros) {
         if let Some(lease) = self.leases.get_mut(&session) {
-            (lease.timeout_ms, lease.heard) = (timeout_ms, now);
+            (lease.timeout_ms, lease.last_seen) = (timeout_ms, now);
         }
     }
 
     pub(super) fn resume(
         &mut self,
         conn: ConnNumber,
-        (session, timeout_ms): (SessionId, i32),
+        session: SessionId,
+        timeout_ms: i32,
         cx: &mut Context<'_>,
     ) {
         self.touch(session, timeout_ms, cx.queue.now());
@@ -80,11 +81,12 @@ impl Apache {
 
     pub(super) fn expire_sessions(&mut self, cx: &mut Context<'_>) {
         let now = cx.queue.now();
-        let is_expired =
-            |lease: &Lease| now > lease.heard + 1_000 * u64::from(lease.timeout_ms.unsigned_abs());
+        let is_expired = |lease: &Lease| {
+            now > lease.last_seen + 1_000 * u64::from(lease.timeout_ms.unsigned_abs())
+        };
         let expired = self.leases.iter().filter(|(_, lease)| is_expired(lease));
         for session in expired.map(|(session, _)| *session).collect::<Vec<_>>() {
-            self.propose(None, (session, 0), &Op::CloseSession, cx);
+            self.propose(None, session, 0, &Op::CloseSession, cx);
         }
     }
 
@@ -93,7 +95,8 @@ impl Apache {
         let (path, data, version) = (Some("/".into()), None, -1);
         self.propose(
             None,
-            (SessionId::NONE, 0),
+            SessionId::NONE,
+            0,
             &Op::SetData {
                 path,
                 data,
@@ -107,7 +110,8 @@ impl Apache {
     pub(super) fn propose(
         &mut self,
         from: Option<ConnNumber>,
-        (session, cxid): (SessionId, i32),
+        session: SessionId,
+        cxid: i32,
         op: &Op<'_>,
         cx: &mut Context<'_>,
     ) {
@@ -145,12 +149,12 @@ impl Apache {
         now: Micros,
     ) -> Result<(), ErrorCode> {
         if let Op::CreateSession { timeout_ms } = *op {
-            let (heard, owner) = (now, from);
+            let (last_seen, owner) = (now, from);
             self.leases.insert(
                 session,
                 Lease {
                     timeout_ms,
-                    heard,
+                    last_seen,
                     owner,
                 },
             );

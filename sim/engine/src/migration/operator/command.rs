@@ -56,10 +56,11 @@ impl Command {
         }
     }
 
-    /// Gives the machine what is due, and carries out its outputs. Returns the command's result when it ends.
+    /// Feeds the state machine its pending inputs, and carries out its outputs. Returns the result when the command ends.
     pub(super) fn advance(
         &mut self,
-        (node, apache): (Node, &Apache),
+        node: Node,
+        apache: &Apache,
         rng: &mut Rng,
         cx: &mut Handle<'_>,
     ) -> Result<Option<Result<(), Error>>, Violation> {

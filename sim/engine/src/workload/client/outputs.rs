@@ -45,7 +45,7 @@ impl SimClient {
                         .expect("clients send over a connection that is up");
                     cx.notes.record(|recorder| {
                         let ends = cx.net.ends(conn);
-                        recorder.sent(self.node, (conn, Side::Dialler), ends, &bytes);
+                        recorder.sent(self.node, conn, Side::Dialler, ends, &bytes);
                     });
                     cx.net.send(conn, Side::Dialler, bytes);
                 }
@@ -149,7 +149,7 @@ impl SimClient {
                         check_loss(&taps[tap], loss, now)?;
                     }
                     let words = format!("lost s{}: {}", server + 1, describe_loss(loss));
-                    cx.notes.tell(Kind::Session, now, self.name(), words);
+                    cx.notes.add_as(Kind::Session, now, self.name(), words);
                 }
             }
         }
@@ -225,10 +225,10 @@ impl SimClient {
         cx.trace_hash
             .push(now, 44, self.entity(), format!("{state:?}").as_bytes());
         let words = describe_state(state).to_owned();
-        cx.notes.tell(Kind::Session, now, self.name(), words);
+        cx.notes.add_as(Kind::Session, now, self.name(), words);
         match state {
             ConnectionState::Connected => {
-                if cx.settings.is_calm() {
+                if cx.settings.is_fault_free() {
                     Rule::SessionKept.checked();
                 }
                 self.watches.connected();
@@ -241,7 +241,7 @@ impl SimClient {
                 }
                 let key = (self.entity(), self.generation);
                 self.think(Domain::Reconnect, key, ClientEvent::NewSession, cx);
-                if end != End::Expired || !cx.settings.is_calm() {
+                if end != End::Expired || !cx.settings.is_fault_free() {
                     return Ok(());
                 }
                 if self.has_roamed {

@@ -96,7 +96,7 @@ impl SimClient {
         let now = cx.queue.now();
         let names: Vec<String> = self.roster.servers().map(server_name).collect();
         let words = format!("is given the servers {}", names.join(" "));
-        cx.notes.tell(Kind::Session, now, self.name(), words);
+        cx.notes.add_as(Kind::Session, now, self.name(), words);
         let roster = &self.roster;
         let machine = &mut self.machine;
         panics::catch(|| machine.use_servers(Instant::from_micros(now), roster)).map_err(

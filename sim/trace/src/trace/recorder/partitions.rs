@@ -20,13 +20,13 @@ impl Recorder {
                 (Kind::Cut, words.clone())
             };
             let id = self.push(lane, kind, shown);
-            self.add_cause(id, self.latest_of(self.world(), Kind::Fault));
+            self.add_cause(id, self.latest_of(self.global_lane(), Kind::Fault));
             self.cuts[server] = words;
         }
     }
 
     fn cut_words(&self, server: usize, is_blocked: &impl Fn(Node, Node, Port) -> bool) -> String {
-        let nodes = usize::from(self.world());
+        let nodes = usize::from(self.global_lane());
         let others = |from_here: bool| {
             let mut names: SortedMap<Vec<&str>, Vec<&str>> = SortedMap::new();
             for other in (0..nodes).filter(|other| *other != server) {

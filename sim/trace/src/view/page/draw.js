@@ -234,7 +234,7 @@ function drawArrow(at, spacing) {
   pen.globalAlpha = 1;
 }
 
-// Labels keep off each other: what has no room is told by hovering.
+// Labels must not overlap; one that does not fit appears on hover.
 let taken = [];
 function label(string, x, y, turn, tone) {
   const short = clip(string.replace(/ \(epoch.*/, "").replace(/, (looking|settled|committed).*/, ""), 150);

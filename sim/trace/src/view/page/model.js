@@ -68,7 +68,7 @@ function stateAt(lane, at) {
   return state;
 }
 
-// The last event of the step that an event belongs to: states are told once a step.
+// The last event of this event's step. States are recorded once per step.
 function stepEnd(at) {
   let end = at;
   while (end + 1 < N && step[end + 1] === step[at]) end += 1;

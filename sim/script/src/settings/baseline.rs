@@ -1,13 +1,12 @@
-//! The default world, without faults.
+//! The settings that scenarios start from and that shrinking returns to: three servers, no faults, no jitter.
 
-use super::{DiskKnobs, Locality, Minority, Settings, Throttles, WorkWeights};
 use crate::policy::Policy;
 use crate::settings::patterns::Patterns;
 use crate::settings::security::PeerAuth;
+use crate::settings::{DiskSettings, Locality, ReadOnly, Settings, Throttles, WorkWeights};
 use sim_core::internal::{NetKnobs, Volume};
 
 impl Default for Settings {
-    /// Three servers that keep calm: everything as regular as it can be.
     fn default() -> Self {
         let tick = 200_000;
         Settings {
@@ -15,14 +14,14 @@ impl Default for Settings {
             has_defaults: false,
             servers: 3,
             observers: 0,
-            masters: false,
-            peer_proofs: PeerAuth::Nothing,
+            observer_masters: false,
+            peer_auth: PeerAuth::Off,
             weights: Vec::new(),
             groups: 1,
             reconfigures: false,
-            deployment: crate::settings::deployment::Deployment::default(),
-            marked: 0,
-            late: 0,
+            deployment: super::Deployment::default(),
+            initialized_servers: 0,
+            late_servers: 0,
             clients: 1,
             roaming: 0,
             member_lists: super::MemberLists::Ignored,
@@ -46,15 +45,15 @@ impl Default for Settings {
             memory_limits: Vec::new(),
             session_timeout: (tick * 5, tick * 20),
             locality: Locality::Global,
-            minority: Minority::Silent,
+            read_only: ReadOnly::Off,
             holding: super::Rollout::Nowhere,
-            sharing: 0,
-            is_watched: false,
+            status_sharing: 0,
+            has_console: false,
             linearizable_reads: false,
             digests: super::Rollout::Nowhere,
             scrub_interval: None,
             net: NetKnobs::default(),
-            disk: DiskKnobs {
+            disk: DiskSettings {
                 sync: (1_000, 1_000),
                 other: (50, 50),
                 torn: false,
@@ -63,11 +62,11 @@ impl Default for Settings {
             drift_ppm: 0,
             batch_max: 16,
             input_cost: (10, 10),
-            safety: 60_000_000,
+            faults_end: 60_000_000,
             faults: Vec::new(),
             fault_interval: 1_000_000,
-            think: 100_000,
-            depth: 4,
+            think_time: 100_000,
+            pipeline_depth: 4,
             burst: 0,
             work: WorkWeights {
                 create: 1,
@@ -85,7 +84,7 @@ impl Default for Settings {
                 recipes: Patterns::default(),
                 root_age: 0,
             },
-            demands_proof: false,
+            requires_auth: false,
             policy: Policy::default(),
             has_logins: false,
             has_chroots: false,
@@ -93,9 +92,9 @@ impl Default for Settings {
             throttles: Throttles::default(),
             requests_max: 0,
             connects_max: 0,
-            together: 0,
+            grouped_faults_percent: 0,
             adversary: None,
-            by_hand: false,
+            has_scripted_faults: false,
             beyond: false,
             migration: None,
         }

@@ -1,6 +1,7 @@
 //! Runs whose servers have the timeouts, limits and mechanisms that Vivarium ships with.
 
-use super::{FaultKind, Locality, Minority, Rollout, Settings, Throttles};
+use crate::fault::FaultKind;
+use crate::settings::{Locality, ReadOnly, Rollout, Settings, Throttles};
 use sim_core::internal::{Micros, SECOND};
 
 /// The share of such runs.
@@ -29,10 +30,10 @@ impl Settings {
         self.frame_bytes_max = 0xf_ffff;
         self.memory_limits = vec![1 << 30; self.servers];
         self.locality = Locality::Global;
-        self.minority = Minority::Silent;
+        self.read_only = ReadOnly::Off;
         self.holding = Rollout::Everywhere;
         self.digests = Rollout::Everywhere;
-        self.sharing = u16::MAX;
+        self.status_sharing = u16::MAX;
         self.scrub_interval = None;
         self.requests_max = 0;
         self.connects_max = 0;

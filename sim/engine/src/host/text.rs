@@ -4,8 +4,8 @@ use sim_core::internal::Survival;
 use sim_script::fault::CrashKind;
 use wal::{Directory, DiskOp};
 
-pub(super) fn words(death: CrashKind) -> &'static str {
-    match death {
+pub(super) fn crash_text(kind: CrashKind) -> &'static str {
+    match kind {
         CrashKind::Process => "the process, not the machine",
         CrashKind::Disk => "an operation of its disk failed",
         CrashKind::Refusal => "it cannot use its disk",
@@ -29,7 +29,7 @@ pub(super) fn op_name(op: &DiskOp) -> &'static str {
     }
 }
 
-pub(super) fn op_words(op: &DiskOp) -> String {
+pub(super) fn op_text(op: &DiskOp) -> String {
     let name = op_name(op);
     match op {
         DiskOp::Write {

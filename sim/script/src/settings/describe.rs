@@ -1,12 +1,12 @@
 //! A short description of a run's settings.
 
-use super::{Locality, MemberLists, Minority, Settings};
 use crate::settings::migration::Setup;
 use crate::settings::security::PeerAuth;
+use crate::settings::{Locality, MemberLists, ReadOnly, Settings};
 
 impl Settings {
     /// The size of the run, and the features that it has turned on.
-    pub fn words(&self) -> String {
+    pub fn describe(&self) -> String {
         let mut parts = vec![count(self.servers - self.observers, "voter")];
         if self.observers > 0 {
             parts.push(count(self.observers, "observer"));
@@ -20,7 +20,7 @@ impl Settings {
         if !self.focus.is_empty() {
             parts.push(format!("focus on {}", self.focus));
         }
-        parts.extend(self.migration.map(Setup::words));
+        parts.extend(self.migration.map(Setup::describe));
         let features: Vec<&str> = self.features().collect();
         match features[..] {
             [] => parts.join(", "),
@@ -30,21 +30,21 @@ impl Settings {
 
     fn features(&self) -> impl Iterator<Item = &'static str> {
         let is_throttled = self.requests_max > 0 || self.connects_max > 0;
-        let has_peer_auth = self.peer_proofs != PeerAuth::Nothing;
+        let has_peer_auth = self.peer_auth != PeerAuth::Off;
         let follows_members = self.member_lists == MemberLists::Followed;
         let features = [
             (self.has_defaults, "the shipped defaults"),
             (self.failover_timeout.is_some(), "heartbeats"),
             (self.scrub_interval.is_some(), "scrubbing"),
-            (self.masters, "observer masters"),
+            (self.observer_masters, "observer masters"),
             (!self.weights.is_empty(), "weights"),
             (self.groups > 1, "groups"),
             (self.reconfigures, "reconfiguration"),
-            (self.late > 0, "late servers"),
+            (self.late_servers > 0, "late servers"),
             (self.locality != Locality::Global, "local sessions"),
-            (self.minority == Minority::Readable, "read-only mode"),
+            (self.read_only == ReadOnly::On, "read-only mode"),
             (has_peer_auth, "peer authentication"),
-            (self.demands_proof, "required authentication"),
+            (self.requires_auth, "required authentication"),
             (self.probes.is_some(), "security probes"),
             (self.linearizable_reads, "linearizable reads"),
             (self.has_chroots, "chroots"),

@@ -1,9 +1,9 @@
 //! Draws the kinds of fault that a run has.
 
-use super::Settings;
-use super::apart::Apart;
+use super::substream::Substream;
 use crate::fault::{Family, FaultKind};
 use crate::options::Profile;
+use crate::settings::Settings;
 use sim_core::internal::Rng;
 
 /// A run with faults is filled up to three kinds with these, because a single kind may rarely have a target.
@@ -21,7 +21,7 @@ impl FaultKind {
             self,
             FaultKind::SessionStorm | FaultKind::WatchAvalanche | FaultKind::Pipeline
         );
-        settings.servers >= self.servers_min() && !(is_anonymous && settings.demands_proof)
+        settings.servers >= self.servers_min() && !(is_anonymous && settings.requires_auth)
     }
 
     pub(crate) fn changes_roles(self) -> bool {
@@ -30,14 +30,9 @@ impl FaultKind {
 }
 
 impl Settings {
-    /// Whether the nemesis adds, removes, promotes and demotes members.
-    pub fn changes_roles(&self) -> bool {
-        self.faults.iter().any(|(kind, _)| kind.changes_roles())
-    }
-
     /// Each run has a random subset of all kinds, so that no kind always hides the effect of another (swarm testing).
     pub(super) fn add_faults(&mut self, seed: u64, profile: Profile) {
-        let rng = &mut Apart::Faults.rng(seed);
+        let rng = &mut Substream::Faults.rng(seed);
         if profile != Profile::Quiet && !rng.percent(6) {
             let share = rng.range(5, 70);
             for &kind in FaultKind::ALL {

@@ -1,12 +1,12 @@
 //! The profile `focus`: each seed stresses one mechanism for a few ticks, with bursts of requests and a few kinds of fault.
 
-use super::apart::Apart;
-use super::deployment::Layout;
-use super::patterns::Pattern;
-use super::security::PeerAuth;
-use super::{Locality, Minority, Rollout, Settings};
+use super::substream::Substream;
 use crate::fault::FaultKind::{self, *};
 use crate::options::Profile;
+use crate::settings::deployment::Layout;
+use crate::settings::patterns::Pattern;
+use crate::settings::security::PeerAuth;
+use crate::settings::{Locality, ReadOnly, Rollout, Settings};
 use sim_core::internal::Rng;
 
 /// A mechanism of the server, and the runs that stress it.
@@ -106,13 +106,13 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 60,
         faults: &[ClientPause, MisbehavingClients, ClientReset, IsolateClients, IsolateLeader, PauseOfAll, SlowPeer, SessionStorm],
         applies: |it| it.work.ephemeral >= 6,
-        patterns: &[Pattern::Lock, Pattern::Election, Pattern::Mortal],
+        patterns: &[Pattern::Lock, Pattern::Election, Pattern::Expiring],
     },
     Mechanism {
         name: "local and read-only sessions",
         defaults_percent: 0,
         faults: &[Partition, IsolateLeader, ClientPause, ClientReset, ProcessCrash, Reset, FrozenWall],
-        applies: |it| it.locality != Locality::Global || it.minority == Minority::Readable,
+        applies: |it| it.locality != Locality::Global || it.read_only == ReadOnly::On,
         patterns: &[],
     },
     Mechanism {
@@ -133,14 +133,14 @@ const MECHANISMS: &[Mechanism] = &[
         name: "observers",
         defaults_percent: 60,
         faults: &[Reset, Partition, Pause, ProcessCrash, IsolateLeader, SlowPeer, Wipe, StalledDisk],
-        applies: |it| it.observers > 0 && (it.masters || it.servers > 3),
+        applies: |it| it.observers > 0 && (it.observer_masters || it.servers > 3),
         patterns: &[],
     },
     Mechanism {
         name: "access control",
         defaults_percent: 60,
         faults: &[ClientReset, ProcessCrash, MalformedTraffic, Reset],
-        applies: |it| it.probes.is_some() && (it.servers == 1 || it.peer_proofs != PeerAuth::Nothing),
+        applies: |it| it.probes.is_some() && (it.servers == 1 || it.peer_auth != PeerAuth::Off),
         patterns: &[Pattern::Access, Pattern::Quota],
     },
     Mechanism {
@@ -170,7 +170,7 @@ const MECHANISMS: &[Mechanism] = &[
 pub(super) fn draw(seed: u64) -> Settings {
     let index = usize::try_from(seed % MECHANISMS.len() as u64).expect("an index fits");
     let mechanism = &MECHANISMS[index];
-    let rng = &mut Apart::Focus.rng(seed);
+    let rng = &mut Substream::Focus.rng(seed);
     let has_defaults = rng.percent(mechanism.defaults_percent);
     let mut settings = (0..100_000)
         .map(|_| {

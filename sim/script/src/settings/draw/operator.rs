@@ -1,11 +1,11 @@
 //! How a run of the profile `operator` differs from one of `lite`.
 
-use super::Settings;
 use crate::draws::Stream;
+use crate::settings::Settings;
 use sim_core::internal::Rng;
 
 /// The number of servers: mostly enough to replace one.
-pub fn servers(seed: u64) -> usize {
+pub(super) fn servers(seed: u64) -> usize {
     match Rng::new(seed, Stream::Operator, 1).below(100) {
         0..4 => 1,
         4..10 => 2,
@@ -17,12 +17,12 @@ pub fn servers(seed: u64) -> usize {
 
 impl Settings {
     /// Leaves reconfigurations to the operator. In a few runs they are disabled.
-    pub fn hand_to_operator(&mut self, seed: u64) {
+    pub(super) fn add_operator(&mut self, seed: u64) {
         self.faults.retain(|(kind, _)| !kind.changes_roles());
         let rng = &mut Rng::new(seed, Stream::Operator, 2);
         self.reconfigures = rng.percent(95);
         self.deployment.is_writable = rng.percent(60);
         // The operator's actions are faults too.
-        self.by_hand = true;
+        self.has_scripted_faults = true;
     }
 }

@@ -1,4 +1,4 @@
-//! Proofs of servers to each other: passwords, or tickets of a made-up Kerberos.
+//! Authentication between servers, with passwords or simulated Kerberos tickets.
 
 use super::{Host, Waiting};
 use replica::auth::{Password, PeerAuthRules};
@@ -7,8 +7,8 @@ use sim_script::members::address;
 use sim_script::settings::security::PeerAuth;
 
 impl Host {
-    /// Has the tokens of a batch answered. The answers come with the next batch.
-    pub(super) fn ask_kerberos(&mut self) {
+    /// Answers the tokens of this batch. The server receives the answers in the next.
+    pub(super) fn answer_kerberos_tokens(&mut self) {
         for asked in std::mem::take(&mut self.tokens) {
             let principal = format!("zkquorum/{}@SIM", address(self.index));
             let answer = answer(&principal, &asked);
@@ -18,7 +18,7 @@ impl Host {
     }
 }
 
-/// The ticket is the name of its service behind the tag of an application.
+/// A ticket is an ASN.1 application tag, followed by the service name.
 fn answer(principal: &str, asked: &PeerKerberosToken) -> PeerKerberosAnswer {
     match (&asked.service, &asked.token[..]) {
         (Some(service), _) => PeerKerberosAnswer::Token([b"\x60", service.as_bytes()].concat()),
@@ -31,11 +31,10 @@ fn answer(principal: &str, asked: &PeerKerberosToken) -> PeerKerberosAnswer {
     }
 }
 
-/// The rules of all servers.
 pub(super) fn rules(scheme: PeerAuth) -> PeerAuthRules {
     let mut rules = PeerAuthRules::default();
     match scheme {
-        PeerAuth::Nothing => return rules,
+        PeerAuth::Off => return rules,
         PeerAuth::Password => {
             let user = ("zk".to_owned(), Password("secret".to_owned()));
             rules.users = [user.clone()].into();

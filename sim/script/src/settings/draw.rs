@@ -1,0 +1,296 @@
+//! Draws the settings of a seed. Reordering the draws of one stream changes every run.
+
+mod clients;
+mod defaults;
+mod deployment;
+mod ensemble;
+mod fault;
+mod focus;
+mod integrity;
+mod limits;
+mod migration;
+mod network;
+mod operator;
+mod security;
+mod storage;
+mod substream;
+
+use self::substream::Substream;
+use crate::draws::Stream;
+use crate::fault::FaultKind;
+use crate::options::Profile;
+use crate::policy::Policy;
+use crate::settings::deployment::Deployment;
+use crate::settings::security::PeerAuth;
+use crate::settings::{DiskSettings, MemberLists, Settings, Throttles};
+use sim_core::internal::{Micros, Rng};
+
+impl Settings {
+    pub fn draw(seed: u64, profile: Profile) -> Self {
+        if profile == Profile::Focus {
+            return focus::draw(seed);
+        }
+        if profile == Profile::Migration {
+            return migration::settings(seed);
+        }
+        let has_defaults = Substream::Defaults.rng(seed).percent(defaults::PERCENT);
+        Settings::draw_with(seed, profile, has_defaults, None)
+    }
+
+    fn has_fault(&self, kind: FaultKind) -> bool {
+        self.faults.iter().any(|(known, _)| *known == kind)
+    }
+
+    fn draw_with(
+        seed: u64,
+        profile: Profile,
+        has_defaults: bool,
+        mechanism: Option<&focus::Mechanism>,
+    ) -> Self {
+        let rng = &mut Rng::new(seed, Stream::Settings, 0);
+        let (servers, clients, ticks, ops, faults): (&[usize], _, _, _, _) = match profile {
+            Profile::Focus => (
+                &[1, 2, 3, 3, 3, 3, 3, 4, 5, 5],
+                2..=3,
+                8..=24,
+                40..=160,
+                3..=10,
+            ),
+            Profile::Lite | Profile::Operator | Profile::Recipes | Profile::Migration => {
+                (&[1, 2, 3, 3, 3, 3, 3, 3], 2..=2, 20..=50, 100..=500, 4..=20)
+            }
+            Profile::Quiet => (&[3, 3, 4, 5, 7], 2..=6, 20..=50, 500..=1_000, 1..=1),
+            Profile::Swarm | Profile::Hostile | Profile::Beyond => (
+                &[3, 3, 3, 3, 4, 5, 5, 5, 6, 7],
+                2..=6,
+                60..=140,
+                1_250..=2_000,
+                24..=60,
+            ),
+        };
+        let [clients, ticks, ops, faults] =
+            [clients, ticks, ops, faults].map(|range| rng.range(*range.start(), *range.end()));
+        let servers = if profile == Profile::Operator {
+            operator::servers(seed)
+        } else {
+            rng.pick(servers)
+        };
+        let tick = if has_defaults {
+            defaults::TICK
+        } else {
+            rng.log_uniform(50, 10_000) * 1_000
+        };
+        let small = rng.percent(60);
+        let timeout_min = tick * rng.range(2, 4);
+        let timeout_max = timeout_min.max(tick * rng.range(8, 20));
+        let faults_end = tick * ticks;
+        let think_time = faults_end * clients / ops;
+        // An ensemble needs a few ticks to recover, so frequent faults come in groups with longer gaps.
+        let group_size = (3 * faults).div_ceil(ticks);
+        let fault_interval = faults_end / faults;
+        let mut settings = Settings {
+            focus: String::new(),
+            has_defaults,
+            servers,
+            observers: ensemble::observers(seed, servers),
+            observer_masters: false,
+            peer_auth: security::peer_auth(seed),
+            weights: Vec::new(),
+            groups: 1,
+            reconfigures: false,
+            deployment: Deployment::default(),
+            initialized_servers: 0,
+            late_servers: 0,
+            clients: usize::try_from(clients).expect("few"),
+            roaming: clients::roaming(seed, servers),
+            member_lists: MemberLists::Ignored,
+            tick,
+            init_limit: u32::try_from(rng.range(5, 10)).expect("small"),
+            sync_limit: u32::try_from(rng.range(2, 6)).expect("small"),
+            failover_timeout: None,
+            applies_ahead: storage::applies_ahead(seed),
+            segment_bytes: if small {
+                4_096
+            } else {
+                rng.log_uniform(4_096, 262_144)
+            },
+            snapshot_txns: u32::try_from(rng.log_uniform(if small { 4 } else { 40 }, 2_000))
+                .expect("small"),
+            snapshot_nodes_per_txn: storage::snapshot_nodes_per_txn(seed),
+            snapshot_log_bytes: if rng.percent(30) {
+                rng.log_uniform(2_048, 65_536)
+            } else {
+                0
+            },
+            snapshots_kept: u32::try_from(rng.range(1, 3)).expect("small"),
+            window_bytes_max: usize::try_from(rng.log_uniform(256, 1 << 20)).expect("small"),
+            backlog_bytes_max: ensemble::backlog(seed),
+            chunk_bytes: u32::try_from(rng.log_uniform(64, 65_536)).expect("small"),
+            first_counter: None,
+            counter_max: if rng.percent(25) {
+                u32::try_from(rng.log_uniform(10, 400)).expect("small")
+            } else {
+                u32::MAX - 65_536
+            },
+            outstanding_max: u32::try_from(rng.log_uniform(2, 1_000)).expect("small"),
+            frame_bytes_max: 1_048_575,
+            memory_limits: Vec::new(),
+            session_timeout: (timeout_min, timeout_max),
+            locality: clients::locality(seed, servers),
+            read_only: clients::read_only(seed, servers),
+            holding: clients::holding(seed),
+            status_sharing: ensemble::status_sharing(seed),
+            has_console: clients::has_console(seed, profile),
+            linearizable_reads: clients::linearizable_reads(seed, servers),
+            digests: integrity::digests(seed),
+            scrub_interval: None,
+            net: network::draw(rng, seed, profile, tick),
+            disk: DiskSettings {
+                sync: spread(rng, 100, 8_000),
+                other: spread(rng, 5, 200),
+                torn: rng.percent(40),
+                volume: storage::volume(seed),
+            },
+            drift_ppm: if rng.percent(50) {
+                rng.log_uniform(10, 20_000)
+            } else {
+                0
+            },
+            batch_max: rng.log_uniform(1, 64),
+            input_cost: spread(rng, 2, 100),
+            faults_end,
+            faults: Vec::new(),
+            fault_interval: fault_interval * group_size,
+            think_time: think_time.max(4_000),
+            pipeline_depth: usize::try_from(rng.range(1, 6)).expect("small"),
+            burst: 0,
+            work: clients::work(rng, seed),
+            requires_auth: rng.percent(10),
+            policy: Policy::default(),
+            has_logins: false,
+            has_chroots: false,
+            probes: None,
+            throttles: Throttles::default(),
+            requests_max: if rng.percent(20) {
+                usize::try_from(rng.log_uniform(1, 50)).expect("small")
+            } else {
+                0
+            },
+            connects_max: if rng.percent(15) {
+                rng.log_uniform(1, 16)
+            } else {
+                0
+            },
+            grouped_faults_percent: u32::try_from(rng.range(0, 40).max(100 - 100 / group_size))
+                .expect("small"),
+            adversary: (profile != Profile::Quiet && rng.percent(25))
+                .then(|| rng.log_uniform((tick / 4).max(20_000), tick * 8)),
+            has_scripted_faults: false,
+            beyond: profile == Profile::Beyond,
+            migration: None,
+        };
+        settings.add_faults(seed, profile);
+        settings.add_heartbeats(seed);
+        settings.add_extreme_limits(seed, profile);
+        if let Some(mechanism) = mechanism {
+            settings.faults = mechanism.draw_faults(rng, &settings);
+        }
+        if profile == Profile::Recipes {
+            settings.add_recipe_clients(rng);
+        }
+        if !settings.beyond {
+            settings.weights = ensemble::weights(seed, settings.voters());
+            (settings.late_servers, settings.initialized_servers) =
+                ensemble::late_and_initialized(seed, servers);
+        }
+
+        if settings.beyond {
+            settings.faults.retain(|(kind, _)| !kind.changes_roles());
+        }
+        settings.reconfigures = settings.changes_roles();
+        if profile == Profile::Operator {
+            settings.add_operator(seed);
+        }
+        settings.observer_masters =
+            ensemble::observer_masters(seed) && (settings.observers > 0 || settings.reconfigures);
+        settings.member_lists = clients::member_lists(seed, settings.reconfigures);
+        if settings.reconfigures && settings.peer_auth == PeerAuth::Ticket {
+            // A ticket must name a member's host, but removed servers must still be able to follow.
+            settings.peer_auth = PeerAuth::Password;
+        }
+        let is_general = [
+            Profile::Swarm,
+            Profile::Focus,
+            Profile::Lite,
+            Profile::Hostile,
+        ]
+        .contains(&profile);
+        if is_general {
+            settings.groups = ensemble::groups(seed, settings.voters());
+            settings.add_throttles(seed);
+            settings.add_bursts(seed);
+            settings.add_memory_limits(seed);
+            settings.add_deployment(seed);
+        }
+        if is_general || [Profile::Quiet, Profile::Beyond].contains(&profile) {
+            settings.add_security(seed, profile);
+        }
+        let may_diverge =
+            is_general && (mechanism.is_none() || settings.has_fault(FaultKind::Misapply));
+        settings.add_integrity(seed, may_diverge);
+        if has_defaults {
+            settings.use_defaults();
+        }
+        settings.add_high_counters(seed);
+        if settings.requires_auth {
+            // These clients do not authenticate, so all their requests would be rejected.
+            settings
+                .faults
+                .retain(|(fault, _)| *fault != FaultKind::MisbehavingClients);
+        }
+        settings
+    }
+}
+
+fn rate(rng: &mut Rng, low: u64, high: u64) -> u32 {
+    u32::try_from(rng.log_uniform(low, high)).expect("rates are below a million")
+}
+
+/// A range around a typical value.
+fn spread(rng: &mut Rng, low: u64, high: u64) -> (Micros, Micros) {
+    let typical = rng.log_uniform(low, high);
+    (typical / 2 + 1, typical * 2)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::settings::Locality;
+
+    #[test]
+    fn some_seeds_have_no_faults_and_all_sizes_occur() {
+        let drawn: Vec<Settings> = (0..400)
+            .map(|seed| Settings::draw(seed, Profile::Swarm))
+            .collect();
+        let fault_free = drawn
+            .iter()
+            .filter(|settings| settings.faults.is_empty())
+            .count();
+        assert!((20..100).contains(&fault_free), "{fault_free}");
+        for servers in 3..=7 {
+            assert!(drawn.iter().any(|settings| settings.servers == servers));
+        }
+        let lite = |seed| Settings::draw(seed, Profile::Lite).servers;
+        for servers in 1..=3 {
+            assert!((0..400).any(|seed| lite(seed) == servers));
+        }
+        assert!(drawn.iter().any(|settings| settings.observers == 2));
+        assert!(drawn.iter().any(|settings| settings.observer_masters));
+        for scheme in [PeerAuth::Password, PeerAuth::Ticket] {
+            assert!(drawn.iter().any(|settings| settings.peer_auth == scheme));
+        }
+        for locality in [Locality::Local, Locality::UntilEphemeral] {
+            assert!(drawn.iter().any(|settings| settings.locality == locality));
+        }
+    }
+}

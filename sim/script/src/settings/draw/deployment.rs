@@ -1,0 +1,46 @@
+//! Draws the addresses and config files.
+
+use super::substream::Substream;
+use crate::settings::deployment::Layout;
+use crate::settings::security::PeerAuth;
+use crate::settings::{MemberLists, Settings};
+
+impl Settings {
+    /// Draws the deployment. Behind a firewall no server changes its role, because the firewall's rules would have to
+    /// change with it.
+    pub(super) fn add_deployment(&mut self, seed: u64) {
+        use Layout::{Copy, Firewall, Move, MovingPorts, Names, Nat, TwoNetworks, Wildcards};
+        let rng = &mut Substream::Deployment.rng(seed);
+        self.deployment.is_writable = rng.percent(60);
+        if self.servers < 2 || self.faults.is_empty() || !rng.percent(25) {
+            return;
+        }
+        let layout = rng.pick(&[
+            Names,
+            Nat,
+            TwoNetworks,
+            Firewall,
+            Wildcards,
+            MovingPorts,
+            Copy,
+            Copy,
+            Move,
+        ]);
+        self.deployment.layout = if layout == Firewall && self.observers == 0 {
+            Names
+        } else {
+            layout
+        };
+        if self.deployment.layout == Firewall {
+            self.faults.retain(|(kind, _)| !kind.changes_roles());
+        }
+        self.reconfigures |= matches!(layout, Wildcards | MovingPorts)
+            || (matches!(layout, Copy | Move) && rng.percent(70));
+        self.observer_masters = self.observer_masters || self.deployment.layout == Firewall;
+        self.member_lists = MemberLists::Ignored;
+        if self.peer_auth == PeerAuth::Ticket {
+            // Tickets name the addresses of the first site.
+            self.peer_auth = PeerAuth::Password;
+        }
+    }
+}

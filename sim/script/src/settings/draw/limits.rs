@@ -1,0 +1,84 @@
+//! Draws limits that a short run can reach.
+
+use super::substream::Substream;
+use crate::options::Profile;
+use crate::settings::Settings;
+use zk_types::Zxid;
+
+impl Settings {
+    pub(super) fn add_extreme_limits(&mut self, seed: u64, profile: Profile) {
+        let rng = &mut Substream::Extremes.rng(seed);
+        if profile == Profile::Quiet || rng.percent(70) {
+            return;
+        }
+        if rng.percent(30) {
+            self.snapshot_txns = 3;
+        }
+        if rng.percent(30) {
+            self.segment_bytes = 4_096;
+        }
+        if rng.percent(30) {
+            self.batch_max = 1;
+        }
+        if rng.percent(30) {
+            self.outstanding_max = 2;
+            self.window_bytes_max = 256;
+        }
+        if rng.percent(30) {
+            self.net.socket_bytes = 256;
+        }
+    }
+
+    pub(super) fn add_throttles(&mut self, seed: u64) {
+        let rng = &mut Substream::Throttles.rng(seed);
+        if !self.faults.is_empty() && rng.percent(40) {
+            self.throttles.handshake_timeout = Some(self.tick * rng.range(1, 4));
+        }
+        if rng.percent(40) {
+            // Above the ordinary clients' longest request, and cheap to reach.
+            self.frame_bytes_max = (16 << 10) + rng.index(4 << 10);
+        }
+        if !rng.percent(25) {
+            return;
+        }
+        if rng.percent(70) {
+            self.requests_max = 1 + rng.index(4);
+            self.throttles.wait_max = rng.log_uniform(200, 50_000);
+            self.throttles.closes_stale = rng.percent(40);
+        }
+        if rng.percent(30) {
+            self.throttles.large_bytes_max = 1_500 + rng.index(3_000);
+        }
+        if rng.percent(40) {
+            self.connects_max = rng.range(1, 4);
+            self.throttles.drops_connects = rng.percent(50);
+        }
+        if rng.percent(50) {
+            self.throttles.per_ip_max = rng.pick(&[2, 3, 8]);
+        }
+        if rng.percent(40) {
+            self.throttles.connections_max =
+                u32::try_from(self.clients + 1 + rng.index(4)).expect("few clients");
+        }
+    }
+
+    /// In some runs all servers have a limit, and in some of those the limits differ.
+    pub(super) fn add_memory_limits(&mut self, seed: u64) {
+        let rng = &mut Substream::Memory.rng(seed);
+        if !rng.percent(12) {
+            return;
+        }
+        let usual = rng.log_uniform(8_000, 64_000);
+        let spread = if rng.percent(30) { usual } else { 0 };
+        let limit = |_| usual + rng.range(0, spread);
+        self.memory_limits = (0..self.servers).map(limit).collect();
+    }
+
+    /// In some runs the zxid counter crosses 2³¹, or reaches the end of its epoch.
+    pub(super) fn add_high_counters(&mut self, seed: u64) {
+        let rng = &mut Substream::HighCounters.rng(seed);
+        let [before_sign_bit, before_end] = Zxid::LATE_FIRST_COUNTERS;
+        let first = rng.pick(&[before_sign_bit, before_sign_bit, before_end]);
+        self.first_counter = (first < self.counter_max && rng.percent(12)).then_some(first);
+    }
+}

@@ -1,0 +1,91 @@
+//! Draws the settings of the profile `migration`.
+
+use crate::draws::Stream;
+use crate::fault::FaultKind;
+use crate::options::Profile;
+use crate::settings::Settings;
+use crate::settings::migration::{Release, Setup, VOTERS};
+use sim_core::internal::Rng;
+
+/// A short run with the sizes and faults of `lite`. Features that an Apache leader would have to take part in keep
+/// their defaults.
+pub(super) fn settings(seed: u64) -> Settings {
+    let lite = Settings::draw(seed, Profile::Lite);
+    let rng = &mut Rng::new(seed, Stream::Migration, 0);
+    let mut faults = lite.faults;
+    faults.retain(|(fault, _)| is_supported(*fault));
+    let is_fault_free = faults.is_empty();
+    let is_old = rng.percent(20);
+    let observers = usize::from(!is_old && rng.percent(30));
+    let setup = Setup {
+        release: if is_old { Release::V3_4 } else { Release::V3_9 },
+        observers,
+        allows_all_words: is_old || rng.percent(50),
+        down: (!is_fault_free && rng.percent(15)).then(|| rng.index(VOTERS + observers)),
+        aborts: !is_fault_free && rng.percent(25),
+        phrases_only: rng.percent(20),
+    };
+    let tick = if lite.has_defaults {
+        lite.tick
+    } else {
+        rng.range(100_000, 300_000)
+    };
+    let faults_end = tick * rng.range(50, 90);
+    let clients = rng.range(2, 4);
+    let mut settings = Settings {
+        migration: Some(setup),
+        has_defaults: lite.has_defaults,
+        servers: lite.servers,
+        observers: lite.observers,
+        clients: usize::try_from(clients).expect("few"),
+        tick,
+        failover_timeout: lite.failover_timeout.map(|_| tick * 2),
+        applies_ahead: lite.applies_ahead,
+        segment_bytes: lite.segment_bytes,
+        snapshot_txns: lite.snapshot_txns,
+        window_bytes_max: lite.window_bytes_max,
+        chunk_bytes: lite.chunk_bytes,
+        session_timeout: (tick * if is_fault_free { 12 } else { 4 }, tick * 20),
+        holding: lite.holding,
+        status_sharing: lite.status_sharing,
+        linearizable_reads: lite.linearizable_reads,
+        digests: lite.digests,
+        scrub_interval: lite.scrub_interval,
+        net: lite.net,
+        disk: lite.disk,
+        drift_ppm: lite.drift_ppm,
+        batch_max: lite.batch_max,
+        input_cost: lite.input_cost,
+        faults_end,
+        faults,
+        fault_interval: faults_end / rng.log_uniform(2, 16),
+        think_time: faults_end * clients / rng.range(150, 400),
+        pipeline_depth: lite.pipeline_depth,
+        work: lite.work,
+        grouped_faults_percent: lite.grouped_faults_percent.min(40),
+        ..Settings::default()
+    };
+    if settings.has_defaults {
+        settings.use_defaults();
+    }
+    settings.work.root_age = 0;
+    settings.net.latency_max = settings
+        .net
+        .latency_max
+        .min(settings.net.latency_min + tick / 40);
+    // Otherwise few responses to `srvr` arrive whole, and few cutovers happen while faults last.
+    settings.net.abrupt = settings.net.abrupt.min(20_000);
+    settings.net.late_max = tick / 2;
+    settings
+}
+
+/// The model of Apache has no reconfiguration, and no defence against clients that break the protocol.
+fn is_supported(fault: FaultKind) -> bool {
+    let unsupported = [
+        FaultKind::MalformedTraffic,
+        FaultKind::MisbehavingClients,
+        FaultKind::Reconfig,
+        FaultKind::UnreadyReconfig,
+    ];
+    !unsupported.contains(&fault)
+}

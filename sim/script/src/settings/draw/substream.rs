@@ -1,0 +1,49 @@
+//! Separate random streams, so that a new setting shifts no other draw.
+
+use crate::draws::Stream;
+use sim_core::internal::Rng;
+
+/// Stream 0 draws the settings that are not listed here.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Substream {
+    Locality = 1,
+    ReadOnly = 2,
+    Patterns = 4,
+    Faults = 5,
+    Extremes = 6,
+    Defaults = 7,
+    Backlog = 8,
+    Network = 9,
+    LargeTrees = 11,
+    Volumes = 12,
+    Observers = 13,
+    Weights = 14,
+    Bootstrap = 15,
+    Focus = 17,
+    ObserverMasters = 18,
+    PeerAuth = 19,
+    RootAge = 20,
+    Roaming = 21,
+    MemberLists = 22,
+    Failover = 30,
+    AppliesAhead = 31,
+    Security = 40,
+    Throttles = 41,
+    Groups = 42,
+    Memory = 43,
+    Holding = 48,
+    Bursts = 49,
+    Sharing = 70,
+    Console = 71,
+    Digests = 83,
+    Scrubbing = 84,
+    HighCounters = 85,
+    LinearizableReads = 90,
+    Deployment = 0xde9,
+}
+
+impl Substream {
+    pub(super) fn rng(self, seed: u64) -> Rng {
+        Rng::new(seed, Stream::Settings, self as u64)
+    }
+}
