@@ -193,7 +193,7 @@ impl World {
             Event::Net(event, _) => self.env.net.handle(event),
             Event::Host(index, process, event) => {
                 self.ensemble
-                    .handle_event(index, process, event, &mut self.env)?
+                    .handle_event(index, process, event, &mut self.env)?;
             }
             Event::Client(index, event) => {
                 self.workload.clients[index].event(event, &mut self.env.taps, context!(self))?;
@@ -201,12 +201,12 @@ impl World {
             Event::Misbehaving(conn) => {
                 self.workload
                     .misbehaving
-                    .due(conn, &mut self.env.taps, context!(self))
+                    .due(conn, &mut self.env.taps, context!(self));
             }
             Event::Probe(conn) => {
                 self.workload
                     .probes
-                    .due(conn, &mut self.env.taps, context!(self))
+                    .due(conn, &mut self.env.taps, context!(self));
             }
             Event::Think(index) => self.think(index)?,
             Event::Heal(number) => self.injector.heal(number, lend!(self)),

@@ -250,7 +250,7 @@ impl Service {
         match traffic {
             Traffic::Accepted(_) | Traffic::ClosedByClient => {}
             Traffic::Received(bytes) => {
-                connection.receive(settings, now, port.status.applied, bytes)
+                connection.receive(settings, now, port.status.applied, bytes);
             }
             Traffic::Sent(bytes) => {
                 connection.send(now, bytes).map_err(|_| {
@@ -267,7 +267,7 @@ impl Service {
             Traffic::Resumed => connection.is_paused = false,
             Traffic::ClosedByServer => {
                 connection.closed_without_leader =
-                    !has_leader && !(port.must_serve_readers && connection.is_new_reader());
+                    !(has_leader || port.must_serve_readers && connection.is_new_reader());
             }
         }
         let is_granted = !had_grant && connection.grant.is_some();

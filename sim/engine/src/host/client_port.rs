@@ -91,10 +91,10 @@ impl Host {
     ) -> Result<(), Violation> {
         match output {
             Output::ClientSend { conn, bytes } => {
-                self.show_traffic(*conn, Traffic::Sent(bytes), cx)?
+                self.show_traffic(*conn, Traffic::Sent(bytes), cx)?;
             }
             Output::ClientClose { conn } | Output::ClientCut { conn } => {
-                self.show_traffic(*conn, Traffic::ClosedByServer, cx)?
+                self.show_traffic(*conn, Traffic::ClosedByServer, cx)?;
             }
             Output::ClientReading {
                 conn,

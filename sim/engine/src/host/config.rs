@@ -21,7 +21,6 @@ pub(super) fn config(index: usize, settings: &Settings) -> Config {
         frame_bytes_max: settings.frame_bytes_max,
         snapshot_txns: settings.snapshot_txns,
         snapshot_nodes_per_txn: settings.snapshot_nodes_per_txn,
-
         snapshot_log_bytes: settings.snapshot_log_bytes,
         snapshots_kept: settings.snapshots_kept,
         segment_bytes: settings.segment_bytes,
@@ -98,5 +97,54 @@ pub(super) fn configure(server: &mut replica::Settings, index: usize, settings: 
         server.watch_history_bytes = settings.watch_history_bytes();
         server.scrub_interval = settings.scrub_interval.map(Duration::from_micros);
         server.config.fetch_nodes_min = 0;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sim_script::options::Profile;
+
+    #[test]
+    fn a_run_with_the_defaults_has_the_shipped_settings() {
+        let runs = (0..40).flat_map(|seed| Profile::ALL.map(|it| Settings::draw(seed, it)));
+        for settings in runs.filter(|settings| settings.has_defaults) {
+            let mut server = replica::Settings::from(config(0, &settings));
+            configure(&mut server, 0, &settings);
+            let shipped = replica::Settings::new(id(0));
+            let drawn = server.config.clone();
+            let expected = Config {
+                // From the sample zoo.cfg.
+                tick: Duration::from_secs(2),
+                sync_limit: 5,
+                session_timeout_min: Duration::from_secs(4),
+                session_timeout_max: Duration::from_secs(40),
+                // Optional features, and the segment size.
+                auth: drawn.auth,
+                skip_acl: drawn.skip_acl,
+                enforce_quota: drawn.enforce_quota,
+                extended_types: drawn.extended_types,
+                four_letter_words: drawn.four_letter_words,
+                reconfig: drawn.reconfig,
+                segment_bytes: drawn.segment_bytes,
+                ..shipped.config.clone()
+            };
+            assert_eq!(format!("{:?}", server.config), format!("{expected:?}"));
+            let mechanisms = |it: &replica::Settings| {
+                let switches = [
+                    it.holds_connections,
+                    it.applies_ahead_of_disk,
+                    it.shares_status,
+                    it.compares_digests,
+                ];
+                (
+                    switches,
+                    it.failover_timeout,
+                    it.scrub_interval,
+                    it.watch_history_bytes,
+                )
+            };
+            assert_eq!(mechanisms(&server), mechanisms(&shipped));
+        }
     }
 }

@@ -76,7 +76,7 @@ impl Host {
                 self.out_of_space
                     .take_if(|directory| *directory == free.directory);
                 cx.notes.record(|recorder| {
-                    recorder.disk_completion_received(self.index, FreeSpace::TASK)
+                    recorder.disk_completion_received(self.index, FreeSpace::TASK);
                 });
                 cx.oracles.on_out_of_space(self.index);
                 self.handle(Input::DiskFull(free), cx)

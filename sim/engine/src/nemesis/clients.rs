@@ -94,7 +94,7 @@ pub(super) fn apply(fault: &Fault, workload: &mut Workload, cx: &mut Handle<'_>)
         Fault::MalformedTraffic { key } => {
             workload
                 .hostile
-                .launch(key, cx.ensemble.oracles.is_bootstrapped(), net)
+                .launch(key, cx.ensemble.oracles.is_bootstrapped(), net);
         }
         _ => unreachable!("no arm applies `{fault}`"),
     }

@@ -119,7 +119,7 @@ pub(super) fn apply(fault: &Fault, cx: &mut Handle<'_>) -> Result<HealAfter, Vio
             .ensemble
             .step(server, cx.env, |host, cx| host.suggest(leader, cx))?,
         Fault::Reconfig { ref roles } => {
-            reconfigure(cx, |leader, _| leader.with_known_hosts(&members_of(roles)))?
+            reconfigure(cx, |leader, _| leader.with_known_hosts(&members_of(roles)))?;
         }
         Fault::RestateMembers => reconfigure(cx, |_, members| members)?,
         Fault::ChangePorts { quorum } => reconfigure(cx, |_, members| with_ports(members, quorum))?,

@@ -258,7 +258,7 @@ pub(super) fn heal(fault: &Fault, conn: Option<ConnNumber>, net: &mut Net) {
             }
         }
         Fault::StallReader { side, .. } => {
-            net.stall_reader(conn.expect("the fault was applied"), side, false)
+            net.stall_reader(conn.expect("the fault was applied"), side, false);
         }
         Fault::Misresolve { from, to, .. } => {
             let from = net.node(from).expect("the fault was applied");

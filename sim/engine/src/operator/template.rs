@@ -40,10 +40,7 @@ impl Operator {
         if !cx.ensemble.may_lose_data(server, cx.env)? {
             return Ok(());
         }
-        cx.env.inject(Fault::Wipe {
-            server,
-            crash: crash,
-        });
+        cx.env.inject(Fault::Wipe { server, crash });
         let own_line = format!("server.{me}={}:2888:3888:observer;2181", address(server));
         let file = Membership::parse(&format!("{own_line}\n{template}")).expect("valid lines");
         self.reinstall = Some(Reinstall { server, file });

@@ -159,7 +159,7 @@ impl MisbehavingClients {
             }
             SocketIo::Connected => {
                 client.connection =
-                    Some(RawConnection::open(conn, client.session.clone(), taps, cx))
+                    Some(RawConnection::open(conn, client.session.clone(), taps, cx));
             }
             SocketIo::Bytes(bytes) => {
                 if let Some(connection) = &mut client.connection
@@ -245,7 +245,7 @@ impl MisbehavingClients {
         );
         match client.behaviour {
             Behaviour::Watcher { is_last: true, .. } => {
-                cx.queue.after(cx.settings.tick, Event::Misbehaving(conn))
+                cx.queue.after(cx.settings.tick, Event::Misbehaving(conn));
             }
             Behaviour::LateWriter => {
                 let timeout = u64::from(session.timeout_ms.unsigned_abs()) * 1_000;

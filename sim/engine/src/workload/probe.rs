@@ -129,7 +129,7 @@ impl Probes {
         let probe = self.open.get_mut(&conn).expect("the caller checked");
         match socket_event.io {
             SocketIo::Connected => {
-                probe.connection = Some(RawConnection::open(conn, probe.session.clone(), taps, cx))
+                probe.connection = Some(RawConnection::open(conn, probe.session.clone(), taps, cx));
             }
             SocketIo::Bytes(bytes) => {
                 let connection = probe.connection.as_mut().expect("it is connected");

@@ -345,7 +345,7 @@ impl RecipeClient {
                 }
             }
             Machine::SingleRequest(single_request) if self.kind == RecipeKind::Revocation => {
-                self.continue_revocation(single_request)
+                self.continue_revocation(single_request);
             }
             Machine::Contender(..)
             | Machine::SingleRequest(_)

@@ -63,7 +63,7 @@ pub fn cross_check(timeline: &Timeline, taps: &[Tap]) -> Result<(), Violation> {
         None => rule
             .excused("because the sampled history has operations that the search does not model"),
         Some(Found::GaveUp) => {
-            rule.excused("because the sampled history has too many possible orders")
+            rule.excused("because the sampled history has too many possible orders");
         }
         Some(Found::AnOrder) => rule.checked(),
         Some(Found::None) => {

@@ -34,7 +34,7 @@ impl Service {
             .settings
             .reaper_interval()
             .max(DELETION_TIME * paths.len() as u64);
-        for path in paths.iter() {
+        for path in &paths {
             let mut first_due = None;
             for moment in &self.idle_moments {
                 let node = timeline.node_at(path, moment.applied);

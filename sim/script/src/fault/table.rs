@@ -129,7 +129,7 @@ impl Fault {
             match part {
                 Part::Server(server) => servers.push(server),
                 Part::Conn(conn) => {
-                    servers.extend(conn.from.server().into_iter().chain(conn.to.server()))
+                    servers.extend(conn.from.server().into_iter().chain(conn.to.server()));
                 }
                 Part::Duration(_) | Part::Crash(_) => {}
             }

@@ -250,7 +250,7 @@ impl Runner {
         let now = self.clock.now();
         match operation {
             Operation::Ask { client, ask } => {
-                self.clients[*client].execute(ask, now, &mut self.capture)
+                self.clients[*client].execute(ask, now, &mut self.capture);
             }
             Operation::Kill {
                 server,

@@ -98,7 +98,7 @@ impl Apache {
                 _ if self.phase != Phase::Serving => self.close(conn, cx),
                 None => self.on_handshake(conn, &frame, cx),
                 Some((session, timeout_ms)) => {
-                    self.on_request(conn, session, timeout_ms, &frame, cx)
+                    self.on_request(conn, session, timeout_ms, &frame, cx);
                 }
             }
         }
