@@ -64,6 +64,8 @@ pub(crate) struct SimClient {
     roams: bool,
     /// Whether that was ever so during the current session.
     has_roamed: bool,
+    /// The server that the client dialled last.
+    dialled: usize,
     roster: Roster,
     /// The version of the members that the client read last, if it follows them.
     members_read: Option<u64>,
@@ -108,6 +110,7 @@ impl SimClient {
             is_over: false,
             roams: false,
             has_roamed: false,
+            dialled: 0,
             roster: roaming::whole_roster(settings),
             members_read: None,
             is_closing: false,

@@ -5,11 +5,15 @@ use crate::host::Context;
 use client_core::{ClientError, ConnectionState, End, Loss, Output, Response, Ticket};
 use sim_core::internal::{Domain, Micros, Port, Side};
 use sim_oracles::clients::{Record, Watched};
+use sim_oracles::ledger::Committed;
 use sim_oracles::rule::Rule;
+use sim_oracles::txn::{self, Change};
 use sim_oracles::violation::Violation;
 use sim_oracles::wire::{FrameKind, Tap};
+use sim_script::members::id;
+use sim_script::settings::Locality;
 use sim_trace::trace::Kind;
-use zk_types::{ErrorCode, Zxid};
+use zk_types::{ErrorCode, RecordBody, Zxid};
 
 impl SimClient {
     pub(super) fn outputs(
@@ -29,6 +33,7 @@ impl SimClient {
                         &u64::try_from(server).expect("few servers").to_be_bytes(),
                     );
                     self.conn = Some(cx.net.dial(self.node, server, Port::Client));
+                    self.dialled = server;
                     self.is_up = false;
                 }
                 Output::Send(bytes) => {
@@ -219,6 +224,22 @@ impl SimClient {
         }
     }
 
+    /// Whether the client dialled a server that cannot know its session. Even without faults, a server closes its
+    /// connections if it falls so far behind that it needs a snapshot.
+    fn has_left_local_session(&self, cx: &Context<'_>) -> bool {
+        let session = self.session();
+        let makes_it_global = |committed: &Committed| {
+            let RecordBody::Txn(payload) = &committed.record.body else {
+                return false;
+            };
+            let entry = txn::read(payload).expect("a committed transaction is readable");
+            entry.session == session.0 && matches!(entry.change, Change::CreateSession { .. })
+        };
+        cx.settings.locality != Locality::Global
+            && !session.may_be_of(id(self.dialled))
+            && !cx.oracles.ledger.entries().iter().any(makes_it_global)
+    }
+
     /// Notes a new state of the connection or of the session.
     fn state(&mut self, state: ConnectionState, cx: &mut Context<'_>) -> Result<(), Violation> {
         let now = cx.queue.now();
@@ -248,6 +269,9 @@ impl SimClient {
                     Rule::SessionKept.excused(
                         "because the client may have been left with servers that had yet to start",
                     );
+                } else if self.has_left_local_session(cx) {
+                    Rule::SessionKept
+                        .excused("because the client took a local session to another server");
                 } else if cx.oracles.evicted.contains(&self.session().0) {
                     Rule::SessionKept.excused("because an operator evicted the session");
                 } else {
