@@ -78,6 +78,16 @@ pub(crate) fn reported_cversion(created: i32, children: u32) -> i32 {
         .wrapping_sub(i32::try_from(children).unwrap_or(i32::MAX))
 }
 
+/// Whether `counter` has overflowed and `other` has yet to. They may then be too far apart for [`is_later`]. A counter
+/// that is nearly back at 0 does not qualify, because a small `other` has more likely passed it.
+pub(crate) fn has_overflowed_before(counter: i32, other: i32) -> bool {
+    zk_types::mutant!(
+        "restore-keeps-a-counter-far-behind",
+        counter < i32::MIN / 2 && other >= 0,
+        false
+    )
+}
+
 /// Whether `counter` is ahead of `before`, allowing for wraparound.
 pub(crate) fn is_later(counter: i32, before: i32) -> bool {
     zk_types::mutant!(

@@ -7,7 +7,7 @@ pub use step::{RestoreStep, RestoredNode};
 
 use crate::Tree;
 use crate::listing::Walk;
-use crate::node::{NO_NODE, Node, NodeIndex, ROOT, is_later};
+use crate::node::{NO_NODE, Node, NodeIndex, ROOT, has_overflowed_before, is_later};
 use crate::path::{is_within, moved, or_root, split};
 use crate::tree::quota::is_stats_node;
 use alloc::boxed::Box;
@@ -292,7 +292,9 @@ impl Restoration {
                     && (present.version, present.aversion) == (node.version, node.aversion)
                     && live.acls.get(present.acl) == acl
                     && present.kind() == node.kind();
-                if is_same && !is_later(created, present.cversion) {
+                let is_behind = is_later(created, present.cversion)
+                    || has_overflowed_before(created, present.cversion);
+                if is_same && !is_behind {
                     return;
                 }
                 self.counts.changed += usize::from(!is_same);

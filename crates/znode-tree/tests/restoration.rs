@@ -277,6 +277,20 @@ fn a_copy_gets_the_counter_of_the_backup_on_both_sides_of_each_overflow() {
 }
 
 #[test]
+fn an_existing_node_gets_an_overflowed_counter_of_the_backup() {
+    let overflowed = (0..6).map(|by| (0, i32::MIN + by));
+    for (before, wanted) in overflowed.chain([(-9, -1)]) {
+        let mut server = Server::new();
+        for age in [before, wanted] {
+            let mut backup = Server::new();
+            backup.tree.age_root(age);
+            copy(&mut server, &backup.tree, "/", "/copy");
+            assert_eq!(nodes(&server.tree)["/copy"].2[2], age);
+        }
+    }
+}
+
+#[test]
 fn a_copy_changes_nothing_outside_its_path() {
     let backup = populated().tree;
     let mut server = populated();

@@ -1,7 +1,7 @@
 //! Prepares a batch of restore steps as one multi, using only transaction types that every release understands.
 
 use super::{Context, Preparation, is_built_in, validate_path};
-use crate::node::is_later;
+use crate::node::{has_overflowed_before, is_later};
 use crate::path::split;
 use crate::pending::NodeState;
 use crate::restoration::{RestoreStep, RestoredNode};
@@ -91,16 +91,16 @@ impl Preparation<'_> {
             self.set_data_as(path, data, wanted.version, txns);
         }
         self.set_acl_as(wanted, txns);
-        if is_new
-            && zk_types::mutant!(
-                "restore-drops-an-overflowed-counter",
-                wanted.created < 0,
-                false
-            )
-        {
-            // The counter has overflowed, and one step covers less than half of its range: two reach -2 at most.
+        let must_overflow = present.map_or(wanted.created < 0, |node| {
+            has_overflowed_before(wanted.created, node.cversion)
+        });
+        if zk_types::mutant!("restore-drops-an-overflowed-counter", must_overflow, false) {
+            // One step covers less than half of the counter's range.
             self.raise_counter(path, i32::MAX, txns)?;
-            self.raise_counter(path, wanted.created.min(-2), txns)?;
+        }
+        if wanted.created == -1 {
+            // In a transaction, -1 means "add one".
+            self.raise_counter(path, -2, txns)?;
         }
         self.raise_counter(path, wanted.created, txns)
     }

@@ -82,7 +82,11 @@ impl Restoring {
         }
         let is_disturbed = |path: &str| by_others.iter().any(|other| is_within(other, path));
         let (before, after) = (sequence_counters(&self.backup), sequence_counters(live));
-        let reuses_names = |source: &str, path: &str| after[path].wrapping_sub(before[source]) < 0;
+        let reuses_names = |source: &str, path: &str| {
+            let (wanted, found) = (before[source], after[path]);
+            // No run creates enough children to take a counter from its overflow back to 0.
+            found.wrapping_sub(wanted) < 0 || wanted < i32::MIN / 2 && found >= 0
+        };
         for path in paths
             .iter()
             .filter(|path| !is_kept_by_servers(path) && !by_others.contains(*path))
