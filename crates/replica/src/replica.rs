@@ -16,6 +16,7 @@ mod memory;
 mod migration;
 mod observe;
 mod protocol;
+mod readiness;
 mod relaying;
 mod requests;
 mod restoring;
@@ -53,6 +54,7 @@ use wal::{Directory, Finding, FreeSpace};
 use zab_core::io::Input as ZabInput;
 use zab_core::{Role, Zab};
 use zab_node::links::Links;
+use zab_node::reconfiguration::ReadinessChecks;
 use zk_types::{Instant, Membership, SessionId, WallTime};
 
 /// One whole server, as a state machine. The crate's front page describes how to drive it.
@@ -79,6 +81,7 @@ pub struct Replica {
     /// The settings for `zab`, without the values that come from recovery.
     zab_settings: zab_core::Settings,
     routes: Routes,
+    readiness: ReadinessChecks<Submission>,
     links: Links,
     endpoints: Endpoints,
     state: State,
@@ -218,6 +221,7 @@ impl Replica {
             self.state.next_deadline(),
             self.clients.next_deadline(),
             self.leader.next_deadline(),
+            self.readiness.next_deadline(),
             has_work.then_some(self.now),
             self.order.hold_deadline(),
             self.dismisses_at,
@@ -336,13 +340,17 @@ impl Replica {
             }
             self.state.settle(self.now);
             self.route_effects();
+            if self.finish_readiness_check() {
+                continue;
+            }
             if self.work.is_empty() {
+                self.report_pongs();
                 self.order.request_confirmation();
                 self.route_effects();
             }
             match self.work.pop_front() {
                 Some(Work::Zab(input)) => self.step_zab(input),
-                Some(Work::Submit(submission)) => self.submit(submission),
+                Some(Work::Submit(submission)) => self.on_submission(submission),
                 None => break,
             }
         }
@@ -476,6 +484,9 @@ impl Replica {
                 let payload = payload.into();
                 self.zab
                     .step(self.now, ZabInput::ProposeMembers { members, payload });
+            }
+            leader::Effect::CheckReadiness(members, submission) => {
+                self.begin_readiness_check(members, submission);
             }
             leader::Effect::Submit(submission) => self.work.push_back(Work::Submit(submission)),
             leader::Effect::Notice(notice) => self.notify(notice),

@@ -100,6 +100,8 @@ pub enum Input {
     /// The leader accepts requests that this follower relays, so it may feed observers until its role ends. See
     /// [`crate::Settings::observer_masters`].
     FeedObservers,
+    /// Begins the ping round [`crate::Zab::next_ping_round`] now, on a leader or an observer master.
+    PingLearners,
     /// A client of this observer waits for a record in the log: send the observer each record as soon as it is
     /// committed, not in the next round. Ignored unless this server feeds the observer.
     HurryObserver {

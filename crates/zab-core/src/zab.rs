@@ -15,7 +15,7 @@ use crate::looking::Looking;
 use crate::quorum::QuorumRule;
 use crate::seeking::Seeking;
 use crate::server_set::ServerSet;
-use crate::summary::{Phase, Summary};
+use crate::summary::{LearnerSummary, Phase, Summary};
 use alloc::vec::Vec;
 use zk_types::{Instant, Membership, ServerId, Zxid};
 
@@ -145,6 +145,26 @@ impl Zab {
             RoleState::Leading(leader) => leader.hears_a_quorum(&self.cx, now),
             RoleState::Looking(_) | RoleState::Seeking(_) | RoleState::Following(_) => false,
         }
+    }
+
+    /// The number of the next round of pings to this server's learners. Numbers restart with each role.
+    pub fn next_ping_round(&self) -> u64 {
+        self.role
+            .learners()
+            .map_or(0, |learners| learners.ping_round)
+            + 1
+    }
+
+    /// The synchronised learners that have answered this ping round or a later one. Round 0 selects all of them.
+    pub fn synced_learners(&self, round: u64) -> Vec<LearnerSummary> {
+        let learners = self.role.learners().into_iter();
+        let mut learners: Vec<_> = learners
+            .flat_map(|learners| learners.by_link.values())
+            .filter(|learner| learner.is_synced() && learner.pong >= round)
+            .map(|learner| learner.summary(self.cx.votes(learner.server)))
+            .collect();
+        learners.sort_by_key(|learner| learner.server);
+        learners
     }
 
     /// Returns a view of the current state.

@@ -17,7 +17,7 @@ use alloc::collections::VecDeque;
 use auth::PeerAuthRules;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
-use requests::{Proposal, Requests};
+use requests::{Proposal, Requests, Submission};
 use state::{State, StateLoader, length_of};
 use wal::Disk;
 use zab_core::io::{Input as ZabInput, Output as ZabOutput};
@@ -49,8 +49,8 @@ pub struct Node<M: StateMachine> {
 /// Something that has to wait until the protocol's outputs are drained.
 enum Work {
     Zab(ZabInput),
-    /// A node's proposal and its tag, for this node as the leader.
-    Propose(ServerId, u64, Proposal),
+    /// A proposal for this node as the leader.
+    Propose(Submission),
 }
 
 impl<M: StateMachine> Node<M> {
@@ -155,7 +155,11 @@ impl<M: StateMachine> Node<M> {
 
     /// When [`Input::Timeout`] is due.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let deadlines = [self.zab.next_deadline(), self.links.next_deadline()];
+        let deadlines = [
+            self.zab.next_deadline(),
+            self.links.next_deadline(),
+            self.requests.readiness.next_deadline(),
+        ];
         let next = deadlines.into_iter().flatten().min();
         next.filter(|_| !self.is_stopped)
     }
@@ -200,9 +204,12 @@ impl<M: StateMachine> Node<M> {
             while let Some(effect) = self.store.poll_effect() {
                 self.on_store(effect);
             }
+            if self.finish_readiness_check() {
+                continue;
+            }
             match self.work.pop_front() {
                 Some(Work::Zab(input)) => self.step_zab(input),
-                Some(Work::Propose(from, tag, proposal)) => self.propose(from, tag, proposal),
+                Some(Work::Propose(submission)) => self.on_submission(submission),
                 None => {
                     self.store.pump_snapshot(self.now, &mut self.state);
                     while let Some(task) = self.store.poll_task(self.now) {

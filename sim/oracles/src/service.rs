@@ -37,6 +37,9 @@ pub trait Process {
     fn has_durable_log(&self) -> bool;
     /// False after a lost disk, until the server has caught up.
     fn has_its_data(&self) -> bool;
+
+    /// Whether it leads, and a reconfiguration waits for its voters to answer a ping.
+    fn awaits_new_voters(&self) -> bool;
     fn peer_conns(&self) -> impl Iterator<Item = ConnNumber>;
     /// The global sessions, with their timeouts in milliseconds.
     fn sessions(&self) -> impl Iterator<Item = (i64, i32)>;

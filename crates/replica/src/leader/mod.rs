@@ -80,6 +80,8 @@ pub(crate) enum Effect {
     Propose(Bytes),
     /// Propose this membership and payload immediately.
     ProposeMembers(Membership, Vec<u8>),
+    /// Submit this reconfiguration again once its voters have answered a ping.
+    CheckReadiness(Membership, Submission),
     /// A message for a server, which may be the leader's own.
     Send(ServerId, FromLeader),
     /// Call [`Leader::submit`] once ZAB's outputs are drained.

@@ -14,6 +14,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 use session::Liveness;
 use zab_core::LearnerSummary;
+use zab_node::reconfiguration::needs_readiness_check;
 use zk_proto::{OpCode, Reconfig, Request, decode_op};
 use zk_types::{
     CreateOp, ErrorCode, Instant, Membership, Op, ServerId, SessionId, Txn, TxnHeader, WallTime,
@@ -35,6 +36,8 @@ pub(crate) enum Submission {
         from: ServerId,
         request: ForwardedRequest,
     },
+    /// A complete member list that needs no permission and gets no reply.
+    Members { list: Box<str> },
     /// A session has timed out.
     Expire { session: SessionId },
     /// A container is empty, or a TTL node has expired.
@@ -47,6 +50,17 @@ pub(crate) enum Submission {
         timeout_ms: i32,
         scope: Scope,
     },
+}
+
+impl Submission {
+    /// The server among whose submissions this one must keep its place.
+    pub(crate) fn sender(&self, leader: ServerId) -> Option<ServerId> {
+        match self {
+            Submission::Request { from, .. } | Submission::Revalidate { from, .. } => Some(*from),
+            Submission::Members { .. } => Some(leader),
+            Submission::Expire { .. } | Submission::Reap { .. } => None,
+        }
+    }
 }
 
 /// The server state against which a transaction is prepared.
@@ -66,6 +80,8 @@ pub(crate) struct Context<'b> {
     /// Whether a reconfiguration is proposed and not yet committed.
     pub(crate) is_changing: bool,
     pub(crate) learners: &'b dyn Fn() -> Vec<LearnerSummary>,
+    /// Whether `learners` has only those that answered a ping after the submission arrived.
+    pub(crate) is_readiness_checked: bool,
     pub(crate) local_sessions: LocalSessions,
     /// Whether a session is local to this server.
     pub(crate) is_local: &'b dyn Fn(SessionId) -> bool,
@@ -111,6 +127,14 @@ impl Leader {
             .limit_memory(context.data_limit.map(tree_limit));
         match submission {
             Submission::Request { from, request } => self.submit_request(from, &request, context),
+            Submission::Members { ref list } => {
+                let next = self.validate_members(list, context.members, &(context.learners)());
+                if let Ok(members) = next
+                    && !context.is_changing
+                {
+                    self.propose_members(members, Vec::new(), submission, context);
+                }
+            }
             Submission::Expire { session } => self.propose_own(session, &Op::CloseSession, context),
             Submission::Reap { path } => {
                 let path = Some((&*path).into());
@@ -293,20 +317,39 @@ impl Leader {
         match next {
             Ok(members) => {
                 let payload = envelope::encode_reconfig(origin, context.wall).to_vec();
-                let propose = Effect::ProposeMembers(members, payload);
-                self.effects.push_back(propose);
+                let submission = Submission::Request {
+                    from: origin.server,
+                    request: request.clone(),
+                };
+                self.propose_members(members, payload, submission, context);
             }
             Err(code) => self.refuse(origin, context, &Refusal::Error(code)),
         }
     }
 
-    /// Proposes a complete member list, without a permission check.
-    pub(crate) fn suggest_members(
+    fn propose_members(
         &mut self,
+        members: Membership,
+        payload: Vec<u8>,
+        submission: Submission,
+        context: &Context<'_>,
+    ) {
+        let must_wait =
+            !context.is_readiness_checked && needs_readiness_check(context.members, &members);
+        self.effects.push_back(if must_wait {
+            Effect::CheckReadiness(members, submission)
+        } else {
+            Effect::ProposeMembers(members, payload)
+        });
+    }
+
+    /// Validates a complete member list, without a permission check.
+    pub(crate) fn validate_members(
+        &self,
         list: &str,
         members: &Membership,
         learners: &[LearnerSummary],
-    ) -> Result<(), ErrorCode> {
+    ) -> Result<Membership, ErrorCode> {
         let ReconfigRules::Checked { voters_min } = self.config.reconfig else {
             return Err(ErrorCode::ReconfigDisabled);
         };
@@ -322,10 +365,7 @@ impl Leader {
             members: Some(list.into()),
             config_version: -1,
         };
-        let next = reconfig::validated_members(voters_min, &ensemble, &request)?;
-        self.effects
-            .push_back(Effect::ProposeMembers(next, Vec::new()));
-        Ok(())
+        reconfig::validated_members(voters_min, &ensemble, &request)
     }
 
     /// Proposes a transaction that no client asked for.

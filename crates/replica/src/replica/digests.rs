@@ -13,8 +13,9 @@ pub(super) fn reliable_learners(
     routes: &Routes,
     zab: &Zab,
     digests: &Digests,
+    round: u64,
 ) -> Vec<LearnerSummary> {
-    let mut learners = routes.learners(zab);
+    let mut learners = routes.learners(zab, round);
     learners.retain(|learner| !digests.has_diverged(learner.server));
     learners
 }
@@ -56,7 +57,7 @@ impl Replica {
         let ensemble = Ensemble {
             rule: zab.quorum(),
             last: zab.last_zxid(),
-            learners: &|| routes.learners(zab),
+            learners: &|| routes.learners(zab, 0),
         };
         call(&mut self.digests, &ensemble);
         self.route_digest_effects();

@@ -3,7 +3,7 @@
 use super::Replica;
 use crate::api::ConnId;
 use alloc::vec::Vec;
-use zk_types::{ErrorCode, Instant, Record, ServerId, WallTime, Zxid};
+use zk_types::{ErrorCode, Instant, Membership, Record, ServerId, WallTime, Zxid};
 
 /// Test-only access to a server. Not a stable API.
 #[doc(hidden)]
@@ -13,6 +13,12 @@ impl Replica {
     #[doc(hidden)]
     pub fn hooks(&mut self) -> Hooks<'_> {
         Hooks(self)
+    }
+
+    /// The member lists that this leader will propose if their voters answer a ping.
+    #[doc(hidden)]
+    pub fn requested_members(&self) -> impl Iterator<Item = &Membership> {
+        self.readiness.members()
     }
 
     /// The last record after which a comparison of digests verified the tree.
@@ -40,7 +46,7 @@ impl Hooks<'_> {
     /// Makes a leader propose a member list, as if the super user had asked. Outputs follow.
     ///
     /// # Errors
-    /// The error that a client would get.
+    /// The error that a client would get at once. A list whose voters then answer no ping is dropped.
     pub fn suggest_members(
         self,
         now: Instant,

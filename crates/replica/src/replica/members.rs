@@ -1,8 +1,9 @@
 //! Applies reconfigurations: updates `/zookeeper/config`, replies to the client, and starts or stops serving.
 
-use super::Replica;
 use super::digests::reliable_learners;
+use super::{Replica, Work};
 use crate::envelope;
+use crate::leader::Submission;
 use crate::notice::Notice;
 use crate::rules::CONFIG_PATH;
 use alloc::string::ToString;
@@ -27,9 +28,12 @@ impl Replica {
         if self.zab.next_zxid().is_none() {
             return Err(ErrorCode::NewConfigNoQuorum);
         }
-        let learners = reliable_learners(&self.routes, &self.zab, &self.digests);
+        let learners = reliable_learners(&self.routes, &self.zab, &self.digests, 0);
         self.leader
-            .suggest_members(list, self.zab.members(), &learners)
+            .validate_members(list, self.zab.members(), &learners)?;
+        let submission = Submission::Members { list: list.into() };
+        self.work.push_back(Work::Submit(submission));
+        Ok(())
     }
 
     fn is_member(&self) -> bool {

@@ -294,6 +294,7 @@ impl Replica {
         self.role = role;
         self.record_role(role);
         self.leader.end_term();
+        self.readiness.clear();
         if let Role::Leading { .. } = role {
             self.begin_term();
         }

@@ -64,7 +64,8 @@ impl Replica {
     }
 
     /// Passes a submission to `leader`, if this server leads. ZAB's outputs are drained at this point, so the next zxid is known.
-    pub(super) fn submit(&mut self, submission: Submission) {
+    /// `round` is that of its readiness check, if it had one.
+    pub(super) fn submit(&mut self, submission: Submission, round: Option<u64>) {
         let Some(next) = self.zab.next_zxid() else {
             return;
         };
@@ -79,7 +80,8 @@ impl Replica {
             data_limit: self.data_limit().map(|(limit, _)| limit),
             members: self.zab.members(),
             is_changing: self.zab.pending_members().is_some(),
-            learners: &|| reliable_learners(routes, zab, &self.digests),
+            learners: &|| reliable_learners(routes, zab, &self.digests, round.unwrap_or(0)),
+            is_readiness_checked: round.is_some(),
             local_sessions: clients.local_sessions(),
             is_local: &|session| clients.knows_local(session),
         };
@@ -168,6 +170,7 @@ impl Replica {
         self.record_role(role);
         self.suspend_service();
         self.leader.end_term();
+        self.readiness.clear();
         self.abandon_restore();
         self.abandon_evictions();
         if let Role::Leading { .. } = role {

@@ -36,6 +36,10 @@ pub(super) enum Relay {
     },
     /// To the leader: all of this server's observers that have caught up, and so could be promoted.
     Fed { observers: Vec<ServerId> },
+    /// To the observer master: ping the observers, as part of this round of the leader.
+    Ping { round: u64 },
+    /// To the leader: an observer has answered. Round 0 only shows that its master understands [`Relay::Ping`].
+    Pong { observer: ServerId, round: u64 },
 }
 
 impl Relay {
@@ -62,6 +66,17 @@ pub(super) struct Routes {
     fed: BTreeMap<ServerId, Vec<ServerId>>,
     /// On a follower: its last report to the leader.
     reported: Vec<ServerId>,
+    /// On the leader: the last round that each observer answered, by master and observer. A master of an older release
+    /// has no entries, and its own answer counts for its observers.
+    pongs: BTreeMap<(ServerId, ServerId), u64>,
+    /// On a follower: the observers that have yet to answer a [`Relay::Ping`].
+    pings: BTreeMap<ServerId, RelayedPing>,
+}
+
+#[derive(Clone, Copy)]
+struct RelayedPing {
+    leader_round: u64,
+    own_round: u64,
 }
 
 impl Routes {
@@ -74,10 +89,17 @@ impl Routes {
         *self = Routes::default();
     }
 
-    /// The learners of a leader, with the observers of its followers.
-    pub(super) fn learners(&self, zab: &Zab) -> Vec<LearnerSummary> {
-        let mut learners = synced(zab);
-        let fed = self.fed_observers(&learners).map(|server| LearnerSummary {
+    /// The learners of a leader, with the observers of its followers, that have answered this ping round.
+    pub(super) fn learners(&self, zab: &Zab, round: u64) -> Vec<LearnerSummary> {
+        let mut learners = zab.synced_learners(round);
+        let fed = learners.iter().flat_map(|master| {
+            let observers = self.fed.get(&master.server).into_iter().flatten();
+            observers.filter(move |observer| {
+                let pong = self.pongs.get(&(master.server, **observer));
+                pong.is_none_or(|pong| *pong >= round)
+            })
+        });
+        let fed = fed.map(|&server| LearnerSummary {
             server,
             link: LinkId(0),
             state: LearnerState::Synced,
@@ -102,6 +124,10 @@ impl Routes {
         fed.flatten().copied()
     }
 
+    pub(super) fn next_hop(&self, to: ServerId) -> ServerId {
+        self.masters.get(&to).copied().unwrap_or(to)
+    }
+
     /// Returns the next hop towards `to`, and the message to send there.
     pub(super) fn route(&self, to: ServerId, bytes: Bytes) -> (ServerId, Bytes) {
         match self.masters.get(&to) {
@@ -109,13 +135,6 @@ impl Routes {
             None => (to, bytes),
         }
     }
-}
-
-/// The learners of a server that have caught up.
-fn synced(zab: &Zab) -> Vec<LearnerSummary> {
-    let mut learners = zab.summary().learners;
-    learners.retain(|learner| learner.state == LearnerState::Synced);
-    learners
 }
 
 impl Replica {
@@ -133,13 +152,48 @@ impl Replica {
         if !self.has_observer_masters || !matches!(self.role, Role::Following { .. }) {
             return;
         }
-        let learners = synced(&self.zab).into_iter();
+        let learners = self.zab.synced_learners(0).into_iter();
         let observers: Vec<ServerId> = learners.map(|learner| learner.server).collect();
         if observers != self.routes.reported {
+            for &observer in &observers {
+                self.send_pong(observer, 0);
+            }
+            self.routes
+                .pings
+                .retain(|observer, _| observers.contains(observer));
             self.routes.reported.clone_from(&observers);
             let bytes = Relay::Fed { observers }.encode();
             self.work.push_back(Work::Zab(ZabInput::ToLeader { bytes }));
         }
+    }
+
+    /// Extends a ping round of the leader to the observers of its followers.
+    pub(super) fn ping_fed_observers(&mut self, round: u64) {
+        for &to in self.routes.fed.keys() {
+            let bytes = Relay::Ping { round }.encode();
+            self.work
+                .push_back(Work::Zab(ZabInput::ToLearner { to, bytes }));
+        }
+    }
+
+    /// Tells the leader which observers have answered its ping since the last call.
+    pub(super) fn report_pongs(&mut self) {
+        if self.routes.pings.is_empty() {
+            return;
+        }
+        for (observer, ping) in core::mem::take(&mut self.routes.pings) {
+            let answered = self.zab.synced_learners(ping.own_round);
+            if answered.iter().any(|learner| learner.server == observer) {
+                self.send_pong(observer, ping.leader_round);
+            } else {
+                self.routes.pings.insert(observer, ping);
+            }
+        }
+    }
+
+    fn send_pong(&mut self, observer: ServerId, round: u64) {
+        let bytes = Relay::Pong { observer, round }.encode();
+        self.work.push_back(Work::Zab(ZabInput::ToLeader { bytes }));
     }
 
     /// If a proposal came from an observer, sends it the commit without delay, because its client is waiting.
@@ -170,6 +224,7 @@ impl Replica {
         match relay {
             Relay::Offered if leads => {
                 self.routes.fed.remove(&sender);
+                self.routes.pongs.retain(|(master, _), _| *master != sender);
                 let (to, bytes) = (sender, Relay::Accepted.encode());
                 self.work
                     .push_back(Work::Zab(ZabInput::ToLearner { to, bytes }));
@@ -180,6 +235,19 @@ impl Replica {
             }
             Relay::Fed { observers } if leads => {
                 self.routes.fed.insert(sender, observers);
+            }
+            Relay::Pong { observer, round } if leads => {
+                let pong = self.routes.pongs.entry((sender, observer)).or_default();
+                *pong = round.max(*pong);
+            }
+            Relay::Ping { round } if is_from_leader => {
+                let ping = RelayedPing {
+                    leader_round: round,
+                    own_round: self.zab.next_ping_round(),
+                };
+                let observers = self.routes.reported.iter();
+                self.routes.pings = observers.map(|observer| (*observer, ping)).collect();
+                self.work.push_front(Work::Zab(ZabInput::PingLearners));
             }
             Relay::Accepted if is_from_leader => {
                 self.work.push_back(Work::Zab(ZabInput::FeedObservers))
@@ -199,7 +267,9 @@ impl Replica {
             | Relay::Request { .. }
             | Relay::Accepted
             | Relay::Reply { .. }
-            | Relay::Fed { .. } => {}
+            | Relay::Fed { .. }
+            | Relay::Ping { .. }
+            | Relay::Pong { .. } => {}
         }
     }
 }

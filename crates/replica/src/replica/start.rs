@@ -32,6 +32,7 @@ use session::IdGenerator;
 use wal::{Disk, RecoveryError, Repair, WalConfig};
 use zab_core::{DiskMark, Ensemble, QuorumRule, Role, Zab};
 use zab_node::links::Links;
+use zab_node::reconfiguration::ReadinessChecks;
 use zab_node::store::SnapshotPolicy;
 use zk_types::{Instant, Membership, ServerId, Standing, WallTime};
 use znode_tree::TreeConfig;
@@ -244,6 +245,7 @@ impl Replica {
             has_observer_masters: observer_masters,
             zab_settings: base_settings,
             routes: Routes::default(),
+            readiness: ReadinessChecks::default(),
             config,
             members,
             is_joining_observer,

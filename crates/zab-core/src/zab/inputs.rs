@@ -113,6 +113,12 @@ impl Zab {
                 }
                 Next::Stay
             }
+            Input::PingLearners => {
+                if let Some(learners) = self.role.learners_mut() {
+                    learners.begin_round(cx);
+                }
+                Next::Stay
+            }
             Input::FeedObservers => {
                 if let RoleState::Following(follower) = &mut self.role {
                     follower.feed_observers(cx, now);

@@ -6,7 +6,9 @@
 use super::io::{Output, RequestError, RequestId};
 use super::machine::{StateMachine, decode};
 use super::{Node, Work, members};
-use crate::reconfiguration::has_synced_quorum;
+use crate::reconfiguration::{
+    ReadinessCheck, ReadinessChecks, has_synced_quorum, needs_readiness_check,
+};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -24,6 +26,13 @@ pub(super) enum Proposal {
     RemoveMember(ServerId),
 }
 
+/// A proposal that has reached the leader.
+pub(super) struct Submission {
+    from: ServerId,
+    tag: u64,
+    proposal: Proposal,
+}
+
 /// The zxid assigned to a proposal, or why it was rejected.
 type Answer = Result<Zxid, RequestError>;
 
@@ -35,6 +44,7 @@ pub(super) struct Requests {
     forwarded: BTreeMap<u64, RequestId>,
     pub(super) proposed: BTreeMap<Zxid, RequestId>,
     pub(super) reads: BTreeMap<u64, RequestId>,
+    pub(super) readiness: ReadinessChecks<Submission>,
 }
 
 impl<M: StateMachine> Node<M> {
@@ -54,7 +64,11 @@ impl<M: StateMachine> Node<M> {
         };
         self.requests.forwarded.insert(tag, id);
         self.work.push_back(match self.role {
-            Role::Leading { .. } => Work::Propose(self.settings.me, tag, proposal),
+            Role::Leading { .. } => Work::Propose(Submission {
+                from: self.settings.me,
+                tag,
+                proposal,
+            }),
             Role::Following { .. }
             | Role::Looking
             | Role::LeadingPrepare { .. }
@@ -98,7 +112,11 @@ impl<M: StateMachine> Node<M> {
             let answer = decode(body).unwrap_or(Err(RequestError::OutcomeUnknown));
             self.on_answer(tag, answer);
         } else if let Ok(proposal) = decode(body) {
-            self.work.push_back(Work::Propose(from, tag, proposal));
+            self.work.push_back(Work::Propose(Submission {
+                from,
+                tag,
+                proposal,
+            }));
         } else {
             let bytes = encode(tag, &Answer::Err(RequestError::InvalidCommand));
             let answer = ZabInput::ToLearner { to: from, bytes };
@@ -106,11 +124,48 @@ impl<M: StateMachine> Node<M> {
         }
     }
 
-    /// Answers a proposal as the leader, and appends it unless it is rejected.
-    pub(super) fn propose(&mut self, from: ServerId, tag: u64, proposal: Proposal) {
+    pub(super) fn on_submission(&mut self, submission: Submission) {
+        match self.requests.readiness.queue_of(submission.from) {
+            Some(queue) => queue.push(submission),
+            None => self.propose(submission, None),
+        }
+    }
+
+    /// Returns whether a check has ended.
+    pub(super) fn finish_readiness_check(&mut self) -> bool {
+        let (zab, readiness) = (&self.zab, &mut self.requests.readiness);
+        let answered = |round| zab.synced_learners(round);
+        let Some(check) = readiness.take_finished(self.now, self.settings.me, zab, answered) else {
+            return false;
+        };
+        for later in check.later.into_iter().rev() {
+            self.work.push_front(Work::Propose(later));
+        }
+        self.propose(check.request, Some(check.round));
+        true
+    }
+
+    /// Answers a proposal as the leader, and appends it unless it is rejected. `round` is that of its readiness check.
+    fn propose(&mut self, submission: Submission, round: Option<u64>) {
+        let Submission { from, tag, .. } = submission;
         let next = self.zab.next_zxid().ok_or(RequestError::NoLeader);
-        let accepted = next.and_then(|zxid| Ok((zxid, self.check(proposal)?)));
+        let accepted =
+            next.and_then(|zxid| Ok((zxid, self.check(&submission.proposal, round.unwrap_or(0))?)));
         let (answer, input) = match accepted {
+            Ok((_, ZabInput::ProposeMembers { members, .. }))
+                if round.is_none() && needs_readiness_check(self.zab.members(), &members) =>
+            {
+                let check = ReadinessCheck {
+                    members,
+                    round: self.zab.next_ping_round(),
+                    deadline: self.now + self.settings.tick(),
+                    via: from,
+                    request: submission,
+                    later: Vec::new(),
+                };
+                self.requests.readiness.begin(from, check);
+                return self.step_zab(ZabInput::PingLearners);
+            }
             Ok((zxid, input)) => (Ok(zxid), Some(input)),
             Err(error) => (Err(error), None),
         };
@@ -126,23 +181,25 @@ impl<M: StateMachine> Node<M> {
     }
 
     /// The protocol's input for a valid proposal.
-    fn check(&self, proposal: Proposal) -> Result<ZabInput, RequestError> {
+    fn check(&self, proposal: &Proposal, round: u64) -> Result<ZabInput, RequestError> {
         let me = self.settings.me;
-        match proposal {
+        match *proposal {
             // In the log, an undecodable command would stop every node for good.
-            Proposal::Command(payload) => match decode::<M::Command>(&payload) {
-                Ok(_) => Ok(ZabInput::Propose { payload }),
+            Proposal::Command(ref payload) => match decode::<M::Command>(payload) {
+                Ok(_) => Ok(ZabInput::Propose {
+                    payload: payload.clone(),
+                }),
                 Err(_) => Err(RequestError::InvalidCommand),
             },
-            Proposal::AddMember(server, host, quorum_port, election_port) => {
+            Proposal::AddMember(server, ref host, quorum_port, election_port) => {
                 let address = MemberAddress {
-                    host,
+                    host: host.clone(),
                     quorum_port,
                     election_port,
                 };
-                reconfigure(&self.zab, me, server, Some(address))
+                reconfigure(&self.zab, me, server, Some(address), round)
             }
-            Proposal::RemoveMember(server) => reconfigure(&self.zab, me, server, None),
+            Proposal::RemoveMember(server) => reconfigure(&self.zab, me, server, None, round),
         }
     }
 
@@ -156,6 +213,7 @@ impl<M: StateMachine> Node<M> {
 
     /// The term is over, so its leader will answer nothing more.
     pub(super) fn abandon_requests(&mut self) {
+        self.requests.readiness.clear();
         self.work.retain(|work| !matches!(work, Work::Propose(..)));
         let proposed = core::mem::take(&mut self.requests.proposed).into_values();
         let forwarded = core::mem::take(&mut self.requests.forwarded).into_values();
@@ -178,6 +236,7 @@ fn reconfigure(
     me: ServerId,
     server: ServerId,
     address: Option<MemberAddress>,
+    round: u64,
 ) -> Result<ZabInput, RequestError> {
     if zab.pending_members().is_some() {
         return Err(RequestError::Busy);
@@ -188,7 +247,7 @@ fn reconfigure(
         None => addresses.remove(&server),
     };
     let members = members::from_addresses(&addresses).map_err(|_| RequestError::InvalidMembers)?;
-    if !has_synced_quorum((zab.members(), &members), me, &zab.summary().learners) {
+    if !has_synced_quorum((zab.members(), &members), me, &zab.synced_learners(round)) {
         return Err(RequestError::NoQuorum);
     }
     let payload = Bytes::from(Vec::new());

@@ -112,7 +112,7 @@ impl Settings {
 
     pub(super) fn protocol(&self, members: Membership) -> zab_core::Settings {
         let mut protocol = zab_core::Settings::new(self.me, Ensemble::Members(members));
-        let tick = self.peer_timeout / TICKS_PER_TIMEOUT;
+        let tick = self.tick();
         let init_limit = self.catch_up_timeout.as_micros().div_ceil(tick.as_micros());
         protocol.tick = tick;
         protocol.sync_limit = TICKS_PER_TIMEOUT;
@@ -128,6 +128,10 @@ impl Settings {
             protocol.mark = DiskMark::New;
         }
         protocol
+    }
+
+    pub(super) fn tick(&self) -> Duration {
+        self.peer_timeout / TICKS_PER_TIMEOUT
     }
 
     pub(super) fn wal(&self) -> WalConfig {

@@ -19,8 +19,10 @@ impl Ensemble {
         if self.hosts[server].refusal.is_some() {
             return Ok(false);
         }
-        // A leader may accept a request that is on its way before it can know of the loss.
-        for members in self.reconfigs.open_requests() {
+        // A leader may accept a request before it can know of the loss: the server may have just answered its ping.
+        let replicas = self.hosts.iter().filter_map(|host| host.replica());
+        let requested = replicas.flat_map(|replica| replica.requested_members());
+        for members in self.reconfigs.open_requests().chain(requested) {
             if !self
                 .oracles
                 .has_quorum_without(server, members, &self.hosts)?

@@ -41,6 +41,11 @@ impl Process for Host {
             .is_some_and(|replica| replica.summary().standing == Standing::Member)
     }
 
+    fn awaits_new_voters(&self) -> bool {
+        self.replica()
+            .is_some_and(|replica| replica.requested_members().next().is_some())
+    }
+
     fn peer_conns(&self) -> impl Iterator<Item = ConnNumber> {
         self.links.values().map(|(conn, _)| *conn)
     }

@@ -71,6 +71,10 @@ impl Service {
         let Some(moment) = (0..processes.len()).find_map(find) else {
             return Ok(());
         };
+        if processes[moment.leader].awaits_new_voters() {
+            Rule::NoHang.excused("because the leader is pinging the voters of a reconfiguration");
+            return Ok(());
+        }
         for server in (0..processes.len()).filter(|server| moment.servers & bit(*server) != 0) {
             self.check_nothing_waits(server)?;
         }
