@@ -48,7 +48,6 @@ fn every_kind_is_injected_and_survived() {
         let sizes = StageOptions {
             servers: kind.servers_min().max(3),
             reconfigures: true,
-            diverges: true,
             snapshot_txns: 150,
             segment_bytes: Some(4_096),
             ..StageOptions::default()

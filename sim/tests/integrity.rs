@@ -4,13 +4,7 @@ use sim::{Crash, Fault, Stage, StageOptions};
 
 /// A run with some history.
 fn prepare(sizes: StageOptions) -> Stage {
-    let mut stage = Stage::new(
-        1,
-        StageOptions {
-            diverges: true,
-            ..sizes
-        },
-    );
+    let mut stage = Stage::new(1, StageOptions { ..sizes });
     stage.work_ms(400);
     stage
 }

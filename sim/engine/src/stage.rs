@@ -12,8 +12,7 @@ use sim_script::fault::FaultKind;
 use sim_script::fault::{Crash, CrashKind, Fault, MemberRole, Partition};
 use sim_script::options::{Options, Profile, Tracing};
 use sim_script::script::Ask;
-use sim_script::settings::security::PeerAuth;
-use sim_script::settings::{Locality, ReadOnly, Settings};
+use sim_script::settings::{Locality, ReadOnly, Rollout, Settings};
 use sim_trace::story;
 
 /// How long a step may wait for what it asks for, in simulated milliseconds.
@@ -55,8 +54,6 @@ pub struct StageOptions {
     pub failover_ms: Option<u64>,
     /// The scrub interval; `None` without scrubbing.
     pub scrub_ms: Option<u64>,
-    /// Whether [`Fault::Misapply`] is possible. No client reads `/zookeeper` then.
-    pub diverges: bool,
 }
 
 impl Default for StageOptions {
@@ -78,56 +75,53 @@ impl Default for StageOptions {
             sync_limit: None,
             failover_ms: None,
             scrub_ms: None,
-            diverges: false,
         }
     }
 }
 
 impl Stage {
     /// Starts an ensemble, and waits until it has a leader and its idle clients are connected.
-    pub fn new(seed: u64, sizes: StageOptions) -> Self {
-        let mut settings = Settings::draw(seed, Profile::Quiet);
-        settings.servers = sizes.servers;
-        settings.observers = sizes.observers;
-        settings.observer_masters = sizes.observer_masters;
-        settings.peer_auth = PeerAuth::Off;
-        settings.weights = Vec::new();
-        settings.reconfigures = sizes.reconfigures;
-        (settings.late_servers, settings.initialized_servers) = (0, sizes.initialized_servers);
-        settings.clients = sizes.clients;
-        settings.snapshot_txns = sizes.snapshot_txns;
-        settings.segment_bytes = sizes.segment_bytes.unwrap_or(settings.segment_bytes);
-        settings.disk.volume = sizes.volume;
-        settings.locality = sizes.locality;
-        settings.read_only = sizes.read_only;
-        settings.beyond = sizes.beyond;
-        settings.snapshot_log_bytes = 0;
-        settings.window_bytes_max = sizes.window_bytes_max;
-        settings.first_counter = None;
-        settings.counter_max = u32::MAX - 65_536;
-        settings.work.root_age = 0;
-        settings.roaming = 0;
-        settings.member_lists = sim_script::settings::MemberLists::Ignored;
-        settings.outstanding_max = 1_000;
-        settings.requests_max = 0;
-        settings.connects_max = 0;
-        settings.requires_auth = false;
-        settings.has_defaults = false;
-        settings.tick = 200_000;
-        settings.failover_timeout = sizes.failover_ms.map(|ms| ms * 1_000);
-        settings.sync_limit = sizes.sync_limit.unwrap_or(settings.sync_limit);
-        settings.applies_ahead = true;
-        settings.digests = sim_script::settings::Rollout::Everywhere;
-        settings.scrub_interval = sizes.scrub_ms.map(|ms| ms * 1_000);
-        if sizes.diverges {
-            (settings.has_chroots, settings.probes) = (false, None);
-        }
-        settings.session_timeout = (1_000_000, 4_000_000);
+    pub fn new(seed: u64, setup: StageOptions) -> Self {
+        // The seed varies the timing of networks and disks, and how work is batched. The test chooses everything else.
+        let drawn = Settings::draw(seed, Profile::Quiet);
+        let mut settings = Settings {
+            net: drawn.net,
+            disk: drawn.disk,
+            drift_ppm: drawn.drift_ppm,
+            batch_max: drawn.batch_max,
+            input_cost: drawn.input_cost,
+            chunk_bytes: drawn.chunk_bytes,
+            work: drawn.work,
+            servers: setup.servers,
+            observers: setup.observers,
+            observer_masters: setup.observer_masters,
+            reconfigures: setup.reconfigures,
+            initialized_servers: setup.initialized_servers,
+            clients: setup.clients,
+            snapshot_txns: setup.snapshot_txns,
+            window_bytes_max: setup.window_bytes_max,
+            locality: setup.locality,
+            read_only: setup.read_only,
+            beyond: setup.beyond,
+
+            segment_bytes: setup.segment_bytes.unwrap_or(drawn.segment_bytes),
+            sync_limit: setup.sync_limit.unwrap_or(drawn.sync_limit),
+            failover_timeout: setup.failover_ms.map(|ms| ms * 1_000),
+            scrub_interval: setup.scrub_ms.map(|ms| ms * 1_000),
+            applies_ahead: true,
+            holding: Rollout::Everywhere,
+            digests: Rollout::Everywhere,
+            status_sharing: u16::MAX,
+            think_time: 10_000,
+            faults_end: Micros::MAX / 4,
+            has_scripted_faults: true,
+            ..Settings::default()
+        };
+        settings.disk.volume = setup.volume;
+        // The latency was drawn for another tick.
         settings.net.latency_max = settings.net.latency_max.min(4_000);
-        settings.think_time = 10_000;
-        settings.work.close = 0;
-        settings.faults_end = Micros::MAX / 4;
-        settings.has_scripted_faults = true;
+        // Tests count sessions and compare versions.
+        (settings.work.close, settings.work.root_age) = (0, 0);
         let mut world = World::with(seed, settings, Tracing::Off);
         for client in &mut world.workload.clients {
             client.mode = ClientMode::Rest;

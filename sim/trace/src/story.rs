@@ -8,6 +8,8 @@ use sim_script::options::{Options, Profile};
 
 /// How many notes a story shows.
 const EVENTS_MAX: usize = 6;
+/// How many of them are reserved for faults, which may be long past when a liveness rule fails.
+const FAULTS_MIN: usize = 2;
 
 pub const RULE_PREFIX: &str = "rule: ";
 pub const COMMAND_PREFIX: &str = "cargo xtask simulate";
@@ -47,18 +49,21 @@ pub fn command(options: &Options) -> String {
 
 /// The last notes about faults, and about the servers and clients concerned, in order.
 fn relevant<'n>(violation: &Violation, notes: &'n [Note]) -> Vec<&'n Note> {
-    let concerns = |note: &&Note| {
-        violation.who.is_empty()
-            || note.who == "fault"
-            || note.who == "all"
+    let mut last = Vec::new();
+    let mut others = 0;
+    for note in notes.iter().rev() {
+        // Without named participants, clients are left out: they reconnect all the time while no server serves.
+        let is_concerned = note.who == "all"
             || violation.who.contains(&note.who)
-    };
-    let mut last: Vec<&Note> = notes
-        .iter()
-        .rev()
-        .filter(concerns)
-        .take(EVENTS_MAX)
-        .collect();
+            || violation.who.is_empty() && !note.who.starts_with('c');
+        if note.who == "fault" {
+            last.push(note);
+        } else if is_concerned && others < EVENTS_MAX - FAULTS_MIN {
+            last.push(note);
+            others += 1;
+        }
+    }
+    last.truncate(EVENTS_MAX);
     last.reverse();
     last
 }

@@ -101,10 +101,10 @@ fn what_real_servers_cannot_do_is_named_line_by_line() {
         ("at 1s: suggest s1 s2", "suggest s1 s2"),
         ("knob chunk_bytes = 1", "knob chunk_bytes = 1"),
         ("expect safety \"S22 survival: none\"", "expect"),
-        (&format!("at 1s: do {{\"die\":{death}}}"), "do {\"die\""),
+        (&format!("at 1s: do {{\"die\":{death}}}"), "crash s1 disk"),
         (
             "at 1s: do {\"stall-disk\":{\"server\":0,\"length\":5}}",
-            "do {\"stall-disk\"",
+            "stall",
         ),
     ] {
         let refused = plan(line, 1).expect_err(line);
