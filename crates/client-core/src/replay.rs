@@ -28,7 +28,13 @@ impl Replay {
     /// The zxid up to which every event has been delivered.
     pub(crate) fn resume_after(&self, last_seen: Zxid) -> Zxid {
         let unfinished = self.unfinished;
-        unfinished.map_or(last_seen, |zxid| Zxid(zxid.0.saturating_sub(1)))
+        unfinished.map_or(last_seen, |zxid| {
+            zk_types::mutant!(
+                "replay-skips-unfinished-transaction",
+                Zxid(zxid.0.saturating_sub(1)),
+                zxid
+            )
+        })
     }
 
     /// Holds events back until [`Self::finish`].

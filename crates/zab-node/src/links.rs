@@ -243,7 +243,11 @@ impl Links {
         let link = self.links.get_mut(&id).expect("a named link exists");
         if let Message::UpToDate { .. } = message {
             // From now on the learner forwards client requests, which can be large.
-            link.decoder.set_frame_bytes_max(PEER_FRAME_BYTES_MAX);
+            link.decoder.set_frame_bytes_max(zk_types::mutant!(
+                "learner-frame-limit-never-raised",
+                PEER_FRAME_BYTES_MAX,
+                LEARNER_FRAME_BYTES_MAX
+            ));
         }
         if link.out.len() >= BUFFERED_BYTES_MAX && link.state != LinkState::Dialling {
             let bytes = core::mem::take(&mut link.out);

@@ -1,6 +1,7 @@
 //! The events in the queue of a run.
 
 use sim_core::internal::{ConnNumber, Named, NetEvent};
+use sim_script::fault::Fault;
 use zk_types::Epoch;
 
 #[derive(Clone, Debug)]
@@ -21,6 +22,8 @@ pub(crate) enum Event {
     ScriptedOp,
     ScriptedFault,
     DrawFault,
+    /// A later fault of an incident that has begun.
+    FollowUp(Box<Fault>),
     /// The nemesis suggests a leader.
     Suggest,
     /// An operator changes addresses.
@@ -41,6 +44,7 @@ impl Named for Event {
         let number = |index: &usize| u64::try_from(*index).expect("few of them");
         match self {
             Event::DrawFault
+            | Event::FollowUp(_)
             | Event::ChangeAddresses
             | Event::Suggest
             | Event::SendProbes

@@ -98,6 +98,9 @@ impl Nemesis {
             Family::Members => members::draw(kind, draw),
             Family::Clients => clients::draw(kind, draw),
         };
+        for (delay, fault) in std::mem::take(&mut draw.follow_ups) {
+            cx.env.queue.after(delay, Event::FollowUp(Box::new(fault)));
+        }
         Ok(faults.unwrap_or_default())
     }
 

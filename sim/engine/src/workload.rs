@@ -66,6 +66,7 @@ pub(crate) fn next(
         3 => vec![ClientRequest::Create(draw.sequential())],
         4 => vec![ClientRequest::Create(draw.ephemeral())],
         5 => vec![draw.multi()],
+        6 if draw.rng.percent(30) => draw.inspection(),
         6 => vec![draw.read(None)],
         7 => vec![draw.watch()],
         8 => vec![

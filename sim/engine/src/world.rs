@@ -221,6 +221,9 @@ impl World {
             Event::ScriptedOp => self.scripted_op()?,
             Event::ScriptedFault => self.scripted_fault()?,
             Event::DrawFault => self.draw_fault()?,
+            Event::FollowUp(ref fault) => {
+                self.inject(Fault::clone(fault), None)?;
+            }
             Event::SendProbes => self.workload.probes.schedule(&mut self.env),
             Event::ChangeAddresses => self.nemesis.change_addresses(lend!(self)),
             Event::Suggest => self.nemesis.suggest_leader(lend!(self)),

@@ -1,7 +1,10 @@
 //! Checks what the client library returns to its caller: every result comes from a server, and every one-time watch
 //! fires once, for the first change after it was set.
 
-use crate::collections::{SortedMap, SortedSet};
+mod persistent;
+
+use self::persistent::{Event, PersistentWatch};
+use crate::collections::SortedMap;
 use crate::rule::Rule;
 use crate::timeline::Timeline;
 use crate::violation::Violation;
@@ -67,8 +70,7 @@ pub struct Watches {
     /// Each result's position in the order of events, and its zxid.
     shown: Vec<(u64, u64)>,
     last_exists: bool,
-    /// Persistent watches are checked on the wire only.
-    persistent: SortedSet<Ticket>,
+    persistent: SortedMap<Ticket, PersistentWatch>,
 }
 
 impl Watches {
@@ -79,7 +81,7 @@ impl Watches {
             watches: SortedMap::new(),
             shown: Vec::new(),
             last_exists: false,
-            persistent: SortedSet::new(),
+            persistent: SortedMap::new(),
         }
     }
 
@@ -96,6 +98,9 @@ impl Watches {
 
     /// The session is over, and its watches are gone.
     pub fn session_over(&mut self) {
+        for watch in self.persistent.values_mut() {
+            watch.end();
+        }
         for watch in self.watches.values_mut() {
             watch.over = true;
         }
@@ -108,6 +113,9 @@ impl Watches {
         // A refusal may show no state at all.
         if let Some(zxid) = record.zxid.filter(|zxid| zxid.0 != u64::MAX) {
             self.shown.push((record.order, zxid.0));
+            if record.result.is_ok() {
+                self.advance_persistent(record, zxid);
+            }
         }
         let (path, kind) = match (record.request, record.result) {
             (ClientRequest::Exists { path, watch }, Ok(Response::Exists(found))) => {
@@ -127,10 +135,6 @@ impl Watches {
             {
                 let seen = format!("a creation of {} returned {path}", create.path);
                 return Err(Rule::Chroot.violated(seen).client(self.client));
-            }
-            (ClientRequest::AddWatch { .. }, _) => {
-                self.persistent.insert(record.ticket);
-                return self.error(record);
             }
             (
                 ClientRequest::GetData {
@@ -167,6 +171,23 @@ impl Watches {
         Ok(())
     }
 
+    fn advance_persistent(&mut self, record: &Record<'_>, zxid: Zxid) {
+        if let ClientRequest::AddWatch { path, mode, .. } = record.request {
+            let watch = PersistentWatch::new(absolute(self.chroot, path), *mode);
+            self.persistent.insert(record.ticket, watch);
+        }
+        for watch in self.persistent.values_mut() {
+            watch.on_result(zxid.0);
+        }
+    }
+
+    /// The client has reported that its persistent watches may have missed events.
+    pub fn on_gap(&mut self) {
+        for watch in self.persistent.values_mut() {
+            watch.on_gap();
+        }
+    }
+
     fn error(&self, record: &Record<'_>) -> Result<(), Violation> {
         let from_server = matches!(
             record.result,
@@ -193,7 +214,15 @@ impl Watches {
         if event.kind == EventKind::None {
             return Ok(());
         }
-        if self.persistent.contains(&watched.ticket) {
+        if let Some(watch) = self.persistent.get_mut(&watched.ticket) {
+            // Events without a zxid are removals, or belong to restored one-time watches on the same path.
+            if let Some(zxid) = event.zxid {
+                watch.on_event(Event {
+                    zxid: zxid.0,
+                    kind: event.kind,
+                    path: absolute(self.chroot, &event.path).into(),
+                });
+            }
             return Ok(());
         }
         if is_removal(event.kind) {
@@ -227,6 +256,9 @@ impl Watches {
     }
 
     pub fn ended(&mut self, ticket: Ticket) {
+        if let Some(watch) = self.persistent.get_mut(&ticket) {
+            watch.end();
+        }
         if let Some(watch) = self.watches.get_mut(&ticket) {
             watch.over = true;
         }
@@ -237,6 +269,11 @@ impl Watches {
     pub fn check(&self, timeline: &Timeline, settled: bool) -> Result<(), Violation> {
         for watch in self.watches.values() {
             self.check_watch(timeline, watch, settled)?;
+        }
+        for watch in self.persistent.values() {
+            watch
+                .check(timeline)
+                .map_err(|violation| violation.client(self.client))?;
         }
         Ok(())
     }

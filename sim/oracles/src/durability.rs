@@ -145,15 +145,16 @@ impl Durability {
 
     /// A file was corrupted. The disk's contents are uncertain for as long as the file exists.
     pub(crate) fn on_corrupted(&mut self, server: usize, file: &File) {
-        self.expect_detection(server, file.name.starts_with("log."));
+        let stated = self.images[server].stated_durable();
+        self.expect_detection(server, file.name.starts_with("log.").then_some(stated));
         self.corrupt[server].insert(file.clone());
         self.logs[server] = LogState::unknown();
     }
 
     /// A disk was damaged without leaving a corrupt file. With `is_provable`, recovery must notice the loss of any
-    /// record that a later one states to be durable.
+    /// durable record.
     pub(crate) fn on_damaged(&mut self, server: usize, is_provable: bool) {
-        self.expect_detection(server, is_provable);
+        self.expect_detection(server, is_provable.then_some(self.images[server].last()));
         self.damage[server] = Damage::Hidden;
         self.logs[server] = LogState::unknown();
     }
@@ -174,10 +175,11 @@ impl Durability {
         self.compared.swap(one, other);
     }
 
-    fn expect_detection(&mut self, server: usize, is_provable: bool) {
+    fn expect_detection(&mut self, server: usize, through: Option<u64>) {
         let is_first = !self.is_corrupt(server);
-        let proven = self.images[server].proven();
-        self.provable[server] = (is_first && is_provable).then_some(proven);
+        // A truncation that a leader has ordered may still complete.
+        let kept = self.logs[server].keeps.unwrap_or(u64::MAX);
+        self.provable[server] = through.filter(|_| is_first).map(|zxid| zxid.min(kept));
     }
 
     /// A server serves, so it has repaired any damage that its disk had at the start.

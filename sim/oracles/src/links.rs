@@ -137,6 +137,13 @@ impl Links {
         }
         let index = self.position(link, peer);
         let link = &mut self.links[index];
+        if self
+            .limits
+            .failover_timeout
+            .is_some_and(|timeout| self.now - link.message_at > timeout)
+        {
+            link.resumed_at = self.now;
+        }
         for message in link.read(bytes, self.now) {
             if let PeerMessage::FollowerInfo { .. } = message {
                 self.informed |= bit(peer);

@@ -130,6 +130,12 @@ pub(crate) fn check_watch_share(taps: &[Tap], share: Option<usize>) -> Result<()
             && path.len() >= LONG_PATH_BYTES
         {
             path.len()
+        } else if let Request::SetWatches(set) = request {
+            set.exist
+                .iter()
+                .map(smol_str::SmolStr::len)
+                .filter(|bytes| *bytes >= LONG_PATH_BYTES)
+                .sum()
         } else {
             0
         }
@@ -142,6 +148,7 @@ pub(crate) fn check_watch_share(taps: &[Tap], share: Option<usize>) -> Result<()
                 .server(tap.server))
         };
         let mut watched = 0;
+        let mut restored = 0;
         for exchange in tap.exchanges().filter(|it| !it.request.is_write()) {
             let bytes = watch_bytes(exchange.request);
             if exchange.error == code::QUOTA_EXCEEDED {
@@ -157,6 +164,16 @@ pub(crate) fn check_watch_share(taps: &[Tap], share: Option<usize>) -> Result<()
                     return violation(format!(
                         "read {} failed for lack of memory, although there was room",
                         exchange.xid
+                    ));
+                }
+            } else if let Request::SetWatches(_) = exchange.request
+                && exchange.error == 0
+            {
+                restored += bytes;
+                // Restored watches may also use a reserve of the same size.
+                if restored / 2 > share {
+                    return violation(format!(
+                        "{restored} bytes of watches were restored; their share and its reserve are {share} each"
                     ));
                 }
             } else if exchange.error == code::NO_NODE {

@@ -187,7 +187,9 @@ impl<'t> Connection<'t> {
         if !self.owed.is_empty() {
             self.check_no_event_is_missing(&format!("the reply to {}", request.words()))?;
         }
-        if let Request::SetWatches(set) = request {
+        if let Request::SetWatches(set) = request
+            && error != code::QUOTA_EXCEEDED
+        {
             return self.restore(set, zxid);
         }
         if error != code::THROTTLED {

@@ -185,6 +185,7 @@ fault_kinds! {
         FrozenWall = "frozen wall clock", 4, 1;
         ChangedLimits = "restart with other limits", 4, 1;
         Misapply = "misapplied write", 4, 2;
+        MisapplyInOutage = "outage with a misapplied write", 2, 3;
     }
     Network {
         Partition = "partition", 8, 2;
@@ -195,6 +196,7 @@ fault_kinds! {
         Clog = "clog", 3, 1;
         Reset = "reset", 8, 1;
         Cut = "cut", 8, 1;
+        ClogAndReset = "clog and reset", 4, 2;
         SlowPeer = "slow peer", 4, 1;
         BandwidthCap = "bandwidth cap", 4, 1;
         Swizzle = "swizzle", 4, 2;
@@ -234,11 +236,14 @@ fault_kinds! {
     Members {
         Reconfig = "members change", 4, 2;
         UnreadyReconfig = "reconfiguration with an unready voter", 4, 2;
+        InterruptedReconfig = "interrupted reconfiguration", 4, 3;
+        Handover = "handover during an outage", 2, 3;
         SlowFileWrites = "slow config file", 4, 2;
     }
     Clients {
         ClientPause = "client pause", 6, 1;
         ClientReset = "client reset", 6, 1;
+        ClientCut = "client cut", 6, 1;
         MalformedTraffic = "nonsense", 3, 1;
         MisbehavingClients = "rude clients", 15, 1;
         ReconnectHerd = "reconnect herd", 4, 1;

@@ -84,7 +84,7 @@ impl Digests {
 
     pub(crate) fn on_state_replaced(&mut self, applied: Zxid) {
         self.origin = Origin {
-            copied_at: Some(applied),
+            copied_at: zk_types::mutant!("copied-tree-counts-at-once", Some(applied), None),
             verified_at: Zxid::ZERO,
         };
     }

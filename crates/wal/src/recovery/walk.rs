@@ -329,7 +329,12 @@ impl<'w, 'a, D: Disk> Walk<'w, 'a, D> {
             let file = names::segment(self.log.files[cursor.segment].named.generation);
             (file, cursor.offset())
         });
-        let ends_early = last.0 < self.log.manifest.durable_upto.max(self.log.manifest.cut.0);
+        let ends_early = last.0
+            < zk_types::mutant!(
+                "manifest-durable-point-ignored",
+                self.log.manifest.durable_upto.max(self.log.manifest.cut.0),
+                self.log.manifest.cut.0
+            );
         let missing = self.report_missing(cursor.as_deref());
         let mut trailing = self.scan_trailing(cursor, last)?;
         // The base record that the scan found may be a copy from a misdirected write. Its real successors then follow

@@ -58,7 +58,11 @@ impl Leader {
         let Some(next) = self.next_zxid(cx).filter(|_| configs.pending().is_none()) else {
             return Next::Stay;
         };
-        if configs.at() > self.stated {
+        if zk_types::mutant!(
+            "reconfiguration-not-repeated",
+            configs.at() > self.stated,
+            configs.at() > cx.store.committed()
+        ) {
             let members = configs.members().clone();
             return self.propose_members(cx, now, &members, members.version(), &[]);
         }

@@ -5,7 +5,7 @@ use super::injector::HealAfter;
 use crate::event::{ClientEvent, Event};
 use crate::handle::Handle;
 use crate::workload::Workload;
-use sim_core::internal::Port;
+use sim_core::internal::{Port, Side};
 use sim_script::fault::{Fault, FaultKind, StormKind};
 use sim_script::settings::Settings;
 
@@ -34,6 +34,17 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
         FaultKind::ClientReset => vec![Fault::Reset {
             conn: draw.conn(|conn| conn.port == Port::Client)?,
         }],
+        FaultKind::ClientCut => {
+            let conns = draw.open_conns(|conn| conn.port == Port::Client);
+            let cut = |conn| Fault::ResetAfter {
+                conn,
+                side: draw
+                    .rng
+                    .pick(&[Side::Accepter, Side::Accepter, Side::Dialler]),
+                bytes: draw.uniform(1, 500),
+            };
+            conns.into_iter().map(cut).collect()
+        }
         FaultKind::ReconnectHerd => {
             let conns = draw.open_conns(|conn| conn.port == Port::Client);
             conns

@@ -4,9 +4,10 @@ use crate::ensemble::Ensemble;
 use crate::handle::Handle;
 use crate::net::Net;
 use sim_core::internal::{Micros, Rng, Survival};
-use sim_script::fault::{Crash, CrashKind};
+use sim_script::fault::{Crash, CrashKind, Fault};
 use sim_script::names::{ConnName, Machine};
 use sim_script::settings::Settings;
+use std::ops::Range;
 
 pub(super) struct Draw<'d> {
     pub(super) rng: &'d mut Rng,
@@ -14,6 +15,8 @@ pub(super) struct Draw<'d> {
     /// Mutable because the oracles cache what they read from disks. Drawing does not change the run.
     pub(super) ensemble: &'d mut Ensemble,
     net: &'d Net,
+    /// Faults to inject later, with their delays.
+    pub(super) follow_ups: Vec<(Micros, Fault)>,
 }
 
 impl<'d> Draw<'d> {
@@ -23,7 +26,14 @@ impl<'d> Draw<'d> {
             settings: &cx.env.settings,
             ensemble: cx.ensemble,
             net: &cx.env.net,
+            follow_ups: Vec::new(),
         }
+    }
+
+    /// Injects a fault after a delay in this range.
+    pub(super) fn later(&mut self, delay: Range<Micros>, fault: Fault) {
+        let delay = self.rng.range(delay.start, delay.end).max(1);
+        self.follow_ups.push((delay, fault));
     }
 
     pub(super) fn server(&mut self) -> usize {

@@ -12,11 +12,49 @@ use zk_types::{Membership, ServerId};
 
 pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
     match kind {
-        FaultKind::Reconfig => Some(vec![Fault::Reconfig { roles: roles(draw) }]),
+        FaultKind::Reconfig => {
+            if draw.rng.percent(30) {
+                // The next change comes while servers still react to this one.
+                let roles = roles(draw);
+                draw.later(0..draw.settings.tick, Fault::Reconfig { roles });
+            }
+            Some(vec![Fault::Reconfig { roles: roles(draw) }])
+        }
+        FaultKind::InterruptedReconfig => interrupted_reconfig(draw),
+        FaultKind::Handover => handover(draw),
         FaultKind::UnreadyReconfig => unready_reconfig(draw),
         FaultKind::SlowFileWrites => Some(slow_file_writes(draw)),
         _ => unreachable!("no arm draws `{}`", kind.name()),
     }
+}
+
+/// The leader is isolated just before or just after it sends the proposal.
+fn interrupted_reconfig(draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
+    let isolation = Fault::Partition {
+        partition: Partition::Isolate(draw.ensemble.leader()?),
+        duration: draw.beyond_leader_timeout() + draw.settings.tick * 2,
+    };
+    let reconfig = Fault::Reconfig { roles: roles(draw) };
+    if draw.rng.percent(50) {
+        return Some(vec![isolation, reconfig]);
+    }
+    draw.later(0..draw.settings.net.latency_max * 2, isolation);
+    Some(vec![reconfig])
+}
+
+/// One server takes over from all voters, while another is down and learns nothing of it.
+fn handover(draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
+    let server = draw.other_server(draw.ensemble.leader()?);
+    let mut roles = vec![MemberRole::Absent; draw.settings.servers];
+    roles[server] = draw.rng.pick(&[MemberRole::Observer, MemberRole::Voter(0)]);
+    roles[draw.other_server(server)] = MemberRole::Voter(1);
+    Some(vec![
+        Fault::Crash {
+            server,
+            crash: draw.any_crash(),
+        },
+        Fault::Reconfig { roles },
+    ])
 }
 
 /// A reconfiguration in which every quorum needs a server that is down, wiped or behind.

@@ -34,6 +34,7 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
         FaultKind::Bridge => block(bridge(draw.server(), servers), draw),
         FaultKind::Ring => block(ring(servers), draw),
         FaultKind::Clog => clog(draw),
+        FaultKind::ClogAndReset => clog_and_reset(draw)?,
         FaultKind::SlowPeer => Fault::Delay {
             machine: draw.machine(),
             delay: draw.log_uniform(tick / 50, tick),
@@ -96,6 +97,13 @@ fn block(partition: Partition, draw: &mut Draw<'_>) -> Fault {
 fn isolated_leader(server: usize, draw: &mut Draw<'_>) -> Vec<Fault> {
     let mut faults = vec![block(Partition::Isolate(server), draw)];
     if draw.rng.percent(30) {
+        // Some clients then resume their sessions at a leader that is being replaced.
+        for conn in draw.open_conns(|conn| conn.port == Port::Client) {
+            let longest = draw.beyond_leader_timeout() / 2;
+            draw.later(0..longest, Fault::Reset { conn });
+        }
+    }
+    if draw.rng.percent(30) {
         faults.push(Fault::Storm {
             kind: StormKind::Pipeline,
             server,
@@ -157,6 +165,27 @@ fn clog(draw: &mut Draw<'_>) -> Fault {
         delay: draw.log_uniform(tick / 20, tick * 2),
         duration: draw.duration(),
     }
+}
+
+/// A learner reconnects while its earlier requests are still on their way to the leader, if possible through an observer master.
+fn clog_and_reset(draw: &mut Draw<'_>) -> Option<Fault> {
+    let leader = Machine::Server(draw.ensemble.leader()?);
+    let links = draw.open_conns(|conn| conn.port == Port::Quorum);
+    let (direct, relayed): (Vec<_>, Vec<_>) = links.into_iter().partition(|conn| conn.to == leader);
+    let conn = draw.any(&relayed).or_else(|| draw.any(&direct))?;
+    let delay = draw.uniform(draw.settings.tick / 4, draw.settings.tick * 2);
+    draw.later(0..delay, Fault::Reset { conn });
+    Some(Fault::Clog {
+        from: if conn.to == leader {
+            conn.from
+        } else {
+            conn.to
+        },
+        to: leader,
+        port: Port::Quorum,
+        delay,
+        duration: delay,
+    })
 }
 
 fn fail_dials(dials: Dials, draw: &mut Draw<'_>) -> Fault {

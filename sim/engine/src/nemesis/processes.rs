@@ -81,10 +81,41 @@ pub(super) fn draw(kind: FaultKind, draw: &mut Draw<'_>) -> Option<Vec<Fault>> {
             faults.push(power_loss(first, draw));
             faults
         }
+        FaultKind::MisapplyInOutage => vec![misapply_in_outage(draw)?],
         FaultKind::Misapply => vec![Fault::Misapply {
             server: draw.server(),
         }],
         _ => unreachable!("no arm draws `{}`", kind.name()),
+    })
+}
+
+/// The absent server catches up from a tree that may be wrong. Sometimes another one is down when it does.
+fn misapply_in_outage(draw: &mut Draw<'_>) -> Option<Fault> {
+    let (leader, tick) = (draw.ensemble.leader()?, draw.settings.tick);
+    let absent = draw.other_server(leader);
+    let others: Vec<usize> = (0..draw.settings.servers)
+        .filter(|server| ![leader, absent].contains(server))
+        .collect();
+    let witness = draw.any(&others)?;
+    let outage: u64 = draw.uniform(tick, tick * 4);
+    if draw.rng.percent(50) {
+        draw.later(outage * 3 / 4..outage, Fault::Misapply { server: witness });
+    } else {
+        draw.later(0..outage / 2, Fault::Misapply { server: leader });
+        if draw.rng.percent(50) {
+            let crash = draw.crash(CrashKind::Process).back_after(tick * 3);
+            draw.later(
+                outage..outage + tick / 2,
+                Fault::Crash {
+                    server: witness,
+                    crash,
+                },
+            );
+        }
+    }
+    Some(Fault::Crash {
+        server: absent,
+        crash: draw.crash(CrashKind::Process).back_after(outage),
     })
 }
 

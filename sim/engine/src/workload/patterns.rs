@@ -45,6 +45,7 @@ impl Draw<'_> {
             Pattern::Quota => self.quota(),
             Pattern::Expiring => self.expiring(),
             Pattern::Watching => self.watching(),
+            Pattern::Subscription => self.subscription(),
             Pattern::Inspection => self.inspection(),
         }
     }
@@ -364,7 +365,37 @@ impl Draw<'_> {
         }
     }
 
-    fn inspection(&mut self) -> Vec<ClientRequest> {
+    fn subscription(&mut self) -> Vec<ClientRequest> {
+        let path = "/topic".to_owned();
+        if self.rng.percent(20) {
+            let mode = self
+                .rng
+                .pick(&[AddWatchMode::Persistent, AddWatchMode::PersistentRecursive]);
+            return vec![
+                persistent(&path),
+                ClientRequest::AddWatch {
+                    path,
+                    mode,
+                    watcher: Watcher::Own,
+                },
+            ];
+        }
+        let publish = |nth| {
+            let path = format!("{path}/m{nth}");
+            [
+                MultiOp::Create(node(path.clone(), CreateMode::Persistent, None)),
+                MultiOp::Delete {
+                    path,
+                    version: None,
+                },
+            ]
+        };
+        vec![ClientRequest::Multi(
+            (0..self.rng.range(1, 2)).flat_map(publish).collect(),
+        )]
+    }
+
+    pub(super) fn inspection(&mut self) -> Vec<ClientRequest> {
         match self.rng.below(6) {
             0 => vec![ClientRequest::WhoAmI],
             1 => {

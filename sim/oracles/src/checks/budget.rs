@@ -150,19 +150,16 @@ impl Oracles {
         rng: &mut Rng,
     ) -> Result<Option<(File, usize)>, Violation> {
         self.durability.check_disk(server, host.disk())?;
-        if rng.percent(60) {
-            let position = self
-                .durability
-                .corruptible_record(server, |count| rng.index(count));
-            return Ok(position);
-        }
         let files: Vec<(&File, &[u8])> = host
             .disk()
             .durable_files()
             .filter(|(file, bytes)| is_snapshot(&file.name) && !bytes.is_empty())
             .collect();
-        if files.is_empty() {
-            return Ok(None);
+        if files.is_empty() || rng.percent(60) {
+            let position = self
+                .durability
+                .corruptible_record(server, |count| rng.index(count));
+            return Ok(position);
         }
         let (file, bytes) = files[rng.index(files.len())];
         Ok(Some((file.clone(), rng.index(bytes.len()))))

@@ -18,7 +18,7 @@ pub(super) struct LogState {
     removed: SortedSet<u64>,
     /// The lowest record to which a leader ordered the server to truncate its log, since the server last acknowledged a
     /// whole plan; `None` without a truncation.
-    keeps: Option<u64>,
+    pub(super) keeps: Option<u64>,
     /// The last record that the server's process applied.
     applied: u64,
     /// The highest commit point that the server's process knew.

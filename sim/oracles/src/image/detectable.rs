@@ -1,4 +1,4 @@
-//! The parts of a log whose loss recovery must detect, because a later record states that they were durable.
+//! The parts of a log whose loss recovery must detect, because a later record or the manifest states that they were durable.
 
 use super::{Image, Position, segment};
 use wal::File;
@@ -7,17 +7,29 @@ use wal::File;
 const SECTOR_BYTES: usize = 512;
 
 impl Image {
-    /// A position in a record that a later record states as durable, so that recovery must report its loss. `choose(n)`
+    /// The last record that a later record or the manifest states to be durable.
+    pub(crate) fn stated_durable(&self) -> u64 {
+        self.manifest
+            .as_ref()
+            .map_or(0, |manifest| manifest.durable_upto)
+            .max(self.proven)
+    }
+
+    /// A position in a record that is stated to be durable, so that recovery must report its loss. `choose(n)`
     /// returns a number below `n`.
     pub(crate) fn position_in_proven_record(
         &self,
         mut choose: impl FnMut(usize) -> usize,
     ) -> Option<(File, usize)> {
-        let count = self.proven_count();
+        let count = self
+            .positions
+            .partition_point(|position| position.zxid <= self.stated_durable());
         if count == 0 {
             return None;
         }
-        let position = self.positions[choose(count)];
+        // The last such record is the hardest to tell from a torn write, above all if only the manifest states it.
+        let is_last = self.stated_durable() > self.proven || choose(2) == 0;
+        let position = self.positions[if is_last { count - 1 } else { choose(count) }];
         Some((
             segment(position.generation),
             position.offset + choose(position.length),
@@ -29,7 +41,7 @@ impl Image {
         let proven = self
             .positions
             .iter()
-            .take_while(|position| position.zxid <= self.proven);
+            .take_while(|position| position.zxid <= self.stated_durable());
         let mut here = proven.filter(|position| segment(position.generation) == *file);
         here.any(|position| (position.offset..position.offset + position.length).contains(&offset))
     }
@@ -51,8 +63,21 @@ impl Image {
             .collect()
     }
 
-    /// The last segment before the segment of the record that would reveal its loss.
+    /// A segment with records whose loss recovery must notice. The rarest case comes first: the log has just rolled over.
     pub fn proven_segment(&self) -> Option<File> {
+        let manifest = self.manifest.as_ref()?;
+        let last = self
+            .positions
+            .last()
+            .filter(|last| last.zxid > self.base.0)?;
+        let if_last = |generation| (last.generation == generation).then(|| segment(generation));
+        if_last(manifest.next)
+            .or_else(|| self.inner_segment())
+            .or_else(|| if_last(manifest.current))
+    }
+
+    /// The last segment before the segment of the record that would reveal its loss.
+    fn inner_segment(&self) -> Option<File> {
         let count = self.proven_count();
         let witness = self.positions.get(count)?;
         let position = self.positions[..count]

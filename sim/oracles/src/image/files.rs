@@ -14,6 +14,10 @@ pub(super) struct Manifest {
     pub(super) floor_generation: u64,
     pub(super) incarnation: u32,
     pub(super) cut: LogPoint,
+    pub(super) durable_upto: u64,
+    /// The generations of the segment in use and of its successor; 0 for none.
+    pub(super) current: u64,
+    pub(super) next: u64,
     /// Zxid, length and checksum; oldest first.
     pub(super) snapshots: Vec<(u64, u64, u64)>,
 }
@@ -74,14 +78,17 @@ pub(super) fn manifest_of(payload: &[u8]) -> Result<Manifest, Malformed> {
     long(&mut bytes)?;
     let incarnation = bytes.int()?.cast_unsigned();
     let cut = (long(&mut bytes)?, long(&mut bytes)?);
-    for _ in 0..5 {
-        long(&mut bytes)?;
-    }
+    let durable_upto = long(&mut bytes)?;
+    let (current, _length) = (long(&mut bytes)?, long(&mut bytes)?);
+    let (next, _length) = (long(&mut bytes)?, long(&mut bytes)?);
     let snapshots = bytes.list(|bytes| Ok((long(bytes)?, long(bytes)?, long(bytes)?)))?;
     Ok(Manifest {
         floor_generation,
         incarnation,
         cut,
+        durable_upto,
+        current,
+        next,
         snapshots,
     })
 }

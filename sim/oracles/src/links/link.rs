@@ -41,6 +41,8 @@ pub(super) struct Link {
     /// When bytes last arrived, and when they last completed a message.
     pub(super) read_at: Micros,
     pub(super) message_at: Micros,
+    /// When the link was opened, or last ended a silence of more than the failover timeout.
+    pub(super) resumed_at: Micros,
     pub(super) stage: Stage,
     pub(super) stage_since: Micros,
     /// When the learner last reported its position or asked for a chunk.
@@ -96,6 +98,7 @@ impl Link {
             is_learner: link.side == Side::Accepter,
             read_at: now,
             message_at: now,
+            resumed_at: now,
             stage_since: now,
             ..Link::default()
         }

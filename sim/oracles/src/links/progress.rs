@@ -27,6 +27,7 @@ impl Links {
             }
         }
         let known = quorums.known(self.server);
+        self.check_logged_commit(zab, quorums)?;
         // A leader that lost its vote must not commit.
         if !self.leads()
             || zab.committed == zab.last
@@ -52,6 +53,22 @@ impl Links {
                 )
             },
         )
+    }
+
+    fn check_logged_commit(&self, zab: &Summary, quorums: &QuorumModel) -> Result<(), Violation> {
+        let version = quorums.known(self.server).current;
+        let may_propose = self.leads()
+            && quorums.rule(version).has_weight(self.server)
+            && zab.last.counter() < self.limits.counter_max;
+        if !may_propose || zab.last.is_marker() || !quorums.has_changed_in_step(self.server) {
+            return Ok(());
+        }
+        self.require(Rule::LoggedCommit, zab.last.0 != version, || {
+            format!(
+                "has logged nothing after the committed members of {}",
+                zxid_name(version)
+            )
+        })
     }
 
     fn check_stream(

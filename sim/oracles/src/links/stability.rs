@@ -59,9 +59,16 @@ impl Links {
             .any(|known| !quorums.is_quorum(known, following));
         let in_force = quorums.rule(quorums.known(self.server).current);
         let is_isolated = self.limits.failover_timeout.is_some_and(|timeout| {
-            in_force.is_quorum(!self.with_learners(|link| {
+            let active = self.with_learners(|link| {
                 is_linked(link) && self.now - link.message_at < timeout * 3 / 2
-            }))
+            });
+            // One heartbeat is not enough: a quorum must have been silent at the previous one too.
+            let active_before = self.with_learners(|link| {
+                is_linked(link)
+                    && self.now - link.message_at < timeout * 7 / 4
+                    && self.now - link.resumed_at > timeout * 2
+            });
+            in_force.is_quorum(!active) && in_force.is_quorum(!active_before)
         });
         let ends_lockout =
             !self.locked_out.is_empty() && self.now >= term_since + self.limits.sync_timeout;

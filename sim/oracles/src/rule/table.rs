@@ -338,6 +338,9 @@ rules! {
         FinalizeWait L34 Liveness "finalize wait"
             "a winner that lacks the votes of reachable voters first waits for a better vote"
             "the end of every such election";
+        LoggedCommit L35 Liveness "logged commit"
+            "a leader follows a committed reconfiguration with another record, so that a restart does not need the old members"
+            "every step in which a leader's members change";
     }
     Clients {
         ConfirmedSync G5 History "confirmed sync"
@@ -449,6 +452,9 @@ rules! {
         WatchReplay W11 History "watch replay"
             "a resumed persistent watch gets every missed event in order, or the latest ones and a gap if they exceed the history"
             "every setWatches with a persistent watch";
+        PersistentDelivery W12 History "persistent delivery"
+            "a client passes each change to a persistent watch once and in order, or reports a gap"
+            "at the end: every persistent watch, across its connections";
     }
     Sessions {
         NoEarlyExpiry E3 History "no early expiry"

@@ -7,6 +7,7 @@ pub const GET_DATA: i32 = 4;
 pub const PING: i32 = 11;
 pub(crate) const MULTI_READ: i32 = 22;
 pub const AUTH: i32 = 100;
+pub const SET_WATCHES: i32 = 101;
 pub const SASL: i32 = 102;
 pub const CLOSE_SESSION: i32 = -11;
 

@@ -235,8 +235,10 @@ impl Settings {
         if is_general || [Profile::Quiet, Profile::Beyond].contains(&profile) {
             settings.add_security(seed, profile);
         }
-        let may_diverge =
-            is_general && (mechanism.is_none() || settings.has_fault(FaultKind::Misapply));
+        let may_diverge = is_general
+            && (mechanism.is_none()
+                || settings.has_fault(FaultKind::Misapply)
+                || settings.has_fault(FaultKind::MisapplyInOutage));
         settings.add_integrity(seed, may_diverge);
         if has_defaults {
             settings.use_defaults();

@@ -31,10 +31,12 @@ pub enum Pattern {
     Watching,
     /// Read identities, ephemerals, ACLs and several znodes at once.
     Inspection,
+    /// Keep persistent watches on a znode, and change its children several times in one transaction.
+    Subscription,
 }
 
 impl Pattern {
-    pub const ALL: [Pattern; 12] = [
+    pub const ALL: [Pattern; 13] = [
         Pattern::Register,
         Pattern::Lock,
         Pattern::Queue,
@@ -47,6 +49,7 @@ impl Pattern {
         Pattern::Expiring,
         Pattern::Watching,
         Pattern::Inspection,
+        Pattern::Subscription,
     ];
 }
 

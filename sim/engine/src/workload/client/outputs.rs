@@ -133,6 +133,9 @@ impl SimClient {
                         }
                     }
                     let is_of_a_node = event.kind != client_core::EventKind::None;
+                    if !is_of_a_node && event.zxid.is_some() {
+                        self.watches.on_gap();
+                    }
                     for ticket in watchers.into_iter().filter(|_| is_of_a_node) {
                         self.watches.fired(&Watched {
                             order,

@@ -10,7 +10,7 @@ use sim_script::policy::{ACL_ENTRIES_MAX, DATA_REPLY_BYTES, IDENTITIES_MAX};
 use sim_script::settings::Settings;
 use sim_script::settings::security::LARGE_REQUEST_BYTES;
 
-/// Five frames of this size exceed a memory share.
+/// Five frames of this size exceed a memory share, and nine its reserve too.
 const HUGE_BYTES: usize = 1_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,10 +21,13 @@ pub(super) enum LimitTest {
     ManyIdentities,
     LongAcl,
     LongData,
+    /// A write of the shipped `jute.maxbuffer`, which grows further on its way between servers.
+    HugeWrite,
     LongFrame,
     /// The same from a client of ClickHouse Keeper, whose connection must stay open.
     LongKeeperFrame,
     HugeWatches,
+    HugeRestoredWatches,
     IncompleteFrames,
 }
 
@@ -48,7 +51,10 @@ impl LimitTest {
             .is_some_and(|share| share < 5 * HUGE_BYTES)
             && settings.net.socket_bytes >= 16 << 10
         {
-            tests.extend([HugeWatches, IncompleteFrames]);
+            let test = rng.pick(&[HugeWatches, HugeRestoredWatches, IncompleteFrames]);
+            tests.extend(rng.percent(50).then_some(test));
+        } else if can_replicate_huge_writes(settings) && rng.percent(15) {
+            tests.push(HugeWrite);
         } else if rng.percent(5) {
             tests.push(LongAcl);
         }
@@ -56,7 +62,13 @@ impl LimitTest {
     }
 
     pub(super) fn fills_memory(self) -> bool {
-        matches!(self, LimitTest::HugeWatches | LimitTest::IncompleteFrames)
+        matches!(
+            self,
+            LimitTest::HugeWrite
+                | LimitTest::HugeRestoredWatches
+                | LimitTest::HugeWatches
+                | LimitTest::IncompleteFrames
+        )
     }
 
     pub(super) fn connections(self) -> usize {
@@ -102,6 +114,25 @@ impl LimitTest {
                 ]
             }
             LimitTest::LongData => [data_max, data_max + 1].map(write).concat(),
+            LimitTest::HugeWrite => {
+                let overhead = create("", &[], PERSISTENT).into_frame(0).len() - size_of::<i32>();
+                let path = format!("{path:x<length$}", length = DATA_REPLY_BYTES - overhead);
+                vec![
+                    create(&path, &vec![b'x'; data_max], PERSISTENT),
+                    Message::new(opcode::DELETE).text(&path).int(-1),
+                ]
+            }
+            LimitTest::HugeRestoredWatches => (0..9)
+                .map(|nth| {
+                    let path = format!("/{}", "x".repeat(HUGE_BYTES - nth));
+                    Message::new(opcode::SET_WATCHES)
+                        .long(0)
+                        .count(0)
+                        .count(1)
+                        .text(&path)
+                        .count(0)
+                })
+                .collect(),
             LimitTest::LongFrame => vec![read_of_length(settings.frame_bytes_max, false)],
             LimitTest::LongKeeperFrame => vec![
                 Message::new(opcode::GET_DATA)
@@ -125,6 +156,14 @@ impl LimitTest {
         matches!(self, LimitTest::LongFrame | LimitTest::LongKeeperFrame)
             .then(|| read_of_length(settings.frame_bytes_max + 1, false).into_frame(2))
     }
+}
+
+/// Whether a megabyte fits on the disks, and crosses a link well within a tick.
+fn can_replicate_huge_writes(settings: &Settings) -> bool {
+    settings.has_defaults
+        && settings.disk.volume.bytes.is_none()
+        && settings.net.socket_bytes >= 64 << 10
+        && settings.net.latency_max <= settings.tick / 200
 }
 
 /// An `exists` request whose frame has exactly this length.

@@ -25,7 +25,13 @@ impl FaultKind {
     }
 
     pub(crate) fn changes_roles(self) -> bool {
-        matches!(self, FaultKind::Reconfig | FaultKind::UnreadyReconfig)
+        matches!(
+            self,
+            FaultKind::Reconfig
+                | FaultKind::UnreadyReconfig
+                | FaultKind::InterruptedReconfig
+                | FaultKind::Handover
+        )
     }
 }
 

@@ -18,6 +18,8 @@ pub(super) struct Mechanism {
     faults: &'static [FaultKind],
     /// Settings are drawn until this holds, so a focused run is consistent in the same ways as any other.
     applies: fn(&Settings) -> bool,
+    /// Sets values that are too rare to wait for, and on which no other setting depends.
+    adjust: fn(&mut Settings),
     /// The request patterns that reach the mechanism; empty for any.
     patterns: &'static [Pattern],
 }
@@ -29,6 +31,7 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 70,
         faults: &[ProcessCrash, Reset, Cut, CrashAtEffect, IsolateLeader, LeaderPause, Clog, SlowDisk],
         applies: |it| it.voters() >= 3 && it.holding != Rollout::Nowhere,
+        adjust: force_snapshot_transfers,
         patterns: &[],
     },
     Mechanism {
@@ -36,6 +39,7 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 70,
         faults: &[IsolateLeader, LeaderPause, OneWay, Partition, Pause, PauseOfAll, HalfOpen, Bridge, IsolatePort, Wipe],
         applies: |it| it.voters() >= 3 && it.failover_timeout.is_some(),
+        adjust: |_| {},
         patterns: &[],
     },
     Mechanism {
@@ -43,6 +47,7 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 50,
         faults: &[CrashAtEffect, CrashStorm, PowerLossOfAll, IsolateLeader, Swizzle, Partition, Ring, StallAndReset, Clog],
         applies: |it| it.voters() >= 3,
+        adjust: |_| {},
         patterns: &[],
     },
     Mechanism {
@@ -50,6 +55,15 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 50,
         faults: &[Reconfig, UnreadyReconfig, SlowFileWrites, CrashAtEffect, IsolateLeader, Partition, StalledDisk, SlowPeer, Wipe, PowerLossOfAll],
         applies: |it| it.servers >= 3 && it.has_fault(Reconfig),
+        adjust: |_| {},
+        patterns: &[],
+    },
+    Mechanism {
+        name: "missed reconfigurations",
+        defaults_percent: 30,
+        faults: &[InterruptedReconfig, Handover, Reconfig],
+        applies: |it| it.servers == 3 && it.probes.is_none(),
+        adjust: force_snapshot_transfers,
         patterns: &[],
     },
     Mechanism {
@@ -57,6 +71,7 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 0,
         faults: &[PowerLoss, IsolateLeader, CrashAtFile, CrashStorm, Cut, Wipe, SlowDisk, StalledLane, BandwidthCap],
         applies: |it| it.servers >= 3 && it.window_bytes_max < 16_384,
+        adjust: |_| {},
         patterns: &[],
     },
     Mechanism {
@@ -64,6 +79,7 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 0,
         faults: &[CrashAtFile, PowerLossOfAll, ProcessCrash, CrashInRecovery, CrashStorm, DiskError, IsolateLeader, StrayFiles],
         applies: |it| it.servers <= 3 && it.segment_bytes < 8_192 && it.snapshot_txns < 200,
+        adjust: |_| {},
         patterns: &[],
     },
     Mechanism {
@@ -71,6 +87,23 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 0,
         faults: &[BitFlip, BadSector, TruncatedSnapshot, LostSegment, CorruptCopy, LostCopies, LyingDisk, PowerLoss],
         applies: |it| it.voters() >= 3 && it.snapshot_txns < 200,
+        adjust: |_| {},
+        patterns: &[],
+    },
+    Mechanism {
+        name: "the end of the log",
+        defaults_percent: 60,
+        faults: &[BitFlip, LostSegment, StalledLane],
+        applies: |it| it.servers == 3 && it.observers == 0 && it.segment_bytes == 4_096 && it.probes.is_none(),
+        adjust: |it| (it.work.long, it.burst) = (16, 0),
+        patterns: &[],
+    },
+    Mechanism {
+        name: "slow links",
+        defaults_percent: 0,
+        faults: &[BandwidthCap, SlowPeer, ClogAndReset, StalledDisk],
+        applies: |it| it.servers == 3 && it.backlog_bytes_max < 4_096 && it.tick < 400_000 && it.probes.is_none(),
+        adjust: |it| (it.work.long, it.work.sync) = (12, 15),
         patterns: &[],
     },
     Mechanism {
@@ -78,6 +111,7 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 60,
         faults: &[Wipe, EmptyMount, PromiseLoss, IsolateLeader, Partition, Pause, StalledDisk, CrashAtEffect, OldBackup, Reconfig],
         applies: |it| it.voters() >= 3,
+        adjust: |_| {},
         patterns: &[],
     },
     Mechanism {
@@ -85,6 +119,7 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 40,
         faults: &[StalledDisk, SlowDisk, StalledLane, StallAndReset, PowerLoss, Pipeline],
         applies: |it| it.servers >= 2,
+        adjust: |_| {},
         patterns: &[],
     },
     Mechanism {
@@ -92,20 +127,31 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 0,
         faults: &[FilledVolume, IoErrors, PowerLoss, Wipe],
         applies: |it| it.servers <= 3 && it.disk.volume.bytes.is_some(),
+        adjust: |it| it.work.long = 10,
         patterns: &[],
     },
     Mechanism {
         name: "watches",
         defaults_percent: 60,
-        faults: &[ClientReset, ReconnectHerd, IsolateClients, ProcessCrash, BackPressure, SlowPeer, WatchAvalanche],
+        faults: &[ClientReset, ClientCut, ReconnectHerd, IsolateClients, ProcessCrash, BackPressure, SlowPeer, WatchAvalanche],
         applies: |it| it.servers <= 3 && it.work.watch >= 12 && it.work.paths <= 5,
+        adjust: |_| {},
         patterns: &[Pattern::Watching, Pattern::Election, Pattern::Access],
+    },
+    Mechanism {
+        name: "persistent watches",
+        defaults_percent: 70,
+        faults: &[ClientCut, SlowPeer, ProcessCrash],
+        applies: |it| it.servers <= 3 && it.probes.is_none(),
+        adjust: |_| {},
+        patterns: &[Pattern::Subscription],
     },
     Mechanism {
         name: "sessions",
         defaults_percent: 60,
         faults: &[ClientPause, MisbehavingClients, ClientReset, IsolateClients, IsolateLeader, PauseOfAll, SlowPeer, SessionStorm],
         applies: |it| it.work.ephemeral >= 6,
+        adjust: |_| {},
         patterns: &[Pattern::Lock, Pattern::Election, Pattern::Expiring],
     },
     Mechanism {
@@ -113,13 +159,15 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 0,
         faults: &[Partition, IsolateLeader, ClientPause, ClientReset, ProcessCrash, Reset, FrozenWall],
         applies: |it| it.locality != Locality::Global || it.read_only == ReadOnly::On,
+        adjust: |_| {},
         patterns: &[],
     },
     Mechanism {
         name: "linearizable reads",
         defaults_percent: 60,
         faults: &[IsolateLeader, SlowPeer, Clog, Partition, LeaderPause, Reset, Reconfig],
-        applies: |it| it.servers >= 3 && it.linearizable_reads && it.work.read >= 10,
+        applies: |it| it.servers >= 3 && it.linearizable_reads && it.work.read >= 10 && (it.has_defaults || it.throttles.wait_max > 0),
+        adjust: |it| it.work.read *= 3,
         patterns: &[Pattern::Register, Pattern::Inspection],
     },
     Mechanism {
@@ -127,13 +175,31 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 50,
         faults: &[Misapply, ProcessCrash, Partition, Wipe, CrashAtFile, Reset],
         applies: |it| it.has_fault(Misapply),
+        adjust: |_| {},
+        patterns: &[],
+    },
+    Mechanism {
+        name: "copies of wrong trees",
+        defaults_percent: 0,
+        faults: &[MisapplyInOutage],
+        applies: |it| it.servers == 3 && it.observers == 0 && it.has_fault(MisapplyInOutage),
+        adjust: |it| (it.window_bytes_max, it.snapshot_txns, it.work.long) = (1_000, 6, 3),
+        patterns: &[],
+    },
+    Mechanism {
+        name: "observer masters",
+        defaults_percent: 70,
+        faults: &[ClogAndReset, Pause, BackPressure],
+        applies: |it| it.servers == 4 && it.observers == 1 && it.probes.is_none(),
+        adjust: |it| it.observer_masters = true,
         patterns: &[],
     },
     Mechanism {
         name: "observers",
         defaults_percent: 60,
-        faults: &[Reset, Partition, Pause, ProcessCrash, IsolateLeader, SlowPeer, Wipe, StalledDisk],
+        faults: &[Reset, Partition, Pause, ProcessCrash, IsolateLeader, SlowPeer, Wipe, StalledDisk, Handover],
         applies: |it| it.observers > 0 && (it.observer_masters || it.servers > 3),
+        adjust: |_| {},
         patterns: &[],
     },
     Mechanism {
@@ -141,6 +207,7 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 60,
         faults: &[ClientReset, ProcessCrash, MalformedTraffic, Reset],
         applies: |it| it.probes.is_some() && (it.servers == 1 || it.peer_auth != PeerAuth::Off),
+        adjust: |_| {},
         patterns: &[Pattern::Access, Pattern::Quota],
     },
     Mechanism {
@@ -148,6 +215,7 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 0,
         faults: &[Pipeline, SlowDisk, BackPressure, ReconnectHerd, SessionStorm, WatchAvalanche, ProcessCrash],
         applies: |it| it.probes.is_some() && (it.throttles.wait_max > 0 || it.connects_max > 0 || !it.memory_limits.is_empty()),
+        adjust: |_| {},
         patterns: &[],
     },
     Mechanism {
@@ -155,6 +223,7 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 60,
         faults: &[ProcessCrash, Partition, Wipe, SlowFileWrites, NameChanged, ConnectHangs, Reconfig],
         applies: |it| it.deployment.layout != Layout::Plain,
+        adjust: |_| {},
         patterns: &[],
     },
     Mechanism {
@@ -162,9 +231,17 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 30,
         faults: &[SlowDisk, ProcessCrash, ClientPause, WallJump],
         applies: |it| it.servers == 1 && it.work.paths <= 6,
+        adjust: |_| {},
         patterns: &Pattern::ALL,
     },
 ];
+
+/// A server that misses a few writes then needs a snapshot.
+fn force_snapshot_transfers(settings: &mut Settings) {
+    if !settings.has_defaults {
+        settings.window_bytes_max = settings.window_bytes_max.min(1_000);
+    }
+}
 
 /// Consecutive seeds go through all mechanisms.
 pub(super) fn draw(seed: u64) -> Settings {
@@ -185,6 +262,7 @@ pub(super) fn draw(seed: u64) -> Settings {
         .expect("some settings reach every mechanism");
     mechanism.name.clone_into(&mut settings.focus);
     settings.burst = 2 + rng.index(8);
+    (mechanism.adjust)(&mut settings);
     if !mechanism.patterns.is_empty() {
         let recipes = &mut settings.work.recipes;
         recipes.percent = rng.pick(&[30, 60]);

@@ -34,11 +34,14 @@ impl Settings {
         };
         let interval = (self.faults_end / rng.range(2, 8)).min(SCRUB_INTERVAL_MAX);
         self.scrub_interval = rng.percent(share).then_some(interval);
+        let may_diverge = may_diverge && self.tolerates_divergence();
+        self.faults
+            .retain(|(fault, _)| may_diverge || *fault != FaultKind::MisapplyInOutage);
         // Few runs tolerate a misapplied write, so most of those get one.
         let misapply = FaultKind::Misapply;
         self.faults.retain(|(fault, _)| *fault != misapply);
         let weight = self.faults.iter().map(|(_, weight)| weight).sum::<u32>() / 6;
-        if may_diverge && self.tolerates_divergence() && weight > 0 && rng.percent(70) {
+        if may_diverge && weight > 0 && rng.percent(70) {
             self.faults.push((misapply, weight));
         }
     }

@@ -86,6 +86,8 @@ fn is_supported(fault: FaultKind) -> bool {
         FaultKind::MisbehavingClients,
         FaultKind::Reconfig,
         FaultKind::UnreadyReconfig,
+        FaultKind::InterruptedReconfig,
+        FaultKind::Handover,
     ];
     !unsupported.contains(&fault)
 }

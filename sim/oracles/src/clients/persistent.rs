@@ -1,0 +1,158 @@
+//! A persistent watch passes each change to its caller once and in order, across all connections of its session.
+
+use crate::model::{EffectKind, split};
+use crate::rule::Rule;
+use crate::timeline::Timeline;
+use crate::violation::Violation;
+use client_core::{AddWatchMode, EventKind};
+use sim_script::names::zxid_name;
+use smol_str::SmolStr;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Event {
+    pub(super) zxid: u64,
+    pub(super) kind: EventKind,
+    pub(super) path: SmolStr,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct PersistentWatch {
+    path: String,
+    mode: AddWatchMode,
+    state: State,
+    intervals: Vec<Interval>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    /// The watch is new, or has reported a gap. The next result starts an interval.
+    Starting,
+    Active,
+    Ended,
+}
+
+/// A part of the history for which the client has reported no gap.
+#[derive(Clone, Debug)]
+struct Interval {
+    after: u64,
+    /// The zxid of the last result. All events up to it are due.
+    through: u64,
+    events: Vec<Event>,
+}
+
+impl PersistentWatch {
+    pub(super) fn new(path: String, mode: AddWatchMode) -> Self {
+        PersistentWatch {
+            path,
+            mode,
+            state: State::Starting,
+            intervals: Vec::new(),
+        }
+    }
+
+    pub(super) fn on_result(&mut self, zxid: u64) {
+        if let Some(interval) = self.current() {
+            interval.through = interval.through.max(zxid);
+        } else if self.state == State::Starting {
+            self.state = State::Active;
+            self.intervals.push(Interval {
+                after: zxid,
+                through: zxid,
+                events: Vec::new(),
+            });
+        }
+    }
+
+    pub(super) fn on_event(&mut self, event: Event) {
+        if let Some(interval) = self.current() {
+            interval.events.push(event);
+        }
+    }
+
+    pub(super) fn on_gap(&mut self) {
+        if self.state == State::Active {
+            Rule::PersistentDelivery
+                .excused("because the client reported a gap, until its next result");
+            self.state = State::Starting;
+        }
+    }
+
+    pub(super) fn end(&mut self) {
+        self.state = State::Ended;
+    }
+
+    fn current(&mut self) -> Option<&mut Interval> {
+        self.intervals
+            .last_mut()
+            .filter(|_| self.state == State::Active)
+    }
+
+    pub(super) fn check(&self, timeline: &Timeline) -> Result<(), Violation> {
+        for interval in &self.intervals {
+            let last = interval
+                .events
+                .iter()
+                .map(|event| event.zxid)
+                .fold(interval.through, u64::max);
+            let changes = self.changes(timeline, interval.after, last);
+            let mut delivered = interval.events.iter().peekable();
+            for change in &changes {
+                if delivered.next_if_eq(&change).is_some() {
+                    Rule::PersistentDelivery.checked();
+                } else if timeline.is_hidden(&change.path, change.zxid) {
+                    Rule::PersistentDelivery.excused(super::UNREADABLE);
+                } else if let Some(stale) = delivered.next_if(|event| event.zxid < change.zxid) {
+                    return Err(self.violation("got an extra", stale));
+                } else if change.zxid <= interval.through || delivered.peek().is_some() {
+                    return Err(self.violation("missed an", change));
+                }
+            }
+            if let Some(extra) = delivered.next() {
+                return Err(self.violation("got an extra", extra));
+            }
+        }
+        Ok(())
+    }
+
+    fn changes(&self, timeline: &Timeline, after: u64, through: u64) -> Vec<Event> {
+        let is_recursive = self.mode == AddWatchMode::PersistentRecursive;
+        let mut events = Vec::new();
+        for moment in timeline.between(after, through) {
+            let mut add = |kind, path: &str| {
+                events.push(Event {
+                    zxid: moment.zxid,
+                    kind,
+                    path: path.into(),
+                })
+            };
+            for effect in &moment.effects {
+                let Some(rest) = effect.path.strip_prefix(self.path.as_str()) else {
+                    continue;
+                };
+                if rest.is_empty() || is_recursive && (self.path == "/" || rest.starts_with('/')) {
+                    let kind = match effect.kind {
+                        EffectKind::Created => EventKind::NodeCreated,
+                        EffectKind::Changed => EventKind::NodeDataChanged,
+                        EffectKind::Deleted => EventKind::NodeDeleted,
+                    };
+                    add(kind, &effect.path);
+                } else if effect.parent_acl.is_some()
+                    && split(&effect.path).is_some_and(|(parent, _)| parent == self.path)
+                {
+                    add(EventKind::NodeChildrenChanged, &self.path);
+                }
+            }
+        }
+        events
+    }
+
+    fn violation(&self, what: &str, event: &Event) -> Violation {
+        let seen = format!(
+            "the persistent watch on {} {what} event on {} of {}",
+            self.path,
+            event.path,
+            zxid_name(event.zxid)
+        );
+        Rule::PersistentDelivery.violated(seen).at(event.zxid)
+    }
+}
