@@ -123,7 +123,7 @@ impl PersistentWatch {
                     zxid: moment.zxid,
                     kind,
                     path: path.into(),
-                })
+                });
             };
             for effect in &moment.effects {
                 let Some(rest) = effect.path.strip_prefix(self.path.as_str()) else {
