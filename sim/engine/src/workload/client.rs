@@ -177,6 +177,10 @@ impl SimClient {
     /// Draws the pause before the next request. A client that was not served for a while hurries afterwards.
     pub(crate) fn draw_pause(&mut self, now: Micros, think: Micros) -> Micros {
         let think = self.think_time(think);
+        // Recipes race only if their clients act within a round trip of each other, so they often wake at the same instants.
+        if self.recipe.is_some() && self.rng.percent(60) {
+            return think - now % think;
+        }
         let pause = 1 + self.rng.below(think * 2);
         let is_late = self.is_late(now, think);
         if is_late {

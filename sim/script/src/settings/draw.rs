@@ -56,6 +56,9 @@ impl Settings {
                 40..=160,
                 3..=10,
             ),
+            // Most bugs of recipes and commands show within a few rounds, so most of their runs are short.
+            Profile::Recipes if rng.percent(85) => (&[1, 1, 3], 2..=2, 5..=12, 15..=50, 1..=4),
+            Profile::Operator if rng.percent(70) => (&[3], 2..=2, 8..=20, 20..=80, 1..=4),
             Profile::Lite | Profile::Operator | Profile::Recipes | Profile::Migration => {
                 (&[1, 2, 3, 3, 3, 3, 3, 3], 2..=2, 20..=50, 100..=500, 4..=20)
             }
@@ -196,7 +199,7 @@ impl Settings {
             settings.faults = mechanism.draw_faults(rng, &settings);
         }
         if profile == Profile::Recipes {
-            settings.add_recipe_clients(rng);
+            settings.add_recipe_clients(rng, ops);
         }
         if !settings.beyond {
             settings.weights = ensemble::weights(seed, settings.voters());

@@ -120,10 +120,10 @@ impl Settings {
     }
 
     /// Recipes need frequent requests and global sessions.
-    pub(super) fn add_recipe_clients(&mut self, rng: &mut Rng) {
+    pub(super) fn add_recipe_clients(&mut self, rng: &mut Rng, ops: u64) {
         let clients = rng.range(2, 5);
         self.clients = usize::try_from(clients).expect("few");
-        self.think_time = (self.faults_end * clients / rng.range(300, 1_500)).max(4_000);
+        self.think_time = (self.faults_end * clients / (3 * ops)).max(4_000);
         self.locality = Locality::Global;
         self.read_only = ReadOnly::Off;
         self.work.close = 0;

@@ -83,6 +83,22 @@ const MECHANISMS: &[Mechanism] = &[
         patterns: &[],
     },
     Mechanism {
+        name: "failed disk writes",
+        defaults_percent: 70,
+        faults: &[DiskError, IoErrors, PowerLoss, CrashAtEffect],
+        applies: |it| it.servers <= 2,
+        adjust: |_| {},
+        patterns: &[],
+    },
+    Mechanism {
+        name: "scrubbing",
+        defaults_percent: 0,
+        faults: &[BitFlip, BadSector, TruncatedSnapshot],
+        applies: |it| it.servers == 3 && it.observers == 0 && it.scrub_interval.is_some(),
+        adjust: |_| {},
+        patterns: &[],
+    },
+    Mechanism {
         name: "corruption",
         defaults_percent: 0,
         faults: &[BitFlip, BadSector, TruncatedSnapshot, LostSegment, CorruptCopy, LostCopies, LyingDisk, PowerLoss],
