@@ -13,7 +13,9 @@ use std::path::Path;
 use std::process::ExitCode;
 
 /// Every profile gets at least this share, in per mille: a sample misses the bugs that only it can find.
-const SHARE_MIN: u64 = 30;
+const SHARE_MIN: u64 = 20;
+/// A mutant that dies sooner than this, in milliseconds, dies soon under any weights and earns no credit.
+const EASY_MS: f64 = 40.0;
 /// The CPU time after which a mutant is skipped.
 const MUTANT_SECONDS: f64 = 4.0;
 /// The part of the time that is spent on measuring what a run costs.
@@ -53,17 +55,20 @@ fn regenerate(options: &Options) -> Result<(), String> {
         run_ms: run_ms(profile, options.from, timing_seconds),
     });
 
-    // One schedule serves all mutants, so that each meets other seeds and no profile is always first.
-    let mut schedule = Schedule::new(&equal, options.from);
+    let mut first_seed = options.from;
     let mut killers = Vec::new();
     for mutant in for_cpu_seconds(
         shuffled_mutants(&page, options.from),
         seconds * (1.0 - TIMING_PART),
     ) {
-        let kill = sim::kills(mutant, for_cpu_seconds(&mut schedule, MUTANT_SECONDS)).next();
+        // A new schedule starts with the cheap runs, so a profile pays for the length of its runs.
+        let schedule = Schedule::new(&equal, first_seed);
+        first_seed = first_seed.wrapping_add(10_007);
+        let started = cpu_ms();
+        let kill = sim::kills(mutant, for_cpu_seconds(schedule, MUTANT_SECONDS)).next();
         let killer = kill.map(|report| report.profile);
         println!("{mutant:<44} {}", killer.map_or("skipped", Profile::name));
-        killers.extend(killer);
+        killers.extend(killer.filter(|_| cpu_ms() - started > EASY_MS));
     }
 
     let rows = equal.map(

@@ -22,18 +22,22 @@ pub(crate) const TREE: [(&str, usize); 7] = [
 impl RecipeClient {
     /// Follows the tree down to `depth`, and changes a node now and then.
     pub(super) fn mirror(&mut self, depth: usize, work_phase: WorkPhase) {
-        if self.machines[1].is_none() {
+        // Most caches start late, so that they also have to read a tree that exists already.
+        if self.machines[1].is_none()
+            && (work_phase != WorkPhase::Busy
+                || self.rng.percent(if self.index == 0 { 100 } else { 3 }))
+        {
             self.start(1, Machine::Cache(Cache::new(TREE[0].0, depth)));
         }
         self.check_cache();
-        if work_phase != WorkPhase::Busy || !self.rng.percent(30) {
+        if work_phase != WorkPhase::Busy || !self.rng.percent(80) {
             return;
         }
         // A root with many descendants is hardly ever deleted.
         let nodes = if depth == 0 { &TREE[..2] } else { &TREE[..] };
         let path = self.rng.pick(nodes).0.to_owned();
         let data = Some(self.token().into_bytes());
-        let request = match self.rng.below(5) {
+        let request = match self.rng.below(if depth == 0 { 5 } else { 8 }) {
             0 => ClientRequest::SetData {
                 path,
                 data,

@@ -55,7 +55,8 @@ pub(crate) enum Layout {
 impl RecipeKind {
     pub(crate) fn draw(rng: &mut Rng) -> RecipeKind {
         let layouts = [Layout::Kazoo, Layout::Curator];
-        match rng.below(16) {
+        match rng.below(18) {
+            16 => RecipeKind::Mirror(2),
             0 => RecipeKind::Lock(Claim::Lock),
             1 => RecipeKind::Revocation,
             2 => RecipeKind::Lock(Claim::Latch),

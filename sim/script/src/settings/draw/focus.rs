@@ -95,7 +95,8 @@ const MECHANISMS: &[Mechanism] = &[
         defaults_percent: 0,
         faults: &[BitFlip, BadSector, TruncatedSnapshot],
         applies: |it| it.servers == 3 && it.observers == 0 && it.scrub_interval.is_some(),
-        adjust: |_| {},
+        // Snapshots are rare enough that only the scrub replaces a corrupt one.
+        adjust: |it| (it.snapshot_txns, it.snapshot_log_bytes) = (60, 0),
         patterns: &[],
     },
     Mechanism {
