@@ -16,6 +16,7 @@ use crate::acl::Caller;
 use crate::collections;
 use crate::collections::SortedMap;
 use crate::evidence::FEATURES;
+use crate::keeper::possible_stamps;
 use crate::ledger::Ledger;
 use crate::model::{Writer, code};
 use crate::query::Query;
@@ -447,13 +448,16 @@ impl<'t> Replies<'t> {
                 Rule::MemoryLimit.checked();
                 return Ok(());
             }
-            let (change, answer) = timeline.last.expect_at(zxid, writer, waiting.request);
-            let refused = matches!(change, Change::Error(_));
-            if refused
-                && answer_matches(&answer, waiting.request, error, body, Stamps::Compared)
-                    == Ok(true)
-            {
-                return Ok(());
+            for stamps in possible_stamps(waiting.request, zxid) {
+                (writer.zxid, writer.time) = stamps;
+                let (change, answer) = timeline.last.expect_at(zxid, writer, waiting.request);
+                let refused = matches!(change, Change::Error(_));
+                if refused
+                    && answer_matches(&answer, waiting.request, error, body, Stamps::Compared)
+                        == Ok(true)
+                {
+                    return Ok(());
+                }
             }
         }
         let seen = format!(

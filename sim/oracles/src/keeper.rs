@@ -3,7 +3,7 @@
 use crate::acl::{Caller, perms};
 use crate::bytes::{Bytes, Malformed};
 use crate::model::{Node, code};
-use crate::wire::{WireStat, stat};
+use crate::wire::{Request, WireStat, stat};
 use smol_str::SmolStr;
 
 /// A condition on a node. Alone it is a read; in a multi it guards the writes.
@@ -49,6 +49,27 @@ impl Guard {
         let name = self.stat.map_or("checkNotExists", |_| "checkStat");
         format!("{name} {} version {}", self.path, self.version)
     }
+}
+
+/// The zxids and times that a leader may have given to a write that it refused after the transaction `after`. They are
+/// recorded nowhere, and matter only if a `checkStat` follows a change in the same multi. So it is enough to try the
+/// values that the guards name, and one that they do not.
+pub(crate) fn possible_stamps(request: &Request, after: u64) -> Vec<(u64, i64)> {
+    let (mut zxids, mut times) = (vec![u64::MAX], vec![0]);
+    if let Request::Multi(parts) = request {
+        for part in parts {
+            if let Request::Keeper(write) = part
+                && let KeeperWrite::Guard(guard) = &**write
+                && let Some(stat) = &guard.stat
+            {
+                zxids.extend([stat.czxid, stat.mzxid, stat.pzxid]);
+                times.extend([stat.ctime, stat.mtime]);
+            }
+        }
+    }
+    zxids.retain(|zxid| *zxid > after);
+    let with_times = |zxid| times.iter().map(move |time| (zxid, *time));
+    zxids.into_iter().flat_map(with_times).collect()
 }
 
 /// A write of Keeper, other than a creation.
