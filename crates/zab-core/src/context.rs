@@ -291,6 +291,11 @@ impl Context {
             self.store.current_epoch(),
             self.store.promise().accepted
         );
+        let avoids_a_leader = zk_types::mutant!(
+            "unreachable-empty-server-always-elected",
+            !self.out_of_reach.0.is_empty(),
+            false
+        );
         let (epoch, zxid) = if self.passed_over.is_some() || self.is_remote {
             // Servers that missed the cutover of a migration join only when a vote shows that a server has data.
             let has_imported =
@@ -298,8 +303,9 @@ impl Context {
             let shows_data =
                 zk_types::mutant!("cutover-hidden-from-late-servers", has_imported, false);
             (Epoch(0), Zxid(shows_data.into()))
-        } else if self.marks.has(self.me) {
-            // Among empty servers, prefer one marked as new: it can bootstrap without waiting for all voters.
+        } else if self.marks.has(self.me) || avoids_a_leader {
+            // Among empty servers, prefer one marked as new: it can bootstrap without waiting for all voters. Also prefer
+            // one that could not reach its leader, because an empty leader cannot rank itself any lower.
             (epoch, self.store.log.last().max(Zxid(1)))
         } else {
             (epoch, self.store.log.last())
