@@ -54,6 +54,10 @@ pub(crate) struct Store {
     /// Bytes of the records that are delivered and not durable, and the amount at which delivery waits for the disk.
     ahead_bytes: usize,
     pub(crate) ahead_bytes_max: usize,
+    /// See [`crate::Zab::set_log_space_short`].
+    pub(crate) is_space_short: bool,
+    /// Whether space was short at the last delivery.
+    pub(crate) waits_for_space: bool,
     log_writes: VecDeque<(Ticket, LogWrite)>,
     /// The number of truncations in `log_writes`.
     cuts_under_way: usize,
@@ -97,6 +101,8 @@ impl Store {
             durable: log.last(),
             ahead_bytes: 0,
             ahead_bytes_max: 0,
+            is_space_short: false,
+            waits_for_space: false,
             log_writes: VecDeque::new(),
             cuts_under_way: 0,
             promise: recovered.promise,
@@ -312,7 +318,7 @@ impl Store {
             "reconfig-applied-ahead",
             self.configs.at() <= self.durable,
             true
-        )
+        ) && mutant!("applies-ahead-of-a-full-volume", !self.is_space_short, true)
     }
 
     /// Whether delivery may run ahead of the disk and some committed records are not yet durable here.
@@ -329,6 +335,7 @@ impl Store {
 
     /// Delivers committed records in order.
     pub(crate) fn deliver(&mut self, outbox: &mut Outbox) {
+        self.waits_for_space = self.is_space_short;
         let mut upto = self.committed.min(self.durable);
         if upto < self.committed && mutant!("waits-for-own-disk", self.may_deliver_ahead(), false) {
             self.ahead_bytes += self.bytes_between(upto.max(self.delivered), self.committed);

@@ -99,6 +99,17 @@ impl Zab {
         output
     }
 
+    /// Reports whether the log is short of disk space. While it is, no further record is delivered ahead of the disk:
+    /// only a snapshot can shorten the log, and none can begin while the state is ahead of it.
+    pub fn set_log_space_short(&mut self, is_short: bool) {
+        self.cx.store.is_space_short = is_short;
+    }
+
+    /// Whether the last delivery could not run ahead of the disk because the log was short of space.
+    pub fn delivery_waits_for_space(&self) -> bool {
+        self.cx.store.waits_for_space
+    }
+
     /// When [`Input::Timeout`] is due.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.cx.timers.next()

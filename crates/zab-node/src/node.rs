@@ -222,6 +222,8 @@ impl<M: StateMachine> Node<M> {
     }
 
     fn step_zab(&mut self, input: ZabInput) {
+        self.zab
+            .set_log_space_short(self.store.wal().is_log_space_short());
         self.zab.step(self.now, input);
         self.drain_zab();
     }

@@ -302,7 +302,7 @@ impl Oracles {
         let applied = observed.applied.0;
         self.durability
             .check_step(server, disk, &observed.zab, applied)?;
-        self.check_disk_lag(server, &observed.zab)?;
+        self.check_disk_lag(server, &observed.zab, observed.delivery_waits_for_space)?;
         if is_active {
             self.check_failover(server, &observed.zab, now)?;
         }

@@ -43,6 +43,7 @@ pub struct Observation<'s> {
     /// Empty for a standalone server.
     pub members: &'s Membership,
     pub newest_snapshot: Option<SnapshotId>,
+    pub delivery_waits_for_space: bool,
     pub has_deadline: bool,
     pub is_migrating: bool,
 }

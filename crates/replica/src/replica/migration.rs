@@ -66,6 +66,8 @@ impl Replica {
             self.report
                 .pipeline
                 .on_zab_input((self.now, self.wall), &input);
+            self.zab
+                .set_log_space_short(self.state.is_log_space_short());
             return self.zab.step(self.now, input);
         }
         let needs_data_from_members = self

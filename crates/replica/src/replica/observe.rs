@@ -53,6 +53,11 @@ impl Replica {
         self.zab.summary()
     }
 
+    /// See [`zab_core::Zab::delivery_waits_for_space`].
+    pub fn delivery_waits_for_space(&self) -> bool {
+        self.zab.delivery_waits_for_space()
+    }
+
     /// The last record that was applied.
     pub fn applied(&self) -> Zxid {
         self.state.applied()

@@ -162,6 +162,11 @@ impl State {
         self.store.wal().waits_for(directory)
     }
 
+    /// See [`wal::Wal::is_log_space_short`].
+    pub(crate) fn is_log_space_short(&self) -> bool {
+        self.store.wal().is_log_space_short()
+    }
+
     /// See [`wal::Wal::free_bytes`].
     pub(crate) fn free_disk_bytes(&self) -> Option<u64> {
         self.store.wal().free_bytes()

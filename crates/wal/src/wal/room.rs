@@ -107,8 +107,12 @@ impl Room {
 impl Space {
     /// Whether files must be removed.
     pub(super) fn is_short(&self) -> bool {
-        let is_short = self.log_share < self.log_since_snapshot || self.data < self.snapshot;
+        let is_short = self.is_log_short() || self.data < self.snapshot;
         mutant!("old-files-fill-the-volume", is_short, false)
+    }
+
+    fn is_log_short(&self) -> bool {
+        self.log_share < self.log_since_snapshot
     }
 
     /// Whether the next snapshot can be written.
@@ -205,6 +209,11 @@ impl Wal {
         after.any(|after| {
             matches!(after, AfterManifest::SnapshotsDropped(dropped) if !dropped.is_empty())
         })
+    }
+
+    /// Whether the log after the newest snapshot, with its queued records, is larger than the space left for it.
+    pub fn is_log_space_short(&self) -> bool {
+        self.space().is_some_and(|space| space.is_log_short())
     }
 
     /// Whether a leader's snapshot of this size would not fit beside the unfinished snapshots.

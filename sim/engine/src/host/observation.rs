@@ -55,6 +55,7 @@ impl Server for Host {
             watches: observed.watches,
             members: replica.members(),
             newest_snapshot: replica.newest_snapshot(),
+            delivery_waits_for_space: replica.delivery_waits_for_space(),
             has_deadline: replica.next_deadline().is_some(),
             is_migrating: replica.migration().is_some(),
         })

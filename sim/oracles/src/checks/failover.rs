@@ -85,8 +85,13 @@ impl Oracles {
     }
 
     /// A serving server applies what it knows to be committed, whatever its disk does. It may wait only with a full
-    /// backlog, or for a configuration record.
-    pub(super) fn check_disk_lag(&mut self, server: usize, zab: &Summary) -> Result<(), Violation> {
+    /// backlog, for a configuration record, or while its log is short of space.
+    pub(super) fn check_disk_lag(
+        &mut self,
+        server: usize,
+        zab: &Summary,
+        waits_for_space: bool,
+    ) -> Result<(), Violation> {
         let serves = matches!(zab.role, Role::Leading { .. } | Role::Following { .. });
         if !self.durability.applies_ahead || !serves || zab.durable >= zab.committed {
             return Ok(());
@@ -103,6 +108,10 @@ impl Oracles {
             .is_some()
         {
             Rule::SlowDisk.excused("because this server waits for a configuration record");
+            return Ok(());
+        }
+        if waits_for_space {
+            Rule::SlowDisk.excused("because this server's log is short of disk space");
             return Ok(());
         }
         if self.bytes_between(zab.durable, zab.delivered) >= self.links(server).limits.backlog_bytes
