@@ -91,7 +91,7 @@ struct Search {
     cpu_seconds: f64,
 }
 
-/// A run that detected the mutant. A crate's tests have neither a seed nor a profile.
+/// A run that detected the mutant. Scenarios and a crate's tests have neither a seed nor a profile.
 #[derive(Deserialize)]
 struct Kill {
     seed: Option<u64>,
@@ -208,9 +208,12 @@ fn in_parallel(
                         return;
                     };
                     let started = Instant::now();
-                    let search = match table.tested_by(&name).filter(|_| !options.count) {
-                        Some(tested) => search_tests(&name, tested),
-                        None => search_runs(options, simulator, &name),
+                    let search = match (table.tested_by(&name), table.scenario(&name)) {
+                        (Some(tested), _) if !options.count => search_tests(&name, tested),
+                        (_, Some(scenario)) if !options.count => {
+                            search_scenario(simulator, &name, scenario)
+                        }
+                        _ => search_runs(options, simulator, &name),
                     };
                     let outcome = search.map(|search| Outcome {
                         name,
@@ -250,6 +253,31 @@ fn search_runs(options: &Options, simulator: &Path, name: &str) -> Result<Search
             String::from_utf8_lossy(&output.stdout),
             String::from_utf8_lossy(&output.stderr)
         )
+    })
+}
+
+/// Runs a scenario, which must pass without the mutant.
+fn search_scenario(simulator: &Path, name: &str, scenario: &str) -> Result<Search> {
+    let file = root().join(format!("sim/scenarios/found/{scenario}.zks"));
+    let mut command = program(simulator);
+    command.arg("--scenario").arg(file);
+    output(&mut command).with_context(|| format!("{scenario} fails without a mutant"))?;
+    let mutated = command.args(["--mutant", name]).output();
+    let status = mutated.context("cannot start the simulator")?.status;
+    // These exit codes stand for a violated rule.
+    let is_killed = matches!(status.code(), Some(10..=13));
+    ensure!(
+        is_killed || status.success(),
+        "the simulator ended with {status} on {name}"
+    );
+    let kill = is_killed.then(|| Kill {
+        seed: None,
+        profile: None,
+        rule: format!("scenario `{scenario}`"),
+    });
+    Ok(Search {
+        kills: Vec::from_iter(kill),
+        cpu_seconds: 0.0,
     })
 }
 

@@ -27,8 +27,17 @@ impl Table {
 
     /// The crate whose tests must kill the mutant, if simulated runs seldom reach it.
     pub(super) fn tested_by(&self, name: &str) -> Option<&str> {
+        self.quoted_after(name, "| tests of `")
+    }
+
+    /// The scenario in `sim/scenarios/found` that must kill the mutant, if random runs seldom reach it.
+    pub(super) fn scenario(&self, name: &str) -> Option<&str> {
+        self.quoted_after(name, "| scenario `")
+    }
+
+    fn quoted_after(&self, name: &str, prefix: &str) -> Option<&str> {
         let row = self.0.iter().find(|line| name_in(line) == Some(name))?;
-        row.split_once("| tests of `")?.1.split('`').next()
+        row.split_once(prefix)?.1.split('`').next()
     }
 
     /// Records the rule's id and name; its sentence is in `sim/oracles.md`.
@@ -49,6 +58,13 @@ fn name_in(line: &str) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_row_may_name_a_scenario() {
+        let table = Table(vec!["| `a` | x | | scenario `b` |".to_owned()]);
+        assert_eq!(table.scenario("a"), Some("b"));
+        assert_eq!(table.tested_by("a"), None);
+    }
 
     #[test]
     fn a_row_ends_with_a_rule_or_a_crates_tests() {
