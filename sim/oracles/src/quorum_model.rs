@@ -365,6 +365,10 @@ pub(crate) fn all_agree(rules: &[&QuorumRule], set: Servers) -> bool {
     rules.iter().all(|rule| rule.is_quorum(set))
 }
 
+pub fn is_quorum_of(servers: impl Iterator<Item = ServerId>, members: &Membership) -> bool {
+    QuorumRule::of(members).is_quorum(servers.fold(0, |set, id| set | bit(index_of(id))))
+}
+
 pub fn is_quorum_alone(server: usize, members: &Membership) -> bool {
     QuorumRule::of(members).is_quorum(bit(server))
 }

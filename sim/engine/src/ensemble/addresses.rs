@@ -7,7 +7,7 @@ use super::Ensemble;
 use crate::environment::Environment;
 use crate::net::{Location, Net};
 use sim_core::internal::Port;
-use sim_oracles::quorum_model::is_quorum_alone;
+use sim_oracles::quorum_model::{is_quorum_alone, is_quorum_of};
 use sim_oracles::rule::Rule;
 use sim_oracles::violation::Violation;
 use sim_script::fault::Crash;
@@ -62,13 +62,16 @@ impl Ensemble {
         let Some(summaries) = summaries.collect::<Option<Vec<_>>>() else {
             return;
         };
-        let (own, voters) = (&summaries[lost], &summaries[..env.settings.voters()]);
-        let mut others = voters
+        let own = &summaries[lost];
+        let members = self.hosts[lost].replica().expect("it runs").members();
+        let mut others = summaries
             .iter()
+            .filter(|other| members.voters().any(|(id, _)| id == other.me))
             .filter(|other| other.me != own.me && other.standing == own.standing);
         let is_fresh = own.standing == Standing::Fresh;
         let is_needed = is_fresh
-            || own.standing == Standing::Member && others.clone().count() <= voters.len() / 2;
+            || own.standing == Standing::Member
+                && !is_quorum_of(others.clone().map(|other| other.me), members);
         let reason = if is_fresh && env.settings.deployment.layout == Layout::Nat {
             "because a server with an empty disk receives no votes"
         } else if is_needed && own.last.0 > 0 && others.all(|other| other.last < own.last) {
